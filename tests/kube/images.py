@@ -1,0 +1,59 @@
+"""Assemble control-plane and pause images in the format of `docker save`.
+
+Usage: kubeadm config images list | images.py PROGRAM_DIRECTORY BUSYBOX OUTPUT
+"""
+
+import hashlib
+import io
+import json
+import platform
+import sys
+import tarfile
+from pathlib import Path
+
+ARCHITECTURE, LOADER = {
+    "x86_64": ("amd64", "/lib64/ld-linux-x86-64.so.2"),
+    "aarch64": ("arm64", "/lib/ld-linux-aarch64.so.1"),
+}[platform.machine()]
+
+
+def add(archive: tarfile.TarFile, name: str, content: bytes) -> None:
+    entry = tarfile.TarInfo(name)
+    entry.size = len(content)
+    entry.mode = 0o755
+    archive.addfile(entry, io.BytesIO(content))
+
+
+def add_image(
+    archive: tarfile.TarFile, tag: str, program: Path, arguments: list[str]
+) -> dict[str, object]:
+    """Add an image of one program, and return its entry for manifest.json."""
+    layer = io.BytesIO()
+    with tarfile.open(fileobj=layer, mode="w") as files:
+        add(files, f"bin/{program.name}", program.read_bytes())
+        # Position-independent Go programs need the loader, though no library.
+        add(files, LOADER.lstrip("/"), Path(LOADER).read_bytes())
+    digest = hashlib.sha256(layer.getvalue()).hexdigest()
+    config = {
+        "os": "linux",
+        "architecture": ARCHITECTURE,
+        "config": {"Env": ["PATH=/bin"], "Entrypoint": [program.name, *arguments]},
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest}"]},
+    }
+    add(archive, f"{digest}.tar", layer.getvalue())
+    add(archive, f"{digest}.json", json.dumps(config).encode())
+    return {"RepoTags": [tag], "Config": f"{digest}.json", "Layers": [f"{digest}.tar"]}
+
+
+def main() -> None:
+    programs, busybox, output = map(Path, sys.argv[1:])
+    tags = {tag.split("/")[-1].split(":")[0]: tag for tag in sys.stdin.read().split()}
+    with tarfile.open(output, "w") as archive:
+        images = [add_image(archive, tags["pause"], busybox, ["sleep", "3650d"])]
+        for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler"):
+            images.append(add_image(archive, tags[name], programs / name, []))
+        add(archive, "manifest.json", json.dumps(images).encode())
+
+
+if __name__ == "__main__":
+    main()
