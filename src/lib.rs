@@ -57,6 +57,6 @@ pub mod turn;
 pub mod virtual_router;
 pub mod yaml;
 
-pub use quorate_base::{durable, file, foreign, ident, journal, message, out, paths, plan, tls, version};
+pub use quorate_base::{durable, file, foreign, ident, journal, message, out, paths, plan, record, tls, version};
 #[cfg(target_os = "linux")]
 pub use quorate_base::{notify, untrusted};

@@ -22,7 +22,7 @@ use std::fs;
 use std::path::Path;
 
 /// Modules that name things for all others.
-const WORDS: &[&str] = &["lib", "base", "ident", "plan", "file", "paths", "message", "version", "foreign"];
+const WORDS: &[&str] = &["lib", "base", "ident", "plan", "file", "paths", "message", "version", "foreign", "record"];
 
 /// Pure: values and time in, values out.
 const DECISIONS: &[&str] = &[
@@ -405,6 +405,7 @@ const SHELLS: &[&str] = &[
     "delivery::fetch",
     "delivery::install",
     "manifest::intake",
+    "manifest::intake::fallback",
     "manifest::intake::mark",
     "manifest::intake::remembered",
     "manifest::intake::rotate",
@@ -436,7 +437,7 @@ const NEIGHBOURS: &[(&str, &[&str])] = &[
     ("quorum", &[]),
     ("yaml", &[]),
     ("trust", &["yaml"]),
-    ("manifest", &["quorum", "trust", "yaml"]),
+    ("manifest", &["quorum", "trust", "turn", "yaml"]),
     ("turn", &["quorum"]),
     ("pki", &["delivery", "manifest", "systemd", "trust"]),
     ("image", &["etcd", "trust"]),

@@ -52,6 +52,7 @@ pub fn path(path: &Path) -> String {
 /// # Errors
 /// It is no JSON, or not of this form.
 pub fn json<T: DeserializeOwned>(document: &[u8]) -> serde_json::Result<T> {
+    crate::record::check_format(document)?;
     serde_json::from_value(harmless(serde_json::from_slice(document)?))
         .map_err(|error| serde::de::Error::custom(line(&error.to_string())))
 }

@@ -71,8 +71,10 @@ macro_rules! text_ident {
 }
 
 text_ident! {
-    /// The name of a master, also its etcd member name. An RFC 1123 label, so that it can be a host name.
-    NodeName, "node name", "1 to 63 of a-z, 0-9 and '-', starting and ending with a letter or digit", is_label
+    /// The name of a master, also its etcd member name. An RFC 1123 name, short enough to be a host name
+    /// and the common name of a certificate.
+    NodeName, "node name", "1 to 63 of a-z, 0-9, '-' and '.', each part starting and ending with a letter or digit",
+    |text| text.len() <= 63 && text.split('.').all(is_label)
 }
 
 text_ident! {
@@ -289,10 +291,10 @@ mod tests {
 
     #[test]
     fn node_names_are_rfc_1123_labels() {
-        for good in ["m1", "a", "master-0", &"x".repeat(63)] {
+        for good in ["m1", "a", "master-0", "m1.example.net", &"x".repeat(63)] {
             assert!(good.parse::<NodeName>().is_ok(), "{good}");
         }
-        for bad in ["", "-a", "a-", "M1", "a.b", "a_b", "ä", &"x".repeat(64)] {
+        for bad in ["", "-a", "a-", "M1", "a..b", "..", "a_b", "ä", &"x".repeat(64)] {
             assert!(bad.parse::<NodeName>().is_err(), "{bad}");
         }
     }

@@ -3,6 +3,7 @@
 //! | module | what |
 //! |---|---|
 //! | [`ident`], [`plan`], [`mod@file`], [`paths`], [`message`], [`version`], [`foreign`] | words: they name things |
+//! | [`record`] | word: how versions read each other's JSON |
 //! | [`durable`], [`untrusted`] | services: replacing a file whole; reading files that others may change |
 //! | [`journal`], [`notify`], [`out`] | services: log events, states for systemd, standard output |
 //! | [`tls`] | service: servers judged by a rule of ours |
@@ -22,6 +23,7 @@ pub mod notify;
 pub mod out;
 pub mod paths;
 pub mod plan;
+pub mod record;
 pub mod tls;
 #[cfg(target_os = "linux")]
 pub mod untrusted;

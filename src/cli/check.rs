@@ -95,7 +95,7 @@ fn judge(file: &Path, against: Option<&Path>) -> Result<Verdict> {
         Err(findings) => return Ok(Verdict::Wrong(findings)),
     };
     if let Some(old) = against {
-        let before = match report::manifest(old)?.1 {
+        let before = match report::in_force(old)? {
             Ok(before) => before.manifest,
             Err(findings) => return Ok(Verdict::Wrong(findings)),
         };

@@ -15,6 +15,9 @@ use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
+/// A status document has some kilobytes (4 MiB).
+const MOST_STATUS_BYTES: u64 = 4 << 20;
+
 /// Arguments of `quorate diff`.
 #[derive(Debug, clap::Args)]
 pub struct DiffArgs {
@@ -38,7 +41,7 @@ pub struct DiffArgs {
 /// # Errors
 /// When a file cannot be read.
 pub fn run(args: &DiffArgs) -> Result<Exit> {
-    let (_, before) = report::manifest(&args.old)?;
+    let before = report::in_force(&args.old)?;
     let (_, after) = report::manifest(&args.new)?;
     let (before, after) = match (before, after) {
         (Ok(before), Ok(after)) => (before.manifest, after.manifest),
@@ -100,7 +103,7 @@ struct Image {
 }
 
 fn read(file: &Path) -> Result<Status> {
-    let text = std::fs::read(file).with_context(|| format!("cannot read '{}'", file.display()))?;
+    let text = report::read_at_most(file, MOST_STATUS_BYTES)?;
     let is_none =
         || format!("'{}' is no status document: 'quorate status --json' on a master prints one", file.display());
     foreign::json(&text).with_context(is_none)

@@ -2,21 +2,40 @@
 
 use super::{Exit, colour};
 use crate::foreign;
-use crate::manifest::parse::{MOST_BYTES, Parsed, parse};
+use crate::manifest::parse::{MOST_BYTES, Parsed, parse, parse_in_force};
 use crate::out;
 use crate::yaml::finding::{Findings, Look, Weight};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use quorate_base::warnln;
 use serde_json::Value as Json;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// Reads a file, `-` for standard input, up to what a manifest may have and one byte more.
+/// Reads a whole file, `-` for standard input, of at most the size of a manifest.
 ///
 /// # Errors
-/// When it cannot be read: that is a mistake on the command line.
+/// When it cannot be read or is larger: that is a mistake on the command line.
 pub fn read(path: &Path) -> Result<Vec<u8>> {
+    read_at_most(path, MOST_BYTES as u64)
+}
+
+/// Reads a whole file of at most `most` bytes.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_at_most(path: &Path, most: u64) -> Result<Vec<u8>> {
+    let bytes = beginning(path, most)?;
+    if bytes.len() as u64 > most {
+        let why =
+            anyhow!("'{}' is larger than the limit of {most} bytes; check that it is the right file", path.display());
+        return Err(why).context(Exit::Usage);
+    }
+    Ok(bytes)
+}
+
+/// Reads up to `most` bytes and one more, for a caller that refuses a larger file in its own words.
+pub(super) fn beginning(path: &Path, most: u64) -> Result<Vec<u8>> {
     let reader: Box<dyn Read> = if path == Path::new("-") {
         Box::new(std::io::stdin())
     } else {
@@ -28,10 +47,9 @@ pub fn read(path: &Path) -> Result<Vec<u8>> {
         let named = || format!("cannot open '{}'{hint}", path.display());
         Box::new(File::open(path).with_context(named).context(Exit::Usage)?)
     };
-    let most = u64::try_from(MOST_BYTES)?.saturating_add(1);
     let mut bytes = Vec::new();
     reader
-        .take(most)
+        .take(most + 1)
         .read_to_end(&mut bytes)
         .with_context(|| format!("cannot read '{}'", path.display()))
         .context(Exit::Usage)?;
@@ -43,9 +61,17 @@ pub fn read(path: &Path) -> Result<Vec<u8>> {
 /// # Errors
 /// When the file cannot be read. What is wrong with its content is the inner result.
 pub fn manifest(path: &Path) -> Result<(Vec<u8>, Result<Parsed, Findings>)> {
-    let bytes = read(path)?;
+    let bytes = beginning(path, MOST_BYTES as u64)?;
     let parsed = parse(&foreign::path(path), &bytes);
     Ok((bytes, parsed))
+}
+
+/// Reads a manifest as a host does that has it in force.
+///
+/// # Errors
+/// As [`manifest`].
+pub fn in_force(path: &Path) -> Result<Result<Parsed, Findings>> {
+    Ok(parse_in_force(&foreign::path(path), &beginning(path, MOST_BYTES as u64)?))
 }
 
 /// Prints findings to stderr, as a compiler does.

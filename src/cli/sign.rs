@@ -24,7 +24,7 @@ pub struct SignArgs {
     /// The manifest; '-' reads standard input and writes the signature to standard output
     #[arg(value_name = "FILE", default_value = "manifest.yaml")]
     file: PathBuf,
-    /// OpenSSH private key (Ed25519 or ECDSA P-256), or the '.pub' of a key that ssh-agent holds
+    /// OpenSSH private key (Ed25519, ECDSA P-256 or RSA), or the '.pub' of a key that ssh-agent holds
     #[arg(long, value_name = "KEY")]
     key: PathBuf,
     /// FILE is a trust file ('kind: TrustRoot'): the keys in force and its own keys have to sign it
@@ -121,7 +121,7 @@ fn sign(args: &SignArgs, bytes: &[u8], namespace: &str, which: &str, mut what: s
 fn key(path: &Path) -> Result<Key> {
     let bytes = report::read(path)?;
     let text = String::from_utf8(bytes).unwrap_or_default();
-    Key::from_text(&text).with_context(|| format!("cannot use '{}'", path.display())).context(Exit::Usage)
+    Key::open(path, &text).with_context(|| format!("cannot use '{}'", path.display())).context(Exit::Usage)
 }
 
 /// Returns where the signature of a manifest lies.

@@ -5,7 +5,7 @@
 use super::{Exit, report, sign};
 use crate::foreign;
 use crate::manifest::dates;
-use crate::manifest::parse::parse;
+use crate::manifest::parse::{MOST_BYTES, parse};
 use crate::paths::Paths;
 use crate::trust::clock::Clock;
 use crate::trust::keyring::Keyring;
@@ -42,7 +42,10 @@ pub struct VerifyArgs {
 /// When a file cannot be read, or the signature is not trusted.
 pub fn run(args: &VerifyArgs) -> Result<Exit> {
     let file = foreign::path(&args.file);
-    let bytes = report::read(&args.file)?;
+    let bytes = report::beginning(&args.file, MOST_BYTES as u64)?;
+    if bytes.len() > MOST_BYTES {
+        return not_trusted(args, &anyhow!("'{file}' is larger than the limit of {MOST_BYTES} bytes for a manifest"));
+    }
     let signature = args.signature.clone().unwrap_or_else(|| sign::signature_path(&args.file));
     let list = args.trust.clone().unwrap_or_else(|| Paths::default().allowed_signers());
     if args.trust.is_none() && !list.exists() {
@@ -53,7 +56,7 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
         );
         return Err(missing).context(Exit::Usage);
     }
-    let trusted = String::from_utf8_lossy(&report::read(&list)?).into_owned();
+    let trusted = String::from_utf8_lossy(&report::read_at_most(&list, trust::keyring::MOST_BYTES)?).into_owned();
     let policy = policy(args)?;
     let keyring = Keyring::parse(&trusted, policy);
     if trusted.contains("PRIVATE KEY-----") {
@@ -74,7 +77,7 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
             &anyhow!("'{file}' is not signed: there is no '{path}'; sign it with 'quorate sign'"),
         );
     }
-    let signature = String::from_utf8_lossy(&report::read(&signature)?).into_owned();
+    let signature = String::from_utf8_lossy(&report::beginning(&signature, MOST_BYTES as u64)?).into_owned();
     #[expect(clippy::disallowed_methods, reason = "the workstation judges whether a host would accept it now")]
     let clock = Clock { now: jiff::Timestamp::now(), trusted: true };
     let signed = match trust::verify(bytes, &signature, &keyring, Purpose::NewInput(&clock)) {

@@ -76,11 +76,6 @@ pub(super) fn advice(document: &Document, unread: &[Finding]) -> Vec<Finding> {
     found.list
 }
 
-/// The rules that manifests in force may break: they were accepted before the rule was there, and no rule takes down a
-/// control plane that runs.
-pub(super) const LATER: [&str; 5] =
-    ["loopback-interface", "probe-at-master", "probe-at-vip", "reserved-name", "unusable-address"];
-
 /// Collects findings in the words of this file.
 struct Found<'a> {
     unread: &'a [Finding],
@@ -90,7 +85,7 @@ struct Found<'a> {
 impl Found<'_> {
     /// Returns whether everything written below `field` could be read: a value that was reported is not missing.
     fn all_read(&self, field: &str) -> bool {
-        !self.unread.iter().any(|finding| finding.field.starts_with(field))
+        !self.unread.iter().any(|finding| finding.weight != Weight::Warning && finding.field.starts_with(field))
     }
 
     fn add(&mut self, weight: Weight, rule: &'static str, field: &str, place: &Place, words: [String; 3]) {

@@ -9,6 +9,7 @@
 //! [`intake`] reads and, in [`Mode::Store`], keeps what was chosen.
 
 mod choice;
+mod fallback;
 mod mark;
 mod remembered;
 mod rotate;
@@ -139,7 +140,8 @@ pub fn intake(paths: &Paths, clock: Clock, mode: Mode) -> Result<Intake, IntakeE
 /// # Errors
 /// As [`intake`].
 pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) -> Result<Intake, IntakeError> {
-    let (roots, mut refused) = rotate::rotate(host::roots(paths)?, paths, clock, mode)?;
+    let on_trial = fallback::on_trial(paths)?;
+    let (roots, mut refused) = rotate::rotate(host::roots(paths)?, paths, clock, mode, on_trial.as_deref())?;
     let keyring = &roots.current.keyring;
     let mut notes: Vec<String> =
         keyring.spoiled().iter().map(|line| format!("{}: {line}", paths.allowed_signers().display())).collect();
@@ -178,7 +180,11 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
         clock: &clock,
         provisioning_awaited: refused.iter().any(awaited),
     };
-    let choice = choose(&here, &offered);
+    let mut choice = choose(&here, &offered);
+    let held = on_trial.map(|why| (Class::Awaited, why)).or_else(|| rotate::unread(&roots.current));
+    if let Some((class, why)) = &held {
+        choice.refused.extend(choice.accepted.take().map(|at| (at, *class, why.clone())));
+    }
     refused.extend(choice.refused.iter().map(|(at, class, why)| Refused {
         origin: offers[*at].origin.clone(),
         class: *class,
@@ -198,7 +204,9 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
     if let Some(at) = choice.accepted {
         let to = offered[at].manifest.generation;
         let change = Change::Accepted { from: accepted.map(|before| before.generation), to };
+        let stood_in = accepted.is_some_and(|before| before.stands_in_for.is_some());
         let in_force = Some(keep(offers.swap_remove(at))?);
+        refused.retain(|one| !(stood_in && matches!(one.origin, Origin::Accepted(_))));
         return Ok(Intake { in_force, change, refused, notes });
     }
     let Some(kept) = kept else { return Ok(Intake { in_force: None, change: Change::Nothing, refused, notes }) };
@@ -209,7 +217,7 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
         store::accept(paths, &Mark { highest, trust_version: kept.trust_version }, unfinished)?;
     }
     let mut in_force = kept.in_force;
-    if kept.trust_version < roots.current.version {
+    if kept.trust_version < roots.current.version && held.is_none() && in_force.manifest.get().stands_in_for.is_none() {
         // The same manifest, signed again by a key that is trusted now, takes the place of the old signature.
         match offers.iter().position(|offer| offer.in_force.manifest.get().digest == in_force.manifest.get().digest) {
             Some(at) => in_force = keep(offers.swap_remove(at))?,
@@ -231,14 +239,22 @@ struct Kept {
     unfinished: Option<Stored>,
 }
 
+impl Kept {
+    /// Orders stored manifests: a later trust may have restarted the generations.
+    fn rank(&self) -> (u64, Generation) {
+        (self.trust_version, self.in_force.manifest.get().generation)
+    }
+}
+
 /// Opens what was accepted earlier, with the keys that were trusted then: taking a key away stops new input, and does
 /// not take down what it signed.
 fn kept(paths: &Paths, roots: &Roots, refused: &mut Vec<Refused>) -> Result<Option<Kept>, IntakeError> {
     let current = store::current(paths)?;
-    let marked = match store::high_water(paths)? {
+    let mark = store::high_water(paths)?;
+    let marked = match &mark {
         // Usually the same: nothing to open twice.
         Some(mark) if current.as_ref().is_none_or(|stored| Digest::of(&stored.bytes) != mark.highest.digest) => {
-            store::marked(paths, &mark)?
+            store::marked(paths, mark)?
         }
         _ => None,
     };
@@ -256,12 +272,19 @@ fn kept(paths: &Paths, roots: &Roots, refused: &mut Vec<Refused>) -> Result<Opti
     });
     // A mark that lags behind is what an older program left when it was killed; one that is ahead was set before the
     // switch.
-    let rank = |kept: &Kept| (kept.trust_version, kept.in_force.manifest.get().generation);
     let kept = match (current, marked) {
-        (Some(current), Some(marked)) if rank(&marked) > rank(&current) => Some(marked),
+        (Some(current), Some(marked)) if marked.rank() > current.rank() => Some(marked),
         (Some(current), _) => Some(current),
         (None, marked) => marked,
     };
+    if let Some(mark) = &mark
+        && kept.as_ref().is_none_or(|kept| kept.rank() < (mark.trust_version, mark.highest.generation))
+        && let Some(Err(mut unread)) = store::marked(paths, mark)?.map(|stored| opened(paths, roots, &stored))
+        && let Some(stand_in) = fallback::stand_in(paths, roots, mark, &mut unread)?
+    {
+        refused.push(unread);
+        return Ok(Some(stand_in));
+    }
     if kept.is_none() {
         refused.extend(fault);
     }
@@ -278,10 +301,12 @@ fn opened(paths: &Paths, roots: &Roots, stored: &Stored) -> Result<Kept, Refused
             unfinished: None,
         })
     };
-    open(&roots.current).or_else(|(class, why)| {
-        let earlier = roots.earlier.iter().rev().find_map(|root| open(root).ok());
-        earlier.ok_or_else(|| Refused { origin: origin.clone(), class, why })
-    })
+    let is_trusted = |opened: &Result<Kept, (Class, String)>| !matches!(opened, Err((Class::NotTrusted, _)));
+    let mut opened = open(&roots.current);
+    if !is_trusted(&opened) {
+        opened = roots.earlier.iter().rev().map(open).find(is_trusted).unwrap_or(opened);
+    }
+    opened.map_err(|(class, why)| Refused { origin, class, why })
 }
 
 /// Returns everything that was found, is signed and is valid by itself, in the order of precedence.

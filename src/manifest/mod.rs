@@ -74,6 +74,8 @@ pub struct Manifest {
     pub expires_at: Option<jiff::Timestamp>,
     /// `metadata.supersedes`: digest of the generation before.
     pub supersedes: Option<Digest>,
+    /// The later generation that this host accepted and this version cannot read. Set by the intake.
+    pub stands_in_for: Option<Generation>,
     /// `metadata.minImageVersion`: an older image does not accept it as new input.
     pub min_image_version: Option<ImageVersion>,
     /// `spec.environment`.

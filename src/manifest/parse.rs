@@ -16,7 +16,7 @@ use crate::ident::{ClusterId, Digest, Generation, Vrid};
 use crate::quorum::policy::Acknowledgements;
 use crate::yaml::finding::{Finding, Findings, Weight};
 use crate::yaml::read::{Bounded, Read, Reader, Written};
-use crate::yaml::{self, Fault, Place};
+use crate::yaml::{self, Fault, Place, Rules};
 use std::time::Duration;
 
 /// A hundred masters' worth of text; nothing larger is looked at (256 KiB).
@@ -45,35 +45,35 @@ impl Parsed {
 /// # Errors
 /// Everything that is wrong, [`Weight::Unsafe`] where it is understood but could cost the cluster its quorum.
 pub fn parse(file: &str, bytes: &[u8]) -> Result<Parsed, Findings> {
-    read(file, bytes, &[])
+    read(file, bytes, Rules::New)
 }
 
-/// Reads a manifest that is in force: the rules that came after its acceptance are warnings.
+/// Reads a manifest that is in force: it only has to be decodable, and every rule is a warning.
 ///
 /// # Errors
 /// As [`parse`].
 pub fn parse_in_force(file: &str, bytes: &[u8]) -> Result<Parsed, Findings> {
-    read(file, bytes, &check::LATER)
+    read(file, bytes, Rules::Stored)
 }
 
-fn read(file: &str, bytes: &[u8], forgiven: &[&str]) -> Result<Parsed, Findings> {
+fn read(file: &str, bytes: &[u8], rules: Rules) -> Result<Parsed, Findings> {
     let text = text(file, bytes)?;
     let only = |finding| Findings::new(file, text, vec![finding]);
-    let node = yaml::document(text).map_err(|fault| only(finding(fault)))?;
+    let node = yaml::document_by(rules, text).map_err(|fault| only(finding(fault)))?;
     if node.value == yaml::Value::Null {
         return Err(only(empty()));
     }
-    let mut reader = Reader::default();
+    let mut reader = Reader::new(rules);
     let document = Document::read(&node, &mut reader);
     let mut findings = reader.into_findings();
     let mut advice = Vec::new();
     if let Some(document) = &document {
         advice = check::advice(document, &findings);
         let between = check::document(document, &findings);
-        findings.extend(between);
-    }
-    for finding in findings.iter_mut().filter(|finding| forgiven.contains(&finding.rule)) {
-        finding.weight = Weight::Warning;
+        findings.extend(between.into_iter().map(|finding| match rules {
+            Rules::New => finding,
+            Rules::Stored => Finding { weight: Weight::Warning, ..finding },
+        }));
     }
     let digest = Digest::of(bytes);
     match document.and_then(|document| manifest(document, digest)) {
@@ -179,6 +179,7 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         issued_at: metadata.issued_at?.value,
         expires_at: metadata.expires_at.map(|written| written.value),
         supersedes: metadata.supersedes.map(|written| written.value),
+        stands_in_for: None,
         min_image_version: metadata.min_image_version.map(|written| written.value),
         environment: spec.environment.map_or(Environment::Production, |written| written.value),
         vip: Vip {

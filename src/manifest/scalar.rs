@@ -23,7 +23,7 @@ use super::{Environment, Transport, VrrpChecksum, VrrpVersion};
 use crate::ident::{ClusterId, ClusterName, Digest, IdentError, LinkLabel, MachineId, NodeName};
 use crate::trust::moment;
 use crate::version::ImageVersion;
-use crate::yaml::read::{Scalar, number};
+use crate::yaml::read::{Scalar, any_case};
 use jiff::civil::Weekday;
 use serde_json::{Value as Json, json};
 use std::fmt;
@@ -31,13 +31,14 @@ use std::time::Duration;
 
 /// Implements [`Scalar`] for a validated type of `ident`.
 macro_rules! ident_scalar {
-    ($($name:ty: $what:literal, $example:literal $note:literal, $pattern:literal;)+) => {
+    ($($name:ty: $what:literal, $example:literal $note:literal, $pattern:literal $(, $clean:path)?;)+) => {
         $(impl Scalar for $name {
             const WHAT: &'static str = $what;
             const EXAMPLE: &'static str = $example;
             const NOTE: &'static str = $note;
 
             fn from_text(text: &str) -> Result<Self, String> {
+                $(let text = $clean(text);)?
                 text.parse().map_err(|error: IdentError| format!("{} is {}", $what, error.rule))
             }
 
@@ -49,28 +50,41 @@ macro_rules! ident_scalar {
 }
 
 ident_scalar! {
-    NodeName: "a node name", "m1" "", "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
+    NodeName: "a node name", "m1" "",
+        "^(?=.{1,63}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?([.][a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
     ClusterName: "a cluster name", "prod-east" "", "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
     LinkLabel: "an interface label", "eth0" "", "^[!-.0-~]{1,127}$";
     ClusterId: "a cluster id", "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10" " with digits of its own: 'uuidgen' draws one",
-        "^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$";
-    MachineId: "a machine id", "0b7e5ac0ffee40d1a1b2c3d4e5f60718" ", as /etc/machine-id has it", "^[0-9a-f]{32}$";
+        "^[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12}$", str::to_ascii_lowercase;
+    MachineId: "a machine id", "0b7e5ac0ffee40d1a1b2c3d4e5f60718" ", as /etc/machine-id has it", "^[0-9A-Fa-f]{32}$",
+        str::to_ascii_lowercase;
     Digest: "a SHA-256 digest",
-        "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08" ", as 'sha256sum' prints it", "^[0-9a-f]{64}$";
+        "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08" ", as 'sha256sum' prints it",
+        "^(sha256:|SHA256:)?([0-9A-Fa-f]{2}:?){32}$", digest_digits;
+}
+
+/// Returns the digits of a digest as sha256sum, openssl or a container registry prints it.
+fn digest_digits(text: &str) -> String {
+    let text = text.to_ascii_lowercase();
+    text.strip_prefix("sha256:").unwrap_or(&text).replace(':', "")
 }
 
 /// Implements [`Scalar`] for a type that is one of some words.
 macro_rules! word_scalar {
-    ($($name:ty: $what:literal, $($word:literal => $value:expr),+ $(, else $remedy:literal)?;)+) => {
+    ($($name:ty: $what:literal, $($word:literal $(| $also:literal)* => $value:expr),+ $(, else $remedy:literal)?;)+) => {
         $(impl Scalar for $name {
             const WHAT: &'static str = $what;
             const EXAMPLE: &'static str = [$($word),+][0];
 
             fn from_text(text: &str) -> Result<Self, String> {
-                match text {
-                    $($word => Ok($value),)+
-                    _ => Err(String::new()),
-                }
+                $(if [$word $(, $also)*].iter().any(|word| word.eq_ignore_ascii_case(text)) {
+                    return Ok($value);
+                })+
+                Err(String::new())
+            }
+
+            fn schema() -> Json {
+                json!({ "type": "string", "pattern": any_case(&[$($word $(, $also)*),+]) })
             }
 
             fn words() -> &'static [&'static str] {
@@ -89,12 +103,13 @@ word_scalar! {
     Kind: "a known kind", "ClusterManifest" => Kind;
     Environment: "an environment", "production" => Environment::Production, "test" => Environment::Test;
     Transport: "a transport", "multicast" => Transport::Multicast, "unicast" => Transport::Unicast;
-    VrrpVersion: "a version of VRRP", "v3" => VrrpVersion::V3, "v2" => VrrpVersion::V2;
+    VrrpVersion: "a version of VRRP", "v3" | "3" => VrrpVersion::V3, "v2" | "2" => VrrpVersion::V2;
     VrrpChecksum: "a form of checksum", "message-only" => VrrpChecksum::MessageOnly,
         "pseudo-header" => VrrpChecksum::PseudoHeader;
-    Day: "a day of the week", "mon" => Day(Weekday::Monday), "tue" => Day(Weekday::Tuesday),
-        "wed" => Day(Weekday::Wednesday), "thu" => Day(Weekday::Thursday), "fri" => Day(Weekday::Friday),
-        "sat" => Day(Weekday::Saturday), "sun" => Day(Weekday::Sunday);
+    Day: "a day of the week", "mon" | "monday" => Day(Weekday::Monday), "tue" | "tuesday" => Day(Weekday::Tuesday),
+        "wed" | "wednesday" => Day(Weekday::Wednesday), "thu" | "thursday" => Day(Weekday::Thursday),
+        "fri" | "friday" => Day(Weekday::Friday),
+        "sat" | "saturday" => Day(Weekday::Saturday), "sun" | "sunday" => Day(Weekday::Sunday);
     Phase: "a phase", "genesis" => Phase, else "for a cluster that exists write 'formed: { clusterId: … }' in place of \
         'phase'; 'quorate status' on a master shows its etcd cluster id ('genesis' is for a cluster that does not exist yet)";
 }
@@ -156,23 +171,40 @@ impl Scalar for Milliseconds {
     const NOTE: &'static str = " or 1s";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        let digits = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
-        let unit = match &text[digits.len()..] {
-            "ms" => 1,
-            "s" => 1000,
-            "m" | "min" => 60_000,
-            "" => return Err("a number without a unit could be anything".to_owned()),
-            _ => return Err("its unit is ms, s or min".to_owned()),
-        };
-        let number = number(digits)
-            .ok_or_else(|| "it is a whole number and a unit, without a sign or leading zeros".to_owned())?;
-        number.checked_mul(unit).map(Milliseconds).ok_or_else(|| "it is too long to wait".to_owned())
+        if text == "0" {
+            return Ok(Milliseconds(0));
+        }
+        let (mut rest, mut total) = (text, 0_u64);
+        loop {
+            let (amount, unit, after) = size::split_amount(rest);
+            let unit = match unit {
+                "ms" => 1,
+                "s" | "sec" => 1000,
+                "m" | "min" => 60_000,
+                "h" => 3_600_000,
+                "d" => 86_400_000,
+                "" if !amount.is_empty() => return Err("a number without a unit could be anything".to_owned()),
+                _ => return Err("it is a positive number with the unit ms, s, m, h or d".to_owned()),
+            };
+            let (part, exact) = size::scaled(amount, unit).ok_or("its number is malformed or too large")?;
+            if !exact {
+                return Err("it is not a whole number of milliseconds".to_owned());
+            }
+            total = total.checked_add(part).ok_or("it is too long to wait")?;
+            if after.is_empty() {
+                return Ok(Milliseconds(total));
+            }
+            rest = after;
+        }
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^(0|[1-9][0-9]*)(ms|s|m|min)$" })
+        json!({ "type": "string", "pattern": format!("^({DURATION})$") })
     }
 }
+
+/// A duration as Go and Kubernetes write it, with the units that systemd adds.
+const DURATION: &str = "0|([+]?([0-9]+([.][0-9]*)?|[.][0-9]+) *(ms|s|sec|m|min|h|d) *)+";
 
 /// A time of day, in minutes since midnight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -188,7 +220,12 @@ impl Scalar for TimeOfDay {
             let fit = digits.len() == 2 && digits.bytes().all(|digit| digit.is_ascii_digit());
             fit.then(|| digits.parse::<u16>().ok()).flatten()
         };
-        let read = text.split_once(':').and_then(|(hours, minutes)| Some((two(hours)?, two(minutes)?)));
+        let read = match text.split(':').collect::<Vec<_>>()[..] {
+            [hours, minutes] | [hours, minutes, "00"] if !hours.is_empty() => {
+                two(&format!("{hours:0>2}")).zip(two(minutes))
+            }
+            _ => None,
+        };
         match read {
             Some((hours @ 0..24, minutes @ 0..60)) => Ok(TimeOfDay(hours * 60 + minutes)),
             _ => Err("it is two digits of hours, ':' and two of minutes, 00:00 to 23:59".to_owned()),
@@ -196,7 +233,7 @@ impl Scalar for TimeOfDay {
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^([01][0-9]|2[0-3]):[0-5][0-9]$" })
+        json!({ "type": "string", "pattern": "^([01]?[0-9]|2[0-3]):[0-5][0-9](:00)?$" })
     }
 }
 
@@ -210,16 +247,17 @@ impl Scalar for HexId {
     const NOTE: &'static str = ", in quotes";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        let lower_hex = text.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b));
+        let text = text.strip_prefix("0x").unwrap_or(text);
+        let is_hex = text.bytes().all(|digit| digit.is_ascii_hexdigit());
         // etcd prints it without leading zeros.
         match u64::from_str_radix(text, 16) {
-            Ok(id) if id != 0 && lower_hex && text.len() <= 16 => Ok(HexId(id)),
-            _ => Err("it has up to 16 lower-case hexadecimal digits".to_owned()),
+            Ok(id) if id != 0 && is_hex && text.len() <= 16 => Ok(HexId(id)),
+            _ => Err("it has up to 16 hexadecimal digits".to_owned()),
         }
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^[0-9a-f]{1,16}$" })
+        json!({ "type": "string", "pattern": "^(0x)?[0-9A-Fa-f]{1,16}$" })
     }
 }
 
@@ -233,14 +271,13 @@ impl Scalar for Fingerprint {
     const NOTE: &'static str = ", as 'quorate pki init' prints it";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        let digits = text.strip_prefix("sha256:").ok_or_else(|| "it begins with 'sha256:'".to_owned())?;
-        digits
-            .parse()
-            .map(Fingerprint)
-            .map_err(|_| "after 'sha256:' it has 64 lower-case hexadecimal digits".to_owned())
+        Digest::from_text(text).map(Fingerprint).map_err(|_| "after 'sha256:' it has 64 hexadecimal digits".to_owned())
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" })
+        <Digest as Scalar>::schema()
     }
 }
+
+#[cfg(test)]
+mod tests;

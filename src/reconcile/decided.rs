@@ -41,6 +41,10 @@ impl Decided {
     /// Returns the part of `plan` that concerns the member; none while it has no key to run with, so that nothing was
     /// decided about it.
     pub fn of(at: Timestamp, desired: &Desired, observed: &Observed, plan: &Plan<Action>) -> Option<Self> {
+        // A replay would not know that steps were withheld.
+        if desired.manifest().stands_in_for.is_some() {
+            return None;
+        }
         let leaves = desired.is_leaving();
         if !leaves && !pki::plan::usable(&desired.pki(), &observed.pki) {
             return None;

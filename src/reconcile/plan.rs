@@ -14,6 +14,35 @@ use quorate_vrrp::state::ObservedState;
 ///
 /// Network and VRRP never wait for etcd, nor etcd for them: the VIP must not depend on the cluster behind it.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
+    let mut plan = by_the_manifest(desired, observed);
+    if let Some(newest) = desired.manifest().stands_in_for {
+        // The CAs that are installed are those of the newer generation.
+        plan.steps.retain(|step| !matches!(step.action, Action::Pki(pki::Action::Trust { .. })));
+        if plan.steps.iter().any(|step| matches!(&step.action, Action::Etcd(action) if changes_membership(action))) {
+            plan.steps.retain(|step| step.action.part() != Part::Etcd);
+            plan.block(membership_frozen(
+                &format!("this version of quorate cannot read generation {newest}, which this host accepted"),
+                "the version that accepted it, or a later generation that this version reads",
+            ));
+        }
+    }
+    plan
+}
+
+/// Returns whether a step forms, joins, leaves or gives up a cluster.
+fn changes_membership(action: &etcd::Action) -> bool {
+    use etcd::Action::{ArchiveData, FormCluster, Members, NoteFormers, Recovery, WriteMarker};
+    matches!(
+        action,
+        Members(_) | Recovery(_) | FormCluster { .. } | NoteFormers { .. } | WriteMarker { .. } | ArchiveData { .. }
+    )
+}
+
+fn membership_frozen(why: &str, unblock: &str) -> Blocked {
+    etcd::blocked(Hold::Refused, "the membership of etcd is not changed", why, unblock)
+}
+
+fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
     if desired.is_leaving() {
         return leave(desired, observed);
     }
@@ -41,7 +70,14 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
 
 /// Returns what has to be done about the etcd member of this host, which may hold the VIP.
 pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, holds_vip: bool) -> Plan<etcd::Action> {
-    vip_first(etcd::plan::plan(desired, seen), done_before(seen).as_deref(), holds_vip)
+    let plan = etcd::plan::plan(desired, seen);
+    if let Some(why) = seen.view.as_ref().and_then(|view| view.unreadable.as_ref())
+        && plan.steps.iter().any(|step| changes_membership(&step.action))
+    {
+        let unblock = "the version of quorate that wrote it; if it is damaged, its value from a backup";
+        return Plan { steps: Vec::new(), blocked: vec![membership_frozen(why, unblock)] };
+    }
+    vip_first(plan, done_before(seen).as_deref(), holds_vip)
 }
 
 /// Lets the VIP leave before this master's member goes for a moment: the API server beside it answers nothing then, and

@@ -202,6 +202,7 @@ impl SimHost {
 
     fn view(&self, desired: &Desired) -> Option<View> {
         (self.etcd == UnitState::Active).then(|| View {
+            unreadable: None,
             cluster: ETCD_CLUSTER,
             members: self.listed.clone(),
             leader: MEMBER,

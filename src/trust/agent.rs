@@ -12,6 +12,8 @@ const REQUEST_IDENTITIES: u8 = 11;
 const IDENTITIES_ANSWER: u8 = 12;
 const SIGN_REQUEST: u8 = 13;
 const SIGN_RESPONSE: u8 = 14;
+/// Without this flag an agent signs with SHA-1.
+const RSA_SHA2_512: u32 = 4;
 
 /// An agent answers in some kilobytes; OpenSSH's own limit is 256 KiB.
 const MOST_ANSWER_BYTES: u32 = 256 * 1024;
@@ -86,8 +88,7 @@ impl Agent {
         let mut request = vec![SIGN_REQUEST];
         put(&mut request, &blob(key)?)?;
         put(&mut request, data)?;
-        // No flags: they only choose among RSA hashes.
-        request.extend(0_u32.to_be_bytes());
+        request.extend(if key.is_rsa() { RSA_SHA2_512 } else { 0 }.to_be_bytes());
         let answer = self.ask(&request)?;
         let mut rest = answer.strip_prefix(&[SIGN_RESPONSE]).ok_or(AgentError::Refused)?;
         Signature::try_from(string(&mut rest)?).map_err(|_| AgentError::Nonsense)

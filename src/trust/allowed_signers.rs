@@ -6,18 +6,23 @@
 //! because a manifest is signed by a key and not by a certificate; principals are plain names and patterns, because any
 //! principal counts here: one after `!`, and one that reads like an option, are no names.
 
-use super::keyring::Signer;
+use super::keyring::{Signer, has_second_key};
 use super::moment;
 use jiff::Timestamp;
 use ssh_key::PublicKey;
 
-/// Reads one line: principals, options, key type, key, comment.
-pub(super) fn signer(line: &str) -> Result<Signer, String> {
+/// Decodes one line: principals, options, key type, key, comment. Also returns the first rule for new input that it
+/// breaks.
+pub(super) fn signer(line: &str) -> Result<(Signer, Option<String>), String> {
+    if line.contains('\0') && line.starts_with('\u{fffd}') {
+        return Err("it is not UTF-8; save the list as UTF-8".into());
+    }
     let (name, rest) = field(line)?;
     if is_key_type(name) {
         return Err("it begins with the key; a name goes before it: 'ops@site ssh-ed25519 …'".into());
     }
-    let name = principals(name)?;
+    let mut objections: Vec<String> = principals(name).err().into_iter().collect();
+    let name = crate::foreign::line(name.trim_matches('"'));
     // As ssh-keygen does: what is not a key type is options.
     let (first, after_first) = field(rest)?;
     let (options, key) = if is_key_type(first) { (None, rest) } else { (Some(first), after_first) };
@@ -28,20 +33,23 @@ pub(super) fn signer(line: &str) -> Result<Signer, String> {
             None => "it has no key".into(),
         });
     }
-    let key = PublicKey::from_openssh(&format!("{key_type} {}", blob.trim()))
+    let key = PublicKey::from_openssh(&format!("{key_type} {}", blob.trim().replace('\t', " ")))
         .map_err(|error| format!("its key cannot be read ({error})"))?
         .key_data()
         .clone();
-    let mut signer = Signer { name: name.to_owned(), key, namespaces: None, valid_after: None, valid_before: None };
+    let mut signer = Signer { name, key, namespaces: None, valid_after: None, valid_before: None };
     if let Some(options) = options {
-        read_options(options, &mut signer)?;
+        read_options(options, &mut signer, &mut objections)?;
     }
     if let (Some(after), Some(before)) = (signer.valid_after, signer.valid_before)
         && before <= after
     {
         return Err("its 'valid-before' is not after its 'valid-after'".into());
     }
-    Ok(signer)
+    if has_second_key(line) {
+        objections.push("it holds several keys; write one signer per line (in YAML below '|', not '>')".into());
+    }
+    Ok((signer, objections.into_iter().next()))
 }
 
 /// Returns the principals of a line, as ssh-keygen has them; what cannot be a list of names is refused.
@@ -50,10 +58,6 @@ fn principals(field: &str) -> Result<&str, String> {
         Some(quoted) => quoted.strip_suffix('"').ok_or("its principals have a quote in the middle")?,
         None => field,
     };
-    // What editors and shells of Windows write at the beginning of a file.
-    if name.starts_with('\u{feff}') {
-        return Err("a byte order mark stands before it; save the list as UTF-8 without one".into());
-    }
     if name.contains(['\u{fffd}', '\0']) {
         return Err("it is not UTF-8; save the list as UTF-8".into());
     }
@@ -134,9 +138,9 @@ fn is_key_type(text: &str) -> bool {
     text.starts_with("ssh-") || text.starts_with("ecdsa-sha2-") || text.starts_with("sk-")
 }
 
-fn read_options(text: &str, signer: &mut Signer) -> Result<(), String> {
+fn read_options(text: &str, signer: &mut Signer, objections: &mut Vec<String>) -> Result<(), String> {
     if text.contains('\\') {
-        return Err(format!("'{}' has a backslash, which no name or time needs", text.escape_debug()));
+        objections.push(format!("'{}' has a backslash, which no name or time needs", text.escape_debug()));
     }
     for option in split_options(text) {
         let (name, value) = match option.split_once('=') {
@@ -153,15 +157,17 @@ fn read_options(text: &str, signer: &mut Signer) -> Result<(), String> {
         match name.to_ascii_lowercase().as_str() {
             "namespaces" => {
                 once(signer.namespaces.is_some())?;
-                signer.namespaces = Some(namespaces(quoted()?)?);
+                objections.extend(check_namespaces(quoted()?).err());
+                let patterns = quoted()?.split(',').map(str::trim).filter(|pattern| !pattern.is_empty());
+                signer.namespaces = Some(patterns.map(str::to_owned).collect());
             }
             "valid-after" => {
                 once(signer.valid_after.is_some())?;
-                signer.valid_after = Some(timestamp(quoted()?)?);
+                signer.valid_after = Some(timestamp(quoted()?, objections)?);
             }
             "valid-before" => {
                 once(signer.valid_before.is_some())?;
-                signer.valid_before = Some(timestamp(quoted()?)?);
+                signer.valid_before = Some(timestamp(quoted()?, objections)?);
             }
             "cert-authority" => return Err("a certificate authority does not sign manifests, only keys do".into()),
             _ => return Err(format!("'{}' is not an option", name.escape_debug())),
@@ -170,18 +176,17 @@ fn read_options(text: &str, signer: &mut Signer) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the patterns of `namespaces`. For ssh-keygen a blank belongs to the pattern, which then matches nothing.
-fn namespaces(list: &str) -> Result<Vec<String>, String> {
+/// Checks the patterns of `namespaces`. For ssh-keygen a blank belongs to the pattern, which then matches nothing.
+fn check_namespaces(list: &str) -> Result<(), String> {
     if list.chars().any(char::is_whitespace) {
         return Err(format!(
             "'{}' has a blank, which would belong to the name beside it; write \"git,quorate-manifest\"",
             list.escape_debug()
         ));
     }
-    let patterns: Vec<String> = list.split(',').filter(|pattern| !pattern.is_empty()).map(str::to_owned).collect();
-    match patterns.iter().any(|pattern| pattern.len() > MOST_PATTERN) {
+    match list.split(',').any(|pattern| pattern.len() > MOST_PATTERN) {
         true => Err(format!("one of its namespaces has more than {MOST_PATTERN} bytes")),
-        false => Ok(patterns),
+        false => Ok(()),
     }
 }
 
@@ -203,7 +208,7 @@ fn split_options(text: &str) -> Vec<&str> {
 }
 
 /// Reads `YYYYMMDD[HHMM[SS]]Z`.
-fn timestamp(text: &str) -> Result<Timestamp, String> {
+fn timestamp(text: &str, objections: &mut Vec<String>) -> Result<Timestamp, String> {
     let wrong = || format!("'{}' is not a time; write it like 20261122Z or 202611222000Z", text.escape_debug());
     let digits = text.strip_suffix('Z').unwrap_or(text);
     let padded = match digits.len() {
@@ -220,10 +225,11 @@ fn timestamp(text: &str) -> Result<Timestamp, String> {
     }
     let part = |range: std::ops::Range<usize>| &padded[range];
     let (date, time) = ([part(0..4), part(4..6), part(6..8)], [part(8..10), part(10..12), part(12..14)]);
-    moment::written(&format!("{}T{}Z", date.join("-"), time.join(":")))
-        // For ssh-keygen the first second of 1970 is no time at all, and what is before it a mistake.
-        .filter(|time| *time > Timestamp::UNIX_EPOCH && part(12..14) < "60")
-        .ok_or_else(wrong)
+    let read = moment::written(&format!("{}T{}Z", date.join("-"), time.join(":")));
+    let time = read.filter(|_| part(12..14) < "60").ok_or_else(wrong)?;
+    // For ssh-keygen the first second of 1970 is no time at all, and what is before it a mistake.
+    objections.extend((time <= Timestamp::UNIX_EPOCH).then(wrong));
+    Ok(time)
 }
 
 /// Returns a pattern list as OpenSSH reads it: one match allows, one match of a pattern after `!` forbids.

@@ -2,13 +2,16 @@
 //!
 //! `ssh-keygen -Y sign` writes one block; several signers append theirs. Between blocks there is white space and
 //! nothing else. A file that is damaged anywhere is refused as a whole: it is not the file that was signed.
-//! The lines inside a block may have any width, as for ssh-keygen; what ssh-keygen refuses (text before the first
-//! block, a mark that does not end its line) is refused here too.
+//! The lines inside a block may have any width, as for ssh-keygen. Line endings, indentation and a byte order mark
+//! do not matter either: mail, git and editors change them, and the signature does not cover them.
 //! For FIDO2 keys the flags and counter at the end of the signature are read here, because the signature also
 //! verifies when the key was not touched.
 
 use super::armour;
 use crate::foreign;
+use crate::yaml::Rules;
+use ring::signature::{RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_2048_8192_SHA512, RsaPublicKeyComponents};
+use ssh_key::public::RsaPublicKey;
 use ssh_key::{Algorithm, EcdsaCurve, HashAlg, LineEnding, SshSig};
 
 /// A block has some 400 bytes; sixteen signers is more than any policy asks for.
@@ -66,15 +69,6 @@ pub enum EnvelopeError {
         /// Counted from 1.
         line: usize,
     },
-    /// A mark ends as Windows ends lines.
-    #[error(
-        "line {line} ends in a carriage return, as Windows ends lines, and ssh-keygen reads no such file; deliver it \
-         as it was signed (in git: '*.sig -text'), or repair it with \"sed -i 's/\\r$//'\""
-    )]
-    CarriageReturn {
-        /// Counted from 1.
-        line: usize,
-    },
     /// A block has no end.
     #[error("signature {block} has no end: the file was cut off; deliver it again, or sign again")]
     Truncated {
@@ -112,32 +106,33 @@ impl Envelope {
     /// # Errors
     /// The first thing that makes the file unfit.
     pub fn read_all(text: &str) -> Result<Vec<Envelope>, EnvelopeError> {
+        Self::read_by(Rules::New, text)
+    }
+
+    pub(super) fn read_by(rules: Rules, text: &str) -> Result<Vec<Envelope>, EnvelopeError> {
         if text.len() > MOST_BYTES {
             return Err(EnvelopeError::TooLarge(text.len()));
         }
+        let text = text.replace('\u{feff}', "").replace("\r\n", "\n");
         if text.trim().is_empty() {
             return Err(EnvelopeError::Empty);
         }
         let mut envelopes = Vec::new();
         let mut open: Option<String> = None;
-        for (at, line) in text.split('\n').enumerate() {
+        for (at, line) in text.split(['\n', '\r']).map(str::trim).enumerate() {
             let block = envelopes.len() + 1;
             open = match open {
-                // ssh-keygen wants a file to begin with the mark, and does not look at what follows the first block.
-                None if line.trim().is_empty() && !envelopes.is_empty() => None,
+                None if line.is_empty() => None,
                 None if line == BEGIN => Some(String::new()),
-                None if line.trim_end() == BEGIN && line.ends_with('\r') => {
-                    return Err(EnvelopeError::CarriageReturn { line: at + 1 });
-                }
                 None => return Err(EnvelopeError::Stray { line: at + 1 }),
-                Some(body) if line.trim_end() == END => {
-                    envelopes.push(Envelope::decoded(&body, block)?);
+                Some(body) if line == END => {
+                    envelopes.push(Envelope::decoded(&body, block, rules)?);
                     if envelopes.len() > MOST_BLOCKS {
                         return Err(EnvelopeError::TooMany);
                     }
                     None
                 }
-                Some(_) if line.trim_end() == BEGIN => return Err(EnvelopeError::Truncated { block }),
+                Some(_) if line == BEGIN => return Err(EnvelopeError::Truncated { block }),
                 Some(body) => Some(body + line + "\n"),
             };
         }
@@ -147,11 +142,14 @@ impl Envelope {
         }
     }
 
-    fn decoded(body: &str, block: usize) -> Result<Envelope, EnvelopeError> {
+    fn decoded(body: &str, block: usize, rules: Rules) -> Result<Envelope, EnvelopeError> {
         let armoured = armour::rewrapped(LABEL, body);
         let damaged = |why| EnvelopeError::Damaged { block, why };
         let signature = SshSig::from_pem(&armoured).map_err(|error| damaged(foreign::line(&error.to_string())))?;
         let envelope = Envelope { signature };
+        if rules == Rules::Stored {
+            return Ok(envelope);
+        }
         // The decoder takes zeros for what is missing at the end and does not look at every inner length; ssh-keygen
         // does. There is one way to write a signature, and what is written in another is not taken for it.
         let again = envelope.to_text().map_err(|error| damaged(foreign::line(&error.to_string())))?;
@@ -198,21 +196,43 @@ impl Envelope {
         self.signature.namespace()
     }
 
-    /// Returns the algorithm, if it is one of those that count: no RSA (RUSTSEC-2023-0071 has no fixed release).
-    pub fn algorithm(&self) -> Result<Algorithm, Algorithm> {
+    /// Returns the algorithm if it is supported, or else its name.
+    pub fn algorithm(&self) -> Result<Algorithm, String> {
         match self.key().algorithm() {
             good @ (Algorithm::Ed25519
             | Algorithm::Ecdsa { curve: EcdsaCurve::NistP256 }
             | Algorithm::SkEd25519
             | Algorithm::SkEcdsaSha2NistP256) => Ok(good),
-            other => Err(other),
+            other => match self.key().rsa().map(bits) {
+                Some(2048..=8192) => Ok(other),
+                Some(bits) => Err(format!("{other} with {bits} bits")),
+                None => Err(other.to_string()),
+            },
         }
     }
 
     /// Returns whether it is a signature of exactly these bytes.
     pub fn covers(&self, bytes: &[u8]) -> bool {
+        if let Some(key) = self.key().rsa() {
+            return self.verify_rsa(key, bytes).is_some();
+        }
         let key = ssh_key::PublicKey::from(self.key().clone());
         key.verify(self.namespace(), bytes, &self.signature).is_ok()
+    }
+
+    /// Verifies with ring: ssh-key would use the `rsa` crate, which has an open advisory (RUSTSEC-2023-0071).
+    fn verify_rsa(&self, key: &RsaPublicKey, bytes: &[u8]) -> Option<()> {
+        let scheme = match self.signature.algorithm() {
+            Algorithm::Rsa { hash: Some(HashAlg::Sha256) } => &RSA_PKCS1_2048_8192_SHA256,
+            Algorithm::Rsa { hash: Some(HashAlg::Sha512) } => &RSA_PKCS1_2048_8192_SHA512,
+            _ => return None,
+        };
+        let data = SshSig::signed_data(self.namespace(), self.signature.hash_alg(), bytes).ok()?;
+        let key = RsaPublicKeyComponents { n: key.n.as_positive_bytes()?, e: key.e.as_positive_bytes()? };
+        // Some agents leave out leading zeros (RFC 8332 §3).
+        let mut signature = vec![0; key.n.len().checked_sub(self.signature.signature_bytes().len())?];
+        signature.extend(self.signature.signature_bytes());
+        key.verify(scheme, &data, &signature).ok()
     }
 
     /// Returns what the key says of the person in front of it; meaningful once [`Self::covers`] holds.
@@ -228,4 +248,10 @@ impl Envelope {
             (true, true) => Presence::UserVerified,
         }
     }
+}
+
+/// Returns the length of the modulus.
+fn bits(key: &RsaPublicKey) -> usize {
+    let modulus = key.n.as_positive_bytes().unwrap_or_default();
+    modulus.first().map_or(0, |first| modulus.len() * 8 - first.leading_zeros() as usize)
 }

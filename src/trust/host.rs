@@ -3,7 +3,7 @@
 
 use super::Purpose;
 use super::clock::Clock;
-use super::keyring::Keyring;
+use super::keyring::{self, Keyring};
 use super::policy::{self, Policy};
 use super::rollback::Restart;
 use super::rotation::{self, Root, RotationError};
@@ -16,9 +16,6 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
-
-/// A list of signers or a policy larger than this is a mistake (1 MiB).
-const MOST_TRUST_BYTES: u64 = 1 << 20;
 
 /// A file that is there and cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -64,9 +61,10 @@ fn image_root(paths: &Paths) -> Result<Root, ImageError> {
             .map_err(|findings| ImageError::Policy(Box::new(findings)))?,
         None => Policy::default(),
     };
-    let keyring = Keyring::parse(&text(&paths.allowed_signers())?.unwrap_or_default(), policy);
+    let signers = bytes(&paths.allowed_signers(), keyring::MOST_BYTES)?.unwrap_or_default();
+    let keyring = Keyring::parse(&String::from_utf8_lossy(&signers), policy);
     let restart = policy.restart.map(|at| Restart { version: policy.version, at });
-    Ok(Root { version: policy.version, digest: None, keyring, restart })
+    Ok(Root { version: policy.version, digest: None, keyring, restart, unread: None })
 }
 
 /// The roots that this host trusts, and those that it trusted before.
@@ -103,9 +101,9 @@ pub fn roots(paths: &Paths) -> Result<Roots, ImageError> {
     let mut roots = Roots { earlier: Vec::new(), current: image_root(paths)? };
     loop {
         let file = trust_file(paths, roots.current.version + 1);
-        let Some(content) = text(&file)? else { return Ok(roots) };
+        let Some(content) = bytes(&file, keyring::MOST_BYTES)? else { return Ok(roots) };
         let signature = text(&beside(&file))?.unwrap_or_default();
-        let next = rotation::succeed(&roots.current, content.as_bytes(), &signature, Purpose::InForce)
+        let next = rotation::succeed(&roots.current, &content, &signature, Purpose::InForce)
             .map_err(|source| ImageError::Rotation { path: file, source: Box::new(source) })?;
         roots.advance(next);
     }
@@ -182,6 +180,29 @@ pub fn image_id(paths: &Paths) -> Result<Option<String>, ImageError> {
     Ok(os_release(paths)?.and_then(|release| ImageVersion::id_of_os_release(&release)))
 }
 
+/// Reads the image's own name and the names of the kernels on the boot partition. A host without one has none.
+///
+/// # Errors
+/// Why they cannot be listed.
+pub fn kernels(paths: &Paths) -> Result<(String, Vec<String>), String> {
+    let id = image_id(paths).map_err(|error| error.to_string())?;
+    let id = id.ok_or("os-release has no IMAGE_ID")?;
+    let mut names = Vec::new();
+    // Where systemd mounts it: one of the two.
+    for place in paths.kernels() {
+        let entries = match std::fs::read_dir(&place) {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
+            Err(error) => return Err(format!("cannot read '{}': {error}", place.display())),
+        };
+        for entry in entries {
+            let entry = entry.map_err(|error| format!("cannot read '{}': {error}", place.display()))?;
+            names.push(entry.file_name().to_string_lossy().into_owned());
+        }
+    }
+    Ok((id, names))
+}
+
 fn os_release(paths: &Paths) -> Result<Option<String>, ImageError> {
     match text(&paths.os_release())? {
         Some(release) => Ok(Some(release)),
@@ -212,7 +233,7 @@ fn floor(paths: &Paths, system: Timestamp) -> Clock {
 
 /// Returns the text of a small file; `None` where there is none.
 pub(super) fn text(path: &Path) -> Result<Option<String>, ReadError> {
-    let Some(bytes) = bytes(path, MOST_TRUST_BYTES)? else { return Ok(None) };
+    let Some(bytes) = bytes(path, keyring::MOST_BYTES)? else { return Ok(None) };
     String::from_utf8(bytes).map(Some).map_err(|_| ReadError::NotText(path.to_owned()))
 }
 

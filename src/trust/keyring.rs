@@ -8,10 +8,20 @@ use super::Purpose;
 use super::allowed_signers::{allows, signer};
 use super::envelope::{Envelope, Presence};
 use super::policy::Policy;
+use crate::yaml::Rules;
 use jiff::Timestamp;
 use ssh_key::HashAlg;
 use ssh_key::public::KeyData;
 use std::collections::BTreeMap;
+
+/// The largest list of signers that is read (1 MiB).
+pub const MOST_BYTES: u64 = 1 << 20;
+
+/// Returns whether `text` holds more than one SSH or age public key. Parsers take the second for a comment.
+pub fn has_second_key(text: &str) -> bool {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"+/".contains(letter));
+    words.filter(|word| word.len() >= 60 && (word.starts_with("AAAA") || word.starts_with("age1"))).count() > 1
+}
 
 /// One usable line of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +38,8 @@ pub struct Signer {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Keyring {
     signers: Vec<Signer>,
+    /// Lines that break a rule for new input. They still vouch for what was accepted before that rule.
+    objected: Vec<Signer>,
     spoiled: Vec<String>,
     policy: Policy,
 }
@@ -63,7 +75,7 @@ pub enum Rejection {
     },
     /// The key is of a kind that does not count.
     #[error(
-        "keys of type {algorithm} are not supported; sign with an Ed25519 or ECDSA P-256 key, also on a FIDO2 token"
+        "keys of type {algorithm} are not supported; sign with Ed25519, ECDSA P-256, or RSA with 2048 to 8192 bits"
     )]
     Algorithm {
         /// Of the key.
@@ -138,19 +150,32 @@ impl Keyring {
     /// Reads a list of allowed signers. Lines that are not understood completely are left out and told by
     /// [`Self::spoiled`].
     pub fn parse(text: &str, policy: Policy) -> Self {
-        let mut keyring = Self { signers: Vec::new(), spoiled: Vec::new(), policy };
+        Self::parse_by(Rules::New, text, policy)
+    }
+
+    pub(super) fn parse_by(rules: Rules, text: &str, policy: Policy) -> Self {
+        let mut keyring = Self { signers: Vec::new(), objected: Vec::new(), spoiled: Vec::new(), policy };
         for (at, line) in text.lines().enumerate() {
-            // ssh-keygen takes a line with a byte order mark for a principal of that name; here it spoils the line.
-            let line = line.trim_start_matches([' ', '\t']).trim_end_matches([' ', '\t', '\r']);
+            let line = line.trim_matches(['\u{feff}', ' ', '\t', '\r']);
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
             match signer(line) {
-                Ok(signer) => keyring.signers.push(signer),
+                Ok((signer, Some(why))) if rules == Rules::New => {
+                    keyring.objected.push(signer);
+                    keyring.spoiled.push(format!("line {} is not used: {why}", at + 1));
+                }
+                Ok((signer, _)) => keyring.signers.push(signer),
                 Err(why) => keyring.spoiled.push(format!("line {} is not used: {why}", at + 1)),
             }
         }
         keyring
+    }
+
+    /// Returns the lines that count for `purpose`.
+    pub(super) fn counting(&self, purpose: Purpose<'_>) -> impl Iterator<Item = &Signer> {
+        let objected = if purpose == Purpose::InForce { self.objected.as_slice() } else { &[] };
+        self.signers.iter().chain(objected)
     }
 
     /// Returns whether no key is trusted.
@@ -207,7 +232,7 @@ impl Keyring {
     ) -> Result<String, Rejection> {
         let fingerprint = envelope.fingerprint();
         if let Err(algorithm) = envelope.algorithm() {
-            return Err(Rejection::Algorithm { algorithm: algorithm.to_string() });
+            return Err(Rejection::Algorithm { algorithm });
         }
         if envelope.namespace() != wanted {
             let found = envelope.namespace().to_owned();
@@ -216,7 +241,7 @@ impl Keyring {
         // A key may stand on several lines; one that lets it sign is enough, as for ssh-keygen.
         let mut refused = Rejection::UnknownKey { fingerprint: fingerprint.clone() };
         let mut name = None;
-        for signer in self.signers.iter().filter(|signer| signer.key == *envelope.key()) {
+        for signer in self.counting(purpose).filter(|signer| signer.key == *envelope.key()) {
             match signer.may_sign(&fingerprint, wanted, purpose) {
                 Ok(()) => name = name.or(Some(&signer.name)),
                 Err(rejection) => refused = rejection,

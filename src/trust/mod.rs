@@ -24,6 +24,7 @@ pub mod signing;
 #[cfg(target_os = "linux")]
 pub mod store;
 
+use crate::yaml::Rules;
 use clock::Clock;
 use envelope::{Envelope, EnvelopeError};
 use keyring::{Keyring, Rejection};
@@ -78,6 +79,15 @@ pub enum Purpose<'a> {
     InForce,
 }
 
+impl Purpose<'_> {
+    fn rules(self) -> Rules {
+        match self {
+            Purpose::NewInput(_) => Rules::New,
+            Purpose::InForce => Rules::Stored,
+        }
+    }
+}
+
 /// The reason why bytes did not get their seal.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TrustError {
@@ -115,7 +125,7 @@ pub fn verify(
     keyring: &Keyring,
     purpose: Purpose<'_>,
 ) -> Result<Signed, TrustError> {
-    let envelopes = Envelope::read_all(signature_text).map_err(TrustError::Envelope)?;
+    let envelopes = Envelope::read_by(purpose.rules(), signature_text).map_err(TrustError::Envelope)?;
     seal(bytes, &envelopes, keyring, MANIFEST_NAMESPACE, purpose)
 }
 
@@ -127,7 +137,7 @@ fn seal(
     namespace: &'static str,
     purpose: Purpose<'_>,
 ) -> Result<Signed, TrustError> {
-    if keyring.is_empty() {
+    if keyring.counting(purpose).next().is_none() {
         return Err(TrustError::NobodyTrusted(keyring.spoiled().to_vec()));
     }
     let tally = keyring.tally(&bytes, envelopes, namespace, purpose);

@@ -4,7 +4,7 @@ use crate::ident::Generation;
 use crate::yaml::finding::{Finding, Findings, Weight};
 use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Read, Reader};
-use crate::yaml::{self, Value};
+use crate::yaml::{self, Rules, Value};
 
 object! {
     /// The number of signatures that a manifest needs, and their quality.
@@ -53,7 +53,8 @@ impl Default for Policy {
 /// # Errors
 /// Everything that is wrong: a policy that cannot be read is never taken for a weaker one.
 pub fn parse(file: &str, text: &str) -> Result<Policy, Findings> {
-    let node = yaml::document(text).map_err(|fault| {
+    // It is installed already when a host reads it, and may be older than this program.
+    let node = yaml::document_by(Rules::Stored, text).map_err(|fault| {
         let yaml::Fault { place, rule, what, why, instead } = fault;
         let (weight, field, related) = (Weight::Invalid, String::new(), Vec::new());
         Findings::new(file, text, vec![Finding { weight, rule, field, place, what, why, instead, related }])
@@ -61,11 +62,11 @@ pub fn parse(file: &str, text: &str) -> Result<Policy, Findings> {
     if node.value == Value::Null {
         return Ok(Policy::default());
     }
-    let mut reader = Reader::default();
+    let mut reader = Reader::new(Rules::Stored);
     let document = PolicyDocument::read(&node, &mut reader);
     let findings = reader.into_findings();
     match document {
-        Some(document) if findings.is_empty() => Ok(Policy {
+        Some(document) if findings.iter().all(is_harmless) => Ok(Policy {
             threshold: document.threshold.map_or(1, |written| usize::try_from(written.value.number).unwrap_or(1)),
             user_verification: document.user_verification.is_some_and(|written| written.value),
             version: document.version.map_or(1, |written| written.value.number),
@@ -73,6 +74,11 @@ pub fn parse(file: &str, text: &str) -> Result<Policy, Findings> {
         }),
         _ => Err(Findings::new(file, text, findings)),
     }
+}
+
+/// Returns whether a finding leaves no doubt about the policy. A threshold without a value is not taken for 1.
+pub(super) fn is_harmless(finding: &Finding) -> bool {
+    finding.weight == Weight::Warning && finding.rule != "no-value"
 }
 
 #[cfg(test)]
@@ -85,9 +91,7 @@ mod tests {
         let strict = Policy { threshold: 2, user_verification: true, version: 3, restart: Some(Generation(60)) };
         let written = "threshold: 2\nuserVerification: true\nversion: 3\nrestartGenerationsAt: 60\n";
         assert_eq!(parse("policy.yaml", written), Ok(strict));
-        for bad in
-            ["threshold: 0", "threshold: 17", "treshold: 2", "threshold: '2'", "[]", "threshold: 2\nthreshold: 1"]
-        {
+        for bad in ["threshold: 0", "threshold: 17", "treshold: 2", "threshold:", "[]", "threshold: 2\nthreshold: 1"] {
             assert!(parse("policy.yaml", bad).is_err(), "{bad}");
         }
     }

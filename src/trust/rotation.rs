@@ -9,14 +9,14 @@
 
 use super::envelope::{Envelope, EnvelopeError};
 use super::keyring::Keyring;
-use super::policy::{Policy, ThresholdBounds};
+use super::policy::{Policy, ThresholdBounds, is_harmless};
 use super::rollback::{GenerationBounds, Restart};
 use super::{Purpose, TRUST_NAMESPACE, TrustError, seal};
 use crate::ident::{Digest, Generation};
-use crate::yaml;
 use crate::yaml::finding::{Finding, Findings, Weight};
 use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Read, Reader, Scalar};
+use crate::yaml::{self, Rules};
 
 /// The signers to trust, with the version of that statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +29,8 @@ pub struct Root {
     pub keyring: Keyring,
     /// The latest restart of the generations, of this version or one before it.
     pub restart: Option<Restart>,
+    /// What this version cannot read in a trust file that a later one stored. It may be a restriction.
+    pub unread: Option<String>,
 }
 
 object! {
@@ -58,7 +60,7 @@ impl Scalar for RootKind {
     const EXAMPLE: &'static str = "TrustRoot";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        if text == Self::EXAMPLE { Ok(Self) } else { Err(String::new()) }
+        if text.eq_ignore_ascii_case(Self::EXAMPLE) { Ok(Self) } else { Err(String::new()) }
     }
 
     fn words() -> &'static [&'static str] {
@@ -142,10 +144,10 @@ pub enum RotationError {
 /// # Errors
 /// Names the rule it breaks. An old version is named before its missing signatures.
 pub fn succeed(current: &Root, bytes: &[u8], signature: &str, purpose: Purpose<'_>) -> Result<Root, RotationError> {
-    let envelopes = Envelope::read_all(signature).map_err(RotationError::Envelope)?;
+    let envelopes = Envelope::read_by(purpose.rules(), signature).map_err(RotationError::Envelope)?;
     let sealed = seal(bytes.to_vec(), &envelopes, &current.keyring, TRUST_NAMESPACE, purpose)
         .map_err(|error| RotationError::Old(current.version, error))?;
-    let mut next = parse("trust.yaml", sealed.bytes.get())?;
+    let mut next = read(purpose.rules(), "trust.yaml", sealed.bytes.get())?;
     if next.version <= current.version {
         return Err(RotationError::Older { offered: next.version, current: current.version });
     }
@@ -167,16 +169,23 @@ pub fn succeed(current: &Root, bytes: &[u8], signature: &str, purpose: Purpose<'
 /// # Errors
 /// Everything that is wrong with it.
 pub fn parse(file: &str, bytes: &[u8]) -> Result<Root, RotationError> {
+    read(Rules::New, file, bytes)
+}
+
+fn read(rules: Rules, file: &str, bytes: &[u8]) -> Result<Root, RotationError> {
     let text = String::from_utf8_lossy(bytes);
     let invalid = |list| RotationError::Invalid(Findings::new(file, &text, list));
-    let node = yaml::document(&text).map_err(|fault| {
+    let node = yaml::document_by(rules, &text).map_err(|fault| {
         let yaml::Fault { place, rule, what, why, instead } = fault;
         let (weight, field, related) = (Weight::Invalid, String::new(), Vec::new());
         invalid(vec![Finding { weight, rule, field, place, what, why, instead, related }])
     })?;
-    let mut reader = Reader::default();
+    let mut reader = Reader::new(rules);
     let document = RootDocument::read(&node, &mut reader);
-    let findings = reader.into_findings();
+    let findings = reader.into_findings().into_iter().filter(|finding| !is_harmless(finding));
+    let findings = findings.map(|finding| Finding { weight: Weight::Invalid, ..finding });
+    let (unknown, findings): (Vec<_>, Vec<_>) =
+        findings.partition(|finding| rules == Rules::Stored && finding.rule == "unknown-key");
     let Some(RootDocument {
         version: Some(version),
         signers: Some(signers),
@@ -193,25 +202,24 @@ pub fn parse(file: &str, bytes: &[u8]) -> Result<Root, RotationError> {
         user_verification: user_verification.is_some_and(|written| written.value),
         ..Policy::default()
     };
-    let keyring = Keyring::parse(&signers.value.0, policy);
-    match keyring.spoiled() {
-        [] => {
-            let version = version.value.number;
-            let restart = restart.map(|written| Restart { version, at: Generation(written.value.number) });
-            Ok(Root { version, digest: Some(Digest::of(bytes)), keyring, restart })
-        }
-        spoiled => Err(RotationError::Spoiled(spoiled.join("; "))),
+    let keyring = Keyring::parse_by(rules, &signers.value.0, policy);
+    if rules == Rules::New && !keyring.spoiled().is_empty() {
+        return Err(RotationError::Spoiled(keyring.spoiled().join("; ")));
     }
+    let version = version.value.number;
+    let restart = restart.map(|written| Restart { version, at: Generation(written.value.number) });
+    let unread = unknown.into_iter().next().map(|finding| finding.what);
+    Ok(Root { version, digest: Some(Digest::of(bytes)), keyring, restart, unread })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trust::tests::{key, line, sign};
+    use crate::trust::tests::{at, key, line, sign};
 
     fn image() -> Root {
         let keyring = Keyring::parse(&line(&key(1), "old", ""), Policy::default());
-        Root { version: 1, digest: None, keyring, restart: None }
+        Root { version: 1, digest: None, keyring, restart: None, unread: None }
     }
 
     fn file(version: u64, seed: u8) -> String {
@@ -221,15 +229,17 @@ mod tests {
     fn offered(text: &str, signers: &[u8]) -> Result<u64, String> {
         let signature: String =
             signers.iter().map(|seed| sign(&key(*seed), TRUST_NAMESPACE, text.as_bytes())).collect();
-        succeed(&image(), text.as_bytes(), &signature, Purpose::InForce).map(|root| root.version).map_err(|error| {
-            let mut text = error.to_string();
-            let mut cause = std::error::Error::source(&error);
-            while let Some(next) = cause {
-                text += &format!(": {next}");
-                cause = next.source();
-            }
-            text
-        })
+        succeed(&image(), text.as_bytes(), &signature, Purpose::NewInput(&at("2026-11-22T21:00:00Z")))
+            .map(|root| root.version)
+            .map_err(|error| {
+                let mut text = error.to_string();
+                let mut cause = std::error::Error::source(&error);
+                while let Some(next) = cause {
+                    text += &format!(": {next}");
+                    cause = next.source();
+                }
+                text
+            })
     }
 
     #[test]

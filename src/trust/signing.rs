@@ -1,4 +1,4 @@
-//! Making signatures, on the administrator's workstation: with a key file, or with a key that ssh-agent holds.
+//! Making signatures, on the administrator's workstation: with a key file, through ssh-agent, or through ssh-keygen.
 //!
 //! What is signed is what `ssh-keygen -Y sign -n quorate-manifest` signs, so that either program can verify the other.
 //! No private key is ever written, shown or kept.
@@ -6,8 +6,12 @@
 use super::agent::{Agent, AgentError};
 use super::armour;
 use super::envelope::Envelope;
+use crate::foreign;
 use ssh_key::public::KeyData;
-use ssh_key::{HashAlg, PrivateKey, PublicKey, SshSig};
+use ssh_key::{Algorithm, EcdsaCurve, HashAlg, PrivateKey, PublicKey, SshSig};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use zeroize::Zeroizing;
 
 /// Of OpenSSH's own format of private keys.
@@ -20,25 +24,32 @@ pub enum Key {
     File(Box<PrivateKey>),
     /// Held by ssh-agent: encrypted on disk, or on a token.
     Agent(Agent, Box<KeyData>),
+    /// In a file that ssh-keygen signs with: it asks for a passphrase, talks to tokens, and reads RSA and PEM keys.
+    Keygen(PathBuf),
 }
 
 /// The reason why no signature was made.
 #[derive(Debug, thiserror::Error)]
 pub enum SigningError {
     /// The text is no key.
-    #[error(
-        "it is no OpenSSH key; give the private key, or its '.pub' if ssh-agent holds the private one ('ssh-keygen -p -f \
-         KEY' turns a PEM key into an OpenSSH key)"
-    )]
+    #[error("it is no OpenSSH key; give the private key, or its '.pub' if ssh-agent holds the private one")]
     NotAKey,
-    /// The private key is encrypted and ssh-agent does not hold it.
-    #[error("it is protected by a passphrase; load it into ssh-agent with 'ssh-add', then sign again")]
-    Encrypted(#[source] Option<AgentError>),
+    /// The file holds several keys.
+    #[error("it holds several keys; give a file with only the key that shall sign")]
+    Several,
+    /// ssh-keygen cannot be run.
+    #[error("this key needs ssh-keygen; install the OpenSSH client, or load the key into ssh-agent")]
+    NoKeygen(#[source] io::Error),
+    /// ssh-keygen made no signature.
+    #[error("ssh-keygen did not sign ({0}); without a terminal for a passphrase, load the key with 'ssh-add' first")]
+    Keygen(String),
     /// The private key is on a token and ssh-agent does not hold it.
     #[error("ssh-agent has to sign with it; load it with 'ssh-add', then sign again")]
     Agent(#[source] AgentError),
     /// The key is of a kind that no host accepts.
-    #[error("keys of type {0} are not supported; use an Ed25519 or ECDSA P-256 key: 'ssh-keygen -t ed25519'")]
+    #[error(
+        "keys of type {0} are not supported; use Ed25519, ECDSA P-256, or RSA with 2048 to 8192 bits: 'ssh-keygen -t ed25519'"
+    )]
     Algorithm(String),
     /// The signature could not be computed.
     #[error("the signature could not be made")]
@@ -49,28 +60,35 @@ pub enum SigningError {
 }
 
 impl Key {
-    /// Reads a private key, or finds the private key of a public one in ssh-agent.
+    /// Chooses how to sign with the key in the file `path`, whose content is `text`.
     ///
     /// # Errors
-    /// When the text is no key, or no agent or file here can sign with it.
-    pub fn from_text(text: &str) -> Result<Self, SigningError> {
-        if let Ok(public) = PublicKey::from_openssh(text.trim()) {
-            let key = public.key_data().clone();
-            return held(&key).map(|agent| Key::Agent(agent, Box::new(key))).map_err(SigningError::Agent);
+    /// When the text is not one key, or is a public key whose private key is out of reach.
+    pub fn open(path: &Path, text: &str) -> Result<Self, SigningError> {
+        let text = text.trim_start_matches('\u{feff}').trim();
+        let in_agent = |key: &KeyData| held(key).map(|agent| Key::Agent(agent, Box::new(key.clone())));
+        if let Ok(public) = PublicKey::from_openssh(text) {
+            if super::keyring::has_second_key(text) {
+                return Err(SigningError::Several);
+            }
+            return in_agent(public.key_data()).map_err(SigningError::Agent);
         }
-        let body = armour::body(LABEL, text).ok_or(SigningError::NotAKey)?;
-        let text = Zeroizing::new(armour::rewrapped(LABEL, body));
-        let private = PrivateKey::from_openssh(text.as_str()).map_err(|_| unreadable(&text))?;
-        let key = private.public_key().key_data().clone();
-        if private.is_encrypted() {
-            return held(&key)
-                .map(|agent| Key::Agent(agent, Box::new(key)))
-                .map_err(|error| SigningError::Encrypted(Some(error)));
+        match text.matches("PRIVATE KEY-----").count() {
+            0 | 1 => return Err(SigningError::NotAKey),
+            2 => {}
+            _ => return Err(SigningError::Several),
         }
-        if key.is_sk_ed25519() || key.is_sk_ecdsa_p256() {
-            return held(&key).map(|agent| Key::Agent(agent, Box::new(key))).map_err(SigningError::Agent);
+        let armoured = armour::body(LABEL, text).map(|body| Zeroizing::new(armour::rewrapped(LABEL, body)));
+        let keygen = Key::Keygen(path.to_owned());
+        let Some(private) = armoured.and_then(|text| PrivateKey::from_openssh(text.as_str()).ok()) else {
+            return Ok(keygen);
+        };
+        let built_in =
+            matches!(private.algorithm(), Algorithm::Ed25519 | Algorithm::Ecdsa { curve: EcdsaCurve::NistP256 });
+        if built_in && !private.is_encrypted() {
+            return Ok(Key::File(Box::new(private)));
         }
-        Ok(Key::File(Box::new(private)))
+        Ok(in_agent(private.public_key().key_data()).unwrap_or(keygen))
     }
 
     /// Signs `bytes` for `namespace`.
@@ -78,27 +96,40 @@ impl Key {
     /// # Errors
     /// When the key is of a kind that does not count, or the signature cannot be made.
     pub fn sign(&mut self, namespace: &str, bytes: &[u8]) -> Result<Envelope, SigningError> {
-        let signature = match self {
-            Key::File(private) => SshSig::sign(private.as_ref(), namespace, HashAlg::Sha512, bytes)
-                .map_err(|_| SigningError::Algorithm(private.algorithm().to_string()))?,
+        let envelope = match self {
+            Key::File(private) => Envelope::new(
+                SshSig::sign(private.as_ref(), namespace, HashAlg::Sha512, bytes).map_err(SigningError::Sign)?,
+            ),
             Key::Agent(agent, key) => {
                 let data = SshSig::signed_data(namespace, HashAlg::Sha512, bytes).map_err(SigningError::Sign)?;
                 let signature = agent.sign(key, &data).map_err(SigningError::Agent)?;
-                SshSig::new(key.as_ref().clone(), namespace, HashAlg::Sha512, signature).map_err(SigningError::Sign)?
+                let signature = SshSig::new(key.as_ref().clone(), namespace, HashAlg::Sha512, signature);
+                Envelope::new(signature.map_err(SigningError::Sign)?)
             }
+            Key::Keygen(path) => by_keygen(path, namespace, bytes)?,
         };
-        let envelope = Envelope::new(signature);
-        envelope.algorithm().map_err(|algorithm| SigningError::Algorithm(algorithm.to_string()))?;
+        envelope.algorithm().map_err(SigningError::Algorithm)?;
         if envelope.covers(bytes) { Ok(envelope) } else { Err(SigningError::Faulty) }
     }
 }
 
-/// Returns why a private key cannot be read: it may be of a kind that the library does not know.
-fn unreadable(text: &str) -> SigningError {
-    let bytes = Zeroizing::new(pem::parse(text).map(pem::Pem::into_contents).unwrap_or_default());
-    let is = |kind: &&&str| bytes.windows(kind.len()).any(|window| window == kind.as_bytes());
-    let kind = ["ecdsa-sha2-nistp521", "ssh-dss"].iter().find(is);
-    kind.map_or(SigningError::NotAKey, |kind| SigningError::Algorithm((*kind).to_owned()))
+fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, SigningError> {
+    let mut command = Command::new("ssh-keygen");
+    command.args(["-q", "-Y", "sign", "-n", namespace, "-f"]).arg(key);
+    // With a pipe as input and DISPLAY set, it would start a graphical prompt that may not be installed.
+    if std::env::var_os("SSH_ASKPASS").is_none() {
+        command.env("SSH_ASKPASS_REQUIRE", "never");
+    }
+    // Its standard error is ours: it asks there for a touch of the token, and names the cause of a failure.
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(SigningError::NoKeygen)?;
+    let written = child.stdin.take().map(|mut input| input.write_all(bytes));
+    let output = child.wait_with_output().map_err(SigningError::NoKeygen)?;
+    if !output.status.success() {
+        return Err(SigningError::Keygen(output.status.to_string()));
+    }
+    written.transpose().map_err(|error| SigningError::Keygen(foreign::line(&error.to_string())))?;
+    let envelopes = Envelope::read_all(&String::from_utf8_lossy(&output.stdout));
+    envelopes.ok().and_then(|mut envelopes| envelopes.pop()).ok_or(SigningError::Faulty)
 }
 
 fn held(key: &KeyData) -> Result<Agent, AgentError> {

@@ -18,6 +18,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// Well above the largest manifest that any release accepts (16 MiB).
+const MOST_STORED_BYTES: u64 = 16 << 20;
 const MANIFEST: &str = "manifest.yaml";
 const SIGNATURE: &str = "manifest.yaml.sig";
 const RECORD: &str = "accepted.json";
@@ -35,7 +37,7 @@ pub struct Stored {
 
 /// The high-water mark as it lies on disk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 struct MarkFile {
     cluster_id: ClusterId,
     generation: Generation,
@@ -134,7 +136,7 @@ fn name(HighWater { generation, digest, .. }: &HighWater) -> String {
 
 /// Returns what one directory of the store holds.
 fn stored(directory: &Path) -> Result<Option<Stored>, StoreError> {
-    let Some(manifest) = bytes(&directory.join(MANIFEST), u64::MAX)? else { return Ok(None) };
+    let Some(manifest) = bytes(&directory.join(MANIFEST), MOST_STORED_BYTES)? else { return Ok(None) };
     let most = u64::try_from(envelope::MOST_BYTES).unwrap_or(u64::MAX);
     let signature = bytes(&directory.join(SIGNATURE), most)?.unwrap_or_default();
     let record = text(&directory.join(RECORD)).ok().flatten().and_then(|text| serde_json::from_str(&text).ok());
@@ -148,7 +150,7 @@ fn stored(directory: &Path) -> Result<Option<Stored>, StoreError> {
 pub fn high_water(paths: &Paths) -> Result<Option<Mark>, StoreError> {
     let path = paths.ratchet();
     let Some(text) = text(&path)? else { return Ok(None) };
-    let file = serde_json::from_str(&text);
+    let file = crate::record::read(text.as_bytes());
     let MarkFile { cluster_id, generation, digest, trust_version } =
         file.map_err(|source| StoreError::Mark { path, manifests: paths.manifests(), source })?;
     Ok(Some(Mark { highest: HighWater { cluster_id, generation, digest }, trust_version }))

@@ -186,7 +186,6 @@ fn a_line_that_is_not_understood_is_not_used() {
         ("ops ssh-ed25519".into(), "it has no key"),
         (format!("ops sk-ssh-ed25519@openssh.com {blob}"), "its key cannot be read (unknown algorithm)"),
         ("ops ssh-ed25519 AAAA".into(), "its key cannot be read (Base64 encoding error: invalid Base64 length)"),
-        (format!("\u{feff}ops {public}"), "a byte order mark stands before it; save the list as UTF-8 without one"),
         (format!("\u{fffd}o\0p\0s\0 {public}"), "it is not UTF-8; save the list as UTF-8"),
         (format!("o\rps {public}"), "its principals have characters that cannot be seen"),
         (
@@ -275,21 +274,20 @@ fn the_armour_of_a_signature_may_have_lines_of_any_width() {
         let lines: Vec<&str> = base64.as_bytes().chunks(width).map(|line| std::str::from_utf8(line).unwrap()).collect();
         let label = "OPENSSH PRIVATE KEY";
         let text = format!("-----BEGIN {label}-----{end}{}{end}-----END {label}-----{end}", lines.join(end));
-        assert!(matches!(signing::Key::from_text(&text), Ok(signing::Key::File(_))), "{width}");
+        assert!(matches!(signing::Key::open("key".as_ref(), &text), Ok(signing::Key::File(_))), "{width}");
     }
 }
 
-/// Text around a block that ssh-keygen refuses is refused: it looks at the very first bytes of the file.
 #[test]
 fn a_signature_file_begins_with_its_mark() {
     let ours = key(1);
     let allowed = line(&ours, "ops", "");
     let signature = sign(&ours, MANIFEST_NAMESPACE, BYTES);
     let refused = |text: &str| outcome(text, &allowed, 1, at(NOW)).unwrap_err();
-    assert!(refused(&signature.replace('\n', "\r\n")).contains("line 1 ends in a carriage return"));
-    assert!(refused(&format!("\n{signature}")).contains("line 1 is no part of a signature"));
-    assert!(refused(&format!(" {signature}")).contains("line 1 is no part of a signature"));
-    assert!(refused(&signature.replace("-\n", "- \n")).contains("line 1 is no part of a signature"));
+    for text in [signature.replace('\n', "\r\n"), format!("\u{feff}\n{signature}"), signature.replace('\n', " \n  ")] {
+        assert!(outcome(&text, &format!("\u{feff}{allowed}"), 1, at(NOW)).is_ok(), "{text:?}");
+    }
+    assert!(refused(&format!("signed:\n{signature}")).contains("line 1 is no part of a signature"));
     assert!(refused(" \n\n").contains("it is empty"));
 }
 

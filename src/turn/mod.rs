@@ -98,7 +98,7 @@ pub enum Held {
 impl Held {
     /// Reads `value`; none stands for a key that is not there.
     pub fn read(value: Option<&[u8]>) -> Self {
-        match value.map(serde_json::from_slice) {
+        match value.map(crate::record::read) {
             None => Held::Free,
             Some(Ok(turn)) => Held::By(turn),
             Some(Err(error)) => Held::Unreadable { why: error.to_string() },

@@ -90,7 +90,7 @@ pub enum Memory {
 impl Memory {
     /// Reads what stands under the key; none stands for a key that is not there.
     pub fn read(value: Option<&[u8]>) -> Self {
-        match value.map(serde_json::from_slice) {
+        match value.map(crate::record::read) {
             None => Memory::Nothing,
             Some(Ok(failure)) => Memory::Failed(failure),
             Some(Err(error)) => Memory::Unreadable { why: error.to_string() },

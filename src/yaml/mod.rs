@@ -6,7 +6,7 @@
 //! repair it. Serde's derived structs stop at their first error, so they are not used for documents that people write.
 //!
 //! This file is the only one that imports serde-saphyr. It is strict where YAML is generous: no anchors, aliases,
-//! merge keys, tags, directives or second document, bounded depth and size, and text is taken as it was written, so
+//! merge keys, custom tags or second document, bounded depth and size, and text is taken as it was written, so
 //! that a machine id such as `1e10…` is not a number. Repeated keys are all kept in the [`Node`]: reading reports each.
 
 pub mod finding;
@@ -25,6 +25,19 @@ const MOST_DEPTH: usize = 16;
 /// Far above the largest sensible manifest (some 200 nodes), and read in some 5 ms; 16 000 nodes take 16.
 const MOST_NODES: usize = 5_000;
 
+/// The rules that apply to a document.
+///
+/// Reading has two steps. Decoding finds the meaning, and a release never decodes less than the one before it. Rules
+/// then object to some of what was decoded. They apply to new input only, so a new rule cannot stop a running master.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Rules {
+    /// New input: an objection refuses it.
+    #[default]
+    New,
+    /// A document that this or another release accepted: an objection is a warning at most.
+    Stored,
+}
+
 /// A place in the text, in bytes.
 pub type Place = Range<usize>;
 
@@ -40,7 +53,7 @@ pub struct Node {
 /// The value at a place.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
-    /// Nothing, `~` or `null`.
+    /// `~`, `null`, or nothing; the place of nothing is empty.
     Null,
     /// `true` or `false` without quotes.
     Bool(bool),
@@ -83,11 +96,19 @@ pub struct Fault {
     pub instead: String,
 }
 
-/// Reads a document.
+/// Reads a document that is new input.
 ///
 /// # Errors
 /// The first fault: after it the structure of the rest is guesswork.
 pub fn document(text: &str) -> Result<Node, Fault> {
+    document_by(Rules::New, text)
+}
+
+/// Reads a document by these rules.
+///
+/// # Errors
+/// As [`document`].
+pub fn document_by(rules: Rules, text: &str) -> Result<Node, Fault> {
     let options = serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_documents: 1,
@@ -105,10 +126,13 @@ pub fn document(text: &str) -> Result<Node, Fault> {
         non_finite_float_policy: NonFiniteFloatPolicy::PassThrough,
         with_snippet: false,
     };
-    text::unfit(text)?;
+    if rules == Rules::New {
+        text::unfit(text)?;
+    }
+    let text = text::without_closing_separator(text);
     serde_saphyr::from_str_with_options::<Tree>(text, options)
         .map_err(|error| fault(&error, text))
-        .and_then(|spanned| node(spanned, text))
+        .and_then(|spanned| node(spanned, text, rules))
 }
 
 /// A node with its place and its tag.
@@ -124,33 +148,49 @@ enum Loose {
     Mapping(Vec<(Tree, Tree)>),
 }
 
-fn node(spanned: Tree, text: &str) -> Result<Node, Fault> {
-    let place = place(spanned.defined, text);
+fn node(spanned: Tree, text: &str, rules: Rules) -> Result<Node, Fault> {
+    let mut place = place(spanned.defined, text);
     let Tagged(loose, tag) = spanned.value;
-    if tag.is_some() {
-        return Err(tagged(place));
+    let source = text.get(place.clone()).unwrap_or_default();
+    if rules == Rules::New {
+        if tag.is_some_and(|tag| !is_plain_tag(&tag)) {
+            return Err(tagged(place));
+        }
+        // A '#' inside quotes begins no comment.
+        if matches!(loose, Loose::Text(_)) && source.starts_with(['"', '\'']) {
+            text::visible(source, place.start, false)?;
+        }
+    }
+    if matches!(loose, Loose::Null) && source != "~" && !source.eq_ignore_ascii_case("null") {
+        place.end = place.start;
     }
     let value = match loose {
         Loose::Null => Value::Null,
         Loose::Bool(value) => Value::Bool(value),
-        Loose::Number => Value::Number(text.get(place.clone()).unwrap_or_default().to_owned()),
+        Loose::Number => Value::Number(source.trim_matches(['"', '\'']).to_owned()),
         Loose::Text(value) => Value::Text(value),
         Loose::Sequence(items) => {
-            Value::Sequence(items.into_iter().map(|item| node(item, text)).collect::<Result<_, Fault>>()?)
+            Value::Sequence(items.into_iter().map(|item| node(item, text, rules)).collect::<Result<_, Fault>>()?)
         }
         Loose::Mapping(entries) => {
-            let entry = |(key, value)| Ok((node(key, text)?, node(value, text)?));
+            let entry = |(key, value)| Ok((node(key, text, rules)?, node(value, text, rules)?));
             Value::Mapping(entries.into_iter().map(entry).collect::<Result<_, Fault>>()?)
         }
     };
     Ok(Node { place, value })
 }
 
+/// Returns whether a tag only names the type of the value that a reviewer sees.
+fn is_plain_tag(tag: &str) -> bool {
+    let name = tag.strip_prefix("tag:yaml.org,2002:").or(tag.strip_prefix("!!"));
+    tag == "!" || matches!(name, Some("str" | "int" | "float" | "bool" | "seq" | "map" | "timestamp"))
+}
+
 fn tagged(place: Place) -> Fault {
     Fault {
         place,
         rule: "tag",
-        what: "tags ('!name', '!!str') are not accepted".to_owned(),
+        what: "tags ('!name', '!!binary') are not accepted".to_owned(),
         why: "a tag changes how a value is read, and no field needs one".to_owned(),
         instead: "remove the tag".to_owned(),
     }

@@ -102,6 +102,19 @@ pub(crate) fn entries<'a>(node: &'a Node, what: &str, keys: &[Key], reader: &mut
             });
         }
     }
+    found.retain(|(name, key, value)| {
+        let presence = keys.iter().find(|known| known.name == *name).map(|known| known.presence);
+        let (Some(Presence::Default(default)), Value::Null) = (presence, &value.value) else { return true };
+        // 'null' is deliberate. No value at all may be a template variable that was not set.
+        if value.place.is_empty() {
+            reader.within(name, |reader| {
+                let (what, why) = (format!("'{name}' has no value"), format!("it counts as left out: {default}"));
+                reader.report("no-value", &key.place, what, why, "write its value, or remove the line".into());
+                reader.only_warn();
+            });
+        }
+        false
+    });
     Some(found)
 }
 
@@ -127,6 +140,11 @@ pub(crate) fn object_schema(doc: &str, keys: &[Key]) -> Json {
                 Presence::Default(default) => format!(" When left out: {default}."),
                 Presence::Required(..) => String::new(),
             };
+            if let (Presence::Default(_), Some(kind)) = (key.presence, map.get_mut("type")) {
+                let mut kinds = kind.as_array().cloned().unwrap_or_else(|| vec![kind.clone()]);
+                kinds.push(json!("null"));
+                *kind = json!(kinds);
+            }
             map.insert("description".into(), json!(format!("{}{default}", key.doc.trim())));
         }
         properties.insert(key.name.into(), schema);

@@ -4,7 +4,7 @@
 //! with keys are declared with [`super::object`].
 
 use super::finding::{Finding, Weight};
-use super::{Node, Place, Value};
+use super::{Node, Place, Rules, Value};
 use serde_json::{Value as Json, json};
 
 /// A value with the place it was written at.
@@ -34,11 +34,16 @@ pub trait Scalar: Sized {
     /// The text that follows the example: where such a value is found, or how it is quoted.
     const NOTE: &'static str = "";
 
-    /// Reads the text.
+    /// Decodes the text. What a release decoded must stay decodable: a new restriction goes in [`Self::objection`].
     ///
     /// # Errors
     /// Why the text is not such a value.
     fn from_text(text: &str) -> Result<Self, String>;
+
+    /// Returns why new input may not hold this value, and what to write instead.
+    fn objection(&self) -> Option<(&'static str, &'static str)> {
+        None
+    }
 
     /// Returns what restricts the text, as JSON Schema keywords.
     fn schema() -> Json {
@@ -78,9 +83,30 @@ pub struct Bounded<B> {
 pub struct Reader {
     findings: Vec<Finding>,
     path: String,
+    rules: Rules,
 }
 
 impl Reader {
+    /// Returns a reader that applies these rules.
+    pub fn new(rules: Rules) -> Self {
+        Self { rules, ..Self::default() }
+    }
+
+    /// Reports a decoded value that new input may not hold.
+    fn object(&mut self, rule: &'static str, place: &Place, what: String, why: &str, instead: &str) {
+        self.report(rule, place, what, why, instead.into());
+        if self.rules == Rules::Stored {
+            self.only_warn();
+        }
+    }
+
+    /// Makes the latest finding a warning.
+    pub(super) fn only_warn(&mut self) {
+        if let Some(finding) = self.findings.last_mut() {
+            finding.weight = Weight::Warning;
+        }
+    }
+
     /// Returns everything that was found.
     pub fn into_findings(self) -> Vec<Finding> {
         self.findings
@@ -148,12 +174,23 @@ pub fn shown(text: &str) -> String {
     }
 }
 
-/// Returns the number that a text writes, as every program reads it: digits, without a sign and without leading zeros,
-/// which some programs read as octal.
+/// Returns the decimal number that a text writes.
 pub fn number(text: &str) -> Option<u64> {
-    let plain = text == "0" || (!text.starts_with('0') && text.bytes().all(|byte| byte.is_ascii_digit()));
-    if plain { text.parse().ok() } else { None }
+    text.parse().ok()
 }
+
+/// Returns a pattern that matches each of these words in any case. JSON Schema has no flag for that.
+pub fn any_case(words: &[&str]) -> String {
+    let both = |letter: char| match letter.is_ascii_alphabetic() {
+        true => format!("[{}{}]", letter.to_ascii_uppercase(), letter.to_ascii_lowercase()),
+        false => letter.to_string(),
+    };
+    let words: Vec<String> = words.iter().map(|word| word.chars().map(both).collect()).collect();
+    format!("^({})$", words.join("|"))
+}
+
+const TRUE: [&str; 3] = ["true", "yes", "on"];
+const FALSE: [&str; 3] = ["false", "no", "off"];
 
 /// No word that is known is longer, and comparing costs the product of the lengths.
 const LONGEST_WORD: usize = 64;
@@ -208,7 +245,18 @@ impl<T: Scalar> Read for T {
             return None;
         };
         match T::from_text(text) {
-            Ok(value) => Some(value),
+            Ok(value) => {
+                if let Some((why, instead)) = value.objection() {
+                    reader.object(
+                        "wrong-value",
+                        &node.place,
+                        format!("'{}' is not {}", shown(text), T::WHAT),
+                        why,
+                        instead,
+                    );
+                }
+                Some(value)
+            }
             Err(why) => {
                 let instead = match nearest(text, T::words().iter().copied()) {
                     _ if text.starts_with(['“', '”', '„', '‘', '’', '«', '»']) => {
@@ -232,7 +280,9 @@ impl<T: Scalar> Read for T {
             if T::words().is_empty() {
                 map.insert("examples".into(), json!([T::EXAMPLE]));
             } else {
-                map.insert("enum".into(), json!(T::words()));
+                // Editors offer the words; the pattern admits their other spellings.
+                let pattern = map.remove("pattern").unwrap_or_else(|| json!(any_case(T::words())));
+                map.insert("anyOf".into(), json!([{ "enum": T::words() }, { "pattern": pattern }]));
             }
         }
         schema
@@ -243,49 +293,46 @@ impl Read for bool {
     fn read(node: &Node, reader: &mut Reader) -> Option<Self> {
         match &node.value {
             Value::Bool(value) => Some(*value),
-            value => {
-                let meant = match value {
-                    Value::Text(text) if matches!(text.as_str(), "yes" | "on" | "y" | "Yes" | "On") => "true",
-                    Value::Text(text) if matches!(text.as_str(), "no" | "off" | "n" | "No" | "Off") => "false",
-                    _ => "true or false, without quotes",
-                };
+            Value::Text(text) if TRUE.iter().any(|word| word.eq_ignore_ascii_case(text)) => Some(true),
+            Value::Text(text) if FALSE.iter().any(|word| word.eq_ignore_ascii_case(text)) => Some(false),
+            _ => {
                 let why = "programs differ in which other words they take for true or false";
-                reader.wrong_type(node, "true or false", why, format!("write {meant}"));
+                reader.wrong_type(node, "true or false", why, "write true or false".into());
                 None
             }
         }
     }
 
     fn schema() -> Json {
-        json!({ "type": "boolean" })
+        json!({ "type": ["boolean", "string"], "pattern": any_case(&[TRUE, FALSE].concat()) })
     }
 }
 
 impl<B: Bounds> Read for Bounded<B> {
     fn read(node: &Node, reader: &mut Reader) -> Option<Self> {
         let (least, most) = B::BOUNDS;
-        let example = format!("a number from {least} to {most}, without quotes");
+        let example = format!("a number from {least} to {most}");
         let text = match &node.value {
             Value::Number(text) => text,
-            Value::Text(text) if number(text).is_some() => {
-                reader.wrong_type(
-                    node,
-                    "a number",
-                    "quotes make text of a number",
-                    format!("write {text} without quotes"),
-                );
-                return None;
-            }
+            Value::Text(text) if number(text).is_some() => text,
             _ => {
                 reader.wrong_type(node, "a number", "only a number can say it", format!("write {example}"));
                 return None;
             }
         };
         match number(text) {
-            Some(number) if (least..=most).contains(&number) => Some(Self { number, bounds: std::marker::PhantomData }),
+            Some(number) if (least..=most).contains(&number) => {
+                let octal = u64::from_str_radix(text, 8).ok().filter(|_| text.trim_start_matches('+').starts_with('0'));
+                if let Some(octal) = octal.filter(|octal| *octal != number) {
+                    let what = format!("'{}' can mean {number} or {octal}", shown(text));
+                    let why = "YAML 1.1 reads a number with a leading zero as octal";
+                    reader.object("out-of-bounds", &node.place, what, why, "write it without leading zeros");
+                }
+                Some(Self { number, bounds: std::marker::PhantomData })
+            }
             _ => {
                 let what = format!("'{}' is not {}", shown(text), B::WHAT);
-                let why = format!("it is a whole number from {least} to {most}, without a sign or leading zeros");
+                let why = format!("it is a whole number from {least} to {most}");
                 reader.report("out-of-bounds", &node.place, what, why, format!("write {example}"));
                 None
             }
@@ -293,7 +340,7 @@ impl<B: Bounds> Read for Bounded<B> {
     }
 
     fn schema() -> Json {
-        json!({ "type": "integer", "minimum": B::BOUNDS.0, "maximum": B::BOUNDS.1 })
+        json!({ "type": ["integer", "string"], "pattern": "^[+]?[0-9]+$", "minimum": B::BOUNDS.0, "maximum": B::BOUNDS.1 })
     }
 }
 

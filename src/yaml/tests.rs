@@ -11,7 +11,7 @@ fn what_yaml_allows_and_a_signed_document_must_not_is_a_fault() {
                    begins with '*' or '&' goes in quotes";
     let table = [
         ("a: &x 1\nb: *x\n", format!("anchor at 6..7: {anchors}")),
-        ("a: !thing 1\n", "tag at 10..11: tags ('!name', '!!str') are not accepted; remove the tag".into()),
+        ("a: !thing 1\n", "tag at 10..11: tags ('!name', '!!binary') are not accepted; remove the tag".into()),
         (
             "<<: {a: 1}\n",
             "merge-key at 0..2: the merge key '<<' is not accepted; write the keys out where they belong".into(),
@@ -70,38 +70,29 @@ fn places_are_bytes_of_the_source() {
 }
 
 #[test]
-fn tags_of_every_kind_are_refused_wherever_they_stand() {
+fn a_tag_that_changes_the_value_is_refused() {
+    for text in ["- !x 1", "a: !!null", "a: !!binary bTE="] {
+        assert_eq!(document(text).unwrap_err().rule, "tag", "{text}");
+    }
     for text in [
         "a: !!str 5",
         "a: !!int '5'",
         "!!map {a: 1}",
-        "a: ! b",
-        "? !!str a\n: 1",
         "a: !<tag:yaml.org,2002:str> b",
-        "- !x 1",
-        "a: !!null",
-        "a: !!seq [1]",
+        "a: 'b !c'",
+        "a: b!",
+        "a: |\n  !!str x\n",
+        "# !x\na: 1",
     ] {
-        assert_eq!(document(text).unwrap_err().rule, "tag", "{text}");
-    }
-    for text in ["a: 'b !c'", "a: b!", "a: |\n  !!str x\n", "# !x\na: 1"] {
         assert!(document(text).is_ok(), "{text}");
     }
 }
 
 #[test]
-fn numbers_are_written_as_every_program_reads_them() {
-    for (text, expected) in [
-        ("0", Some(0)),
-        ("10", Some(10)),
-        ("010", None),
-        ("+5", None),
-        ("-1", None),
-        ("00", None),
-        ("", None),
-        ("0x1", None),
-        ("1_0", None),
-    ] {
+fn numbers_are_decimal() {
+    for (text, expected) in
+        [("0", Some(0)), ("010", Some(10)), ("+5", Some(5)), ("-1", None), ("", None), ("0x1", None), ("1_0", None)]
+    {
         assert_eq!(read::number(text), expected, "{text}");
     }
 }

@@ -7,33 +7,67 @@ use super::{Fault, Place};
 pub(super) fn unfit(text: &str) -> Result<(), Fault> {
     let body = text.strip_prefix('\u{feff}').unwrap_or(text);
     let offset = text.len() - body.len();
-    if let Some((at, character)) = body.char_indices().find(|(_, character)| hidden(*character)) {
-        return Err(Fault {
-            place: offset + at..offset + at + character.len_utf8(),
-            rule: "hidden-character",
-            what: format!("U+{:04X} is not seen, or reorders what is seen", u32::from(character)),
-            why: "a person who reads the document before signing it would read something else than the hosts".into(),
-            instead: "remove the character; it often comes with text that was copied from a web page".into(),
-        });
+    let mut at = offset;
+    for line in body.split_inclusive(['\n', '\r']) {
+        let mut marks = line.match_indices('#').map(|(mark, _)| mark);
+        let comment = marks.find(|mark| *mark == 0 || line[..*mark].ends_with([' ', '\t'])).unwrap_or(line.len());
+        visible(&line[..comment], at, false)?;
+        visible(&line[comment..], at + comment, true)?;
+        at += line.len();
     }
     let mut at = offset;
     for line in body.split_inclusive('\n') {
-        if line.starts_with('%') {
+        let words: Vec<&str> = line.split_whitespace().take(2).collect();
+        if line.starts_with('%') && !matches!(words[..], ["%YAML", "1.1" | "1.2"]) {
             return Err(Fault {
                 place: at..at + line.trim_end().len(),
                 rule: "directive",
-                what: "directives ('%YAML', '%TAG') are not accepted".into(),
+                what: "directives other than '%YAML 1.1' and '%YAML 1.2' are not accepted".into(),
                 why: "a directive changes how the rest is read, and programs differ in which they follow".into(),
                 instead: "remove the line".into(),
             });
         }
         // Only comments and blank lines can stand before a directive.
-        if !line.trim().is_empty() && !line.trim_start().starts_with('#') {
+        if !line.trim().is_empty() && !line.trim_start().starts_with(['#', '%']) {
             break;
         }
         at += line.len();
     }
     Ok(())
+}
+
+/// Refuses a hidden character in `part`, which begins at byte `offset`. A comment may hold those that emoji and
+/// natural languages need, but none that can make it look like content.
+pub(super) fn visible(part: &str, offset: usize, is_comment: bool) -> Result<(), Fault> {
+    let refused = |character| if is_comment { rearranges(character) } else { hidden(character) };
+    let Some((at, character)) = part.char_indices().find(|(_, character)| refused(*character)) else { return Ok(()) };
+    Err(Fault {
+        place: offset + at..offset + at + character.len_utf8(),
+        rule: "hidden-character",
+        what: format!("U+{:04X} is not seen, or reorders what is seen", u32::from(character)),
+        why: "a person who reads the document before signing it would read something else than the hosts".into(),
+        instead: "remove the character; it often comes with text that was copied from a web page".into(),
+    })
+}
+
+/// Returns whether a character overrides the direction of text, or is a line break in some editors only.
+fn rearranges(character: char) -> bool {
+    matches!(character, '\u{85}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Returns the text up to a `---` that only comments and blank lines follow.
+pub(super) fn without_closing_separator(text: &str) -> &str {
+    let (mut at, mut end) = (text.len(), text.len());
+    for line in text.split_inclusive(['\n', '\r']).rev() {
+        at -= line.len();
+        match line.split(" #").next().unwrap_or_default().trim_ascii_end() {
+            "---" => end = at,
+            "" | "..." => {}
+            comment if comment.starts_with('#') => {}
+            _ => break,
+        }
+    }
+    &text[..end]
 }
 
 /// Returns what explains a syntax fault at `place`: something in its line, or the one before, that came with copying.
@@ -107,9 +141,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn characters_that_hide_or_reorder_are_refused_wherever_they_stand() {
+    fn characters_that_hide_or_reorder_are_refused_in_content() {
         for character in ['\u{202e}', '\u{2066}', '\u{200b}', '\u{200f}', '\u{ad}', '\u{feff}', '\u{e0041}'] {
-            for text in [format!("a: b{character}c"), format!("a: 1 # {character}"), format!("a{character}: 'b'")] {
+            for text in [format!("a: b{character}c"), format!("a: b#{character}"), format!("a{character}: 'b'")] {
                 assert_eq!(unfit(&text).unwrap_err().rule, "hidden-character", "{text:?}");
             }
         }
@@ -134,7 +168,9 @@ mod tests {
 
     #[test]
     fn directives_are_refused() {
-        for text in ["%YAML 1.1\n---\na: 1\n", "# x\n\n%TAG ! tag:x,2026:\n---\na: 1", "\u{feff}%YAML 1.2\n---\na: 1"] {
+        for text in
+            ["%YAML 2.0\n---\na: 1\n", "# x\n\n%TAG ! tag:x,2026:\n---\na: 1", "\u{feff}%YAML 1.2\n%X\n---\na: 1"]
+        {
             assert_eq!(unfit(text).unwrap_err().rule, "directive", "{text:?}");
         }
         assert_eq!(unfit("---\na: 5%\n"), Ok(()));

@@ -29,7 +29,7 @@ fn main() {
     let made = Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key).output().unwrap();
     assert!(made.status.success(), "{made:?}");
     let manifest = largest();
-    let signature = Key::from_text(&fs::read_to_string(&key).unwrap())
+    let signature = Key::open(&key, &fs::read_to_string(&key).unwrap())
         .unwrap()
         .sign(MANIFEST_NAMESPACE, manifest.as_bytes())
         .unwrap()

@@ -207,8 +207,12 @@ fn openssh_accepts_whatever_quorate_accepts() {
         let keyring = Keyring::parse(&list, Policy::default());
         let Ok(signed) = trust::verify(MANIFEST.to_vec(), &text, &keyring, Purpose::NewInput(&clock)) else { continue };
         accepted += 1;
-        fs::write(place.path().join("list"), &list).unwrap();
-        fs::write(place.path().join("sig"), &text).unwrap();
+        // quorate alone ignores byte order marks and white space around lines.
+        let tidy = |text: &str| -> String {
+            text.replace('\u{feff}', "").trim().lines().flat_map(|line| [line.trim(), "\n"]).collect()
+        };
+        fs::write(place.path().join("list"), tidy(&list)).unwrap();
+        fs::write(place.path().join("sig"), tidy(&text)).unwrap();
         if !openssh_accepts(place.path(), &person(&signed.signers[0])) {
             laxer.push(format!("case {case}, as '{}':\n{list:?}\n{text:?}", signed.signers[0]));
         }

@@ -29,7 +29,7 @@ fn field_rows(path: &str, schema: &serde_json::Value, rows: &mut String) {
             Some((text, default)) => (text, default.trim_end_matches('.')),
             None => (text, if required.contains(&key.as_str()) { "required" } else { "" }),
         };
-        let kind = match (&value["enum"], value["type"].as_str()) {
+        let kind = match (&value["anyOf"][0]["enum"], value["type"].as_str().or(value["type"][0].as_str())) {
             (serde_json::Value::Array(words), _) => {
                 words.iter().map(|word| format!("`{}`", word.as_str().unwrap())).collect::<Vec<_>>().join(" or ")
             }

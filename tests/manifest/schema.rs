@@ -72,8 +72,9 @@ const BETWEEN: [&str; 42] = [
     "vrrp-version",
 ];
 
-/// Inputs whose mistake only the parser knows: what vendors print on many machines, and what a certificate says.
-const ONLY_PARSED: [&str; 3] = ["pki-trust-no-ca.yaml", "pki-trust-two-in-one.yaml", "placeholder-identity.yaml"];
+/// Inputs whose mistake only the parser knows: a leading zero, a vendor's placeholder, the content of a certificate.
+const ONLY_PARSED: [&str; 4] =
+    ["number-octal.yaml", "pki-trust-no-ca.yaml", "pki-trust-two-in-one.yaml", "placeholder-identity.yaml"];
 
 /// The rules of single values: schema and parser have to agree on them.
 const SINGLE: [&str; 5] = ["missing-key", "out-of-bounds", "unknown-key", "wrong-type", "wrong-value"];
@@ -106,7 +107,9 @@ fn json(node: &Node) -> Json {
 fn broken(text: &[u8]) -> Vec<&'static str> {
     match parse::parse("manifest.yaml", text) {
         Ok(_) => Vec::new(),
-        Err(findings) => findings.list().iter().map(|finding| finding.rule).collect(),
+        Err(findings) => {
+            findings.list().iter().filter(|finding| finding.rule != "no-value").map(|finding| finding.rule).collect()
+        }
     }
 }
 
@@ -188,7 +191,15 @@ fn schema_and_parser_agree_on_every_value_in_every_place() {
         json!("1s"),
         json!("10.20.0.1"),
         json!("10.020.0.1"),
-        json!("10.20.0.0/16"),
+        json!("10.20.0.1/16"),
+        json!("1h30m"),
+        json!("8Gi"),
+        json!("8GB"),
+        json!("Production"),
+        json!("Yes"),
+        json!("m1.example.net"),
+        json!("52-54-00-AA-00-02"),
+        json!("3F0C6A52-5D0E-4B8E-9A3F-6F2F7A1D9C10"),
         json!("fd00::1"),
         json!("2026-13-01T00:00:00Z"),
         json!("https://10.20.0.1/livez"),

@@ -174,7 +174,7 @@ fn a_newcomer_is_led_from_nothing_to_a_signed_manifest() {
     assert!(advised.starts_with("warning[no-ca]: ") && advised.matches("warning[").count() == 1, "{advised}");
     assert!(said(&["sign", "--key", "manifest.yaml"]).ends_with(
         "cannot use 'manifest.yaml': it is no OpenSSH key; give the private key, or its '.pub' if ssh-agent holds the \
-         private one ('ssh-keygen -p -f KEY' turns a PEM key into an OpenSSH key)\n"
+         private one\n"
     ));
     keygen(&["-q", "-t", "ecdsa", "-b", "521", "-N", "", "-f", path("large").to_str().unwrap()]);
     assert!(said(&["sign", "--key", "large"]).contains("keys of type ecdsa-sha2-nistp521 are not supported"));

@@ -3,7 +3,7 @@
 //! Read from the endpoint's own state, after the caller's linearizable read on it.
 
 use super::messages::{KeyValue, PutRequest, RangeRequest, RequestOp};
-use super::record::GENESIS_KEY;
+use super::record::{GENESIS_KEY, Recorded};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
 use crate::etcd::cluster::Recovered;
 use crate::etcd::local::highwater::seal::Sealed;
@@ -18,10 +18,8 @@ const MARKS_KEY: &str = "/quorate/highwater/";
 
 impl Endpoint {
     /// Returns the recovery that the cluster came out of, as far as this member knows.
-    pub(super) async fn recovered(&self) -> Result<Option<Recovered>, ClientError> {
-        let read = RangeRequest::key(RECOVERY_KEY).locally();
-        let found = self.ask("recovery record", READ_DEADLINE, read).await?;
-        Ok(found.kvs.first().and_then(|pair| serde_json::from_slice(&pair.value).ok()))
+    pub(super) async fn recovered(&self) -> Result<Recorded<Recovered>, ClientError> {
+        self.recorded(RangeRequest::key(RECOVERY_KEY).locally()).await
     }
 
     /// Returns how far each master's member was when it last told, as far as this member knows.
@@ -54,5 +52,5 @@ impl Endpoint {
 }
 
 fn mark(pair: &KeyValue) -> Option<(NodeName, Sealed)> {
-    Some((pair.below(MARKS_KEY)?.parse().ok()?, serde_json::from_slice(&pair.value).ok()?))
+    Some((pair.below(MARKS_KEY)?.parse().ok()?, crate::record::read(&pair.value).ok()?))
 }

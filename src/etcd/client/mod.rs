@@ -160,10 +160,10 @@ impl Endpoint {
         let genesis = self.recorded_genesis().await?;
         // All at once: each is at least as fresh as the read before.
         let list = self.ask("member list", READ_DEADLINE, MemberListRequest {});
-        let (list, status, generation, recovered, marks, claimed, turn) = tokio::try_join!(
+        let (list, status, change, recovered, marks, claimed, turn) = tokio::try_join!(
             list,
             self.status(),
-            self.changed_by(),
+            self.recorded_change(),
             self.recovered(),
             self.marks(),
             self.claimed(),
@@ -177,9 +177,10 @@ impl Endpoint {
             cluster,
             members: list.members.iter().map(listed).collect(),
             leader: status.leader.unwrap_or_default(),
-            genesis,
-            generation,
-            recovered,
+            unreadable: genesis.as_ref().err().or(change.as_ref().err()).or(recovered.as_ref().err()).cloned(),
+            genesis: genesis.unwrap_or_default().map(|record| record.round.nonce),
+            generation: change.unwrap_or_default().map(|record| record.generation),
+            recovered: recovered.unwrap_or_default(),
             marks,
             claimed,
             turn: turn.held,

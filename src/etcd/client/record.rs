@@ -1,9 +1,10 @@
 //! The records that a cluster keeps of itself: the round that formed it, and the last change of its member list.
 
-use super::messages::{Compare, KeyValue, PutRequest, RangeRequest, RequestOp};
+use super::messages::{Compare, PutRequest, RangeRequest, RequestOp};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::etcd::marker::round::{Nonce, Round};
+use crate::etcd::marker::round::Round;
 use crate::ident::{Generation, NodeName};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The key under which the cluster remembers its genesis.
@@ -68,17 +69,25 @@ impl Endpoint {
         self.ask("change record", WRITE_DEADLINE, record).await.map(drop)
     }
 
-    /// Returns the random number of the round that formed the cluster, by a read with quorum; none without a record.
-    pub(super) async fn recorded_genesis(&self) -> Result<Option<Nonce>, ClientError> {
-        let found = self.ask("quorum read", READ_DEADLINE, RangeRequest::key(GENESIS_KEY)).await?;
-        let record = |pair: &KeyValue| serde_json::from_slice::<GenesisRecord>(&pair.value).ok();
-        Ok(found.kvs.first().and_then(record).map(|record| record.round.nonce))
+    /// Reads with quorum the round that formed the cluster.
+    pub(super) async fn recorded_genesis(&self) -> Result<Recorded<GenesisRecord>, ClientError> {
+        self.recorded(RangeRequest::key(GENESIS_KEY)).await
     }
 
-    /// Returns the generation that asked for the last change of the list, by a read with quorum; none without a record.
-    pub(super) async fn changed_by(&self) -> Result<Option<Generation>, ClientError> {
-        let found = self.ask("quorum read", READ_DEADLINE, RangeRequest::key(MEMBERS_KEY)).await?;
-        let record = |pair: &KeyValue| serde_json::from_slice::<ChangeRecord>(&pair.value).ok();
-        Ok(found.kvs.first().and_then(record).map(|record| record.generation))
+    /// Reads with quorum the last change of the member list.
+    pub(super) async fn recorded_change(&self) -> Result<Recorded<ChangeRecord>, ClientError> {
+        self.recorded(RangeRequest::key(MEMBERS_KEY)).await
+    }
+
+    /// Reads the record that `read` asks for.
+    pub(super) async fn recorded<T: DeserializeOwned>(&self, read: RangeRequest) -> Result<Recorded<T>, ClientError> {
+        let found = self.ask("quorum read", READ_DEADLINE, read).await?;
+        let Some(pair) = found.kvs.first() else { return Ok(Ok(None)) };
+        Ok(crate::record::read(&pair.value).map(Some).map_err(|error| {
+            crate::foreign::line(&format!("'{}' in etcd cannot be read: {error}", String::from_utf8_lossy(&pair.key)))
+        }))
     }
 }
+
+/// A record, none where the key is absent, or the reason why its value cannot be read.
+pub(super) type Recorded<T> = Result<Option<T>, String>;

@@ -53,7 +53,7 @@ pub enum Claimed {
 impl Claimed {
     /// Returns what `value` says; none when there is no such key.
     pub fn read(value: Option<&[u8]>) -> Self {
-        match value.map(serde_json::from_slice) {
+        match value.map(crate::record::read) {
             None => Claimed::Free,
             Some(Ok(claim)) => Claimed::By(claim),
             Some(Err(error)) => Claimed::Unreadable { why: error.to_string() },

@@ -61,7 +61,7 @@ pub enum Move {
 
 /// The request of the leading master to note a round.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Prepare {
     /// The generation that the leader runs.
     pub generation: Generation,

@@ -29,7 +29,7 @@ use serde::{Deserialize, Serialize};
 
 /// The account that a master gives of itself when another one asks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Attestation {
     /// Its name.
     pub node: NodeName,
@@ -44,7 +44,7 @@ pub struct Attestation {
     /// Its marker.
     pub held: Held,
     /// Its knowledge of the masters of the first generation.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Formers::is_not_seen")]
     pub formers: Formers,
     /// Its clock, in seconds since 1970.
     pub clock_s: i64,

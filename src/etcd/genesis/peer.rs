@@ -144,7 +144,8 @@ impl Core {
             digest: self.desired.digest,
             data: observe::data_directory(&self.paths),
             held: store::read(&self.paths),
-            formers: store::read_formers(&self.paths, &self.desired.cluster),
+            formers: store::read_formers(&self.paths, &self.desired.cluster)
+                .attested(self.desired.generation, &self.desired.members),
             clock_s: unix_s(),
         }
     }
@@ -243,7 +244,7 @@ impl Core {
             },
             (&Method::POST, "/prepare") => {
                 let body = Limited::new(request.into_body(), probe::BODY_LIMIT_BYTES).collect().await;
-                let request = match body.map(|body| serde_json::from_slice::<Prepare>(&body.to_bytes())) {
+                let request = match body.map(|body| crate::record::read::<Prepare>(&body.to_bytes())) {
                     Ok(Ok(request)) => request,
                     Ok(Err(error)) => return reply(StatusCode::BAD_REQUEST, error.to_string()),
                     Err(error) => return reply(StatusCode::BAD_REQUEST, error.to_string()),

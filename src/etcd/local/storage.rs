@@ -28,7 +28,7 @@ pub const ROOM_MIB: u64 = 128;
 
 /// The note that is made when this master becomes a member.
 #[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 struct Note {
     /// The path of the data directory from the root of its file system.
     path_in_file_system: PathBuf,
@@ -65,7 +65,7 @@ pub fn proven(paths: &Paths) -> Result<(), String> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(format!("cannot read '{}': {error}", place_of_note(paths).display())),
     };
-    let Ok(Note { path_in_file_system: noted }) = serde_json::from_slice(&noted) else {
+    let Ok(Note { path_in_file_system: noted }) = crate::record::read(&noted) else {
         return Err(format!("'{}' is no note of the data's place", place_of_note(paths).display()));
     };
     let found = path_in_file_system(&data).map_err(|error| format!("cannot read the mount points: {error}"))?;

@@ -35,6 +35,21 @@ pub enum Formers {
     },
 }
 
+impl Formers {
+    /// Returns whether there is no note.
+    pub fn is_not_seen(&self) -> bool {
+        *self == Formers::NotSeen
+    }
+
+    /// Returns what to attest. A note that does not change the verdict is left out, because the first release refuses
+    /// an attestation that has one.
+    #[must_use]
+    pub fn attested(self, generation: Generation, masters: &Masters) -> Self {
+        let matters = vouch(&self, generation, masters) != vouch(&Formers::NotSeen, generation, masters);
+        if matters { self } else { Formers::NotSeen }
+    }
+}
+
 /// The answer to whether the masters of a manifest may form its cluster, by what one master knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Vouch {

@@ -17,7 +17,7 @@ use std::fmt;
 /// another inode: an equal stamp proves that nothing was put into it or taken out since. So an etcd that could not even
 /// begin (no program, no user, a port in use) does not count as one whose data was lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Stamp {
     /// Device number.
     pub device: u64,
@@ -32,7 +32,7 @@ pub struct Stamp {
 /// The durable knowledge of this master about its own membership. It lives outside the etcd data directory, and each
 /// value is written before the deed it allows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "state", rename_all = "camelCase", deny_unknown_fields)]
+#[serde(tag = "state", rename_all = "camelCase")]
 pub enum Marker {
     /// It agreed to a round and may still agree to another one.
     Prepared {
@@ -133,7 +133,7 @@ pub enum Held {
 
 /// A recovery that this master has begun: what it wrote down before it touched anything.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Begun {
     /// The etcd cluster that is given up.
     pub lost: u64,

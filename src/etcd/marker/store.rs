@@ -25,7 +25,7 @@ pub fn read(paths: &Paths) -> Held {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Held::Nothing,
         Err(error) => return Held::Unknown { why: format!("cannot read '{}': {error}", path.display()) },
     };
-    match serde_json::from_slice(&bytes) {
+    match crate::record::read(&bytes) {
         Ok(marker) => Held::Marker(marker),
         Err(error) => Held::Unknown { why: format!("'{}' is not a marker: {error}", path.display()) },
     }
@@ -46,7 +46,7 @@ pub fn write(paths: &Paths, marker: &Marker) -> Result<(), DurableError> {
 
 /// The note of who may form the cluster, as a file.
 #[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 struct Note {
     cluster: ClusterId,
     masters: Masters,
@@ -65,7 +65,7 @@ pub fn read_formers(paths: &Paths, cluster: &ClusterId) -> Formers {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Formers::NotSeen,
         Err(error) => return unknown(format!("it cannot be read: {error}")),
     };
-    match serde_json::from_slice::<Note>(&bytes) {
+    match crate::record::read::<Note>(&bytes) {
         Ok(note) if note.cluster == *cluster => Formers::Of { masters: note.masters },
         Ok(note) => unknown(format!("it is about cluster {}", note.cluster)),
         Err(error) => unknown(format!("it says nothing usable: {error}")),
@@ -97,6 +97,11 @@ mod tests {
         let marker = Marker::Formed { cluster, etcd: u64::MAX, member: 3 };
         write(&paths, &marker).unwrap();
         assert_eq!(read(&paths), Held::Marker(marker));
+        let written = std::fs::read_to_string(path(&paths)).unwrap();
+        std::fs::write(path(&paths), written.replace('{', r#"{"later": 1,"#)).unwrap();
+        assert!(matches!(read(&paths), Held::Marker(_)), "an unknown field is ignored");
+        std::fs::write(path(&paths), written.replace('{', r#"{"formatVersion": 2,"#)).unwrap();
+        assert!(matches!(read(&paths), Held::Unknown { why } if why.contains("newer version")));
         std::fs::write(path(&paths), "{").unwrap();
         assert!(matches!(read(&paths), Held::Unknown { .. }));
         std::fs::write(path(&paths), "").unwrap();

@@ -36,7 +36,7 @@ const REFUSED_FOR: Duration = Duration::from_secs(30);
 
 /// The time that one small write with `fdatasync` takes, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct SyncTime {
     /// 99 of 100 writes take no longer.
     pub p99_us: u64,
@@ -46,7 +46,7 @@ pub struct SyncTime {
 
 /// The figures of this host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Measured {
     /// The time at which they were measured.
     pub at: Timestamp,

@@ -102,6 +102,7 @@ pub(in crate::etcd) fn unstarted(number: u8) -> Listed {
 pub(in crate::etcd) fn view(members: impl IntoIterator<Item = Listed>) -> Option<View> {
     let members = members.into_iter().collect();
     Some(View {
+        unreadable: None,
         cluster: ETCD,
         members,
         leader: 1,

@@ -7,11 +7,11 @@ use crate::yaml::read::Written;
 
 /// Returns why no master can have this name, if so.
 pub(super) fn reserved(name: &str) -> Option<&'static str> {
-    let digits = name.strip_prefix("0x").unwrap_or(name);
-    let number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
-        || name.strip_prefix("0x").is_some_and(|hex| hex.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    let last = name.rsplit('.').next().unwrap_or(name);
+    let number = !last.is_empty() && last.bytes().all(|byte| byte.is_ascii_digit())
+        || last.strip_prefix("0x").is_some_and(|hex| hex.bytes().all(|byte| byte.is_ascii_hexdigit()));
     match name {
-        "localhost" | "ip6-localhost" | "ip6-loopback" | "broadcasthost" => {
+        "localhost" | "localhost.localdomain" | "ip6-localhost" | "ip6-loopback" | "broadcasthost" => {
             Some("every host calls itself that, so others reach themselves by it")
         }
         // inet_aton(3) and every program that uses it.

@@ -8,7 +8,7 @@ use crate::paths::Paths;
 use crate::trust::Purpose;
 use crate::trust::clock::Clock;
 use crate::trust::host::{self, Roots};
-use crate::trust::rotation::{self, RotationError};
+use crate::trust::rotation::{self, Root, RotationError};
 
 /// Takes up every dropped trust file that follows, and says why the others do not.
 pub(super) fn rotate(
@@ -16,6 +16,7 @@ pub(super) fn rotate(
     paths: &Paths,
     clock: Clock,
     mode: Mode,
+    on_trial: Option<&str>,
 ) -> Result<(Roots, Vec<Refused>), IntakeError> {
     let (mut candidates, broken) = source::discover_trust(paths);
     let mut refused: Vec<Refused> = broken
@@ -32,6 +33,10 @@ pub(super) fn rotate(
         });
         let Some((at, root)) = follows else { break };
         let candidate = candidates.remove(at);
+        if let Some(why) = on_trial {
+            refused.push(Refused { origin: candidate.origin, class: Class::Awaited, why: why.to_owned() });
+            return Ok((roots, refused));
+        }
         if mode == Mode::Store {
             host::keep_root(paths, root.version, &candidate.bytes, &candidate.signature)?;
         }
@@ -50,6 +55,18 @@ pub(super) fn rotate(
         }
     }
     Ok((roots, refused))
+}
+
+/// Returns why `root` vouches for no new manifest. It still vouches for what is in force and for the next trust file.
+pub(super) fn unread(root: &Root) -> Option<(Class, String)> {
+    let why = format!(
+        "this version of quorate cannot read all of trust file {} ({}); start the version that accepted it, or drop \
+         trust file {} without that key",
+        root.version,
+        root.unread.as_ref()?,
+        root.version + 1
+    );
+    Some((Class::NotTrusted, why))
 }
 
 #[cfg(test)]

@@ -11,16 +11,21 @@ impl Scalar for IpAddr {
     const EXAMPLE: &'static str = "10.20.0.11";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        text.parse().map_err(|_| match text.split_once('/') {
-            Some((address, _)) if address.parse::<IpAddr>().is_ok() => {
-                "the prefix length belongs to the link, quorate reads it there".to_owned()
-            }
-            _ => "it is four numbers from 0 to 255 with dots, without leading zeros, or IPv6".to_owned(),
-        })
+        if !text.contains('/') {
+            let why = "it is four numbers from 0 to 255 with dots, without leading zeros, or IPv6";
+            return text.parse().map_err(|_| why.to_owned());
+        }
+        // As 'ip address' and keepalived write it. The prefix length that counts is that of the link.
+        let Cidr { address, prefix } = Cidr::from_text(text)?;
+        let range = ipnet::IpNet::new(address, prefix).map_err(|error| error.to_string())?;
+        if address == range.network() && prefix + 1 < range.max_prefix_len() {
+            return Err("it names a whole network, not one address in it".to_owned());
+        }
+        Ok(address)
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "anyOf": [{ "format": "ipv4" }, { "format": "ipv6" }] })
+        json!({ "type": "string", "anyOf": [{ "format": "ipv4" }, { "format": "ipv6" }, Cidr::schema()] })
     }
 }
 
@@ -30,6 +35,12 @@ impl Scalar for Mac {
     const NOTE: &'static str = ", in quotes";
 
     fn from_text(text: &str) -> Result<Self, String> {
+        // Windows and BMCs write hyphens, switches write three groups with dots.
+        let groups: Option<Vec<_>> = text.split('.').map(|group| group.split_at_checked(2)).collect();
+        let text = match groups.as_deref() {
+            Some([(a, b), (c, d), (e, f)]) => format!("{a}:{b}:{c}:{d}:{e}:{f}"),
+            _ => text.replace('-', ":"),
+        };
         let mac: Mac = text.parse().map_err(|_| "it is six pairs of hexadecimal digits with colons".to_owned())?;
         if mac.0[0] & 1 == 1 || mac.0 == [0; 6] {
             return Err("it names a group of stations or none, not one interface".to_owned());
@@ -38,7 +49,7 @@ impl Scalar for Mac {
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^([0-9A-Fa-f]{2}:){5}[0-9A-Fa-f]{2}$" })
+        json!({ "type": "string", "pattern": "^(([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}|([0-9A-Fa-f]{4}[.]){2}[0-9A-Fa-f]{4})$" })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Values of `spec.backup` that are one piece of text: how often, where to, and for whom.
 
 use super::Keeping;
+use crate::trust::keyring::has_second_key;
 use crate::yaml::read::Scalar;
 use serde_json::{Value as Json, json};
 use ssh_key::{Algorithm, PublicKey};
@@ -31,7 +32,7 @@ impl Scalar for Period {
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^(0|[1-9][0-9]*)(ms|s|m|min|h)$" })
+        super::Milliseconds::schema()
     }
 }
 
@@ -53,19 +54,19 @@ impl Scalar for StorePath {
     const EXAMPLE: &'static str = "/mnt/backup";
 
     fn from_text(text: &str) -> Result<Self, String> {
+        let text = text.trim_end_matches('/');
         let path = Path::new(text);
-        let plain = text.bytes().all(|byte| byte.is_ascii_graphic()) && !text.ends_with('/') && !text.contains("//");
+        let plain = text.bytes().all(|byte| byte.is_ascii_graphic()) && !text.contains("//");
         let direct = path.components().all(|part| matches!(part, Component::RootDir | Component::Normal(_)));
         if plain && direct && !text.contains("/./") && MOUNTS.iter().any(|mount| path.starts_with(mount)) {
             Ok(StorePath(text.to_owned()))
         } else {
-            Err("it lies at or below /mnt, /media or /srv, and is written without '..', '//' or an end in '/'"
-                .to_owned())
+            Err("it lies at or below /mnt, /media or /srv, and is written without '..' or '//'".to_owned())
         }
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^/(mnt|media|srv)(/[!-.0-~]+)*$" })
+        json!({ "type": "string", "pattern": "^/(mnt|media|srv)(/[!-.0-~]+)*/*$" })
     }
 }
 
@@ -85,6 +86,10 @@ impl Scalar for Recipient {
         "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAICQY6+QR0V4uwEJVxVIqp6J8H+XI9tu8O9vhT503XH+v ops@site";
 
     fn from_text(text: &str) -> Result<Self, String> {
+        let text = text.trim();
+        if text.starts_with("age1") && has_second_key(text) {
+            return Err("it holds several keys; each is an entry of its own, beginning with '- '".to_owned());
+        }
         if text.starts_with("age1") {
             let known = text.parse::<age::x25519::Recipient>();
             return known.map(|_| Recipient(text.to_owned())).map_err(|why| format!("age cannot use it: {why}"));
@@ -94,12 +99,24 @@ impl Scalar for Recipient {
         })?;
         match key.algorithm() {
             Algorithm::Ed25519 => Ok(Recipient(text.to_owned())),
-            other => Err(format!("{} keys can sign and cannot decrypt: only ssh-ed25519 can do both", other.as_str())),
+            other => Err(format!(
+                "backups are not encrypted to {} keys: only ssh-ed25519 and age keys are supported",
+                other.as_str()
+            )),
         }
     }
 
+    fn objection(&self) -> Option<(&'static str, &'static str)> {
+        has_second_key(&self.0).then_some((
+            "it holds several keys, and only the first could open a backup",
+            "write each key as an entry of its own, beginning with '- '",
+        ))
+    }
+
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^(ssh-ed25519 |age1)[ -~]+$" })
+        let second = r"AAAA[BCEGI][0-9A-Za-z+/]{40}|age1[0-9a-z]{41}";
+        let pattern = format!(r"^\s*(ssh-ed25519 [0-9A-Za-z+/]{{68}}|age1[0-9a-z]{{58}})(?![\s\S]*({second}))");
+        json!({ "type": "string", "pattern": pattern })
     }
 }
 
@@ -112,18 +129,8 @@ mod tests {
         for good in ["/mnt", "/mnt/backup", "/srv/nfs/backup-1", "/media/usb"] {
             assert!(StorePath::from_text(good).is_ok(), "{good}");
         }
-        for bad in [
-            "",
-            "mnt/backup",
-            "/var/lib/backup",
-            "/mntx",
-            "/mnt/../etc",
-            "/mnt/",
-            "/mnt//b",
-            "/mnt/./b",
-            "/mnt/a b",
-            "/",
-        ] {
+        for bad in ["", "mnt/backup", "/var/lib/backup", "/mntx", "/mnt/../etc", "/mnt//b", "/mnt/./b", "/mnt/a b", "/"]
+        {
             assert!(StorePath::from_text(bad).is_err(), "{bad}");
         }
     }
@@ -133,7 +140,7 @@ mod tests {
         for text in ["1h", "30min", "168h"] {
             assert_eq!(Period::from_text(text).unwrap().to_string(), text);
         }
-        for text in ["off", "1", "", "1d", "-1h"] {
+        for text in ["off", "1", "", "-1h"] {
             assert!(Period::from_text(text).is_err(), "{text}");
         }
     }

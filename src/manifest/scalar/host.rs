@@ -16,6 +16,7 @@ impl Scalar for HostName {
     const NOTE: &'static str = " or m1.example.net";
 
     fn from_text(text: &str) -> Result<Self, String> {
+        let text = text.strip_suffix('.').unwrap_or(text);
         if text == "localhost" || text.starts_with("localhost.") {
             return Err("a host without a name of its own is called that".to_owned());
         }
@@ -31,7 +32,7 @@ impl Scalar for HostName {
         const LABEL: &str = "[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?";
         json!({
             "type": "string",
-            "pattern": format!("^(?!localhost(\\.|$)){LABEL}(\\.{LABEL})*$"),
+            "pattern": format!("^(?!localhost(\\.|$)){LABEL}(\\.{LABEL})*[.]?$"),
             "maxLength": 253,
         })
     }

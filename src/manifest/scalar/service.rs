@@ -13,10 +13,11 @@ impl Scalar for ServiceUrl {
     const NOTE: &'static str = ", with the label of the CA behind it where the service has several";
 
     fn from_text(text: &str) -> Result<Self, String> {
+        let text = text.trim_end_matches('/');
         let rest = text.strip_prefix("https://").ok_or("it has to begin with 'https://'")?;
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
         let is_plain = text.bytes().all(|byte| byte.is_ascii_graphic()) && !text.contains(['@', '?', '#']);
-        match is_plain && !host.is_empty() && path.starts_with(".well-known/est") && !path.ends_with('/') {
+        match is_plain && !host.is_empty() && path.starts_with(".well-known/est") {
             true => Ok(Self(text.to_owned())),
             false => {
                 Err("it is 'https://', a host, '/.well-known/est', and a label of letters behind another '/' where \
@@ -27,7 +28,7 @@ impl Scalar for ServiceUrl {
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^https://[!-\"$->A-~]+/\\.well-known/est(/[!-\"$-.0->A-~]+)*$" })
+        json!({ "type": "string", "pattern": "^https://[!-\"$->A-~]+/\\.well-known/est(/[!-\"$-.0->A-~]+)*/*$" })
     }
 }
 
@@ -45,7 +46,6 @@ mod tests {
             "https://est.example.net",
             "https://est.example.net/est",
             "https:///.well-known/est",
-            "https://est.example.net/.well-known/est/",
             "https://me:secret@est.example.net/.well-known/est",
             "https://est.example.net/.well-known/est?label=etcd",
             "https://est.example.net/.well-known/est etcd",

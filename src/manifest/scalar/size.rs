@@ -1,13 +1,30 @@
 //! Amounts of memory and time that are written with units of their own.
 
-use super::Milliseconds;
+use super::{DURATION, Milliseconds};
 use crate::yaml::read::{Scalar, number};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::time::Duration;
 
-/// A number of bytes, written in units of 1024.
+/// Splits `1.5h30m` into `1.5`, `h` and `30m`.
+pub(super) fn split_amount(text: &str) -> (&str, &str, &str) {
+    let text = text.strip_prefix('+').unwrap_or(text);
+    let (amount, rest) = text.split_at(text.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(text.len()));
+    let rest = rest.trim_start_matches(' ');
+    let (unit, rest) = rest.split_at(rest.find(|it: char| !it.is_ascii_alphabetic()).unwrap_or(rest.len()));
+    (amount, unit, rest.trim_start_matches(' '))
+}
+
+/// Returns a decimal `amount` times `unit`, rounded up, and whether that is exact.
+pub(super) fn scaled(amount: &str, unit: u64) -> Option<(u64, bool)> {
+    let (whole, fraction) = amount.split_once('.').unwrap_or((amount, ""));
+    let product = format!("{whole}{fraction}").parse::<u128>().ok()?.checked_mul(unit.into())?;
+    let divisor = 10_u128.checked_pow(fraction.len().try_into().ok()?)?;
+    Some((product.div_ceil(divisor).try_into().ok()?, product.is_multiple_of(divisor)))
+}
+
+/// A number of bytes, written as a Kubernetes quantity or in KiB, MiB or GiB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Size(pub u64);
 
@@ -28,21 +45,31 @@ impl Scalar for Size {
     const NOTE: &'static str = " or 512MiB";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        let digits = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
-        let unit = match &text[digits.len()..] {
-            "KiB" => 1 << 10,
-            "MiB" => 1 << 20,
-            "GiB" => 1 << 30,
-            "" => return Err("a number without a unit could be anything".to_owned()),
-            _ => return Err("its unit is KiB, MiB or GiB, each 1024 times the one before".to_owned()),
+        let (amount, unit, rest) = split_amount(text);
+        let unit = match (unit, rest) {
+            ("" | "B", "") => 1,
+            ("Ki" | "KiB", "") => 1 << 10,
+            ("Mi" | "MiB", "") => 1 << 20,
+            ("Gi" | "GiB", "") => 1 << 30,
+            ("Ti" | "TiB", "") => 1 << 40,
+            ("k", "") => 1_000,
+            ("M", "") => 1_000_000,
+            ("G", "") => 1_000_000_000,
+            ("T", "") => 1_000_000_000_000,
+            ("e" | "E", power) => {
+                power.parse().ok().and_then(|power| 10_u64.checked_pow(power)).ok_or("its exponent is 0 to 19")?
+            }
+            ("kB" | "KB" | "MB" | "GB" | "TB", "") => {
+                return Err(format!("'{unit}' is a power of 1000 in some programs and of 1024 in others"));
+            }
+            _ => return Err("its unit is Ki, Mi or Gi (powers of 1024), or k, M or G (powers of 1000)".to_owned()),
         };
-        let number = number(digits)
-            .ok_or_else(|| "it is a whole number and a unit, without a sign or leading zeros".to_owned())?;
-        number.checked_mul(unit).map(Size).ok_or_else(|| "no disk is that large".to_owned())
+        Ok(Size(scaled(amount, unit).ok_or("its number is malformed or too large")?.0))
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^(0|[1-9][0-9]*)(KiB|MiB|GiB)$" })
+        let pattern = "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+) *([KMGT]iB?|[BkMGT]|[eE][+]?[01]?[0-9])?$";
+        json!({ "type": ["string", "number"], "minimum": 0, "maximum": u64::MAX, "pattern": pattern })
     }
 }
 
@@ -62,12 +89,12 @@ impl Scalar for Percent {
 
     fn from_text(text: &str) -> Result<Self, String> {
         let digits = text.strip_suffix('%').ok_or_else(|| "a share ends in '%'".to_owned())?;
-        let share = number(digits).filter(|share| *share <= 100);
+        let share = number(digits.trim_end_matches(' ')).filter(|share| *share <= 100);
         share.map(Percent).ok_or_else(|| "it is a whole number of percent, 0% to 100%".to_owned())
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^(0|[1-9][0-9]?|100)%$" })
+        json!({ "type": "string", "pattern": "^[+]?0*([0-9]{1,2}|100) *%$" })
     }
 }
 
@@ -98,22 +125,14 @@ impl Scalar for Keeping {
     const NOTE: &'static str = ", 30min, or off";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        if text == "off" {
+        if text.eq_ignore_ascii_case("off") {
             return Ok(Keeping::Off);
         }
-        if let Some(hours) = text.strip_suffix('h').and_then(number) {
-            let seconds = hours.checked_mul(3600).ok_or_else(|| "it is too long to wait".to_owned())?;
-            return Ok(Keeping::For(Duration::from_secs(seconds)));
-        }
-        let time = Milliseconds::from_text(text).map_err(|why| match why.strip_prefix("its unit is") {
-            Some(_) => "its unit is s, min or h".to_owned(),
-            None => why,
-        })?;
-        Ok(Keeping::For(time.duration()))
+        Ok(Keeping::For(Milliseconds::from_text(text)?.duration()))
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^(off|(0|[1-9][0-9]*)(ms|s|m|min|h))$" })
+        json!({ "type": "string", "pattern": format!("^([Oo][Ff][Ff]|{DURATION})$") })
     }
 }
 
@@ -128,7 +147,7 @@ mod tests {
             assert_eq!((size.0, size.to_string().as_str()), (bytes, text));
         }
         assert_eq!(Size::from_text("2048MiB").unwrap().to_string(), "2GiB");
-        for text in ["8", "8GB", "8G", "-1GiB", "08GiB", "1.5GiB", "GiB", "99999999999999GiB", "8 GiB", ""] {
+        for text in ["8GB", "8m", "-1GiB", "1.5.1GiB", "GiB", "99999999999999GiB", ""] {
             assert!(Size::from_text(text).is_err(), "{text}");
         }
     }
@@ -138,7 +157,7 @@ mod tests {
         for text in ["0%", "45%", "100%"] {
             assert_eq!(Percent::from_text(text).unwrap().to_string(), text);
         }
-        for text in ["45", "0.45", "101%", "-1%", "045%", "%", ""] {
+        for text in ["45", "0.45", "101%", "-1%", "%", ""] {
             assert!(Percent::from_text(text).is_err(), "{text}");
         }
     }
@@ -148,7 +167,7 @@ mod tests {
         for text in ["off", "1h", "30min", "36h", "90s"] {
             assert_eq!(Keeping::from_text(text).unwrap().to_string(), text);
         }
-        for text in ["", "on", "1", "h", "-1h", "1d", "01h", "99999999999999999999h"] {
+        for text in ["", "on", "1", "h", "-1h", "1M", "99999999999999999999h"] {
             assert!(Keeping::from_text(text).is_err(), "{text}");
         }
     }

@@ -14,6 +14,7 @@ impl Scalar for Endpoint {
     const NOTE: &'static str = " or https://192.0.2.9:9000";
 
     fn from_text(text: &str) -> Result<Self, String> {
+        let text = &text.trim_end_matches('/').to_ascii_lowercase();
         let rest = text.strip_prefix("https://").ok_or("it has to begin with 'https://'")?;
         let (host, port) = match rest.rsplit_once(':') {
             Some((host, port)) if !port.ends_with(']') => (host, Some(port)),
@@ -28,14 +29,14 @@ impl Scalar for Endpoint {
             port.is_none_or(|port| port.parse::<u16>().is_ok_and(|port| port != 0) && !port.starts_with('+'));
         match known && numbered {
             true => Ok(Endpoint(text.to_owned())),
-            false => Err("it is 'https://', a host in small letters, and its port where that is not 443; the bucket \
+            false => Err("it is 'https://', a host, and its port where that is not 443; the bucket \
                           stands under 'bucket'"
                 .to_owned()),
         }
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^https://([a-z0-9][a-z0-9.-]*|\\[[0-9A-Fa-f:.]+\\])(:[0-9]{1,5})?$" })
+        json!({ "type": "string", "pattern": "^https://([A-Za-z0-9][A-Za-z0-9.-]*|\\[[0-9A-Fa-f:.]+\\])(:[0-9]{1,5})?/*$" })
     }
 }
 
@@ -73,19 +74,20 @@ impl Scalar for ObjectPrefix {
     const EXAMPLE: &'static str = "site-a/quorate";
 
     fn from_text(text: &str) -> Result<Self, String> {
+        let text = text.trim_end_matches('/');
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
         let part = |part: &str| !part.is_empty() && part.bytes().all(plain) && part != "." && part != "..";
         match text.len() <= 200 && text.split('/').all(part) {
             true => Ok(ObjectPrefix(text.to_owned())),
             false => {
-                Err("it has letters, digits, '.', '_' and '-', with single '/' between them and none at its ends"
+                Err("it has letters, digits, '.', '_' and '-', with single '/' between them and none at its start"
                     .into())
             }
         }
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "maxLength": 200, "pattern": "^[A-Za-z0-9._-]+(/[A-Za-z0-9._-]+)*$" })
+        json!({ "type": "string", "maxLength": 200, "pattern": "^[A-Za-z0-9._-]+(/[A-Za-z0-9._-]+)*/*$" })
     }
 }
 
@@ -130,14 +132,12 @@ mod tests {
             &[
                 "http://s3.example.net",
                 "https://",
-                "https://s3.example.net/",
                 "https://s3.example.net/bucket",
                 "https://user@host",
                 "https://host:0",
                 "https://host:70000",
                 "https://host:+1",
                 "https://[::1",
-                "https://S3.example.net",
                 "https://.example.net",
             ],
         );
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn names_in_a_bucket_need_no_quoting_in_a_url() {
         holds::<BucketName>(&["etcd-backups", "a.b", "abc"], &["", "ab", "-ab", "ab-", "Ab3", "a/b", "a_b"]);
-        holds::<ObjectPrefix>(&["a", "site-a/quorate", "A_1/b.c"], &["", "/a", "a/", "a//b", "a/../b", "a b", "ä"]);
+        holds::<ObjectPrefix>(&["a", "site-a/quorate", "A_1/b.c"], &["", "/a", "a//b", "a/../b", "a b", "ä"]);
         holds::<Region>(&["us-east-1", "garage"], &["", "eu central", "a/b"]);
     }
 }

@@ -58,6 +58,7 @@ impl Scalar for Socket {
 
     fn from_text(text: &str) -> Result<Self, String> {
         // Names would need DNS, which may be what is broken when health matters.
+        let text = &text.strip_prefix("localhost:").map_or_else(|| text.to_owned(), |port| format!("127.0.0.1:{port}"));
         match text.parse::<SocketAddr>() {
             Ok(socket) if socket.port() != 0 => Ok(Socket(text.to_owned())),
             _ => Err("it is an IP address, ':' and a port from 1 to 65535".to_owned()),
@@ -65,7 +66,7 @@ impl Scalar for Socket {
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": format!("^({IPV4}|\\[{IPV6}\\]):{PORT}$") })
+        json!({ "type": "string", "pattern": format!("^(localhost|{IPV4}|\\[{IPV6}\\]):{PORT}$") })
     }
 }
 

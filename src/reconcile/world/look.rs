@@ -69,6 +69,7 @@ pub(super) fn view(state: &mut State, at: usize) -> Result<View, Error> {
     let agreed = state.etcd.read(at)?;
     let text = |key: &str| agreed.values.get(key).map(|value| value.text.as_bytes());
     Ok(View {
+        unreadable: None,
         cluster: status.cluster,
         members: agreed.members.values().map(listed).collect(),
         leader: status.leader.unwrap_or_default(),

@@ -46,6 +46,13 @@ pub fn on_trial<'a>(names: impl IntoIterator<Item = &'a str>, id: &str, version:
     kernels.any(|kernel| kernel.left.is_some())
 }
 
+/// Returns the version that the boot loader starts if `runs` is on trial and fails.
+pub fn fallback(names: &[String], id: &str, runs: &ImageVersion) -> Option<ImageVersion> {
+    let names = names.iter().map(String::as_str);
+    let startable = names.clone().filter_map(|name| kernel(name, id)).filter(|kernel| kernel.left != Some("0"));
+    startable.map(|kernel| kernel.version).filter(|other| other != runs).max().filter(|_| on_trial(names, id, runs))
+}
+
 /// Returns the names of the kernels of that image and version whose tries are used up.
 pub fn given_up<'a>(names: impl IntoIterator<Item = &'a str>, id: &str, version: &ImageVersion) -> Vec<&'a str> {
     let given_up = |kernel: Kernel<'_>| kernel.version == *version && kernel.left == Some("0");

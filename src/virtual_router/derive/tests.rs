@@ -96,6 +96,7 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
         issued_at: jiff::Timestamp::UNIX_EPOCH,
         expires_at: None,
         supersedes: None,
+        stands_in_for: None,
         min_image_version: None,
         image: None,
         environment: manifest::Environment::Test,

@@ -1,4 +1,4 @@
-%YAML 1.1
+%TAG ! tag:example.net,2026:
 ---
 apiVersion: quorate/v1
 kind: ClusterManifest

@@ -15,7 +15,7 @@ spec:
     - { name: m2, address: 10.20.0.12, identity: { mac: "52:54:00:00:00:02" } }
     - { name: m3, address: 10.20.0.13, identity: { hostname: m3 } }
   vrrp:
-    routerId: +51
+    routerId: -51
     advertiseInterval: 100ms
     transport: multicast
     preempt: false

@@ -23,4 +23,4 @@ spec:
     - { https: "https://127.0.0.1:6443/livez", interval: 1s, fall: 3, rise: 2 }
   etcd:
     formed: { clusterId: cdf818194e3a8c32 }
-    quota: 8589934592
+    quota: 8GB

@@ -18,8 +18,8 @@ spec:
     routerId: 51
     advertiseInterval: 100ms
     transport: multicast
-    preempt: no
+    preempt: never
   health:
     - { https: "https://127.0.0.1:6443/livez", interval: 1s, fall: 3, rise: 2 }
   etcd:
-    phase:
+    phase: []

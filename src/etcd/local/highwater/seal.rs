@@ -67,7 +67,7 @@ impl Secret {
 
 /// A mark as the cluster remembers it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Sealed {
     mark: Mark,
     seal: String,
