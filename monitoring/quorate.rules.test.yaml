@@ -31,7 +31,7 @@ tests:
             exp_annotations:
               summary: "etcd of prod has no quorum"
               description: "No master reads with quorum, or none can tell. 'quorate status' on each names the cause; do not re-form the cluster."
-              runbook_url: "spec/operations.md#quoratenoquorum"
+              runbook_url: "docs/alerts.md#quoratenoquorum"
 
   - name: one master is cut off and the others go on
     interval: 1m
@@ -77,7 +77,7 @@ tests:
             exp_annotations:
               summary: "no master holds the VIP of prod"
               description: "No master sees an active one, or none can tell. 'quorate status' on each names the cause."
-              runbook_url: "spec/operations.md#quoratevipnobodyactive"
+              runbook_url: "docs/alerts.md#quoratevipnobodyactive"
       - eval_time: 10m
         alertname: QuorateVipContested
         exp_alerts: []
@@ -108,7 +108,7 @@ tests:
             exp_annotations:
               summary: "masters of prod disagree on which of them holds the VIP"
               description: "2 masters are seen as active at once: advertisements do not pass between some of them (IP protocol 112)."
-              runbook_url: "spec/operations.md#quoratevipcontested"
+              runbook_url: "docs/alerts.md#quoratevipcontested"
 
   - name: one master flaps, another fails over once
     interval: 1m
@@ -129,7 +129,7 @@ tests:
             exp_annotations:
               summary: "m1 changes its part in the virtual router again and again"
               description: "15 changes within 15 minutes. The reasons are in 'quorate status' and 'journalctl -u quorate-vrrpd'."
-              runbook_url: "spec/operations.md#quoratevipflapping"
+              runbook_url: "docs/alerts.md#quoratevipflapping"
 
   - name: one of three masters is gone
     interval: 1m
@@ -159,7 +159,7 @@ tests:
             exp_annotations:
               summary: "prod may lose no further master"
               description: "One more loss costs the quorum. Bring the missing masters back before anything else is touched."
-              runbook_url: "spec/operations.md#quoratenoreserve"
+              runbook_url: "docs/alerts.md#quoratenoreserve"
       - eval_time: 12m
         alertname: QuorateMemberUnhealthy
         exp_alerts: []
@@ -170,7 +170,7 @@ tests:
             exp_annotations:
               summary: "the etcd member of m3 (prod) does not answer"
               description: "No master reaches it. Look after the machine; it rejoins by itself when it is back."
-              runbook_url: "spec/operations.md#quoratememberunhealthy"
+              runbook_url: "docs/alerts.md#quoratememberunhealthy"
 
   - name: a cluster of one never had a reserve
     interval: 1m
@@ -206,7 +206,7 @@ tests:
             exp_annotations:
               summary: "reconcile has not reported on m1 for 20m 0s"
               description: "See 'systemctl status quorate-reconcile.timer quorate-reconcile.service'. Everything else known of this host is as old."
-              runbook_url: "spec/operations.md#quoratesilent"
+              runbook_url: "docs/alerts.md#quoratesilent"
 
   - name: steps fail, refusals stay, waits last
     interval: 1m
@@ -247,7 +247,7 @@ tests:
             exp_annotations:
               summary: "reconcile fails on m1"
               description: "2 steps of the last run failed. 'quorate status' names them with their errors."
-              runbook_url: "spec/operations.md#quoratefailed"
+              runbook_url: "docs/alerts.md#quoratefailed"
       - eval_time: 20m
         alertname: QuorateStorageFull
         exp_alerts:
@@ -255,7 +255,7 @@ tests:
             exp_annotations:
               summary: "the file system of /var/lib/etcd is full on m1"
               description: "etcd may run on until its next log, and then it stops. 'quorate status' names what takes the room."
-              runbook_url: "spec/operations.md#quoratestoragefull"
+              runbook_url: "docs/alerts.md#quoratestoragefull"
       - eval_time: 20m
         alertname: QuorateRefused
         exp_alerts:
@@ -263,7 +263,7 @@ tests:
             exp_annotations:
               summary: "m1 refuses what its manifest asks (network)"
               description: "A refusal stays until the manifest or the host is changed; 'quorate status' says what."
-              runbook_url: "spec/operations.md#quoraterefused"
+              runbook_url: "docs/alerts.md#quoraterefused"
       - eval_time: 20m
         alertname: QuorateDropRefused
         exp_alerts:
@@ -271,7 +271,7 @@ tests:
             exp_annotations:
               summary: "m2 refuses a dropped manifest"
               description: "The manifest in force is untouched. 'quorate status' gives the reason; correct, sign and drop it again, or remove it."
-              runbook_url: "spec/operations.md#quoratedroprefused"
+              runbook_url: "docs/alerts.md#quoratedroprefused"
       - eval_time: 29m
         alertname: QuorateWaiting
         exp_alerts: []
@@ -282,7 +282,7 @@ tests:
             exp_annotations:
               summary: "m1 has been waiting for half an hour"
               description: "'quorate status' names what it waits for, and on whom."
-              runbook_url: "spec/operations.md#quoratewaiting"
+              runbook_url: "docs/alerts.md#quoratewaiting"
 
   - name: a new generation reaches only one master
     interval: 1m
@@ -306,7 +306,7 @@ tests:
             exp_annotations:
               summary: "masters of prod work from different generations of the manifest"
               description: "Generation 5 has not reached every master."
-              runbook_url: "spec/operations.md#quorategenerationsdiffer"
+              runbook_url: "docs/alerts.md#quorategenerationsdiffer"
 
   - name: a probe fails on one master
     interval: 1m
@@ -326,7 +326,7 @@ tests:
             exp_annotations:
               summary: "the probe of tcp:127.0.0.1:6443 fails on m1"
               description: "Another master is preferred for the VIP until it succeeds."
-              runbook_url: "spec/operations.md#quorateprobefailing"
+              runbook_url: "docs/alerts.md#quorateprobefailing"
 
   - name: certificates come to their end
     interval: 1m
@@ -345,12 +345,12 @@ tests:
             exp_annotations:
               summary: "the node certificate of m1 expires in 20d 0h 0m 0s"
               description: "Issue a new node bundle where the cluster CA is kept ('quorate pki issue') and drop it."
-              runbook_url: "spec/operations.md#quoratecertificateexpiressoon"
+              runbook_url: "docs/alerts.md#quoratecertificateexpiressoon"
           - exp_labels: { severity: ticket, instance: m2, certificate: node }
             exp_annotations:
               summary: "the node certificate of m2 expires in 2d 0h 0m 0s"
               description: "Issue a new node bundle where the cluster CA is kept ('quorate pki issue') and drop it."
-              runbook_url: "spec/operations.md#quoratecertificateexpiressoon"
+              runbook_url: "docs/alerts.md#quoratecertificateexpiressoon"
       - eval_time: 10m
         alertname: QuorateCertificateExpiresNow
         exp_alerts:
@@ -358,7 +358,7 @@ tests:
             exp_annotations:
               summary: "the node certificate of m2 expires in 2d 0h 0m 0s"
               description: "Without it the master drops out of etcd. 'quorate pki issue' where the cluster CA is kept, then drop the bundle."
-              runbook_url: "spec/operations.md#quoratecertificateexpiresnow"
+              runbook_url: "docs/alerts.md#quoratecertificateexpiresnow"
 
   - name: a master that reboots does not give the turn back
     interval: 1m
@@ -378,7 +378,7 @@ tests:
             exp_annotations:
               summary: "m2 of prod went away on purpose and has not given the turn back"
               description: "No other master may go until it has. 'quorate turn' on m2 says what it waits for."
-              runbook_url: "spec/operations.md#quorateturnnotgivenback"
+              runbook_url: "docs/alerts.md#quorateturnnotgivenback"
 
   - name: a master is in maintenance for long
     interval: 1m
@@ -420,7 +420,7 @@ tests:
             exp_annotations:
               summary: "etcd of prod has no quorum"
               description: "No master reads with quorum, or none can tell. 'quorate status' on each names the cause; do not re-form the cluster."
-              runbook_url: "spec/operations.md#quoratenoquorum"
+              runbook_url: "docs/alerts.md#quoratenoquorum"
       - eval_time: 20m
         alertname: QuorateVipNobodyActive
         exp_alerts:
@@ -428,7 +428,7 @@ tests:
             exp_annotations:
               summary: "no master holds the VIP of prod"
               description: "No master sees an active one, or none can tell. 'quorate status' on each names the cause."
-              runbook_url: "spec/operations.md#quoratevipnobodyactive"
+              runbook_url: "docs/alerts.md#quoratevipnobodyactive"
       - eval_time: 30m
         alertname: QuorateMemberUnhealthy
         exp_alerts: []
@@ -466,7 +466,7 @@ tests:
             exp_annotations:
               summary: "etcd of prod has no quorum"
               description: "No master reads with quorum, or none can tell. 'quorate status' on each names the cause; do not re-form the cluster."
-              runbook_url: "spec/operations.md#quoratenoquorum"
+              runbook_url: "docs/alerts.md#quoratenoquorum"
 
   - name: backups are late in one cluster, and one master of the other can take none
     interval: 1m
@@ -498,7 +498,7 @@ tests:
             exp_annotations:
               summary: "the newest proven backup of prod is old"
               description: "It is 2h 20m 0s old. What was written since is lost when every master is."
-              runbook_url: "spec/operations.md#quoratebackuplate"
+              runbook_url: "docs/alerts.md#quoratebackuplate"
       - eval_time: 20m
         alertname: QuorateBackupTrouble
         exp_alerts: []
@@ -509,4 +509,4 @@ tests:
             exp_annotations:
               summary: "t1 can take no backup"
               description: "The others may have taken it. 'quorate status' there says why, and what to do."
-              runbook_url: "spec/operations.md#quoratebackuptrouble"
+              runbook_url: "docs/alerts.md#quoratebackuptrouble"

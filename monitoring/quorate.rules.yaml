@@ -5,7 +5,7 @@
 # An alert on something that has to be there fires on its absence too: a daemon that never ran exports nothing.
 # The node exporter goes on serving a file that is no longer renewed. So what is past quorate_valid_until_timestamp_seconds counts
 # for no alert but QuorateSilent (and for dates, which do not age): an old "quorate" must not outvote what others see now.
-# Every remedy is also on the screen of 'quorate status'; runbook_url names the section of spec/operations.md.
+# Every remedy is also on the screen of 'quorate status'; runbook_url names the section of docs/alerts.md.
 groups:
   - name: quorate
     rules:
@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: "etcd of {{ $labels.cluster }} has no quorum"
           description: "No master reads with quorum, or none can tell. 'quorate status' on each names the cause; do not re-form the cluster."
-          runbook_url: "spec/operations.md#quoratenoquorum"
+          runbook_url: "docs/alerts.md#quoratenoquorum"
 
       - alert: QuorateVipNobodyActive
         expr: |
@@ -51,7 +51,7 @@ groups:
         annotations:
           summary: "no master holds the VIP of {{ $labels.cluster }}"
           description: "No master sees an active one, or none can tell. 'quorate status' on each names the cause."
-          runbook_url: "spec/operations.md#quoratevipnobodyactive"
+          runbook_url: "docs/alerts.md#quoratevipnobodyactive"
 
       - alert: QuorateVipContested
         expr: |
@@ -63,7 +63,7 @@ groups:
         annotations:
           summary: "masters of {{ $labels.cluster }} disagree on which of them holds the VIP"
           description: "{{ $value }} masters are seen as active at once: advertisements do not pass between some of them (IP protocol 112)."
-          runbook_url: "spec/operations.md#quoratevipcontested"
+          runbook_url: "docs/alerts.md#quoratevipcontested"
 
       - alert: QuorateVipFlapping
         expr: quorate_vrrp_recent_transitions > 6 unless on (instance) quorate:old
@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} changes its part in the virtual router again and again"
           description: "{{ $value | humanize }} changes within 15 minutes. The reasons are in 'quorate status' and 'journalctl -u quorate-vrrpd'."
-          runbook_url: "spec/operations.md#quoratevipflapping"
+          runbook_url: "docs/alerts.md#quoratevipflapping"
 
       - alert: QuorateNoReserve
         expr: |
@@ -84,7 +84,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} may lose no further master"
           description: "One more loss costs the quorum. Bring the missing masters back before anything else is touched."
-          runbook_url: "spec/operations.md#quoratenoreserve"
+          runbook_url: "docs/alerts.md#quoratenoreserve"
 
       - alert: QuorateMemberUnhealthy
         expr: |
@@ -96,7 +96,7 @@ groups:
         annotations:
           summary: "the etcd member of {{ $labels.master }} ({{ $labels.cluster }}) does not answer"
           description: "No master reaches it. Look after the machine; it rejoins by itself when it is back."
-          runbook_url: "spec/operations.md#quoratememberunhealthy"
+          runbook_url: "docs/alerts.md#quoratememberunhealthy"
 
       - alert: QuorateSilent
         expr: time() - max_over_time(quorate_last_observation_timestamp_seconds[1d]) > 600
@@ -105,7 +105,7 @@ groups:
         annotations:
           summary: "reconcile has not reported on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
           description: "See 'systemctl status quorate-reconcile.timer quorate-reconcile.service'. Everything else known of this host is as old."
-          runbook_url: "spec/operations.md#quoratesilent"
+          runbook_url: "docs/alerts.md#quoratesilent"
 
       - alert: QuorateFailed
         expr: quorate_failed_steps > 0 unless on (instance) quorate:old
@@ -114,7 +114,7 @@ groups:
         annotations:
           summary: "reconcile fails on {{ $labels.instance }}"
           description: "{{ $value }} steps of the last run failed. 'quorate status' names them with their errors."
-          runbook_url: "spec/operations.md#quoratefailed"
+          runbook_url: "docs/alerts.md#quoratefailed"
 
       - alert: QuorateStorageFull
         expr: quorate_storage_full == 1 unless on (instance) quorate:old
@@ -123,7 +123,7 @@ groups:
         annotations:
           summary: "the file system of {{ $labels.path }} is full on {{ $labels.instance }}"
           description: "etcd may run on until its next log, and then it stops. 'quorate status' names what takes the room."
-          runbook_url: "spec/operations.md#quoratestoragefull"
+          runbook_url: "docs/alerts.md#quoratestoragefull"
 
       - alert: QuorateBackupLate
         expr: |
@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: "the newest proven backup of {{ $labels.cluster }} is old"
           description: "It is {{ $value | humanizeDuration }} old. What was written since is lost when every master is."
-          runbook_url: "spec/operations.md#quoratebackuplate"
+          runbook_url: "docs/alerts.md#quoratebackuplate"
 
       - alert: QuorateBackupTrouble
         expr: quorate_backup_trouble == 1 unless on (instance) quorate:old
@@ -148,7 +148,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can take no backup"
           description: "The others may have taken it. 'quorate status' there says why, and what to do."
-          runbook_url: "spec/operations.md#quoratebackuptrouble"
+          runbook_url: "docs/alerts.md#quoratebackuptrouble"
 
       - alert: QuorateRefused
         expr: sum by (instance, part) (quorate_blocked_items{hold="refused"}) > 0 unless on (instance) quorate:old
@@ -157,7 +157,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses what its manifest asks ({{ $labels.part }})"
           description: "A refusal stays until the manifest or the host is changed; 'quorate status' says what."
-          runbook_url: "spec/operations.md#quoraterefused"
+          runbook_url: "docs/alerts.md#quoraterefused"
 
       - alert: QuorateDropRefused
         expr: quorate_refused_drops > 0 unless on (instance) quorate:old
@@ -166,7 +166,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses a dropped manifest"
           description: "The manifest in force is untouched. 'quorate status' gives the reason; correct, sign and drop it again, or remove it."
-          runbook_url: "spec/operations.md#quoratedroprefused"
+          runbook_url: "docs/alerts.md#quoratedroprefused"
 
       - alert: QuorateWaiting
         expr: quorate_phase{phase=~"waiting|converging|no-manifest"} == 1 unless on (instance) quorate:old
@@ -175,7 +175,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been {{ $labels.phase }} for half an hour"
           description: "'quorate status' names what it waits for, and on whom."
-          runbook_url: "spec/operations.md#quoratewaiting"
+          runbook_url: "docs/alerts.md#quoratewaiting"
 
       - alert: QuorateGenerationsDiffer
         expr: |
@@ -187,7 +187,7 @@ groups:
         annotations:
           summary: "masters of {{ $labels.cluster }} work from different generations of the manifest"
           description: "Generation {{ $value }} has not reached every master."
-          runbook_url: "spec/operations.md#quorategenerationsdiffer"
+          runbook_url: "docs/alerts.md#quorategenerationsdiffer"
 
       - alert: QuorateProbeFailing
         expr: quorate_probe_healthy == 0 unless on (instance) quorate:old
@@ -196,7 +196,7 @@ groups:
         annotations:
           summary: "the probe of {{ $labels.target }} fails on {{ $labels.instance }}"
           description: "Another master is preferred for the VIP until it succeeds."
-          runbook_url: "spec/operations.md#quorateprobefailing"
+          runbook_url: "docs/alerts.md#quorateprobefailing"
 
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_not_after_timestamp_seconds - time() < 30 * 86400
@@ -204,7 +204,7 @@ groups:
         annotations:
           summary: "the {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Issue a new node bundle where the cluster CA is kept ('quorate pki issue') and drop it."
-          runbook_url: "spec/operations.md#quoratecertificateexpiressoon"
+          runbook_url: "docs/alerts.md#quoratecertificateexpiressoon"
 
       - alert: QuorateCertificateExpiresNow
         expr: quorate_certificate_not_after_timestamp_seconds - time() < 7 * 86400
@@ -212,7 +212,7 @@ groups:
         annotations:
           summary: "the {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Without it the master drops out of etcd. 'quorate pki issue' where the cluster CA is kept, then drop the bundle."
-          runbook_url: "spec/operations.md#quoratecertificateexpiresnow"
+          runbook_url: "docs/alerts.md#quoratecertificateexpiresnow"
 
       - alert: QuorateTurnNotGivenBack
         expr: |
@@ -224,4 +224,4 @@ groups:
         annotations:
           summary: "{{ $labels.master }} of {{ $labels.cluster }} went away on purpose and has not given the turn back"
           description: "No other master may go until it has. 'quorate turn' on {{ $labels.master }} says what it waits for."
-          runbook_url: "spec/operations.md#quorateturnnotgivenback"
+          runbook_url: "docs/alerts.md#quorateturnnotgivenback"

@@ -1,10 +1,9 @@
-//! Holds spec/vrrp.md to its word: every rule has a row, one of its tests is named after it, and every test named there
-//! exists.
+//! Checks tests/rules/vrrp.md: every rule has a row, one of its tests is named after it, and every named test exists.
+//! Also checks the citations and links of all other pages.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 mod conformance {
-    mod columns;
     mod headless;
     pub mod pages;
     mod words;
@@ -17,6 +16,9 @@ use std::path::Path;
 /// Rules of each letter, as the reference numbers them.
 const RULES: [(&str, usize); 6] = [("R", 20), ("T", 11), ("F", 20), ("D", 8), ("I", 4), ("B", 10)];
 
+/// The pages whose citations are checked, by the start of their paths.
+const PAGES: [&str; 5] = ["README.md", "SECURITY.md", "docs/", "spec/", "tests/rules/"];
+
 #[test]
 fn every_rule_has_a_row_and_every_named_test_exists() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -26,7 +28,7 @@ fn every_rule_has_a_row_and_every_named_test_exists() {
     read(&root.join("tests/netns"), &mut source);
     let tests: BTreeSet<&str> =
         source.match_indices("fn ").filter_map(|(at, _)| source[at + 3..].split(['(', '<']).next()).collect();
-    let spec = fs::read_to_string(root.join("spec/vrrp.md")).unwrap();
+    let spec = fs::read_to_string(root.join("tests/rules/vrrp.md")).unwrap();
     let rows: Vec<Vec<&str>> = spec
         .lines()
         .filter(|line| line.starts_with("| "))
@@ -58,25 +60,6 @@ fn every_rule_has_a_row_and_every_named_test_exists() {
     assert!(faults.is_empty(), "\n{}\n", faults.join("\n"));
 }
 
-/// A test program that `make test` does not run can fail for months.
-#[test]
-fn make_test_runs_every_test_program_of_the_workspace() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let run = fs::read_to_string(root.join("tests/run")).unwrap();
-    let words: Vec<&str> = run.split([' ', '(', ')', '"', '\n']).collect();
-    let runs = |name: &str| words.windows(2).any(|pair| pair == ["--test", name]);
-    let mut programs = 0;
-    for package in ["Cargo.toml", "src/base/Cargo.toml", "src/vrrp/Cargo.toml", "tests/kit/Cargo.toml"] {
-        let text = fs::read_to_string(root.join(package)).unwrap();
-        for part in text.split("[[test]]").skip(1) {
-            let name = part.lines().find_map(|line| line.strip_prefix("name = ")).unwrap().trim_matches('"');
-            assert!(runs(name), "tests/run does not run '{name}' of {package}");
-            programs += 1;
-        }
-    }
-    assert!(programs > 20, "{programs} test programs were found");
-}
-
 /// `r5_r11_r12_what_is_odd` is named after three rules.
 fn is_named_after(test: &str, rule: &str) -> bool {
     test.split('_').any(|word| word.eq_ignore_ascii_case(rule))
@@ -97,7 +80,7 @@ fn every_label_test_file_and_section_that_is_cited_is_there() {
             let kind = path.extension().and_then(|kind| kind.to_str()).unwrap_or_default();
             if path.is_dir() {
                 folders.push(path);
-            } else if kind == "md" && place.starts_with("spec/") {
+            } else if kind == "md" && PAGES.iter().any(|start| place.starts_with(start)) {
                 pages.spec.insert(place.clone(), fs::read_to_string(&path).unwrap());
             } else if (kind == "rs" || place.starts_with("units/")) && !place.starts_with("tests/conformance") {
                 pages.code.insert(place.clone(), fs::read_to_string(&path).unwrap());

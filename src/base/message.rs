@@ -1,7 +1,7 @@
 //! The kinds of facts that quorate tells the journal, one id each (`MESSAGE_ID=`, systemd.journal-fields(7)).
 //!
 //! An id is what a filter, an alert or a catalogue holds on to; the words of a line may get better. An id is never
-//! used for another fact. `spec/operations.md` gives each its meaning and its remedy.
+//! used for another fact. `docs/reference/metrics.md` gives each its meaning and its remedy.
 
 use std::fmt;
 
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn the_runbook_has_every_id_in_the_order_of_the_kinds() {
-        let runbook = include_str!("../../spec/operations.md");
+        let runbook = include_str!("../../docs/reference/metrics.md");
         let hexadecimal = |id: &&str| id.len() == 32 && id.bytes().all(|b| b.is_ascii_hexdigit());
         let first = |line: &'static str| Some(line.strip_prefix("| `")?.split_once("` |")?.0);
         let listed: Vec<&str> = runbook.lines().filter_map(first).filter(hexadecimal).collect();

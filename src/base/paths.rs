@@ -1,4 +1,4 @@
-//! The places of everything on a host, in one table (spec/architecture.md, "Files on the host").
+//! The places of everything on a host, in one table (docs/reference/host.md).
 //!
 //! All paths hang below a root so that a test or an image build can use a directory instead of `/`.
 

@@ -73,7 +73,7 @@ fn starter(
 #   quorate pki init          # makes the cluster CA and pins it here
 #   quorate check manifest.yaml
 #   quorate sign manifest.yaml --key ~/.ssh/id_ed25519
-# Every field is described in spec/manifest.md; 'quorate schema' feeds editors.
+# docs/reference/manifest.md has every field; 'quorate schema' feeds editors.
 apiVersion: quorate/v1
 kind: ClusterManifest
 metadata:

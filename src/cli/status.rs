@@ -2,7 +2,7 @@
 //!
 //! It asks no other host: it works while etcd hangs and while the network is away. What lies on this host it reads live
 //! (the VRRP daemon's document, the kernel's links, systemd's units, the room on the file systems). How it ends is the
-//! verdict, so that monitoring needs no parser (spec/operations.md).
+//! verdict, so that monitoring needs no parser (docs/status.md).
 
 use super::wrap::fitted;
 use super::{Exit, colour, watch};

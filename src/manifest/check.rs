@@ -1,6 +1,6 @@
 //! The rules between the fields of a manifest: the rows of the refusal matrix that the file alone decides.
 //!
-//! Each rule has a name (`rule`), a test, and a row in `spec/manifest.md`. What needs the host (does the label name a
+//! Each rule has a name (`rule`), a test, and a row in `tests/rules/manifest.md`. What needs the host (does the label name a
 //! link, is the VIP in its subnet, which master is this) or the manifest in force (may these masters follow those) is
 //! judged where that is known. A field that could not be read has been reported; rules skip it.
 

@@ -1,7 +1,7 @@
 //! The manifest as written: apiVersion `quorate/v1`, key by key.
 //!
 //! This is the public format. Reading, suggestions for misspelt keys, `quorate schema` and the table of fields in
-//! `spec/manifest.md` all come from the declarations below. They say what may be written; what must hold *between*
+//! `docs/reference/manifest.md` all come from the declarations below. They say what may be written; what must hold *between*
 //! fields is `super::check`, and the values that the rest of quorate works with are `super::Manifest`.
 //! v1 only ever gains optional keys: a manifest that was valid stays valid and keeps its meaning.
 

@@ -29,7 +29,7 @@ pub enum Weight {
 pub struct Finding {
     /// The weight.
     pub weight: Weight,
-    /// The rule it breaks, in kebab case; the key into the table of refusals in `spec/manifest.md`.
+    /// The rule it breaks, in kebab case; the key into the table of refusals in `tests/rules/manifest.md`.
     pub rule: &'static str,
     /// The field, for example `spec.masters[1].address`.
     pub field: String,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Everything that may cite or be cited, by its place in the repository.
 #[derive(Debug, Default)]
 pub struct Pages {
-    /// `spec/**/*.md`.
+    /// The Markdown pages.
     pub spec: BTreeMap<String, String>,
     /// Rust files of `src` and `tests`, and the units.
     pub code: BTreeMap<String, String>,

@@ -32,7 +32,7 @@ const KINDS: [&str; 11] = ["rs", "md", "txt", "json", "yaml", "service", "timer"
 fn no_page_and_no_comment_uses_a_word_that_style_forbids() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut faults = Vec::new();
-    for folder in ["src", "spec", "units", "monitoring"] {
+    for folder in ["src", "docs", "spec", "units", "monitoring"] {
         for path in files(&root.join(folder)) {
             let place = path.strip_prefix(root).unwrap().display().to_string();
             if LEFT_OUT.iter().any(|left_out| place.starts_with(left_out)) {

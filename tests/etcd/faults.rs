@@ -1,4 +1,4 @@
-//! The faults of spec/etcd.md that need real etcd processes, by number. A fault that another file's test covers, or
+//! The faults of tests/rules/etcd.md that need real etcd processes, by number. A fault that another file's test covers, or
 //! that is decided without etcd, is named there with its test.
 
 use crate::genesis::{assert_one_cluster, converge, hosts};

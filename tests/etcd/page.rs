@@ -1,4 +1,4 @@
-//! The commands that the chapter on backups in spec/operations.md has a person type, as they stand there.
+//! The commands that docs/backup.md has a person type, as they stand there.
 
 use crate::world::World;
 use std::collections::HashMap;
@@ -6,9 +6,7 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-const CHAPTER: &str = "\n## Back up, and come back from nothing\n";
-
-/// Commands of that chapter for a master, and those that sign: scenarios of the lab run them.
+/// Commands of that page for a master, and those that sign: scenarios of the lab run them.
 const ELSEWHERE: [&str; 4] = ["quorate backup take", "quorate pki issue", "quorate sign", "quorate status"];
 
 /// The things that the words in capital letters stand for.
@@ -19,11 +17,10 @@ pub struct Named<'a> {
     pub key: &'a str,
 }
 
-/// Returns the chapter's commands in their order: lines of a block, and code within a sentence, which a line may break.
+/// Returns the page's commands in their order: lines of a block, and code within a sentence, which a line may break.
 fn commands() -> Vec<String> {
-    let (_, chapter) = include_str!("../../spec/operations.md").split_once(CHAPTER).expect("the page has the chapter");
-    let chapter = chapter.split("\n## ").next().unwrap();
-    let parts = chapter.split("```").enumerate().flat_map(|(index, part)| match index % 2 {
+    let page = include_str!("../../docs/backup.md");
+    let parts = page.split("```").enumerate().flat_map(|(index, part)| match index % 2 {
         0 => part.split('`').skip(1).step_by(2).collect::<Vec<_>>(),
         _ => part.lines().collect(),
     });

@@ -1,5 +1,5 @@
 //! The turn to be away on purpose, with real etcd: one master's at a time, given back by proof, understood after a kill
-//! at any point, and taken away by name (the fault table of spec/turns.md).
+//! at any point, and taken away by name (the fault table of tests/rules/reboot-lock.md).
 
 use crate::genesis::{converge, hosts};
 use crate::host::{Host, PATIENCE};

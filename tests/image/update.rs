@@ -83,7 +83,7 @@ pub fn a_master_that_hangs_is_reset_by_its_watchdog_and_comes_back(image: &mut I
     image.await_converged()
 }
 
-/// As spec/operations.md has it.
+/// As docs/upgrades.md has it.
 fn install(image: &mut Image, version: u8) -> anyhow::Result<()> {
     image.machine.must("mkdir -p /run/updates; findmnt /run/updates || mount -o ro LABEL=updates /run/updates")?;
     let sysupdate = format!("/usr/lib/systemd/systemd-sysupdate --transfer-source=/run/updates/{version}");

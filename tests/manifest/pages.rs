@@ -1,4 +1,4 @@
-//! spec/manifest.md and the examples, held to what the program does.
+//! docs/reference/manifest.md, tests/rules/manifest.md and the examples, held to what the program does.
 
 use super::{here, inputs, quorate};
 use std::fs;
@@ -59,7 +59,7 @@ fn the_page_for_administrators_lists_every_field() {
     let schema: serde_json::Value = serde_json::from_slice(&quorate(&here("."), &["schema"]).stdout).unwrap();
     let mut rows = "\n| field | value | default | meaning |\n|---|---|---|---|\n".to_owned();
     field_rows("", &schema, &mut rows);
-    let path = here("spec/manifest.md");
+    let path = here("docs/reference/manifest.md");
     let page = fs::read_to_string(&path).unwrap();
     let start = page.find("writes this table -->\n").unwrap() + "writes this table -->\n".len();
     let end = page.find("<!-- end of fields -->").unwrap();
@@ -71,9 +71,9 @@ fn the_page_for_administrators_lists_every_field() {
 }
 
 #[test]
-fn the_page_for_administrators_maps_every_rule_to_a_file_and_back() {
-    let page = fs::read_to_string(here("spec/manifest.md")).unwrap();
-    let table = &page[page.find("## What the file alone decides").unwrap()..];
+fn the_table_of_rules_maps_every_rule_to_a_file_and_back() {
+    let page = fs::read_to_string(here("tests/rules/manifest.md")).unwrap();
+    let table = &page[page.find("## Validation rules").unwrap()..];
     let directory = here("tests/bad_input/manifest");
     for name in inputs(&directory, ".expected") {
         let stem = name.trim_end_matches(".expected");
@@ -113,7 +113,7 @@ fn every_test_that_the_page_names_exists() {
     }
     let tests: Vec<&str> =
         source.match_indices("fn ").filter_map(|(at, _)| source[at + 3..].split(['(', '<']).next()).collect();
-    let page = fs::read_to_string(here("spec/manifest.md")).unwrap();
+    let page = fs::read_to_string(here("tests/rules/manifest.md")).unwrap();
     let is_name = |word: &&str| {
         word.contains('_') && word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "_…".contains(c))
     };

@@ -149,16 +149,13 @@ fn alerts_fire_on_what_broken_masters_write_and_on_what_they_do_not_write() {
 fn each_alert_has_its_tests_and_its_place_in_the_runbook() {
     let rules = fs::read_to_string(monitoring("quorate.rules.yaml")).unwrap();
     let tests = fs::read_to_string(monitoring("quorate.rules.test.yaml")).unwrap();
-    let runbook = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("spec/operations.md")).unwrap();
+    let runbook = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/alerts.md")).unwrap();
     let alerts: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
     assert!(alerts.len() >= 15);
     for alert in alerts {
         assert!(tests.contains(&format!("alertname: {alert}\n")), "{alert} has no test");
-        assert!(
-            rules.contains(&format!("spec/operations.md#{}\"", alert.to_lowercase())),
-            "{alert} has no runbook_url"
-        );
-        assert!(runbook.contains(&format!("### {alert}\n")), "{alert} is not in spec/operations.md");
+        assert!(rules.contains(&format!("docs/alerts.md#{}\"", alert.to_lowercase())), "{alert} has no runbook_url");
+        assert!(runbook.contains(&format!("### {alert}\n")), "{alert} is not in docs/alerts.md");
     }
 }
 
@@ -187,7 +184,7 @@ fn rules_and_dashboard_ask_only_for_metrics_that_exist() {
 
 #[test]
 fn the_runbook_explains_every_metric_and_no_other() {
-    let runbook = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("spec/operations.md")).unwrap();
+    let runbook = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/metrics.md")).unwrap();
     let explained = runbook.lines().filter_map(|line| line.strip_prefix("| `quorate_")?.split(['`', '{']).next());
     assert_eq!(explained.map(|name| format!("quorate_{name}")).collect::<BTreeSet<_>>(), exported());
 }

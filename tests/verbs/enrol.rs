@@ -176,7 +176,7 @@ fn the_commands_of_the_runbook_enrol_three_masters() {
         site.run(host);
         site.fetch_request(host)
     });
-    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("spec/operations.md")).unwrap();
+    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/certificates.md")).unwrap();
     let (_, section) = page.split_once("## Enrol masters that make their own keys").unwrap();
     let lines: Vec<&str> = section.split("```").nth(1).unwrap().trim().lines().collect();
     assert_eq!(lines.len(), 3, "{lines:?}");

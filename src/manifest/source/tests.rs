@@ -1,4 +1,4 @@
-//! All sources at once, in the order that `spec/manifest.md` gives.
+//! All sources at once, in the order that `docs/manifests.md` gives.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 

@@ -257,7 +257,7 @@ fn sign(world: &Shared, event: Event) {
         // changed.
         let cluster = state.etcd.hosts[state.leader()?].disk.as_ref()?.cluster;
         let formed = Some(newest.formed.unwrap_or(cluster));
-        // A master that never saw a generation which names a member would know none (spec/operations.md).
+        // A master that never saw a generation which names a member would know none (docs/masters.md).
         let is_everywhere =
             newest.masters.iter().all(|at| state.machines[*at].kept.accepted.last().map(Verified::get) == Some(last));
         let mut next = Intent { generation: newest.generation + 1, formed, ..newest.clone() };

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
 /// The table of the rules, for people.
-const RULES: &str = "https://github.com/quorate/quorate/blob/main/spec/manifest.md";
+const RULES: &str = "https://github.com/quorate/quorate/blob/main/tests/rules/manifest.md";
 
 const SCHEMA: &str = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json";
 

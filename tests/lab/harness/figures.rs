@@ -1,4 +1,4 @@
-//! The figures of a bench in the lab: kept between its runs, and put as a table into spec/benchmarks.md.
+//! The figures of a bench in the lab: kept between its runs, and put as a table into docs/reference/benchmarks.md.
 
 use super::isolation::{self, Inside, Side};
 use super::runner::World as _;
@@ -11,7 +11,7 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/spec/benchmarks.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/benchmarks.md");
 
 /// Returns the inside of the walls; outside of them it starts this program once more and returns how that ended.
 pub fn enter(bench: &str, programs: &Programs) -> anyhow::Result<Result<Inside, ExitCode>> {
@@ -42,7 +42,7 @@ pub fn write(place: &Path, figures: &impl Serialize) -> anyhow::Result<()> {
     Ok(fs::write(place, serde_json::to_vec_pretty(figures)?)?)
 }
 
-/// Puts the table of `bench` between its two lines of spec/benchmarks.md.
+/// Puts the table of `bench` between its two lines of docs/reference/benchmarks.md.
 pub fn publish(bench: &str, table: &str) -> anyhow::Result<()> {
     let page = fs::read_to_string(PAGE)?;
     let begin = format!("<!-- {bench}: written by cargo bench --bench {bench} -- --publish -->\n");

@@ -111,7 +111,7 @@ fn clients_verify_what_it_shows_them(lab: &Lab) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Shows why the probe asks '/livez' (spec/kubernetes.md, Which probe): '/readyz' fails while clients are still served.
+/// Shows why the probe asks '/livez' (docs/kubernetes.md, Which probe): '/readyz' fails while clients are still served.
 fn one_that_has_to_stop_is_alive_and_not_ready(lab: &Lab) -> anyhow::Result<()> {
     let master = &lab.masters[(lab.holder()? + 1) % lab.masters.len()];
     let (usual, delay) = ("--authorization-mode=RBAC", Duration::from_secs(5));

@@ -13,7 +13,7 @@ use std::time::Duration;
 pub(super) const SOON: Duration = Duration::from_secs(90);
 /// A bound that only a hand-over that did not happen reaches: an election of etcd and the death of an Active together.
 const LIVELY: Duration = Duration::from_secs(10);
-/// The id of what the journal says about the turn (spec/operations.md).
+/// The id of what the journal says about the turn (docs/reference/metrics.md).
 const TURN_ID: &str = "MESSAGE_ID=7c81db05a5494d258aba2b2e563aa709";
 
 /// Writes keys one after the other and leaves the time of each answer, in nanoseconds, until it is told to end: a

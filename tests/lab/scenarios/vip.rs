@@ -120,10 +120,7 @@ fn what_it_takes_when_told_to_is_put_back(lab: &Lab) -> anyhow::Result<()> {
     let moment = Stamp::now()?;
     master.must("nmcli", &["device", "reapply", "eth0"])?;
     let look = || {
-        ensure!(
-            addresses.lost_the_vip()?,
-            "nothing was taken off: does this version still do it (spec/operations.md)?"
-        );
+        ensure!(addresses.lost_the_vip()?, "nothing was taken off: does this version still do it (docs/image.md)?");
         ensure!(lab.holder()? == 0, "it moved");
         observer.failover_since(moment).context("not announced, or no answer after that")?;
         let by = observer.announcers_since(moment);
