@@ -209,33 +209,3 @@ fn the_readme_leads_from_nothing_to_an_image() {
     }
     assert!(at("ROOT/usr/bin/quorate").exists() && at("manifest.yaml.sig").exists());
 }
-
-/// Runs the command blocks of "Replace a master". Directories stand in for the hosts; `tests/etcd` covers their part.
-#[test]
-fn the_guide_to_replacing_a_master_delivers_a_trusted_manifest_and_one_bundle() {
-    const BEFORE: &str = r#"
-        mkdir .ssh m1 m2 m4
-        ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
-        echo "ops $(cat .ssh/id_ed25519.pub)" >allowed_signers
-        quorate init --masters 3 | sed 's/phase: genesis/formed: { clusterId: cdf818194e3a8c32 }/' >manifest.yaml
-        quorate pki init
-        quorate pki issue
-        cp manifest.yaml old.yaml
-        sed -e 's/generation: 1/generation: 2/' -e "s/- { name: m3.*/$ENTRY/" old.yaml >manifest.yaml
-        scp() { local to=${!#}; to=${to#root@}; cp "${@:1:$#-1}" "${to%:/run/quorate/drop/}/"; }
-    "#;
-    const AFTER: &str = "for host in m1 m2 m4; do quorate verify $host/manifest.yaml --trust allowed_signers; done";
-    let (_, section) = include_str!("../../docs/masters.md").split_once("\n## Replace a master\n").unwrap();
-    let mut blocks = section.split("\n## ").next().unwrap().split("```").skip(1).step_by(2);
-    let entry = blocks.next().unwrap().strip_prefix("yaml").unwrap().trim();
-    let script = format!("{BEFORE}{}{AFTER}", blocks.collect::<String>());
-    let place = tempfile::tempdir().unwrap();
-    let programs = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
-    let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
-    let mut shell = Command::new("bash");
-    shell.args(["-exc", script.as_str()]).current_dir(place.path());
-    let output = shell.env("PATH", path).env("HOME", place.path()).env("ENTRY", entry).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let has_bundle = ["m1", "m2", "m4"].map(|host| place.path().join(host).join("node.pem").exists());
-    assert_eq!(has_bundle, [false, false, true]);
-}
