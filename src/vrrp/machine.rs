@@ -28,6 +28,7 @@ mod doubt;
 mod event;
 mod interval;
 mod refusal;
+mod returning;
 mod settling;
 mod unsent;
 mod words;

@@ -21,6 +21,9 @@ use std::time::Duration;
 /// The first packet to a neighbour may only wait for its address, whatever becomes of it then.
 const TRIES: u8 = 3;
 
+/// The time that a switch port may take to forward after the carrier returns. Classic spanning tree takes 30 to 50 s.
+const FORWARDS_WITHIN: Duration = Duration::from_secs(60);
+
 /// A virtual router.
 #[derive(Debug)]
 pub struct Router {
@@ -46,6 +49,11 @@ pub struct Router {
     /// The last other router that advertised, and when: a Backup's Active, or an Active's rival.
     rival: Option<(IpAddr, Time)>,
     obstacle: Option<Obstacle>,
+    fence: Fence,
+    /// Its link was down and has not been usable since.
+    was_down: bool,
+    /// The time when its link came back, while it runs with lowered priorities.
+    returned: Option<Time>,
     told: Option<RouterReport>,
     /// The last news for the client worker.
     stood: Option<(State, Option<Place>, Sources)>,
@@ -92,6 +100,9 @@ impl Router {
             rival: None,
             families: outlets(config),
             obstacle: Some(Obstacle::LinkMissing),
+            fence,
+            was_down: false,
+            returned: None,
             told: None,
             stood: None,
             track: None,
@@ -137,8 +148,33 @@ impl Router {
         self.addresses = config.addresses.clone().into();
         self.families = outlets(config);
         self.stood = None;
-        self.handle(Event::Reconfigured(config.rules(fence), changed), now);
+        self.apply_rules(fence, changed, now);
         (self.machine.state() == State::Active && !stale.is_empty()).then_some(stale)
+    }
+
+    /// Gives the machine the rules that apply now, behind this fence.
+    pub fn apply_rules(&mut self, fence: Fence, changed: AddressesChanged, now: Time) {
+        self.fence = fence;
+        let rules = self.config.rules(fence);
+        self.handle(Event::Reconfigured(if self.returned.is_some() { rules.returning() } else { rules }, changed), now);
+    }
+
+    /// Repeats the MLD report after the link came back: a snooping switch has forgotten the group, and drops reports
+    /// until the port forwards. Restores the priorities once any port would forward.
+    pub fn attend_return(&mut self, links: &Links, now: Time) {
+        let Some(since) = self.returned else { return };
+        if now.since(since) >= FORWARDS_WITHIN {
+            self.end_return(now);
+        } else if let Some(port) = links.port_of(self.link, Family::V6) {
+            // The next call, a second later, tries again.
+            let _ = port.rejoin_v6();
+        }
+    }
+
+    fn end_return(&mut self, now: Time) {
+        if self.returned.take().is_some() {
+            self.apply_rules(self.fence, AddressesChanged::No, now);
+        }
     }
 
     /// Its link was seen.
@@ -155,6 +191,10 @@ impl Router {
         match sources.and_then(|sources| is_known(&sources).then_some(sources).ok_or(Obstacle::SourceMissing)) {
             Ok(sources) => {
                 self.obstacle = None;
+                if std::mem::take(&mut self.was_down) {
+                    self.returned = Some(now);
+                    self.apply_rules(self.fence, AddressesChanged::No, now);
+                }
                 self.handle(Event::Link(sources), now);
                 match (before, self.place) {
                     // Another link of the same name, and its coming and going passed unseen: it has nothing of ours.
@@ -170,6 +210,7 @@ impl Router {
             }
             Err(obstacle) => {
                 self.obstacle = Some(obstacle);
+                self.was_down |= obstacle == Obstacle::LinkDown;
                 self.handle(Event::Obstacle(obstacle), now);
             }
         }
@@ -208,6 +249,9 @@ impl Router {
         self.rival = (advert.priority > WITNESS).then_some((datagram.source, now));
         // A Backup counts from the moment of arrival; an Active must not send on the strength of an old one.
         let moment = if self.machine.state() == State::Backup { at.min(now) } else { now };
+        if self.machine.advert_due().is_none() && advert.priority > WITNESS {
+            self.end_return(moment);
+        }
         self.handle(Event::Heard(heard), moment);
         Ok(accepted)
     }

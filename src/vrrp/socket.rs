@@ -61,6 +61,13 @@ fn set<T: Copy>(socket: &OwnedFd, level: c_int, name: c_int, value: T) -> io::Re
     if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
+fn group_v6(index: u32) -> libc::ipv6_mreq {
+    libc::ipv6_mreq {
+        ipv6mr_multiaddr: libc::in6_addr { s6_addr: super::packet::GROUP_V6.octets() },
+        ipv6mr_interface: index,
+    }
+}
+
 fn bind_to_device(socket: &OwnedFd, link: &str) -> io::Result<()> {
     let name = std::ffi::OsString::from(link);
     Ok(nix::sys::socket::setsockopt(socket, nix::sys::socket::sockopt::BindToDevice, &name)?)
@@ -135,11 +142,7 @@ impl Port {
                 set(&send, libc::IPPROTO_IP, libc::IP_TOS, CLASS_NETWORK_CONTROL)?;
             }
             Family::V6 => {
-                let request = libc::ipv6_mreq {
-                    ipv6mr_multiaddr: libc::in6_addr { s6_addr: super::packet::GROUP_V6.octets() },
-                    ipv6mr_interface: index,
-                };
-                set(&send, libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP, request)?;
+                set(&send, libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP, group_v6(index))?;
                 set(&send, libc::IPPROTO_IPV6, libc::IPV6_MULTICAST_IF, interface)?;
                 set(&send, libc::IPPROTO_IPV6, libc::IPV6_MULTICAST_LOOP, 0 as c_int)?;
                 set(&send, libc::IPPROTO_IPV6, libc::IPV6_MULTICAST_HOPS, c_int::from(TTL))?;
@@ -154,6 +157,16 @@ impl Port {
         // The sending socket is never read: the smallest queue keeps copies of what arrives from piling up.
         set(&send, libc::SOL_SOCKET, libc::SO_RCVBUF, 0 as c_int)?;
         Ok(Self { receive, send, family, index })
+    }
+
+    /// Leaves and joins the IPv6 group, which makes the kernel send an MLD report. IPv4 needs none: switches flood
+    /// 224.0.0.0/24 (RFC 4541 §2.1.2).
+    ///
+    /// # Errors
+    /// When the link vanished.
+    pub fn rejoin_v6(&self) -> io::Result<()> {
+        let _not_joined = set(&self.send, libc::IPPROTO_IPV6, libc::IPV6_DROP_MEMBERSHIP, group_v6(self.index));
+        set(&self.send, libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP, group_v6(self.index))
     }
 
     /// Returns the link it is bound to.

@@ -78,3 +78,50 @@ fn an_active_that_may_not_send_to_another_one_leaves_it_the_address() {
         assert_eq!(lab.settled(), 2);
     });
 }
+
+#[test]
+fn a_master_whose_link_returns_leaves_the_vip_with_the_working_active() {
+    const SNOOPING: &str = "type bridge mcast_snooping 1 mcast_query_response_interval 10 mcast_querier 1";
+    on_wires(|| {
+        let (v4, v6) = (json!({}), json!({ "addresses": ["fe80::70:33", "fd00:77::100"] }));
+        for (changes, forwards_late) in [(&v6, false), (&v6, true), (&v4, true)] {
+            let mut lab = Lab::new(2);
+            lab.wires.switch.run("ip address add fe80::ff/64 dev br0 nodad");
+            lab.wires.switch.run(&format!("ip link set br0 {SNOOPING}"));
+            lab.start(changes);
+            assert_eq!(lab.settled(), 0);
+            lab.port(0, "down");
+            lab.hosts[1].comes_to(State::Active);
+            lab.hosts[0].comes_to(State::Initialize);
+            let moves = lab.hosts[1].router().unwrap().transitions;
+            if forwards_late {
+                lab.port(0, "nomaster up");
+                lab.hosts[0].comes_to(State::Active);
+            }
+            lab.port(0, "master br0 up");
+            let heard = || lab.hosts[0].router().map_or(0, |router| router.counters.received);
+            let before = heard();
+            until_true("the returned master to hear the Active", || heard() > before + 10);
+            assert_eq!(lab.settled(), 1, "{changes}");
+            assert_eq!(lab.hosts[1].router().unwrap().transitions, moves, "{changes}");
+        }
+    });
+}
+
+#[test]
+fn masters_whose_links_all_return_elect_one_active_and_keep_it() {
+    on_wires(|| {
+        let mut lab = Lab::new(3);
+        lab.start(&json!({}));
+        lab.settled();
+        (0..3).for_each(|at| lab.port(at, "down"));
+        lab.hosts.iter().for_each(|host| host.comes_to(State::Initialize));
+        lab.port(2, "up");
+        lab.hosts[2].comes_to(State::Active);
+        (0..2).for_each(|at| lab.port(at, "up"));
+        lab.settled();
+        // Three times as long as a Backup needs to preempt.
+        std::thread::sleep(Duration::from_secs(1));
+        assert_eq!(lab.settled(), 2);
+    });
+}

@@ -308,7 +308,7 @@ impl Loop {
     fn fenced(&mut self, fence: Fence, problem: Option<String>, now: Time) {
         self.fence = fence;
         for router in &mut self.routers {
-            router.handle(Event::Reconfigured(router.config.rules(fence), AddressesChanged::No), now);
+            router.apply_rules(fence, AddressesChanged::No, now);
         }
         self.notes.tell(Note::Fenced { fence, problem });
     }
@@ -356,6 +356,7 @@ impl Loop {
         }
         for at in 0..self.routers.len() {
             self.routers[at].ask_to_send(&self.links);
+            self.routers[at].attend_return(&self.links, now);
             self.perform(at);
         }
     }
@@ -373,6 +374,7 @@ impl Loop {
         for at in 0..self.routers.len() {
             if self.routers[at].link == link {
                 self.routers[at].handle_link(&self.links.view(link), self.links.sockets(link), now);
+                self.routers[at].attend_return(&self.links, now);
                 self.perform(at);
             }
         }

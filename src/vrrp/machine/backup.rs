@@ -107,7 +107,7 @@ impl Machine {
     fn is_unhealthy(&self, priority: u8) -> bool {
         let step = self.rules.priority.saturating_sub(self.rules.unhealthy_priority);
         let lowest = self.rules.healthy_from.saturating_sub(step.saturating_mul(2)).saturating_add(1);
-        (lowest..self.rules.healthy_from).contains(&priority)
+        (lowest..self.rules.healthy_from.saturating_sub(self.rules.return_penalty())).contains(&priority)
     }
 
     pub(super) fn rearm(&mut self, span: Duration, waiting: Wait, now: Time) {
