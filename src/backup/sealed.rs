@@ -79,7 +79,12 @@ pub fn own_key(paths: &Paths) -> Result<x25519::Identity, SealError> {
     let unusable = |why: String| SealError::OwnKey { path: path.clone(), why };
     match fs::read(&path).map(|content| secrets::opened(paths, NAME, content.into())) {
         Ok(Ok(key)) => String::from_utf8_lossy(&key).trim().parse().map_err(|why: &str| unusable(why.to_owned())),
-        Ok(Err(error)) => Err(unusable(chain(&error))),
+        Ok(Err(error)) => Err(unusable(format!(
+            "{0}; if that lasts, run 'mv {1} {1}.lost': the next backup makes a new key, and the recipients' keys \
+             still open the earlier backups",
+            chain(&error),
+            path.display()
+        ))),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let key = x25519::Identity::generate();
             let text = key.to_string();

@@ -122,6 +122,12 @@ paths! {
     waiting_keys: "var/lib/quorate/enrol.key",
     /// The place where systemd seals secrets for this machine and opens them (systemd-creds(1)).
     credentials: "run/systemd/io.systemd.Credentials",
+    /// The same service, set up to bind to no PCR (quorate-seal.socket).
+    seal: "run/quorate-seal",
+    /// Present if a key that was sealed in this boot did not get the wanted binding.
+    sealed_otherwise: "run/quorate/sealed-otherwise",
+    /// The reason why the TPM did not count the last time.
+    uncounted: "run/quorate/uncounted",
     /// The TPM, as the kernel gives it to several programs at once.
     tpm: "dev/tpmrm0",
     /// The last time that the TPM counted, in seconds since the boot.

@@ -6,6 +6,7 @@
 
 use super::Exit;
 use super::reconcile::{classes, exit_of_phase, exit_of_refused};
+use crate::etcd::plan::UNFIT_IMAGE;
 use crate::manifest::intake::Refused;
 use crate::manifest::source::Origin;
 use crate::plan::{Blocked, Hold, Part};
@@ -37,6 +38,9 @@ pub(super) fn exit(facts: &Facts<'_>) -> Exit {
     let own = |one: &&Refused| matches!(one.origin, Origin::Accepted(_) | Origin::Image(_));
     if let Some(exit) = exit_of_refused(classes(facts.refused.iter().filter(own))) {
         return exit;
+    }
+    if facts.blocked.iter().any(|blocked| blocked.what == UNFIT_IMAGE) {
+        return Exit::Refused;
     }
     let against_it = match facts.phase {
         Phase::Failed => facts.faults.contains(&Fault::Here),

@@ -89,8 +89,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
             let asked = poll::poll(view, material).await;
             seen.conditions = asked.conditions;
             seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
-            let serving = asked.answers.iter().filter(|(_, answer)| answer.leader == Some(view.leader));
-            seen.serving = serving.map(|(member, _)| *member).collect();
+            seen.serving = asked.serving;
             let fragmented =
                 asked.answers.iter().filter(|(_, it)| defragment::is_worth(it, desired.settings.defragment));
             seen.fragmented = fragmented.map(|(member, _)| *member).collect();

@@ -13,13 +13,14 @@ use super::change::watch::{EVICT_AFTER, REJOIN_AFTER};
 use super::change::{self, Due, Facts, Permit, Ruling, Wanted};
 use super::cluster::View;
 use super::cluster::alarm::{self, Alarm};
-use super::cluster::fit::own;
+use super::cluster::fit::{former_own, own};
 use super::cluster::list::Listed;
 use super::local::highwater::{self, Fault};
 use super::marker::formers::is_to_be_noted;
 use super::marker::{Held, Marker};
 use super::recovery::plan::Turn;
 use super::service::material::Material;
+use super::service::step::Refusal;
 use super::service::version::{self, Soundness};
 use super::service::{Start, environment, key_files, revoked, settings};
 use super::{
@@ -161,11 +162,16 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
             return plan;
         }
     }
+    if let Some(view) = seen.view.as_ref().filter(|view| Some(view.cluster) == cluster)
+        && let Some(plan) = moving(desired, seen, view)
+    {
+        return plan;
+    }
     // What a recovery restored was written by the tool of this very version.
-    if let Err(refusal) = seen.programs.may_start()
+    if let Err(refusal) = seen.programs.may_start().and_then(|()| survives_downgrade(seen))
         && !matches!(marker, Some(Marker::Recovering { .. }))
     {
-        plan.block(blocked(Hold::Refused, START, refusal.why, refusal.remedy));
+        plan.block(blocked(Hold::Refused, UNFIT_IMAGE, refusal.why, refusal.remedy));
         return plan;
     }
     if let Some(log) = replaced::panics(seen, marker) {
@@ -194,6 +200,14 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
         plan.extend(member(desired, seen, marker, cluster));
     }
     plan
+}
+
+/// An older etcd gets its start, since it runs as long as the cluster's version has not been raised. If it exits at
+/// every start, the image is at fault.
+fn survives_downgrade(seen: &Observed) -> Result<(), Refusal> {
+    let exited =
+        matches!(seen.unit, UnitState::Failed { status: Some(1 | replaced::PANICKED), .. }) && seen.room.is_ok();
+    seen.programs.downgrade().filter(|_| exited).map_or(Ok(()), Err)
 }
 
 /// Returns what is wrong with the data of a member that is stopped, if anything, and its membership.
@@ -241,6 +255,12 @@ fn stuck(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<
     let why = format!("this master's learner has made no progress for {} minutes", REJOIN_AFTER.as_secs() / 60);
     let wanted = Wanted::RemoveMember { cluster: view.cluster, entry: entry.clone() };
     seen.watched.stuck_for(view, *member, REJOIN_AFTER).then(|| changing(desired, seen, view, wanted, &why))
+}
+
+/// Removes the voter that this master had at its former address; it then joins as a new member.
+fn moving(desired: &Desired, seen: &Observed, view: &View) -> Option<Plan<Action>> {
+    let wanted = Wanted::RemoveMember { cluster: view.cluster, entry: former_own(desired, view)?.clone() };
+    Some(changing(desired, seen, view, wanted, "this master has a new address"))
 }
 
 /// Returns the facts of this look that a change of the member list is judged by.
@@ -397,6 +417,8 @@ fn record(status: &LocalStatus, marker: Option<&Marker>) -> Action {
     Action::RecordFormed { etcd: status.cluster, member: status.member, round }
 }
 
+/// The heading of a refusal that only another image ends. It fails the boot check.
+pub const UNFIT_IMAGE: &str = "this image's etcd cannot open the data";
 const GONE: &str = "the cluster no longer lists this member";
 const START: &str = "etcd is not started";
 const WENT_BACK: &str = "a majority of the others, beside whom it rejoins by itself; or its newer disk. If all masters went back to one \

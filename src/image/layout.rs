@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The units as they land in `/usr/lib/systemd/system`.
-const UNITS: [(&str, &str); 19] = [
+const UNITS: [(&str, &str); 21] = [
     ("quorate-firstboot.service", include_str!("../../units/quorate-firstboot.service")),
     ("quorate-fallback.service", include_str!("../../units/quorate-fallback.service")),
     ("quorate-reconcile.service", include_str!("../../units/quorate-reconcile.service")),
@@ -24,6 +24,8 @@ const UNITS: [(&str, &str); 19] = [
     ("quorate-fleetlock@.service", include_str!("../../units/quorate-fleetlock@.service")),
     ("quorate-varlink.socket", include_str!("../../units/quorate-varlink.socket")),
     ("quorate-varlink@.service", include_str!("../../units/quorate-varlink@.service")),
+    ("quorate-seal.socket", include_str!("../../units/quorate-seal.socket")),
+    ("quorate-seal@.service", include_str!("../../units/quorate-seal@.service")),
     ("quorate-volume.service", include_str!("../../units/quorate-volume.service")),
     ("quorate-fetch.service", include_str!("../../units/quorate-fetch.service")),
     ("quorate-fetch.timer", include_str!("../../units/quorate-fetch.timer")),
@@ -35,12 +37,13 @@ const UNITS: [(&str, &str); 19] = [
 ];
 
 /// Further texts, below `/usr/lib`.
-const TEXTS: [(&str, &str); 11] = [
+const TEXTS: [(&str, &str); 12] = [
     ("systemd/system-preset/50-quorate.preset", PRESET),
     ("tmpfiles.d/quorate.conf", include_str!("../../units/tmpfiles.conf")),
     ("sysusers.d/quorate.conf", include_str!("../../units/sysusers.conf")),
     ("udev/rules.d/90-quorate.rules", include_str!("../../units/90-quorate.rules")),
     ("systemd/system/etcd.service.d/50-quorate.conf", include_str!("../../units/etcd.service.conf")),
+    ("systemd/system/quorate-seal@.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-firstboot.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-reconcile.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-handover.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
@@ -63,6 +66,7 @@ const OWN_TRUST: &str = "/etc/quorate/trust";
 
 const PRESET: &str = include_str!("../../units/50-quorate.preset");
 const RECONCILE_SANDBOX: &str = include_str!("../../units/reconcile-sandbox.conf");
+const LOCAL_SANDBOX: &str = include_str!("../../units/local-sandbox.conf");
 const NETWORKD_KEEP: &str = include_str!("../../units/networkd-keep.conf");
 
 const PROGRAM: &str = "/usr/bin/quorate";
@@ -144,7 +148,8 @@ pub fn programs() -> BTreeMap<&'static str, Vec<&'static str>> {
             }
         }
     }
-    programs.retain(|program, _| *program != PROGRAM && *program != DAEMON);
+    // A program without a path is one of systemd's own.
+    programs.retain(|program, _| program.starts_with('/') && *program != PROGRAM && *program != DAEMON);
     programs
 }
 

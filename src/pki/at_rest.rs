@@ -24,22 +24,30 @@ pub(super) fn form(paths: &Paths, file: &Path, key: &str) -> Zeroizing<Vec<u8>> 
     secrets::sealed(paths, &name(file), key)
 }
 
-/// Returns the files of private keys that lie in clear and should not.
+/// Returns the files of private keys that lie in clear and should not, or are sealed with an unwanted binding.
 pub(super) fn in_clear(paths: &Paths) -> Vec<PathBuf> {
     if !secrets::are_sealed_here(paths) || stays_in_clear(paths) {
         return Vec::new();
     }
     let installed = [KEY, CLIENT_KEY, SERVER_KEY].map(|name| paths.node_pki().join(name));
     let files = installed.into_iter().chain([paths.waiting_keys(), paths.backup_key()]);
-    files.filter(|file| lies_in_clear(file)).collect()
+    files.filter(|file| lies_in_clear(file) || needs_resealing(paths, file)).collect()
 }
 
-/// Seals a key that lies in clear. Killed anywhere, the file holds the one form or the other.
+fn needs_resealing(paths: &Paths, file: &Path) -> bool {
+    matches!(read(file), Some(Ok(content)) if secrets::unwanted_binding(paths, &content).is_some())
+        && !paths.sealed_otherwise().exists()
+        && matches!(read_key(paths, file), Some(Ok(_)))
+}
+
+/// Seals a key anew. Killed anywhere, the file holds the one form or the other.
 pub(super) fn seal(paths: &Paths, file: &Path) -> Result<(), DurableError> {
-    match read(file) {
+    match read_key(paths, file) {
         Some(Ok(content)) => {
             let key = Zeroizing::new(String::from_utf8_lossy(&content).into_owned());
-            durable::replace(file, &form(paths, file, &key), 0o600, None)
+            let sealed = form(paths, file, &key);
+            // If systemd fails, a sealed key must not be replaced by a clear one.
+            if secrets::is_sealed(&sealed) { durable::replace(file, &sealed, 0o600, None) } else { Ok(()) }
         }
         // It went in between, or is none that was ever in use.
         Some(Err(_)) | None => Ok(()),
@@ -53,12 +61,15 @@ pub(super) fn name(file: &Path) -> String {
 
 /// Returns the content of a file that may be a sealed key, opened; nothing when there is none.
 pub(super) fn read_key(paths: &Paths, path: &Path) -> Option<Result<Zeroizing<Vec<u8>>, Fault>> {
-    let opened = |content| {
-        secrets::opened(paths, &name(path), content).map_err(|error| match error {
-            CredentialError::Elsewhere(_) => Fault::Sealed(error.to_string()),
-            CredentialError::Silent { .. } | CredentialError::Refused(_) => Fault::Unreadable(chain(&error)),
+    let opened =
+        |content| {
+            secrets::opened(paths, &name(path), content).map_err(|error| match error {
+            CredentialError::Elsewhere(_) | CredentialError::FirmwareChanged => Fault::Sealed(error.to_string()),
+            CredentialError::Silent { .. } | CredentialError::Refused(_) => Fault::Unreadable(format!(
+                "{0}; if the TPM is gone for good, run 'mv {1} {1}.lost' and this master asks for a new certificate",
+                chain(&error), path.display())),
         })
-    };
+        };
     Some(read(path)?.and_then(opened))
 }
 
@@ -125,5 +136,49 @@ mod tests {
         fs::remove_file(&key).unwrap();
         lay(&paths.waiting_keys(), "-----BEGIN PRIVATE KEY-----\n");
         assert_eq!(in_clear(&paths), [paths.waiting_keys()]);
+    }
+
+    /// Returns a sealed secret as far as its header goes, bound to the TPM and to these PCRs.
+    fn blob(pcr_mask: u8) -> String {
+        use base64ct::Encoding as _;
+        let mut bytes = [0; 120];
+        bytes[..16].copy_from_slice(&0x93a89409_4874_4490_90ca_f2fc93cab553_u128.to_be_bytes());
+        bytes[48] = pcr_mask;
+        base64ct::Base64::encode_string(&bytes)
+    }
+
+    /// Gives every caller at `socket` these parameters.
+    fn serve(socket: &Path, parameters: &serde_json::Value) {
+        use std::io::{BufRead as _, BufReader, Write as _};
+        fs::create_dir_all(socket.parent().unwrap()).unwrap();
+        let listener = std::os::unix::net::UnixListener::bind(socket).unwrap();
+        let answer = format!("{{\"parameters\":{parameters}}}\0");
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                BufReader::new(&stream).skip_until(0).unwrap();
+                stream.write_all(answer.as_bytes()).unwrap();
+            }
+        });
+    }
+
+    #[test]
+    fn keys_that_are_bound_to_pcr_7_are_resealed_once_and_never_left_in_clear() {
+        let (bound, free) = (blob(1 << 7), blob(0));
+        for (answer, expected) in [(Some(&free), &free), (Some(&bound), &bound), (None, &bound)] {
+            let root = tempfile::tempdir().unwrap();
+            let paths = Paths::below(root.path());
+            fs::create_dir_all(paths.node_pki()).unwrap();
+            fs::create_dir_all(paths.run()).unwrap();
+            serve(&paths.credentials(), &serde_json::json!({ "data": "a2V5" }));
+            serve(&paths.seal(), &serde_json::json!({ "blob": answer }));
+            let files = [paths.node_pki().join(KEY), paths.waiting_keys(), paths.backup_key()];
+            files.iter().for_each(|file| fs::write(file, &bound).unwrap());
+            assert_eq!(in_clear(&paths), files);
+            for file in &files {
+                seal(&paths, file).unwrap();
+                assert_eq!(fs::read_to_string(file).unwrap().trim(), expected);
+            }
+            assert!(in_clear(&paths).is_empty());
+        }
     }
 }

@@ -5,7 +5,7 @@ use super::host::{Fault, Host, StepError};
 use super::input::Drops;
 use super::shutdown::{self, HoldBackError};
 use super::storage::Looks;
-use super::{Action, Desired, Observed, consult, observe, roll};
+use super::{Action, Desired, Observed, cautions, consult, observe, roll};
 use crate::delivery::here;
 use crate::etcd::EtcdError;
 use crate::etcd::driver::{Account, Driver};
@@ -48,6 +48,10 @@ pub struct Machine {
     etcd: Driver,
     drops: Drops,
     storage: Looks,
+    /// The last look found an older etcd than the one that wrote the data.
+    downgraded: bool,
+    /// The last look found the new address that this master has waited for.
+    readdressed: bool,
 }
 
 impl Machine {
@@ -58,6 +62,8 @@ impl Machine {
             etcd: Driver::new(paths.clone(), Account::Named(ETCD_USER.to_owned())),
             drops: Drops::seen(&paths),
             storage: Looks::default(),
+            downgraded: false,
+            readdressed: false,
             paths,
         }
     }
@@ -158,6 +164,12 @@ impl Machine {
                         error @ BusError::Deadline { .. } => {
                             StepError::Held { hold: Hold::Waiting, why: error.to_string() }
                         }
+                        // systemd tries again. Once it gives up, the plan names the image as the cause.
+                        error @ BusError::Job { executed: true, .. }
+                            if action.unit == Unit::Etcd && self.downgraded =>
+                        {
+                            StepError::Held { hold: Hold::Waiting, why: error.to_string() }
+                        }
                         error => failed(fault_of_unit(&error), error.into()),
                     }
                 })
@@ -208,6 +220,10 @@ impl Host for Machine {
             observe::api_shown(desired)
         );
         let etcd = self.etcd.observe(&desired.etcd(), member).await;
+        self.downgraded = etcd.programs.downgrade().is_some();
+        self.readdressed = desired.kept.is_some() && observe::holds(&network, desired.me().address);
+        let mut cluster = etcd::survey::survey(&desired.etcd(), &etcd).await;
+        cluster.advice.extend(cautions::look(&self.paths));
         let mut pki = pki::host::observe(&self.paths, now());
         if let Some(shown) = pki::succession::question(&desired.pki(), &pki) {
             pki.others = meeting::meet(&desired.etcd(), &shown).await;
@@ -219,7 +235,7 @@ impl Host for Machine {
             network,
             vrrp: observe::vrrp(&self.paths, vrrpd),
             sources: observe::sources(desired),
-            cluster: etcd::survey::survey(&desired.etcd(), &etcd).await,
+            cluster,
             storage: self.storage.look(&self.paths),
             maintenance: observe::maintenance(&self.paths),
             etcd,
@@ -260,7 +276,7 @@ impl Host for Machine {
     }
 
     fn new_input(&mut self) -> bool {
-        self.drops.changed()
+        self.readdressed || self.drops.changed()
     }
 }
 

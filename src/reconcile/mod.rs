@@ -8,6 +8,7 @@ pub mod account;
 pub mod apply;
 pub mod attempt;
 pub mod away;
+mod cautions;
 mod consult;
 pub mod decided;
 pub mod firewall;
@@ -57,18 +58,20 @@ pub struct Desired {
     paths: Paths,
     earlier: Earlier,
     former: BTreeMap<NodeName, IpAddr>,
+    /// The name and address that member and certificate keep while this host lacks the manifest's address.
+    kept: Option<Master>,
 }
 
 impl Desired {
     /// Returns what `manifest` asks of the master named `me`; none when it names no such master.
     pub fn new(manifest: Verified<Manifest>, me: &NodeName, paths: Paths) -> Option<Self> {
         let me = manifest.get().master(me)?.clone();
-        Some(Self { manifest, me, paths, earlier: Earlier::NotAsked, former: BTreeMap::new() })
+        Some(Self { manifest, me, paths, earlier: Earlier::NotAsked, former: BTreeMap::new(), kept: None })
     }
 
     /// Returns what `manifest` asks of `me`, a former master of its cluster that it no longer names: to leave.
     pub fn leaving(manifest: Verified<Manifest>, me: Master, paths: Paths) -> Self {
-        Self { manifest, me, paths, earlier: Earlier::NotAsked, former: BTreeMap::new() }
+        Self { manifest, me, paths, earlier: Earlier::NotAsked, former: BTreeMap::new(), kept: None }
     }
 
     /// Returns the same, where this host knows so much of earlier recoveries, and these masters of generations before.
@@ -98,7 +101,7 @@ impl Desired {
 
     /// Returns the part for keys and certificates.
     pub fn pki(&self) -> pki::Desired {
-        pki::Desired::new(self.manifest(), &self.me)
+        pki::Desired::new(self.manifest(), self.kept.as_ref().unwrap_or(&self.me))
     }
 
     /// Returns the part for the API server beside this master, where the manifest names one.
@@ -120,7 +123,14 @@ impl Desired {
     /// Returns the part for the etcd member.
     pub fn etcd(&self) -> etcd::Desired {
         let former = self.former.clone();
-        etcd::Desired { former, ..etcd::Desired::new(self.manifest(), &self.me, self.earlier.clone()) }
+        let mut desired =
+            etcd::Desired { former, ..etcd::Desired::new(self.manifest(), &self.me, self.earlier.clone()) };
+        if let Some(kept) = &self.kept {
+            desired.members.remove(&self.me.name);
+            desired.members.insert(kept.name.clone(), kept.address);
+            (desired.me, desired.address) = (kept.name.clone(), kept.address);
+        }
+        desired
     }
 
     /// Returns the part for the network.

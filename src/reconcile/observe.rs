@@ -8,7 +8,7 @@ use crate::ident::NodeName;
 use crate::journal::chain;
 use crate::manifest::identity::{self, Fact, HostFacts, IdentityError};
 use crate::manifest::intake;
-use crate::manifest::{Identity, Manifest, Master};
+use crate::manifest::{EtcdPhase, Identity, Manifest, Master};
 use crate::network;
 use crate::paths::Paths;
 use crate::pki::bundle::MOST_BYTES;
@@ -70,7 +70,26 @@ pub async fn desired(manifest: Verified<Manifest>, paths: &Paths) -> Result<Opti
         }
         Err(error) => return Err(error),
     };
-    Ok(asked_of(&me, manifest, paths))
+    let Some(desired) = asked_of(&me, manifest, paths) else { return Ok(None) };
+    Ok(Some(Desired { kept: kept(&desired).await, ..desired }))
+}
+
+/// Returns the master that this host's member runs as, if the manifest gives it an address that the host lacks.
+async fn kept(desired: &Desired) -> Option<Master> {
+    let is_member = matches!(store::read(desired.paths()), Held::Marker(Marker::Formed { .. }));
+    if !is_member || matches!(desired.manifest().etcd, EtcdPhase::Recovery(_)) {
+        return None;
+    }
+    let (name, address) = etcd::observe::read_material(desired.paths()).ok()?.issued_to()?;
+    let wanted = desired.me().address;
+    let lacks_it = address != wanted && !holds(&network::kernel::observe().await, wanted);
+    lacks_it.then(|| Master { name, address, ..desired.me().clone() })
+}
+
+/// Returns whether a link is known to have `address`.
+pub(super) fn holds(network: &network::Observed, address: IpAddr) -> bool {
+    let network::Observed::Links(links) = network else { return false };
+    links.iter().flat_map(|link| &link.addresses).any(|net| net.addr() == address)
 }
 
 /// Returns what `manifest` asks of its master `me`, with what this host knows of the generations before.

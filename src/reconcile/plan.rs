@@ -3,6 +3,7 @@
 use super::{Action, Desired, Observed, firewall};
 use crate::etcd::CareStep;
 use crate::etcd::cluster::claim::Claimed;
+use crate::manifest::{Master, Transport};
 use crate::plan::{Blocked, Hold, Part, Plan, Step};
 use crate::systemd::{self, Unit, UnitAction, Verb};
 use crate::turn::Maintenance;
@@ -48,7 +49,10 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
     }
     let mut plan = Plan::default();
     plan.extend(vip(desired, observed));
-    plan.extend(pki::plan::plan(&desired.pki(), &observed.pki).map(Action::Pki));
+    match &desired.kept {
+        Some(kept) => plan.extend(await_address(desired, observed, kept)),
+        None => plan.extend(pki::plan::plan(&desired.pki(), &observed.pki).map(Action::Pki)),
+    }
     if let (Some(desired), Some(seen)) = (desired.api(), &observed.api) {
         plan.extend(pki::hand_over::plan(&desired, &observed.pki.installed, seen).map(Action::Pki));
     }
@@ -65,6 +69,34 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
             unblock: "this master's 'node.pem' being installed, see 'pki'".into(),
         });
     }
+    plan
+}
+
+/// Keeps the certificate of a master whose new address does not exist here: that address may be mistyped.
+fn await_address(desired: &Desired, observed: &Observed, kept: &Master) -> Plan<Action> {
+    let wanted = desired.me().address;
+    let why = format!("the manifest moves this master to {wanted}, which this host does not have");
+    let mut plan = Plan::default();
+    // Masters that keep their address now advertise to the new one only, so this one would become a second Active.
+    let stays = |master: &Master| {
+        let mut listed = observed.etcd.view.iter().flat_map(|view| &view.members);
+        listed.any(|listed| listed.name == master.name.as_str() && listed.peer_urls == [etcd::peer_url(master.address)])
+    };
+    let is_missing = network::plan::carrier(&desired.network(), &observed.network).is_err();
+    if is_missing
+        && desired.manifest().vrrp.transport == Transport::Unicast
+        && desired.manifest().masters.iter().any(stays)
+    {
+        plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
+            .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
+    }
+    plan.block(Blocked {
+        part: Part::Pki,
+        hold: Hold::Waiting,
+        what: format!("this master keeps its certificate and its etcd member at {}", kept.address),
+        why,
+        unblock: format!("this host having {wanted}, or a generation that corrects the address"),
+    });
     plan
 }
 

@@ -32,9 +32,43 @@ pub enum CredentialError {
     /// It was sealed by another machine or another installation, or it is damaged.
     #[error("it was sealed on another machine or installation, or is damaged ({0})")]
     Elsewhere(String),
+    /// It is bound to PCR values that the machine no longer has.
+    #[error("it was sealed to a Secure Boot state that a firmware or db/dbx update has changed since")]
+    FirmwareChanged,
     /// systemd could not do it now.
     #[error("systemd answers {0}")]
     Refused(String),
+}
+
+/// The things that a sealed secret needs in order to open.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Binding {
+    /// Only the installation's secret, which is on the same disk.
+    Disk,
+    /// The TPM, in any state.
+    Tpm,
+    /// The TPM with certain PCR values.
+    Firmware,
+}
+
+/// Reads the binding from the header of a sealed secret (systemd's `creds-util.c`); none for an unknown format.
+pub fn binding(blob: &[u8]) -> Option<Binding> {
+    const HOST: u128 = 0x5a1c6a86_df9d_4096_b1d5_a65e0862f19a;
+    /// With and without the installation's secret, and with and without a signed policy.
+    const TPM: [u128; 4] = [
+        0x93a89409_4874_4490_90ca_f2fc93cab553,
+        0x0c7cc07b_1176_4591_9c4b_0bea08bc20fe,
+        0xaf4950a8_4913_4eb1_a738_46304ff30c05,
+        0xfaf7eb93_41e3_412c_a1a4_36f95a29362f,
+    ];
+    const PCR_MASK: std::ops::Range<usize> = 48..56;
+    let bytes = Base64::decode_vec(&str::from_utf8(blob).ok()?.replace('\n', "")).ok()?;
+    match u128::from_be_bytes(*bytes.first_chunk()?) {
+        HOST => Some(Binding::Disk),
+        kind if !TPM.contains(&kind) => None,
+        _ if bytes.get(PCR_MASK)? == [0; 8] => Some(Binding::Tpm),
+        _ => Some(Binding::Firmware),
+    }
 }
 
 #[derive(Serialize)]
@@ -114,9 +148,9 @@ fn exchange(socket: &Path, call: &Call<'_>) -> io::Result<Zeroizing<Vec<u8>>> {
 fn judge(error: &str, errno: Option<Errno>) -> CredentialError {
     let word = error.strip_prefix("io.systemd.Credentials.").unwrap_or(error);
     match (word, errno) {
-        ("BadFormat" | "NameMismatch" | "KeyBelongsToOtherTPM" | "UnexpectedPCRState", _) => {
-            CredentialError::Elsewhere(word.to_owned())
-        }
+        ("BadFormat" | "NameMismatch" | "KeyBelongsToOtherTPM", _) => CredentialError::Elsewhere(word.to_owned()),
+        // systemd 257 has no name for a policy that does not match.
+        ("UnexpectedPCRState", _) | (_, Some(Errno::EPERM | Errno::EREMCHG)) => CredentialError::FirmwareChanged,
         // The secret of an installation lies on the same disk as what it sealed.
         (_, Some(Errno::ENOENT)) => CredentialError::Elsewhere("this installation has no secret".into()),
         // The word of systemd 257 for a key of another TPM, and for one that fails. Who asks for another key because of
@@ -165,7 +199,9 @@ mod tests {
 
     #[test]
     fn what_cannot_be_opened_here_is_told_from_what_cannot_be_opened_now() {
-        let table: [(&[u8], &str); 7] = [
+        let table: [(&[u8], &str); 9] = [
+            (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":1}}\0", "Secure Boot"),
+            (b"{\"error\":\"io.systemd.Credentials.UnexpectedPCRState\"}\0", "Secure Boot"),
             (b"{\"error\":\"io.systemd.Credentials.KeyBelongsToOtherTPM\",\"parameters\":{}}\0", "another machine"),
             (b"{\"error\":\"io.systemd.Credentials.BadFormat\"}\0", "another machine"),
             (b"{\"error\":\"io.systemd.Credentials.TPMInDictionaryLockout\"}\0", "answers 'TPMInDictionaryLockout'"),

@@ -4,7 +4,7 @@
 //! Opening asks the TPM, so it is done once in a boot. A systemd before 256 seals nothing; there keys lie in clear, as
 //! they came. What lies there tells which of the two it is, and `systemd-creds decrypt` opens it by hand.
 
-use super::credentials::{self, CredentialError};
+use super::credentials::{self, Binding, CredentialError};
 use crate::durable;
 use crate::ident::Digest;
 use crate::journal::chain;
@@ -25,7 +25,7 @@ pub fn is_sealed(content: &[u8]) -> bool {
 /// Returns `key` as it may lie on the disk in the file `name`: sealed, or as it is where this systemd seals nothing.
 pub fn sealed(paths: &Paths, name: &str, key: &str) -> Zeroizing<Vec<u8>> {
     let clear = || Zeroizing::new(key.as_bytes().to_vec());
-    match credentials::seal(&paths.credentials(), name, key) {
+    match seal(paths, name, key) {
         Ok(sealed) => Zeroizing::new(format!("{sealed}\n").into_bytes()),
         Err(_) if !paths.credentials().exists() => clear(),
         // Noted for this boot: else every run would try again, and none would have converged.
@@ -35,6 +35,26 @@ pub fn sealed(paths: &Paths, name: &str, key: &str) -> Zeroizing<Vec<u8>> {
             clear()
         }
     }
+}
+
+/// Seals through quorate's own socket. systemd's is the fallback: before version 258 it binds to PCR 7.
+fn seal(paths: &Paths, name: &str, key: &str) -> Result<String, CredentialError> {
+    let sealed =
+        credentials::seal(&paths.seal(), name, key).or_else(|_| credentials::seal(&paths.credentials(), name, key))?;
+    if unwanted_binding(paths, sealed.as_bytes()).is_some() {
+        // Sealing again in this boot would give the same.
+        let _ignored = durable::replace(&paths.sealed_otherwise(), b"", 0o644, None);
+    }
+    Ok(sealed)
+}
+
+/// Returns the binding of a sealed key if a firmware update would break it, or if it leaves a present TPM unused.
+pub fn unwanted_binding(paths: &Paths, content: &[u8]) -> Option<Binding> {
+    is_sealed(content).then(|| credentials::binding(content))?.filter(|binding| match binding {
+        Binding::Disk => paths.tpm().exists(),
+        Binding::Tpm => false,
+        Binding::Firmware => true,
+    })
 }
 
 /// Returns the key in `content`, which was read from the file `name`.

@@ -211,3 +211,24 @@ fn masters_are_brought_from_3_5_16_to_the_newest_one_after_the_other_and_stay_vo
         assert_eq!(hosts[2].desired.me, name(3));
     });
 }
+
+#[test]
+fn an_older_etcd_that_cannot_open_the_data_is_named_and_the_data_is_kept() {
+    with_etcd(PACKAGED, |world| async move {
+        let older = match etcd("bookworm") {
+            Ok(older) => older,
+            Err(why) => return println!("SKIPPED: {why}"),
+        };
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        // The leader raises the cluster's version within 4 s of seeing all members.
+        sleep(Duration::from_secs(6)).await;
+        hosts[2].publish().await;
+        hosts[2].crash();
+        hosts[2].take_image(&older);
+        refused(&mut hosts[2], "exits at each start on the data of the newer etcd").await;
+        hosts[2].take_image(&world.etcd);
+        converge(&mut hosts).await;
+        assert!(!hosts[2].paths.etcd_data().join("archive").exists());
+    });
+}

@@ -82,3 +82,11 @@ fn a_run_that_cannot_be_accounted_for_speaks_against_an_image_unless_a_disk_is_f
         assert_eq!(exit_without_a_run(&RunError::Account(error(kind))), expected, "{kind}");
     }
 }
+
+#[test]
+fn an_etcd_that_cannot_open_the_data_costs_a_try_whatever_else_is_awaited() {
+    let unfit = [Blocked { what: UNFIT_IMAGE.into(), ..blocked(Part::Etcd, Hold::Refused) }];
+    for phase in [Phase::Refused, Phase::Waiting, Phase::Failed] {
+        assert!(!blesses(&Facts { blocked: &unfit, ..facts(phase) }), "{phase:?}");
+    }
+}

@@ -53,7 +53,7 @@ pub(super) async fn defrag(inspector: &Inspector, json: bool) -> Result<Exit> {
     let others: Vec<_> = look
         .members
         .iter()
-        .map(|found| (found.listed.name.as_str(), found.listed.role, found.status.as_ref()))
+        .map(|found| (found.listed.name.as_str(), found.listed.role, found.status.as_ref().filter(|_| found.current)))
         .collect();
     if let Err(why) =
         defragment::by_hand(inspector.me.as_str(), &look.claimed, look.leader.as_ref().ok().copied(), &others)

@@ -11,7 +11,7 @@ pub use next::{Next, next};
 pub use permit::{Facts, First, Permit, Ruling, Wanted, first, rule, successor};
 
 use super::Role;
-use super::cluster::fit::{Fit, fit};
+use super::cluster::fit::{Fit, fit, moved};
 use super::cluster::list::Listed;
 use super::cluster::{Condition, View};
 use super::{Desired, blocked};
@@ -53,8 +53,16 @@ pub fn due(facts: Facts<'_>, watched: &Watched) -> Due {
         }
     }
     // Learners first: they cost nothing, and one without an owner keeps every master from joining (fault 8). Then
-    // those that do not answer: removing a dead voter never lowers what the cluster can lose.
-    foreign.sort_by_key(|listed| (listed.role == Role::Voter, conditions.get(&listed.id) == Some(&HEALTHY), listed.id));
+    // those that do not answer: removing a dead voter never lowers what the cluster can lose. Last those that
+    // their own master removes.
+    foreign.sort_by_key(|listed| {
+        (
+            listed.role == Role::Voter,
+            moved(desired, listed).is_some(),
+            conditions.get(&listed.id) == Some(&HEALTHY),
+            listed.id,
+        )
+    });
     let wait = |why: String, until: String| Due::Blocked(blocked(Hold::Waiting, MEMBERS, why, until));
     // What is held up is about the list and not about this master: whoever asks what this one lacks goes by that name.
     let held = |why: &str, held: Blocked| {
@@ -72,7 +80,9 @@ pub fn due(facts: Facts<'_>, watched: &Watched) -> Due {
         let wanted = Wanted::RemoveMember { cluster: view.cluster, entry: (*target).clone() };
         return match rule(wanted, facts) {
             Ruling::Done => Due::Nothing,
-            Ruling::Held(blocked) if *turn == desired.me || lives => held(&why, blocked),
+            Ruling::Held(blocked) if *turn == desired.me || lives || moved(desired, target).is_some() => {
+                held(&why, blocked)
+            }
             Ruling::Permitted(_) if lives && !watched.still_for(target.id, LEAVE_WITHIN) => {
                 wait(why, "it leaving by itself".into())
             }
@@ -105,7 +115,7 @@ pub fn in_the_way<'a>(facts: Facts<'a>) -> Option<&'a Listed> {
     let fails = |listed: &Listed| matches!(conditions.get(&listed.id), Some(Condition::Unhealthy { .. }));
     let is_dead = |listed: &&Listed| listed.role == Role::Voter && fails(listed);
     let mut dead = view.members.iter().filter(is_dead).filter(|listed| fit(desired, listed) == Fit::Foreign);
-    dead.next().filter(|_| turn(desired, view, conditions).is_none())
+    dead.find(|listed| moved(desired, listed).is_none()).filter(|_| turn(desired, view, conditions).is_none())
 }
 
 /// Returns the master that acts for all: the lowest-named one that is healthy.

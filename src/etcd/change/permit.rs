@@ -7,6 +7,7 @@
 
 use super::watch::LAG_ENTRIES;
 use super::{Fit, HEALTHY, MEMBERS, condition, fit};
+use crate::etcd::cluster::fit::moved;
 use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::{Desired, Role, blocked};
@@ -205,6 +206,13 @@ fn removal(facts: Facts<'_>, target: &Listed) -> Result<(), Blocked> {
     }
     if target.role == Role::Learner {
         return judge(facts, Change::RemoveLearner, &what);
+    }
+    // Only the host that has the new address knows that it is no typing error.
+    if let Some((name, address)) = moved(desired, target).filter(|to| *to != (&desired.me, &desired.address)) {
+        return Err(wait(
+            format!("it keeps its vote until {name} runs at its new address {address}"),
+            &format!("{name} having {address} and a certificate for it, or a generation that corrects the address"),
+        ));
     }
     let lives = conditions.get(&target.id) == Some(&HEALTHY);
     // M4: while another master of the manifest is down, no member is removed. But for this master's own that is dead:

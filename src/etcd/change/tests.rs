@@ -196,8 +196,13 @@ fn fault_22_a_living_master_that_moved_gives_up_its_former_vote_before_it_joins(
     let mut wanted = desired(1, &[1, 2, 3]);
     wanted.members.insert("m3".parse().unwrap(), "10.9.9.33".parse().unwrap());
     let members = view([voter(1), voter(2), voter(3)]);
-    let due = due(&wanted, &members, &healthy(&[1, 2, 3]), &long());
-    assert_eq!(removes(&due), Some(voter(3)), "{due:?}");
+    for alive in [healthy(&[1, 2, 3]), healthy(&[1, 2])] {
+        assert_eq!(hold(&due(&wanted, &members, &alive, &long())), Some(Hold::Waiting), "it may be mistyped");
+        let at_the_old = Desired { members: wanted.members.clone(), ..desired(3, &[1, 2, 3]) };
+        assert!(removal(&at_the_old, &members, &alive, &voter(3)).is_err());
+        let at_the_new = Desired { address: "10.9.9.33".parse().unwrap(), ..at_the_old };
+        assert!(removal(&at_the_new, &members, &alive, &voter(3)).unwrap().is_some());
+    }
 }
 
 #[test]

@@ -8,6 +8,7 @@ pub mod away;
 mod claim;
 pub mod failed_image;
 mod kept;
+mod liveness;
 pub mod lock;
 mod memory;
 mod messages;

@@ -1,14 +1,14 @@
 //! Asking the listed members how they are, each at its own endpoint, all at once. `condition` judges what they say.
 
 use super::{ClientError, Endpoint};
-use crate::etcd::cluster::condition::{Answer, judge, unhealthy};
+use crate::etcd::cluster::condition::{Answer, Read, judge, unhealthy};
 use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::material::Material;
 use crate::etcd::{LocalStatus, Role};
 use crate::ident::NodeName;
 use futures_util::future::join_all;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 /// The answers of the listed members.
@@ -18,6 +18,8 @@ pub struct Poll {
     pub conditions: BTreeMap<u64, Condition>,
     /// The status of each member that answered, in its own words.
     pub answers: BTreeMap<u64, LocalStatus>,
+    /// The members that follow the leader and are up to date, whatever alarms they have.
+    pub serving: BTreeSet<u64>,
 }
 
 /// Asks every listed member at its own endpoint, all at once.
@@ -29,6 +31,8 @@ pub async fn poll(view: &View, material: &Material) -> Poll {
         let condition =
             listed.map_or_else(|| unhealthy("it is not listed"), |listed| judge(Some((view, listed)), &answer));
         poll.conditions.insert(member, condition);
+        let serves = |answer: &Answer| answer.status.leader == Some(view.leader) && answer.is_current();
+        poll.serving.extend(answer.as_ref().is_ok_and(serves).then_some(member));
         poll.answers.extend(answer.ok().map(|answer| (member, answer.status)));
     }
     poll
@@ -48,9 +52,11 @@ pub(in crate::etcd) async fn ask_at(
 ) -> Result<(Endpoint, Answer), ClientError> {
     let endpoint = Endpoint::open(name, address, material).await?;
     let status = endpoint.status().await?;
+    let reads = status.role == Role::Voter && status.leader.is_some();
+    let read = if reads { endpoint.read_as(status.member).await } else { Read::NotAsked };
     // A learner serves no list.
     let members = if status.role == Role::Voter { Some(endpoint.members().await?) } else { None };
-    Ok((endpoint, Answer { status, members }))
+    Ok((endpoint, Answer { status, members, read }))
 }
 
 /// Returns where a listed member serves its clients, if it has ever run.

@@ -1,4 +1,5 @@
-//! The health of a member: it answers as itself, follows the leader, has the same list, and raised no alarm. Pure.
+//! The health of a member: it answers as itself, follows the leader, has the same list, raised no alarm, and has
+//! applied every committed entry. Pure.
 //!
 //! The one judge of a member: the plan counts by it, and status, metrics and page show it.
 
@@ -15,6 +16,44 @@ pub struct Answer {
     pub status: LocalStatus,
     /// The member list as it has it; a learner serves none.
     pub members: Option<Vec<Listed>>,
+    /// The result of a linearizable read at its endpoint.
+    pub read: Read,
+}
+
+/// The result of a linearizable read at one member. etcd answers it only once that member has applied the leader's
+/// commit index. Heartbeats prove less: they reach a member that receives no entries.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Read {
+    /// A learner, or a member without a leader, serves none.
+    NotAsked,
+    /// The member is up to date.
+    Current,
+    /// It is up to date, but its master has reported that its files are gone.
+    FilesGone,
+    /// It did not catch up before the deadline.
+    Behind,
+    /// The read failed with this error.
+    Failed(String),
+}
+
+impl Answer {
+    /// Returns whether the member is up to date and has its files, as far as it could be asked.
+    pub fn is_current(&self) -> bool {
+        self.by_its_read() == Condition::Healthy
+    }
+
+    fn by_its_read(&self) -> Condition {
+        match &self.read {
+            Read::NotAsked | Read::Current => Condition::Healthy,
+            Read::FilesGone => unhealthy("its data files were deleted while it ran"),
+            Read::Behind => unhealthy(&format!(
+                "it lags behind the leader at entry {}; the likely cause is a link that drops large packets (compare \
+                 the MTU of the masters and their switch ports) or a stalled disk",
+                self.status.applied
+            )),
+            Read::Failed(why) => unhealthy(why),
+        }
+    }
 }
 
 pub(crate) fn unhealthy(why: &str) -> Condition {
@@ -37,7 +76,7 @@ pub(crate) fn judge(place: Option<(&View, &Listed)>, answer: &Result<Answer, Str
         // A member that was removed and is there again, or a voter that is a learner again (fault 18); and for a moment
         // one that has not applied the last change.
         Ok((_, Some(members))) if seats(members) != seats(&view.members) => unhealthy("its list has other members"),
-        Ok(_) => Condition::Healthy,
+        Ok(_) => answer.as_ref().map_or_else(|why| unhealthy(why), Answer::by_its_read),
     }
 }
 
@@ -82,8 +121,18 @@ mod tests {
             alarms: Vec::new(),
         };
         let judged = |members: Option<Vec<Listed>>| {
-            judge(Some((&view, &listed(2, Role::Voter))), &Ok(Answer { status: status.clone(), members }))
+            judge(
+                Some((&view, &listed(2, Role::Voter))),
+                &Ok(Answer { status: status.clone(), members, read: Read::Current }),
+            )
         };
+        for (read, says) in
+            [(Read::Behind, "MTU"), (Read::FilesGone, "deleted"), (Read::Failed("reset".into()), "reset")]
+        {
+            let answer = Ok(Answer { status: status.clone(), members: Some(members.clone()), read });
+            let found = judge(Some((&view, &members[1])), &answer);
+            assert!(matches!(&found, Condition::Unhealthy { why } if why.contains(says)), "{found:?}");
+        }
         assert_eq!(judged(Some(members.clone())), Condition::Healthy);
         assert_eq!(judged(None), Condition::Healthy, "a learner shows no list");
         let zombie = [members.clone(), vec![listed(3, Role::Voter)]].concat();

@@ -2,8 +2,9 @@
 
 use super::View;
 use super::list::Listed;
-use crate::etcd::{Desired, peer_url};
+use crate::etcd::{Desired, Role, peer_url};
 use crate::ident::NodeName;
+use std::net::IpAddr;
 
 /// The relation of an entry of the member list to the manifest.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,4 +37,15 @@ pub fn fit(desired: &Desired, listed: &Listed) -> Fit {
 /// Returns this master's entry.
 pub fn own<'a>(desired: &Desired, view: &'a View) -> Option<&'a Listed> {
     view.members.iter().find(|listed| fit(desired, listed) == Fit::Master(desired.me.clone()))
+}
+
+/// Returns the master whose voter this is, and its new address, if the manifest has changed that address.
+pub fn moved<'a>(desired: &'a Desired, listed: &Listed) -> Option<(&'a NodeName, &'a IpAddr)> {
+    let named = desired.members.iter().find(|(name, _)| name.as_str() == listed.name);
+    named.filter(|_| listed.role == Role::Voter && fit(desired, listed) == Fit::Foreign)
+}
+
+/// Returns the voter that this master had at its former address.
+pub fn former_own<'a>(desired: &Desired, view: &'a View) -> Option<&'a Listed> {
+    view.members.iter().find(|listed| moved(desired, listed) == Some((&desired.me, &desired.address)))
 }

@@ -1,6 +1,6 @@
 //! Rows without data: genesis, a start that was agreed to, joining, or waiting. Never `new` on a guess.
 
-use super::{START, changing, facts, render, render_start};
+use super::{START, changing, facts, moving, render, render_start};
 use crate::etcd::change::{self, Wanted};
 use crate::etcd::cluster::fit::own;
 use crate::etcd::cluster::list::Listed;
@@ -173,6 +173,7 @@ fn beside(
                 format!("member {} is listed at this master's address", listed.label()),
                 "correct the names in the manifest, or remove that member by hand",
             )),
+            None if let Some(moving) = moving(desired, seen, view) => return moving,
             None if let Some(dead) = change::in_the_way(facts(desired, seen, view)) => {
                 let wanted = Wanted::RemoveMember { cluster: view.cluster, entry: dead.clone() };
                 let why = "no manifest names it, it does not answer, and no master of the manifest has a vote yet";

@@ -4,7 +4,7 @@
 //! etcd supports no step that skips a minor version (its upgrade policy), and finds out too late: a member of a skipped
 //! version may read its data in another way than the one that wrote it, and ends at each start.
 
-use super::version::{ends_from_old_entries, series};
+use super::version::{ends_from_old_entries, required_before, series};
 use serde::{Deserialize, Serialize};
 
 /// While 3.6 runs for the first time on the data of an older one, it takes a snapshot after so many entries: 3.7 cannot
@@ -38,6 +38,12 @@ impl Programs {
     /// The step that etcd cannot make. What is not known refuses nothing: an existing data directory is started.
     pub fn may_start(&self) -> Result<(), Refusal> {
         let Some((own, version)) = self.own.as_deref().and_then(|own| Some((series(own)?, own))) else { return Ok(()) };
+        if let Some(before) = self.ran.as_deref().filter(|ran| series(ran) > Some((own.0, own.1 + 1))) {
+            return Err(Refusal {
+                why: format!("etcd {version} is more than one minor version older than {before}, which wrote the data"),
+                remedy: format!("boot the image with etcd {before} again"),
+            });
+        }
         if let Some((ran, before)) = self.ran.as_deref().and_then(|ran| Some((series(ran)?, ran)))
             && (own.0 != ran.0 || own.1 > ran.1 + 1)
         {
@@ -46,17 +52,30 @@ impl Programs {
                 remedy: format!("boot an image with etcd {}.{} on each master first", ran.0, ran.1 + 1),
             });
         }
+        self.ran.iter().try_for_each(|ran| upgrade(ran, version))?;
         if self.old_requests && self.minds_old_requests() {
             let does = if ends_from_old_entries(version) { "ends at each start from" } else { "may skip 3.6 with" };
             return Err(Refusal {
                 why: format!("etcd {version} {does} this log: entries of etcd 3.5 lie behind its newest snapshot"),
-                remedy: "boot the image with etcd 3.6 again ('bootctl' or the boot menu), and come back once '/var/lib/etcd/\
-                         member/snap' has a '.snap' file that is newer than its first start, after 100 writes at the latest; \
+                remedy: "boot the image with etcd 3.6 again ('bootctl' or the boot menu), and come back once its data \
+                         directory's 'member/snap' has a '.snap' file that is newer than its first start, after 100 writes at the latest; \
                          or put the data aside and let this master join anew"
                     .into(),
             });
         }
         Ok(())
+    }
+
+    /// Returns the explanation for a failed start, if this image's etcd is of an older series than the one before.
+    pub fn downgrade(&self) -> Option<Refusal> {
+        let (own, ran) = (self.own.as_deref()?, self.ran.as_deref()?);
+        (series(own)? < series(ran)?).then(|| Refusal {
+            why: format!("etcd {own} exits at each start on the data of the newer etcd {ran}"),
+            remedy: format!(
+                "boot the image with etcd {ran} again; if 'journalctl -u quorate-etcd' shows another cause, remove that \
+                 and run 'systemctl reset-failed quorate-etcd'"
+            ),
+        })
     }
 
     /// Returns whether requests of etcd 3.5 in the log keep this etcd from starting: it ends from them; or there is no
@@ -72,9 +91,9 @@ impl Programs {
     ///
     /// # Errors
     /// It is too new or too old for one of them.
-    pub fn may_join<'a>(&self, others: impl Iterator<Item = &'a str>) -> Result<(), Refusal> {
+    pub fn may_join<'a>(&self, mut others: impl Iterator<Item = &'a str> + Clone) -> Result<(), Refusal> {
         let Some((own, version)) = self.own.as_deref().and_then(|own| Some((series(own)?, own))) else { return Ok(()) };
-        let Some(oldest) = others.filter_map(series).min() else { return Ok(()) };
+        let Some(oldest) = others.clone().filter_map(series).min() else { return Ok(()) };
         let (major, minor) = oldest;
         if own.0 != major || own.1 > minor + 1 {
             return Err(Refusal {
@@ -90,7 +109,7 @@ impl Programs {
                 remedy: format!("an image with etcd {major}.{minor} on this master"),
             });
         }
-        Ok(())
+        others.try_for_each(|other| upgrade(other, version))
     }
 
     /// Returns the variables of a start that has to leave a log which the next minor version can read.
@@ -99,6 +118,14 @@ impl Programs {
             && self.ran.as_deref().and_then(series).is_some_and(|ran| ran < LAST_ABLE);
         first.then(|| ("ETCD_SNAPSHOT_COUNT", SNAPSHOT_COUNT.to_owned()))
     }
+}
+
+fn upgrade(from: &str, to: &str) -> Result<(), Refusal> {
+    let Some(least) = required_before(from, to) else { return Ok(()) };
+    Err(Refusal {
+        why: format!("etcd's upgrade guide rules out the step from {from} to {to}"),
+        remedy: format!("boot an image with etcd {least} or a later patch release on each master first"),
+    })
 }
 
 /// The last series that goes on from what 3.5 wrote.
@@ -123,6 +150,11 @@ mod tests {
             ("3.7.3", "3.6.16", true),
             ("3.7.3", "3.5.35", false),
             ("3.6.16", "3.4.23", false),
+            ("3.6.16", "3.5.25", false),
+            ("3.6.16", "3.5.26", true),
+            ("3.7.4", "3.6.10", false),
+            ("3.5.30", "3.7.4", false),
+            ("3.7.4", "4.0.0", false),
             ("4.0.0", "3.7.3", false),
             // etcd refuses a step back by itself, where its data does not allow it.
             ("3.6.16", "3.7.3", true),
@@ -161,7 +193,8 @@ mod tests {
 
     #[test]
     fn a_new_member_is_neither_two_minor_versions_ahead_nor_behind_all() {
-        let table: [(&str, &[&str], bool); 8] = [
+        let table: [(&str, &[&str], bool); 9] = [
+            ("3.6.16", &["3.5.30", "3.5.16"], false),
             ("3.5.30", &["3.5.30", "3.5.16"], true),
             ("3.6.16", &["3.5.30", "3.5.30"], true),
             ("3.7.3", &["3.6.16", "3.5.30"], false),

@@ -185,6 +185,16 @@ fn number(version: &str) -> Option<Number> {
     Some((numbers.next()??, numbers.next()??, numbers.next()??))
 }
 
+/// Returns the version that etcd's upgrade guide requires between `from` and `to`, if `from` is older than that.
+pub fn required_before(from: &str, to: &str) -> Option<String> {
+    let least @ (major, minor, patch) = match series(to)? {
+        (3, 6) => (3, 5, 26),
+        (3, 7) => (3, 6, 11),
+        _ => return None,
+    };
+    (number(from)? < least).then(|| format!("{major}.{minor}.{patch}"))
+}
+
 /// Major and minor; none of a version that cannot be read.
 pub fn series(version: &str) -> Option<(u32, u32)> {
     number(version).map(|(major, minor, _)| (major, minor))

@@ -41,6 +41,8 @@ pub struct Found {
     pub condition: Condition,
     /// The status that it gives of itself, if it answers.
     pub status: Option<LocalStatus>,
+    /// True when it is up to date, whatever alarms it has.
+    pub current: bool,
 }
 
 /// The cluster as this master's member lists it.
@@ -107,7 +109,12 @@ impl Inspector {
                     .map_or_else(|| unhealthy("it is not listed"), |entry| judge(Some((view, entry)), &answer)),
                 Err(_) => judge(None, &answer),
             };
-            Found { condition, status: answer.ok().map(|answer| answer.status), listed }
+            Found {
+                condition,
+                current: answer.as_ref().is_ok_and(Answer::is_current),
+                status: answer.ok().map(|answer| answer.status),
+                listed,
+            }
         });
         let members = join_all(asked).await;
         let leader = view.as_ref().map(|view| view.leader).map_err(ToString::to_string);

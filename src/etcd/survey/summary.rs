@@ -241,10 +241,11 @@ mod tests {
     use super::*;
     use crate::etcd::Local;
     use crate::etcd::cluster::PeerSeen;
+    use crate::etcd::cluster::condition::Read;
     use crate::etcd::plan::tests::{ETCD, answers, desired, formed, fresh, healthy, name};
 
     fn said(status: LocalStatus) -> Result<Answer, String> {
-        Ok(Answer { status, members: None })
+        Ok(Answer { status, members: None, read: Read::Current })
     }
 
     #[test]

@@ -182,7 +182,7 @@ pub(super) async fn poll(world: &Shared, me: usize, view: &View) -> Poll {
                 let status = status(state, at).map_err(|_| "connection refused")?;
                 let shown = state.etcd.shown(at).filter(|_| status.role == Role::Voter);
                 let members = shown.map(|(_, agreed)| agreed.members.values().map(listed).collect());
-                Ok(Answer { status, members })
+                Ok(Answer { status, members, read: crate::etcd::cluster::condition::Read::Current })
             });
             let condition = view
                 .member(member.id)

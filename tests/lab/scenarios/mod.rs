@@ -21,6 +21,7 @@ mod recorded;
 mod recovery;
 mod renewal;
 mod roll;
+mod safety;
 mod sources;
 mod stays;
 mod stolen;
@@ -82,6 +83,9 @@ pub const SCENARIOS: &[Named<Lab>] = scenarios![
     roll::an_image_rolls_over_all_masters_the_active_last_and_one_that_fails_stops_at_the_first,
     roll::a_version_comes_into_the_other_slot_of_each_master_by_one_drop_and_a_false_one_into_none,
     turn::maintenance_keeps_vip_and_leadership_away_until_it_is_ended,
+    safety::no_master_reboots_beside_a_voter_that_receives_no_entries,
+    safety::a_master_keeps_its_vote_until_its_new_address_exists,
+    safety::an_image_whose_etcd_cannot_open_the_data_fails_the_boot_check,
     leave::an_active_master_that_is_named_no_more_gives_the_vip_up_and_leaves,
     recovery::two_destroyed_masters_are_recovered_from_the_third_by_a_signed_directive,
     backup::three_blank_masters_come_back_from_a_backup_that_the_unit_took,

@@ -105,9 +105,12 @@ pub fn note(paths: &Paths, status: &LocalStatus) -> Result<(), DurableError> {
         return Ok(());
     }
     match counter::advance(paths, |count| write(paths, Noted { mark, tpm: Some(count) })) {
-        Ok(()) => {}
+        Ok(()) => drop(std::fs::remove_file(paths.uncounted())),
         Err(CounterError::Durable(error)) => return Err(error),
-        Err(error) => tracing::warn!("an earlier copy of this disk would not be noticed: {}", chain(&error)),
+        Err(error) => {
+            tracing::warn!("an earlier copy of this disk would not be noticed: {}", chain(&error));
+            durable::replace(&paths.uncounted(), chain(&error).as_bytes(), 0o644, None)?;
+        }
     }
     durable::replace(&paths.counted(), boot_s().to_string().as_bytes(), 0o644, None)
 }

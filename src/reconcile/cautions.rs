@@ -1,0 +1,40 @@
+//! Looks for risks to this host's key and data that no plan can remove. Status shows them as notes.
+
+use crate::etcd::cluster::advice::Advice;
+use crate::paths::Paths;
+use crate::pki::KEY;
+use crate::systemd::credentials::Binding;
+use crate::systemd::secrets;
+use std::fs;
+use zeroize::Zeroizing;
+
+const FREE_THE_TPM: &str = "an owner password is the usual cause: remove it with 'tpm2_changeauth -c owner -p PASSWORD' \
+                            (from a rescue system if need be), then 'quorate reboot'";
+
+/// Returns the risks that this host has.
+pub(super) fn look(paths: &Paths) -> impl Iterator<Item = Advice> {
+    [key(paths), counter(paths)].into_iter().flatten()
+}
+
+fn key(paths: &Paths) -> Option<Advice> {
+    let content = Zeroizing::new(fs::read(paths.node_pki().join(KEY)).ok()?);
+    let failed = paths.tpm().exists() && paths.unsealable().exists() && !secrets::is_sealed(&content);
+    let (what, remedy) = match secrets::unwanted_binding(paths, &content) {
+        Some(Binding::Firmware) if paths.sealed_otherwise().exists() || paths.unsealable().exists() => (
+            "this master's key could not be resealed, and a firmware or db/dbx update would make it unusable",
+            "'journalctl -u \"quorate-seal*\"' shows the cause; remove it and run 'quorate reboot' before such an update",
+        ),
+        Some(Binding::Disk) => ("a TPM is present, but systemd did not seal this master's key with it", FREE_THE_TPM),
+        None if failed => {
+            ("a TPM is present, but sealing failed and this master's key is stored in clear", FREE_THE_TPM)
+        }
+        _ => return None,
+    };
+    Some(Advice { what: what.into(), remedy: remedy.into() })
+}
+
+fn counter(paths: &Paths) -> Option<Advice> {
+    let why = fs::read_to_string(paths.uncounted()).ok()?;
+    let what = format!("a TPM is present but unusable, so an earlier copy of this disk would not be noticed ({why})");
+    Some(Advice { what, remedy: FREE_THE_TPM.into() })
+}
