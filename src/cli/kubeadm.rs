@@ -39,13 +39,24 @@ pub fn run(args: &KubeadmArgs) -> Result<Exit> {
 /// exactly when its master works.
 fn configuration(manifest: &Manifest, port: Option<u16>) -> String {
     let port = port.or(manifest.api.as_ref().map(|api| api.port)).unwrap_or(API_PORT);
-    let before = match manifest.api {
-        Some(_) => "\
-# Before it, on every master: 'quorate status' is fine. Each master has put the files that are named at the end there itself.",
-        None => "\
-# Before it, on every master: 'quorate status' is fine, and the three files named at the end are there. 'quorate pki issue' makes
-# them: pki/ca.crt, and pki/nodes/NAME/apiserver-etcd-client.crt and .key, each master its own.",
-    };
+    let mut before =
+        "# Before it: 'quorate etcd health' succeeds. Status is degraded until the API servers run.".to_owned();
+    if manifest.api.is_none() {
+        before += "\n# Copy the three files named at the end to each master: pki/ca.crt, and its own\n\
+                   # pki/nodes/NAME/apiserver-etcd-client.crt and .key. With 'spec.api', quorate places them.";
+    }
+    if port != API_PORT {
+        let _ = write!(
+            before,
+            "
+# On the other masters, add '--apiserver-bind-port {port}' to 'kubeadm join'.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: InitConfiguration
+localAPIEndpoint:
+  bindPort: {port}
+---"
+        );
+    }
     let unspecified = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
     let vip = manifest.vip.addresses.first().copied().unwrap_or(unspecified);
     let mut text = format!(
@@ -54,7 +65,7 @@ fn configuration(manifest: &Manifest, port: Option<u16>) -> String {
 {before}
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-clusterName: {}
+clusterName: \"{}\"
 controlPlaneEndpoint: \"{}\"
 apiServer:
   certSANs:
@@ -71,6 +82,7 @@ apiServer:
         // Writing to a String cannot fail.
         let _ = writeln!(text, "    - \"{name}\"");
     }
+    text += &networking(manifest);
     let (ca, client) = match manifest.api {
         Some(_) => ("/run/quorate/apiserver/ca.crt", "/run/quorate/apiserver"),
         None => ("/etc/kubernetes/pki/etcd/ca.crt", "/etc/kubernetes/pki"),
@@ -87,6 +99,23 @@ etcd:
 "
     );
     text
+}
+
+/// Returns the ranges. kubeadm takes one of each family, and the API server needs its own address's family first.
+fn networking(manifest: &Manifest) -> String {
+    let v4_first = manifest.masters.first().is_none_or(|master| master.address.is_ipv4());
+    let mut text = String::new();
+    for (key, ranges) in [("podSubnet", &manifest.pod_ranges), ("serviceSubnet", &manifest.service_ranges)] {
+        let first = |v4: bool| ranges.iter().find(|range| range.address.is_ipv4() == v4).map(ToString::to_string);
+        let taken: Vec<_> = [v4_first, !v4_first].into_iter().filter_map(first).collect();
+        if taken.len() < ranges.len() {
+            text += "  # The manifest has more ranges; kubeadm takes only one of each family.\n";
+        }
+        if !taken.is_empty() {
+            let _ = writeln!(text, "  {key}: \"{}\"", taken.join(","));
+        }
+    }
+    if text.is_empty() { text } else { format!("networking:\n{text}") }
 }
 
 #[cfg(test)]
@@ -117,5 +146,16 @@ mod tests {
         assert!(text(&with, Some(8443)).contains("10.20.0.100:8443"));
         assert!(text(&with, None).contains("caFile: /run/quorate/apiserver/ca.crt\n"));
         assert!(text(&with, None).contains("keyFile: /run/quorate/apiserver/apiserver-etcd-client.key\n"));
+    }
+
+    #[test]
+    fn kubeadm_gets_the_port_and_one_range_of_each_family() {
+        let more = "\nspec:\n  api: { port: 8443 }\n  networks: { pods: [10.32.0.0/16, 10.33.0.0/16], \
+                    services: ['fd00:96::/112', 10.96.0.0/16] }\n";
+        let example = include_str!("../../spec/examples/three-masters.yaml").replace("\nspec:\n", more);
+        let text = configuration(&parse("manifest.yaml", example.as_bytes()).unwrap().manifest, None);
+        for line in ["bindPort: 8443", "podSubnet: \"10.32.0.0/16\"", "serviceSubnet: \"10.96.0.0/16,fd00:96::/112\""] {
+            assert!(text.contains(line), "{text}");
+        }
     }
 }

@@ -90,6 +90,10 @@ pub struct Manifest {
     pub health: Vec<Probe>,
     /// `spec.api`.
     pub api: Option<Api>,
+    /// `spec.networks.pods`.
+    pub pod_ranges: Vec<scalar::Cidr>,
+    /// `spec.networks.services`.
+    pub service_ranges: Vec<scalar::Cidr>,
     /// `spec.etcd`.
     pub etcd: EtcdPhase,
     /// `spec.etcd.formed.follows`: the cluster that was given up for this one.

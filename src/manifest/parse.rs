@@ -172,7 +172,13 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         Some(health) => health.value.into_iter().map(|written| probe(written.value)).collect(),
         None => Some(api.iter().map(livez).collect()),
     };
+    let [pod_ranges, service_ranges] = spec
+        .networks
+        .map_or([None, None], |written| [written.value.pods, written.value.services])
+        .map(|ranges| ranges.into_iter().flat_map(|ranges| ranges.value).map(|range| range.value).collect());
     Some(Manifest {
+        pod_ranges,
+        service_ranges,
         name: metadata.name?.value,
         generation: Generation(metadata.generation?.value.number),
         digest,

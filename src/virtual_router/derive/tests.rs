@@ -115,6 +115,8 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
             checksum: VrrpChecksum::MessageOnly,
         },
         api: None,
+        pod_ranges: Vec::new(),
+        service_ranges: Vec::new(),
         health: vec![manifest::Probe {
             target: ProbeTarget::Tcp("127.0.0.1:2379".into()),
             expect: Vec::new(),
