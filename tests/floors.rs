@@ -329,6 +329,8 @@ const DRIVERS: &[&str] = &[
     "etcd::recovery::restore",
     "etcd::recovery::snapshot",
     "etcd::local::programs",
+    "etcd::local::location",
+    "etcd::driver::rescue",
     "etcd::local::storage",
     "etcd::measure::disk",
     "etcd::measure::take",

@@ -157,7 +157,13 @@ paths! {
     etcd: "usr/bin/etcd",
     /// etcd's tool for data directories at rest; a recovery restores with it.
     etcdutl: "usr/bin/etcdutl",
-    /// etcd's own data.
+    /// etcd's data on a new master: out of reach of `kubeadm reset`.
+    own_etcd_data: "var/lib/quorate-etcd",
+    /// Present if this master uses that directory.
+    own_etcd_data_chosen: "var/lib/quorate/etcd/own-directory",
+    /// The path of the snapshot that was taken when the running member's files vanished.
+    rescued: "run/quorate/rescued",
+    /// etcd's data on other masters. `etcd::local::storage::directory` says which of the two is in use.
     etcd_data: "var/lib/etcd",
     /// Kernels of all bootable versions, where the boot partition is mounted on /efi.
     efi_kernels: "efi/EFI/Linux",

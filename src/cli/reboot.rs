@@ -5,7 +5,7 @@ use super::{Exit, duration};
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::reconcile::absence::{Absence, Asked};
-use crate::reconcile::shutdown::let_pass;
+use crate::reconcile::shutdown::{let_pass, reboot};
 use crate::systemd::bus::Bus;
 use crate::turn::Purpose;
 use anyhow::{Context, Result, anyhow};
@@ -61,7 +61,7 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
                 if let Err(error) = let_pass(&bus).await {
                     warnln!("quorate: cannot ask what holds a shutdown back: {}", chain(&error));
                 }
-                let Err(error) = bus.reboot().await else { return Ok(Exit::Fine) };
+                let Err(error) = reboot(&bus).await else { return Ok(Exit::Fine) };
                 if let Err(error) = absence.call_off().await {
                     warnln!("quorate: the turn is given back by the next runs: {error}");
                 }

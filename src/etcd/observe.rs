@@ -11,7 +11,7 @@ use super::cluster::fit::{Fit, fit};
 use super::cluster::list::Listed;
 use super::cluster::{PeerSeen, View};
 use super::local::boot::boot_s;
-use super::local::{highwater, programs, storage};
+use super::local::{Vanished, highwater, programs, storage};
 use super::marker::{Stamp, store};
 use super::measure;
 use super::plan::{needs, replaced};
@@ -45,6 +45,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
     let mut seen = Observed {
         measured: measured(desired, paths),
         programs: programs_here(paths, &data, &unit),
+        vanished: vanished(paths, &data, &unit),
         data,
         room: storage::room(paths),
         fragmented: BTreeSet::new(),
@@ -99,6 +100,18 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
     }
     seen.watched.still = remember(desired, paths, &seen);
     seen
+}
+
+fn vanished(paths: &Paths, data: &DataDirectory, unit: &UnitState) -> Option<Vanished> {
+    let no_log = matches!(data, DataDirectory::Absent | DataDirectory::Empty | DataDirectory::Foreign { .. });
+    let no_database = matches!(storage::directory(paths).join("member/snap/db").try_exists(), Ok(false));
+    if !no_log && !no_database {
+        // The next loss needs a snapshot of its own.
+        let _absent = std::fs::remove_file(paths.rescued());
+        return None;
+    }
+    (*unit == UnitState::Active)
+        .then(|| Vanished { snapshot: std::fs::read_to_string(paths.rescued()).ok().map(PathBuf::from) })
 }
 
 fn measured(desired: &Desired, paths: &Paths) -> Option<(measure::Measured, Recent)> {
@@ -162,7 +175,7 @@ fn now() -> jiff::Timestamp {
 
 /// Returns the paths that rendered files name.
 pub fn places(paths: &Paths) -> Places {
-    Places { run: paths.etcd_run(), data: paths.etcd_data() }
+    Places { run: paths.etcd_run(), data: storage::directory(paths) }
 }
 
 /// Returns the node's key material, or why it cannot be used.
@@ -180,7 +193,7 @@ pub fn read_material(paths: &Paths) -> Result<Material, String> {
 /// Returns what is in the etcd data directory, if its storage is proven to be writable and to last. The user of etcd
 /// may put anything there.
 pub fn data_directory(paths: &Paths) -> DataDirectory {
-    let data = paths.etcd_data();
+    let data = storage::directory(paths);
     let unknown = |error: ReadError| DataDirectory::Unknown { why: chain(&error) };
     if let Err(why) = storage::proven(paths) {
         return DataDirectory::Unknown { why };

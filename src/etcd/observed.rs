@@ -4,7 +4,7 @@ use super::change::watch;
 use super::cluster::compare::Comparison;
 use super::cluster::{Condition, PeerSeen, View};
 use super::local::highwater::seal::Secret;
-use super::local::{highwater, wal};
+use super::local::{Vanished, highwater, wal};
 use super::marker::formers::Formers;
 use super::marker::{Held, Stamp};
 use super::measure::Measured;
@@ -24,6 +24,9 @@ use std::time::Duration;
 pub struct Observed {
     /// The etcd data directory.
     pub data: DataDirectory,
+    /// Set if the running member's files are gone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vanished: Option<Vanished>,
     /// The room for a new member; why not, otherwise.
     pub room: Result<(), String>,
     /// The figures of the disk and the paths, and whether they still speak for this host.

@@ -96,6 +96,9 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
     if let Turn::Instead(plan) = turn {
         return plan;
     }
+    if let Some(plan) = replaced::vanished(desired, seen, marker) {
+        return plan;
+    }
     let mut plan = match &seen.data {
         DataDirectory::Unknown { why } => refuse(why.clone(), "mount the data partition and make it writable"),
         DataDirectory::Foreign { found } => refuse(

@@ -1,6 +1,7 @@
 //! Looks for risks to this host's key and data that no plan can remove. Status shows them as notes.
 
 use crate::etcd::cluster::advice::Advice;
+use crate::etcd::local::storage;
 use crate::paths::Paths;
 use crate::pki::KEY;
 use crate::systemd::credentials::Binding;
@@ -13,7 +14,7 @@ const FREE_THE_TPM: &str = "an owner password is the usual cause: remove it with
 
 /// Returns the risks that this host has.
 pub(super) fn look(paths: &Paths) -> impl Iterator<Item = Advice> {
-    [key(paths), counter(paths)].into_iter().flatten()
+    [key(paths), counter(paths), shared_directory(paths), rescued(paths)].into_iter().flatten()
 }
 
 fn key(paths: &Paths) -> Option<Advice> {
@@ -37,4 +38,20 @@ fn counter(paths: &Paths) -> Option<Advice> {
     let why = fs::read_to_string(paths.uncounted()).ok()?;
     let what = format!("a TPM is present but unusable, so an earlier copy of this disk would not be noticed ({why})");
     Some(Advice { what, remedy: FREE_THE_TPM.into() })
+}
+
+fn shared_directory(paths: &Paths) -> Option<Advice> {
+    paths.etcd_data().join("member").exists().then(|| Advice {
+        what: "etcd's data is in /var/lib/etcd, which 'kubeadm reset' empties".into(),
+        remedy: "run 'quorate etcd move-data' on this master".into(),
+    })
+}
+
+fn rescued(paths: &Paths) -> Option<Advice> {
+    let snapshot = fs::read_to_string(paths.rescued()).ok()?;
+    storage::database_bytes(paths).is_none().then(|| Advice {
+        what: format!("etcd's files were deleted while it ran; a snapshot from that moment is in '{snapshot}'"),
+        remedy: "this master rejoins by itself if the others have a quorum; otherwise see 'quorate help recovery'"
+            .into(),
+    })
 }

@@ -18,7 +18,7 @@ use crate::plan::Hold;
 use crate::status::Status;
 use crate::status::notice::Notice;
 use crate::systemd::bus::{Bus, BusError};
-use crate::systemd::{Unit, UnitAction, UnitState};
+use crate::systemd::{Unit, UnitAction, UnitState, Verb};
 use crate::{etcd, network, pki, virtual_router};
 use std::cell::RefCell;
 use std::path::Path;
@@ -157,6 +157,13 @@ impl Machine {
     async fn unit_action(&self, action: UnitAction, progress: &mut dyn FnMut(&str)) -> Result<(), StepError> {
         let failed = |fault, source| StepError::Failed { attempt: format!("could not {action}"), fault, source };
         match &self.bus {
+            // The VIP has been handed over, and must not come back while kubelet ends its pods.
+            Ok(bus)
+                if action == (UnitAction { unit: Unit::Vrrpd, verb: Verb::Start })
+                    && bus.is_stopping().await.unwrap_or(false) =>
+            {
+                Err(StepError::Held { hold: Hold::Waiting, why: "this host is shutting down".into() })
+            }
             Ok(bus) => {
                 let job = std::pin::pin!(bus.execute(action, JOB_DEADLINE));
                 told_when_slow(job, || progress(&format!("waiting for systemd to {action}"))).await.map_err(|error| {
@@ -314,7 +321,6 @@ fn now() -> jiff::Timestamp {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::systemd::Verb;
 
     #[test]
     fn of_what_ends_a_member_only_what_no_peer_can_bring_about_is_this_hosts_fault() {

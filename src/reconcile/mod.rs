@@ -215,6 +215,7 @@ impl Action {
                 | E::WriteMarker { .. }
                 | E::Render { .. }
                 | E::ArchiveData { .. }
+                | E::Rescue { .. }
                 | E::RecordFormed { .. }
                 | E::Care(_)
                 | E::Unit(_),

@@ -2,7 +2,7 @@
 //! image than it went for has the cluster remember that. The shell around `turn/roll`.
 
 use super::absence::{Absence, AbsenceError};
-use super::shutdown::let_pass;
+use super::shutdown::{let_pass, reboot};
 use super::{Desired, away, observe};
 use crate::delivery::{self, fetch, here};
 use crate::durable;
@@ -140,7 +140,7 @@ async fn bring(bus: &Bus) -> Result<(), String> {
 async fn restart(bus: &Bus) -> Result<(), String> {
     // What still stands refuses it below, by its reason.
     let _passes = let_pass(bus).await;
-    bus.reboot().await.map_err(|error| chain(&error))
+    reboot(bus).await.map_err(|error| chain(&error))
 }
 
 /// Reads the facts that decide.

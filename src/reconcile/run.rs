@@ -12,6 +12,8 @@ use super::recording::Recorder;
 use super::shutdown::{self, HoldBackError};
 use super::{Desired, moves, observe};
 use crate::durable::{self, DurableError};
+use crate::etcd::local::location;
+use crate::etcd::marker;
 use crate::journal::chain;
 use crate::manifest::identity::IdentityError;
 use crate::manifest::intake::{Change, Class, Intake, IntakeError, Mode, Refused, intake, intake_from};
@@ -103,6 +105,9 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
     let Options { paths, patience, trial, at_boot } = options;
     durable::directory(&paths.run(), 0o755)?;
     let _lock = lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
+    if let Err(error) = location::choose(paths, marker::store::read(paths) != marker::Held::Nothing) {
+        tell(Told::Ignored(&format!("etcd's data directory stays as it is: {}", chain(&error))));
+    }
     let mut tried = None;
     if let Some(trial) = trial {
         let ended = attempt::attempt(trial, paths, tell).await?;

@@ -11,7 +11,7 @@ use crate::paths::Paths;
 use crate::quorum::membership::Safety;
 use crate::systemd::bus::{Bus, BusError};
 use crate::systemd::logind::LogindError;
-use crate::systemd::{HANDOVER, SWITCHED_OFF_BY};
+use crate::systemd::{HANDOVER, SWITCHED_OFF_BY, Unit, UnitState};
 use crate::turn::Turn;
 use crate::turn::shutdown::{ANSWERS_WITHIN_S, Due, Inhibitor, Shutdown, binds_root, due, inhibitor, name, patience_s};
 use quorate_base::notify;
@@ -26,6 +26,8 @@ const LOOK_AGAIN: Duration = Duration::from_secs(20);
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 /// For the reload by which an inhibitor ends.
 const LET_PASS_WITHIN: Duration = Duration::from_secs(15);
+/// The time that the VRRP daemon has to resign: it needs milliseconds.
+const RESIGNED_WITHIN: Duration = Duration::from_secs(3);
 /// Between two questions for the turn.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
@@ -128,6 +130,30 @@ pub async fn let_pass(bus: &Bus) -> Result<bool, HoldBackError> {
         }
         reloaded = true;
     }
+}
+
+/// Ends the VRRP daemon, which hands the VIP over. Returns the outcome in words.
+pub async fn resign(bus: &Bus) -> String {
+    match bus.end_process(Unit::Vrrpd, RESIGNED_WITHIN).await {
+        Ok(true) => "the virtual router has resigned".into(),
+        Ok(false) => format!("the virtual router has not resigned within {} s", RESIGNED_WITHIN.as_secs()),
+        Err(error) => format!("the virtual router does not run here: {error}"),
+    }
+}
+
+/// Hands the VIP over and then asks for a reboot: kubelet ends the API server as soon as logind announces one.
+///
+/// # Errors
+/// The reboot is refused; the VRRP daemon is started again.
+pub async fn reboot(bus: &Bus) -> Result<(), BusError> {
+    let ran = bus.state(Unit::Vrrpd).await == UnitState::Active;
+    resign(bus).await;
+    let asked = bus.reboot().await;
+    if asked.is_err() && ran {
+        // Otherwise the next run starts it.
+        let _queued = bus.queue(Unit::Vrrpd.name()).await;
+    }
+    asked
 }
 
 /// Returns how the shutdown that is under way came about. What cannot be asked is taken for the ordinary case.

@@ -371,6 +371,7 @@ impl Host for SimHost {
                 fragmented: Default::default(),
                 serving: Default::default(),
                 defragmented_ago: None,
+                vanished: None,
                 disk_bytes: Some(1 << 40),
                 database_bytes: None,
                 damage: None,

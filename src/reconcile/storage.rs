@@ -3,6 +3,7 @@
 //! A full disk is looked through within bounds, on that one file system and through no link. What is counted is handed
 //! to [`room::largest`], which decides what to name.
 
+use crate::etcd::local::storage;
 use crate::foreign;
 use crate::paths::Paths;
 use crate::status::room::{self, Counted, Room, room};
@@ -58,7 +59,7 @@ pub fn storage(paths: &Paths, bounds: Option<Bounds>) -> Vec<Volume> {
         }
         Some(volume)
     };
-    [paths.state(), paths.etcd_data(), paths.run()].into_iter().filter_map(volume).collect()
+    [paths.state(), storage::directory(paths), paths.run()].into_iter().filter_map(volume).collect()
 }
 
 /// The file systems as a run sees them, look after look.

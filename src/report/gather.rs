@@ -72,7 +72,7 @@ const MOST_LINES: usize = 2000;
 fn listing(paths: &Paths) -> Entry {
     let mut lines = Vec::new();
     let drops = paths.drops();
-    let places = [paths.run(), paths.state(), paths.etcd_data()];
+    let places = [paths.run(), paths.state(), paths.etcd_data(), paths.own_etcd_data()];
     for place in places.iter().chain(&drops) {
         lines.push(format!("{}:", place.display()));
         match Place::open(place) {

@@ -161,12 +161,13 @@ impl Bus {
         Ok((state, since_us.and_then(|us| jiff::Timestamp::from_microsecond(us).ok())))
     }
 
-    /// Returns whether systemd takes the system down.
+    /// Returns whether systemd takes the system down, or logind has announced that.
     ///
     /// # Errors
     /// When it cannot be asked.
     pub async fn is_stopping(&self) -> Result<bool, BusError> {
-        self.manager.system_state().await.map(|state| state == "stopping").map_err(BusError::Connect)
+        Ok(self.manager.system_state().await.map_err(BusError::Connect)? == "stopping"
+            || self.is_shutdown_announced().await)
     }
 
     /// Has the system rebooted in order: by logind, which hears inhibitors and tells those who are logged in; where

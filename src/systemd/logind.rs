@@ -1,6 +1,7 @@
 //! Inhibitors of systemd-logind (<https://systemd.io/INHIBITOR_LOCKS/>): what this host holds against a shutdown.
 
 use super::bus::{Bus, is_absence};
+use futures_util::{Stream, StreamExt as _};
 use std::os::fd::OwnedFd;
 use zbus::zvariant;
 
@@ -8,6 +9,13 @@ use zbus::zvariant;
 const WHO: &str = "quorate";
 const SHUTDOWN: &str = "shutdown";
 const BLOCK: &str = "block";
+
+const NAME: &str = "org.freedesktop.login1";
+const PLACE: &str = "/org/freedesktop/login1";
+const MANAGER: &str = "org.freedesktop.login1.Manager";
+
+/// An inhibitor: what, who, why, mode, user, process.
+type Row = (String, String, String, String, u32, u32);
 
 /// The reason why logind did not answer.
 #[derive(Debug, thiserror::Error)]
@@ -31,13 +39,45 @@ impl Bus {
     where
         B: serde::Serialize + zvariant::DynamicType,
     {
-        let name = Some("org.freedesktop.login1");
-        let interface = Some("org.freedesktop.login1.Manager");
-        let place = "/org/freedesktop/login1";
-        self.connection().call_method(name, place, interface, method, body).await.map_err(|error| match error {
+        self.connection().call_method(Some(NAME), PLACE, Some(MANAGER), method, body).await.map_err(|error| match error
+        {
             zbus::Error::MethodError(kind, _, _) if is_absence(kind.as_str()) => LogindError::Absent,
             source => LogindError::Refused { what, source },
         })
+    }
+
+    async fn inhibitors(&self) -> Result<Vec<Row>, LogindError> {
+        let what = "list its inhibitors";
+        let reply = self.logind("ListInhibitors", what, &()).await?;
+        reply.body().deserialize().map_err(|source| LogindError::Refused { what, source })
+    }
+
+    /// Returns whether a program, such as kubelet, delays shutdowns to do work of its own first.
+    pub async fn is_shutdown_delayed(&self) -> bool {
+        let delays = |(kinds, _, _, mode, ..): &Row| mode == "delay" && kinds.split(':').any(|kind| kind == SHUTDOWN);
+        self.inhibitors().await.is_ok_and(|rows| rows.iter().any(delays))
+    }
+
+    /// Returns whether logind has announced a shutdown. systemd learns of it only when all delays are over.
+    pub(super) async fn is_shutdown_announced(&self) -> bool {
+        let asked = async {
+            let (properties, which) = (Some("org.freedesktop.DBus.Properties"), (MANAGER, "PreparingForShutdown"));
+            let reply = self.connection().call_method(Some(NAME), PLACE, properties, "Get", &which).await.ok()?;
+            bool::try_from(reply.body().deserialize::<zvariant::OwnedValue>().ok()?).ok()
+        };
+        // A logind that hangs must not hold up the VIP.
+        matches!(tokio::time::timeout(std::time::Duration::from_secs(1), asked).await, Ok(Some(true)))
+    }
+
+    /// Returns logind's announcements: true for a shutdown, false when it is called off.
+    ///
+    /// # Errors
+    /// The bus refuses the subscription.
+    pub async fn shutdowns(&self) -> Result<impl Stream<Item = bool> + Unpin, LogindError> {
+        let refused = |source| LogindError::Refused { what: "announce shutdowns", source };
+        let logind = zbus::Proxy::new(self.connection(), NAME, PLACE, MANAGER).await.map_err(refused)?;
+        let signals = logind.receive_signal("PrepareForShutdown").await.map_err(refused)?;
+        Ok(signals.map(|signal| signal.body().deserialize().unwrap_or(false)))
     }
 
     /// Returns the reasons of the inhibitors by which quorate blocks a shutdown.
@@ -45,10 +85,7 @@ impl Bus {
     /// # Errors
     /// There is no logind, or it does not answer.
     pub async fn shutdown_blocks(&self) -> Result<Vec<String>, LogindError> {
-        type Row = (String, String, String, String, u32, u32);
-        let what = "list its inhibitors";
-        let reply = self.logind("ListInhibitors", what, &()).await?;
-        let rows: Vec<Row> = reply.body().deserialize().map_err(|source| LogindError::Refused { what, source })?;
+        let rows = self.inhibitors().await?;
         let ours = |(kinds, who, _, mode, user, _): &Row| {
             // Any program may take one in our name.
             *user == 0 && who == WHO && mode == BLOCK && kinds.split(':').any(|kind| kind == SHUTDOWN)

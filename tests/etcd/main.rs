@@ -30,6 +30,7 @@ mod stuck;
 mod tpm;
 mod turn;
 mod upkeep;
+mod vanished;
 mod versions;
 mod world;
 mod writer;

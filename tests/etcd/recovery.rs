@@ -202,7 +202,7 @@ fn a_snapshot_that_the_directive_names_by_its_digest_replaces_data_that_nobody_h
         let view = hosts[2].view().await;
         let material = observe::read_material(&hosts[2].paths).unwrap();
         let endpoint = Endpoint::open(&name(3), address(3), &material).await.unwrap();
-        let taken = snapshot::take(&endpoint, &hosts[2].paths.markers(), &view).await.unwrap();
+        let taken = snapshot::take(&endpoint, &hosts[2].paths.markers(), view.cluster).await.unwrap();
         let bytes = std::fs::read(&taken).unwrap();
         hosts.iter_mut().for_each(Host::wipe);
         let order = |digest| Recovery {

@@ -17,7 +17,7 @@ pub fn an_update_boots_and_is_blessed(image: &mut Image) -> anyhow::Result<()> {
     install(image, 2)?;
     ensure!(kernels(image)? == ["bareos_1.efi", "bareos_2+3-0.efi"], "kernels: {:?}", kernels(image)?);
     // The data as an image leaves it whose users have other numbers.
-    image.machine.must("chown -R 991:991 /var/lib/etcd")?;
+    image.machine.must("chown -R 991:991 /var/lib/quorate-etcd")?;
     image.machine.reboot()?;
     ensure!(version(image)? == "2", "version {} was booted", version(image)?);
     let blessed = || {
@@ -27,7 +27,8 @@ pub fn an_update_boots_and_is_blessed(image: &mut Image) -> anyhow::Result<()> {
     };
     wait::until("the blessing of version 2", BLESSED_WITHIN, |_, _| {}, blessed)?;
     image.await_converged()?;
-    let foreign = image.machine.must("find /var/lib/etcd -ignore_readdir_race ! \\( -user etcd -group etcd \\)")?;
+    let foreign =
+        image.machine.must("find /var/lib/quorate-etcd -ignore_readdir_race ! \\( -user etcd -group etcd \\)")?;
     ensure!(foreign.trim().is_empty(), "not handed over to etcd: {foreign}");
     Ok(())
 }

@@ -87,7 +87,7 @@ impl Directory {
         let absent = |why: String| DirectoryError::Absent { path: directory.to_owned(), why };
         let device = |path: &Path| fs::metadata(path).map(|data| data.dev());
         let here = device(&root).map_err(|error| absent(error.to_string()))?;
-        for own in [paths.etcd_data(), paths.state(), paths.at(Path::new("/"))] {
+        for own in [paths.etcd_data(), paths.own_etcd_data(), paths.state(), paths.at(Path::new("/"))] {
             if device(&own).is_ok_and(|own| own == here) {
                 return Err(absent(format!(
                     "no other file system is mounted there, it is that of '{}'",

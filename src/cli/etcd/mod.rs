@@ -1,7 +1,8 @@
 //! `quorate etcd …`: what on-call would use etcdctl for, which the image does not have. Asks with this master's own
-//! certificate, beginning at its own member; reads only, but for `defrag`, `disarm` and `snapshot`.
+//! certificate, beginning at its own member; reads only, but for `defrag`, `disarm`, `move-data` and `snapshot`.
 
 mod disarm;
+mod move_data;
 mod upkeep;
 
 use super::Exit;
@@ -55,6 +56,8 @@ enum Verb {
     Disarm(disarm::DisarmArgs),
     /// Write a snapshot of the database, checked, to a file on this host
     Snapshot(upkeep::SnapshotArgs),
+    /// Move this master's data to /var/lib/quorate-etcd, out of reach of 'kubeadm reset'
+    MoveData(move_data::MoveArgs),
 }
 
 /// Runs the verb.
@@ -72,6 +75,7 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
             Verb::Hash => hash(&inspector, args.json).await,
             Verb::Size => size(&inspector, args.json).await,
             Verb::Get(get) => upkeep::get(&inspector, get, args.json).await,
+            Verb::MoveData(how) => move_data::run(&paths, how, args.json).await,
             Verb::Defrag => upkeep::defrag(&inspector, args.json).await,
             Verb::Disarm(disarm) => disarm::run(&inspector, disarm, args.json).await,
             Verb::Snapshot(snapshot) => upkeep::snapshot(&inspector, snapshot, args.json).await,

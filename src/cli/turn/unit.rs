@@ -5,20 +5,18 @@ use crate::journal::chain;
 use crate::paths::Paths;
 use crate::reconcile::absence::Absence;
 use crate::reconcile::fleetlock;
-use crate::reconcile::shutdown::{HoldBackError, hold_back, take_leave};
-use crate::systemd::Unit;
+use crate::reconcile::shutdown::{HoldBackError, hold_back, resign, take_leave};
 use crate::systemd::bus::Bus;
 use crate::turn::fleetlock::Answer;
 use crate::turn::shutdown::Inhibitor;
 use anyhow::{Context, Result};
+use futures_util::StreamExt as _;
 use quorate_base::sayln;
 use std::os::fd::AsFd;
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// The time that the VRRP daemon has to resign: it needs milliseconds.
-const RESIGNED_WITHIN: Duration = Duration::from_secs(3);
-/// And etcd to have another leader.
+/// The time that etcd has to get another leader.
 const HANDED_ON_WITHIN: Duration = Duration::from_secs(5);
 
 /// First the turn, while everything here still serves; then the VIP, then the leadership. Nothing here fails the unit,
@@ -36,11 +34,8 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
             Err(why) => sayln!("it goes without the turn: {why}"),
         }
     }
-    match bus.end_process(Unit::Vrrpd, RESIGNED_WITHIN).await {
-        Ok(true) => sayln!("the virtual router has resigned"),
-        Ok(false) => sayln!("the virtual router has not resigned within {} s", RESIGNED_WITHIN.as_secs()),
-        Err(error) => sayln!("the virtual router does not run here: {error}"),
-    }
+    let resigned = resign(&bus).await;
+    sayln!("{resigned}");
     match tokio::time::timeout(HANDED_ON_WITHIN, absence.map_err(classed)?.hand_on()).await {
         Ok(Ok(Some(to))) => sayln!("{to} leads etcd now"),
         Ok(Ok(None)) => sayln!("another master leads etcd"),
@@ -48,6 +43,20 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
         Err(_) => sayln!("handing the leadership on took longer than {} s", HANDED_ON_WITHIN.as_secs()),
     }
     Ok(Exit::Fine)
+}
+
+/// Hands the VIP over when logind announces a shutdown that another program delays: kubelet ends the API server in that
+/// time, before any unit stops. Without a delay [`hand_over`] comes early enough, and serves while it waits for the turn.
+pub(super) async fn await_shutdown() -> Result<Exit> {
+    let bus = Bus::connect().await.context("cannot ask systemd")?;
+    let mut shutdowns = bus.shutdowns().await?;
+    while let Some(begins) = shutdowns.next().await {
+        if begins && bus.is_shutdown_delayed().await {
+            let resigned = resign(&bus).await;
+            sayln!("a shutdown is announced: {resigned}");
+        }
+    }
+    anyhow::bail!("the system bus has closed the connection")
 }
 
 /// Holds a shutdown back, or lets it go. What cannot be judged or held is logged and fails nothing: a unit that failed

@@ -51,6 +51,13 @@ pub enum Action {
         /// Name of the archive inside the data directory: the same file system, so that it is one rename.
         name: String,
     },
+    /// Take a snapshot of a running member whose files are gone, and tell the other masters.
+    Rescue {
+        /// The etcd cluster id.
+        etcd: u64,
+        /// This master's member id.
+        member: u64,
+    },
     /// Note in etcd and on this host that the cluster exists and this master belongs to it.
     RecordFormed {
         /// The etcd cluster id.
@@ -93,6 +100,7 @@ impl fmt::Display for Action {
             Action::AwaitFormation => f.write_str("stay until the new etcd cluster has its quorum"),
             Action::WriteMarker { marker } => write!(f, "note that this master is {marker}"),
             Action::Render { file } => write!(f, "write '{}'", file.path.display()),
+            Action::Rescue { member, .. } => write!(f, "take a snapshot, and report member {member:x} as unhealthy"),
             Action::Members(permit) => permit.fmt(f),
             Action::ArchiveData { name } => write!(f, "put the dead data directory aside as 'archive/{name}'"),
             Action::RecordFormed { etcd, member, .. } => {

@@ -63,7 +63,7 @@ impl Task<'_> {
                 Next::Done => return Ok(Attempt::Done),
                 Next::Await(blocked) => return Ok(blocked.into()),
                 Next::Snapshot => {
-                    let taken = snapshot::take(endpoint, &self.paths.markers(), view).await;
+                    let taken = snapshot::take(endpoint, &self.paths.markers(), view.cluster).await;
                     let path = taken.map_err(|error| Attempt::Wait(format!("a snapshot before it: {error}")))?;
                     (self.patience.progress)(&format!("{}: snapshot in '{}'", self.what, path.display()));
                     snapshot.get_or_init(|| path);

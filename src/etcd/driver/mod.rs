@@ -5,6 +5,7 @@
 //! its first use to the end of the run, so that slow masters hear of a commitment while etcd starts.
 
 mod membership;
+mod rescue;
 
 use super::client::Endpoint;
 use super::client::record::GenesisRecord;
@@ -87,6 +88,10 @@ impl Driver {
                 let (paths, material) = (&self.paths, &self.material()?);
                 Task { desired, paths, material, what: &what, patience }.attend(step).await
             }
+            Action::Rescue { etcd, member } => {
+                let (paths, material) = (&self.paths, &self.material()?);
+                Task { desired, paths, material, what: &what, patience }.rescue(*etcd, *member).await
+            }
             Action::ArchiveData { name } => self.archive(name),
             Action::Recovery(step) => {
                 let (paths, material) = (&self.paths, &self.material()?);
@@ -130,7 +135,7 @@ impl Driver {
     /// Archives by one rename inside the data directory, so that it also works where that is a partition of its own.
     /// etcd owns that directory, so nothing in it is named by a path.
     fn archive(&self, name: &str) -> Result<(), EtcdError> {
-        let data = Place::open(&self.paths.etcd_data())?;
+        let data = Place::open(&storage::directory(&self.paths))?;
         let place = data.make("archive", 0o755)?.make(name, 0o755)?;
         // None is there for a run after one that was killed right behind the rename.
         let _moved = data.hand_over("member", &place)?;

@@ -2,6 +2,7 @@
 
 pub(super) mod boot;
 pub mod highwater;
+pub mod location;
 pub mod programs;
 pub mod storage;
 pub mod wal;
@@ -31,6 +32,13 @@ pub enum DataDirectory {
         /// The fact that is in the way.
         why: String,
     },
+}
+
+/// A member that still runs although its log or database was deleted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Vanished {
+    /// The snapshot that was taken since.
+    pub snapshot: Option<PathBuf>,
 }
 
 /// The member on this host, asked at its own endpoint.

@@ -34,12 +34,20 @@ struct Note {
     path_in_file_system: PathBuf,
 }
 
+/// Returns the data directory of this master. Existing data decides, and /var/lib/etcd comes first: an earlier release
+/// knows no other, so after a rollback the current member is there.
+pub fn directory(paths: &Paths) -> PathBuf {
+    let (shared, own) = (paths.etcd_data(), paths.own_etcd_data());
+    let chosen = own.join("member").exists() || paths.own_etcd_data_chosen().exists();
+    if chosen && !shared.join("member").exists() { own } else { shared }
+}
+
 /// Notes where in its file system the data directory lies, for [`proven`] to compare later.
 ///
 /// # Errors
 /// The note cannot be written.
 pub fn note(paths: &Paths) -> Result<(), DurableError> {
-    let Ok(path_in_file_system) = path_in_file_system(&paths.etcd_data()) else { return Ok(()) };
+    let Ok(path_in_file_system) = path_in_file_system(&directory(paths)) else { return Ok(()) };
     durable::directory(&paths.markers(), 0o700)?;
     let text = serde_json::to_vec(&Note { path_in_file_system }).unwrap_or_default();
     durable::replace(&place_of_note(paths), &text, 0o600, None)
@@ -50,7 +58,7 @@ pub fn note(paths: &Paths) -> Result<(), DurableError> {
 /// # Errors
 /// What is not proven, in words.
 pub fn proven(paths: &Paths) -> Result<(), String> {
-    let data = paths.etcd_data();
+    let data = directory(paths);
     let existing = existing(&data);
     let unknown = |errno: nix::Error| format!("cannot examine the storage of '{}': {errno}", data.display());
     if volume(existing).map_err(unknown)?.flags().contains(FsFlags::ST_RDONLY) {
@@ -87,7 +95,7 @@ pub fn proven(paths: &Paths) -> Result<(), String> {
 /// # Errors
 /// How little there is, or that it is unknown.
 pub fn room(paths: &Paths) -> Result<(), String> {
-    let data = paths.etcd_data();
+    let data = directory(paths);
     let free_mib = free(&data).map_err(|errno| format!("cannot examine '{}': {errno}", data.display()))?;
     if free_mib >= ROOM_MIB {
         return Ok(());
@@ -97,7 +105,7 @@ pub fn room(paths: &Paths) -> Result<(), String> {
 
 /// Returns what is free where the data lies, or will lie, in mebibytes; none when it is unknown.
 pub fn free_mib(paths: &Paths) -> Option<u64> {
-    free(&paths.etcd_data()).ok()
+    free(&directory(paths)).ok()
 }
 
 fn free(data: &Path) -> Result<u64, nix::Error> {
@@ -107,13 +115,13 @@ fn free(data: &Path) -> Result<u64, nix::Error> {
 
 /// Returns the size of the file system that holds the data, or will; none when it is unknown.
 pub fn size_bytes(paths: &Paths) -> Option<u64> {
-    let volume = volume(existing(&paths.etcd_data())).ok()?;
+    let volume = volume(existing(&directory(paths))).ok()?;
     Some(volume.blocks() * volume.fragment_size())
 }
 
 /// Returns the size of the database file, if there is one.
 pub fn database_bytes(paths: &Paths) -> Option<u64> {
-    Some(fs::symlink_metadata(paths.etcd_data().join("member/snap/db")).ok()?.len())
+    Some(fs::symlink_metadata(directory(paths).join("member/snap/db")).ok()?.len())
 }
 
 /// Returns the first place of the log that cannot be read. What cannot be examined is not called damaged.
@@ -122,7 +130,7 @@ pub fn damage(paths: &Paths, data: &DataDirectory) -> Option<Damage> {
         return None;
     }
     // The user of etcd may put anything there.
-    let log = untrusted::Place::open(&paths.etcd_data()).ok()?.below("member/wal").ok()?;
+    let log = untrusted::Place::open(&directory(paths)).ok()?.below("member/wal").ok()?;
     let segments = segments(&log)?;
     let mut examiner = Examiner::default();
     for (at, name) in segments.iter().enumerate() {
@@ -137,7 +145,7 @@ pub fn damage(paths: &Paths, data: &DataDirectory) -> Option<Damage> {
 /// Returns whether the log holds requests that etcd 3.7 cannot read. What cannot be examined is not called so.
 pub fn holds_old_requests(paths: &Paths) -> bool {
     let read = || {
-        let log = untrusted::Place::open(&paths.etcd_data()).ok()?.below("member/wal").ok()?;
+        let log = untrusted::Place::open(&directory(paths)).ok()?.below("member/wal").ok()?;
         let mut requests = Requests::default();
         for name in segments(&log)? {
             requests.segment(&log.read(&name, MOST_SEGMENT_BYTES).ok()?);
@@ -190,7 +198,7 @@ fn unescaped(field: &str) -> PathBuf {
     PathBuf::from(OsString::from_vec(bytes))
 }
 
-fn place_of_note(paths: &Paths) -> PathBuf {
+pub(super) fn place_of_note(paths: &Paths) -> PathBuf {
     paths.markers().join("storage.json")
 }
 

@@ -104,7 +104,7 @@ pub fn judge(measured: &Measured, settings: &EtcdSettings) -> Result<(), Unfit> 
                 words(WORST_US),
                 words(GOOD_US)
             ),
-            remedy: "put '/var/lib/etcd' on a faster disk (an SSD, not shared with other loads); it is measured again with \
+            remedy: "put etcd's data directory on a faster disk (an SSD, not shared with other loads); it is measured again with \
                      the next run",
         });
     }
@@ -133,7 +133,7 @@ pub fn advice(measured: &Measured, settings: &EtcdSettings) -> Vec<Advice> {
             words(sync.p99_us),
             words(GOOD_US)
         ),
-        remedy: "put '/var/lib/etcd' on a faster disk, or keep other loads off this one".into(),
+        remedy: "put etcd's data directory on a faster disk, or keep other loads off this one".into(),
     });
     let (heartbeat_us, election_us) = (micros(settings.heartbeat), micros(settings.election));
     let far = farthest(measured).filter(|(_, us)| *us > heartbeat_us || us * GOOD_TRIPS > election_us);

@@ -30,7 +30,7 @@ impl Task<'_> {
     /// The note cannot be written. What cannot be measured is unknown.
     pub async fn measure(&self) -> Result<(), EtcdError> {
         let told = |text: String| (self.patience.progress)(&format!("{}: {text}", self.what));
-        let place = storage::existing(&self.paths.etcd_data()).to_owned();
+        let place = storage::existing(&storage::directory(self.paths)).to_owned();
         let sync = match tokio::task::spawn_blocking(move || disk::quietest(&place)).await {
             Ok(Ok(sync)) => sync,
             Ok(Err(error)) => {

@@ -65,6 +65,7 @@ pub fn members(desired: &Desired, seen: &Observed, view: &View) -> bool {
         || defragment::is_due(desired, seen)
         || matches!(&seen.local, Local::Answers(status) if !status.alarms.is_empty())
         || view.claimed.of(&desired.me).is_some()
+        || seen.vanished.is_some()
         || seen.damage.is_some()
         || matches!(&seen.held, Held::Marker(marker) if replaced::panics(seen, Some(marker)).is_some())
         || seen.hashes.is_some()

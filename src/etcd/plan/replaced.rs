@@ -2,6 +2,7 @@
 //! is removed and it joins as a new member. Until then the data is kept as it is.
 
 use super::*;
+use crate::etcd::cluster::Condition;
 use crate::etcd::cluster::compare::Comparison;
 use crate::etcd::local::wal::damage::Damage;
 use crate::etcd::local::wal::tail::Log;
@@ -33,6 +34,33 @@ pub(super) fn damaged(desired: &Desired, seen: &Observed, damage: &Damage, marke
             plan
         }
     }
+}
+
+/// Decides for a running member whose files were deleted: a snapshot and a report to the others first. It serves on
+/// until the cluster can do without it.
+pub(super) fn vanished(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<Plan<Action>> {
+    const WHY: &str = "the member's files were deleted while it ran";
+    let Some(&Marker::Formed { etcd, member, .. }) = marker else { return None };
+    let mut plan = Plan::default();
+    let is_reported = seen.conditions.get(&member) != Some(&Condition::Healthy);
+    let Some(snapshot) = seen.vanished.as_ref()?.snapshot.as_ref().filter(|_| is_reported) else {
+        plan.step(Action::Rescue { etcd, member }, WHY);
+        return Some(plan);
+    };
+    if matches!(seen.data, DataDirectory::Unknown { .. } | DataDirectory::Absent) {
+        return None;
+    }
+    let ended = Ended { etcd, member };
+    if seen.view.as_ref().is_some_and(|view| matches!(replaceable(desired, seen, view, &ended), Replaceable::Now)) {
+        return Some(put_aside(seen, &ended, marker, WHY));
+    }
+    plan.block(blocked(
+        Hold::Waiting,
+        HEALTHY,
+        format!("{WHY}; a snapshot is in '{}'", snapshot.display()),
+        "a healthy majority of the others, which this master then rejoins; without one, 'quorate help recovery'",
+    ));
+    Some(plan)
 }
 
 /// The exit status of a program in Go that panicked.

@@ -8,6 +8,7 @@ use super::{dropped, snapshot};
 use crate::etcd::client::{Endpoint, probe};
 use crate::etcd::cluster::{PeerSeen, Recovered};
 use crate::etcd::local::highwater;
+use crate::etcd::local::storage;
 use crate::etcd::marker::round::Nonce;
 use crate::etcd::marker::{Begun, Marker, Stage, store};
 use crate::etcd::task::Task;
@@ -135,7 +136,7 @@ impl Restore<'_> {
     /// Restores the data. Not to be interrupted: no await, so that no second tool is ever started beside a running one.
     #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd's own tool")]
     fn restore(&self, begun: &Begun) -> Result<(), EtcdError> {
-        let path = self.task.paths.etcd_data();
+        let path = storage::directory(self.task.paths);
         let data = Place::open(&path)?;
         let source = match begun.snapshot {
             Some(digest) => self.find(digest)?,
@@ -186,7 +187,7 @@ impl Restore<'_> {
 
     /// Removes the unfinished copies that killed runs left.
     fn sweep(&self) -> Result<(), EtcdError> {
-        let data = self.task.paths.etcd_data();
+        let data = storage::directory(self.task.paths);
         for entry in fs::read_dir(&data).map_err(failed("read", &data))? {
             let left = entry.map_err(failed("read", &data))?.path();
             if left.file_name().and_then(|name| name.to_str()).is_some_and(|name| name.starts_with(UNFINISHED)) {

@@ -3,7 +3,6 @@
 use crate::durable;
 use crate::etcd::EtcdError;
 use crate::etcd::client::{ClientError, Endpoint};
-use crate::etcd::cluster::View;
 use crate::ident::Digest;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
@@ -30,10 +29,10 @@ pub fn directory(markers: &Path) -> PathBuf {
 ///
 /// # Errors
 /// It could not be read or written; nothing was changed.
-pub async fn take(endpoint: &Endpoint, markers: &Path, view: &View) -> Result<PathBuf, EtcdError> {
+pub async fn take(endpoint: &Endpoint, markers: &Path, cluster: u64) -> Result<PathBuf, EtcdError> {
     let place = directory(markers);
     durable::directory(&place, 0o700)?;
-    let path = place.join(format!("{:x}-{}.db", view.cluster, unix_s()));
+    let path = place.join(format!("{:x}-{}.db", cluster, unix_s()));
     to_file(endpoint, &path).await?;
     forget(&place).map_err(|source| EtcdError::File { attempt: "clean up", path: place.clone(), source })?;
     Ok(path)

@@ -86,6 +86,7 @@ impl Seat {
                 });
             }
             Action::Members(permit) => return self.change_members(desired, permit, deadline).await,
+            Action::Rescue { .. } => unreachable!("no fault of this world deletes the files of a running member"),
             Action::ArchiveData { name } => world.change(|state| {
                 let kept = &mut state.machines[me].kept;
                 kept.archive.extend(state.etcd.hosts[me].disk.take().map(|disk| (name.clone(), disk)));

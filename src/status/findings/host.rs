@@ -112,7 +112,7 @@ fn taken(usage: &Usage, volume: &Volume) -> String {
 }
 
 /// The directories in which quorate and etcd keep what must not be deleted.
-const OWN: [&str; 2] = ["/var/lib/etcd", "/var/lib/quorate"];
+const OWN: [&str; 3] = ["/var/lib/etcd", "/var/lib/quorate-etcd", "/var/lib/quorate"];
 
 /// Returns what frees room, for the directory that holds most of it.
 fn freed(volume: &Volume, mount: &str) -> String {

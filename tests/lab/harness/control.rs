@@ -158,7 +158,9 @@ fn leader(group: &Path) -> Option<String> {
     let found = processes.lines().find(|pid| {
         let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
         let numbers = status.lines().find_map(|line| line.strip_prefix("NSpid:"));
-        numbers.is_some_and(|numbers| numbers.split_whitespace().last() == Some("1"))
+        // A pod has a process 1 too.
+        status.starts_with("Name:\tsystemd\n")
+            && numbers.is_some_and(|numbers| numbers.split_whitespace().last() == Some("1"))
     });
     let below = fs::read_dir(group).into_iter().flatten().flatten().map(|entry| entry.path());
     found.map(str::to_owned).or_else(|| below.filter(|path| path.is_dir()).find_map(|path: PathBuf| leader(&path)))

@@ -10,7 +10,7 @@ const BYTES: u64 = 512 << 20;
 
 impl Master {
     fn data(&self) -> std::path::PathBuf {
-        self.var().join("lib/etcd")
+        self.var().join("lib/quorate-etcd")
     }
 
     /// Puts the data of etcd on a disk of its own; the master is off.
@@ -55,7 +55,7 @@ impl Master {
     /// Leaves no room on it.
     pub fn fill_disk(&self) -> anyhow::Result<()> {
         // Most of it in one moment; the last blocks as anything else would take them.
-        let fill = "cd /var/lib/etcd && fallocate --length \"$(df --block-size=1 --output=avail . | tail -1)\" filler; \
+        let fill = "cd /var/lib/quorate-etcd && fallocate --length \"$(df --block-size=1 --output=avail . | tail -1)\" filler; \
                     ! cat /dev/zero >>filler";
         self.must("sh", &["-c", fill]).map(drop)
     }

@@ -36,6 +36,8 @@ pub struct Fittings {
     pub volumes: Vec<(PathBuf, &'static str)>,
     /// System credentials, by name.
     pub credentials: Vec<(&'static str, Vec<u8>)>,
+    /// Directories of the lab's machine, each with the place where it is mounted read-only.
+    pub directories: Vec<(PathBuf, &'static str)>,
     /// Words of the command line.
     pub command_line: Vec<String>,
 }
@@ -98,6 +100,9 @@ impl Master {
             let file = self.directory.join(name);
             fs::write(&file, bytes)?;
             options.push(format!("--load-credential={name}:{}", file.display()));
+        }
+        for (directory, place) in &self.fittings.directories {
+            options.push(format!("--bind-ro={}:{place}", directory.display()));
         }
         // No udev runs in a container: what it would link is linked by the container's own tmpfiles.
         let mut links = String::new();

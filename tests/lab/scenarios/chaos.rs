@@ -235,7 +235,7 @@ fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Re
 
 /// Takes the last bytes off the log of a master that is off.
 fn tear(master: &Master) -> anyhow::Result<()> {
-    let logs = master.var().join("lib/etcd/member/wal");
+    let logs = master.var().join("lib/quorate-etcd/member/wal");
     let files = fs::read_dir(&logs).with_context(|| format!("no log in '{}'", logs.display()))?;
     let files = files.map(|file| Ok(file?.path())).collect::<std::io::Result<Vec<_>>>()?;
     let last = files.into_iter().filter(|file| file.extension().is_some_and(|kind| kind == "wal")).max();

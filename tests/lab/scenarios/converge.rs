@@ -140,7 +140,7 @@ pub fn a_master_whose_database_is_damaged_rejoins_by_itself(lab: &mut Lab) -> an
     };
     let before = member(lab)?;
     lab.masters[damaged].cut_power()?;
-    let database = lab.masters[damaged].var().join("lib/etcd/member/snap/db");
+    let database = lab.masters[damaged].var().join("lib/quorate-etcd/member/snap/db");
     // Both pages that say where everything else is, as a disk that lies about its writes leaves them.
     OpenOptions::new().write(true).open(&database)?.write_all(&[0xff; 8192])?;
     lab.boot_all()?;
@@ -155,7 +155,7 @@ pub fn a_master_whose_database_is_damaged_rejoins_by_itself(lab: &mut Lab) -> an
         },
     )?;
     ensure!(member(lab)? != before, "it is the same member: {before}");
-    let kept = lab.masters[damaged].must("ls", &["/var/lib/etcd/archive"])?;
+    let kept = lab.masters[damaged].must("ls", &["/var/lib/quorate-etcd/archive"])?;
     ensure!(!kept.trim().is_empty(), "its data is not in the archive");
     Ok(())
 }

@@ -70,7 +70,7 @@ fn has_left(master: &Master) -> anyhow::Result<()> {
         ensure!(state == "inactive", "{unit} is {state}");
     }
     ensure!(!master.holds_vip()?, "it holds the VIP");
-    let data = master.var().join("lib/etcd");
+    let data = master.var().join("lib/quorate-etcd");
     ensure!(!data.join("member").exists(), "its data is still in place");
     let archive = std::fs::read_dir(data.join("archive")).context("nothing is archived")?;
     let kept = archive.filter_map(Result::ok).any(|entry| entry.path().join("member/wal").exists());

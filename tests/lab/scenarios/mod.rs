@@ -10,6 +10,7 @@ mod chaos;
 mod converge;
 mod enrol;
 mod faults;
+mod kubeadm;
 mod kubernetes;
 mod leave;
 mod misconfigured;
@@ -86,6 +87,8 @@ pub const SCENARIOS: &[Named<Lab>] = scenarios![
     safety::no_master_reboots_beside_a_voter_that_receives_no_entries,
     safety::a_master_keeps_its_vote_until_its_new_address_exists,
     safety::an_image_whose_etcd_cannot_open_the_data_fails_the_boot_check,
+    kubeadm::data_in_var_lib_etcd_stays_until_it_is_moved_and_a_wipe_costs_no_key,
+    kubeadm::kubeadm_makes_three_ready_nodes_that_outlast_reboots_a_power_cut_and_a_reset,
     leave::an_active_master_that_is_named_no_more_gives_the_vip_up_and_leaves,
     recovery::two_destroyed_masters_are_recovered_from_the_third_by_a_signed_directive,
     backup::three_blank_masters_come_back_from_a_backup_that_the_unit_took,

@@ -94,13 +94,13 @@ pub fn status_names_a_full_disk(lab: &mut Lab) -> anyhow::Result<()> {
     lab.await_converged()?;
 
     let master = &lab.masters[victim];
-    let filled = master.ask("sh", &["-c", "cat /dev/zero >/var/lib/etcd/filler"])?;
+    let filled = master.ask("sh", &["-c", "cat /dev/zero >/var/lib/quorate-etcd/filler"])?;
     ensure!(!filled.status.success(), "the disk did not fill");
     master.must("systemctl", &["kill", "--signal=KILL", "quorate-etcd.service"])?;
     Says {
-        first: "failed: the file system at '/var/lib/etcd' is full",
+        first: "failed: the file system at '/var/lib/quorate-etcd' is full",
         why: "0 of ",
-        action: "free space there: 'du -xhd2 /var/lib/etcd'",
+        action: "free space there: 'du -xhd2 /var/lib/quorate-etcd'",
     }
     .shown_on(master)?;
     let holder = lab.holder()?;
@@ -113,14 +113,14 @@ pub fn status_names_a_full_disk(lab: &mut Lab) -> anyhow::Result<()> {
         || {
             let status = master.status()?;
             let looked = status.storage.iter().filter_map(|volume| volume.usage.as_ref());
-            let named = looked.flat_map(|usage| &usage.largest).any(|taken| taken.directory == "/var/lib/etcd");
+            let named = looked.flat_map(|usage| &usage.largest).any(|taken| taken.directory == "/var/lib/quorate-etcd");
             ensure!(named && status.since.is_none(), "{:?}, {:?}", status.storage, status.since);
             Ok(())
         },
     )?;
     record(lab, victim, "lab-full-disk", names)?;
     // What it says is what helps.
-    master.must("rm", &["/var/lib/etcd/filler"])?;
+    master.must("rm", &["/var/lib/quorate-etcd/filler"])?;
     lab.await_converged()?;
 
     lab.masters[victim].cut_power()?;

@@ -101,5 +101,5 @@ pub fn a_removed_package_leaves_no_vip_no_unit_and_the_data_of_etcd(lab: &mut La
     let left = shell(master, "test ! -e /usr/lib/quorate && find /etc/systemd /usr/lib/systemd -name '*quorate*'")?;
     ensure!(left.is_empty(), "left behind:\n{left}");
     shell(master, "apt-get purge --yes quorate-master && test ! -e /var/lib/quorate && test ! -e /etc/quorate")?;
-    shell(master, "test -d /var/lib/etcd/member").map(drop)
+    shell(master, "test -d /var/lib/quorate-etcd/member").map(drop)
 }

@@ -42,7 +42,7 @@ pub fn two_destroyed_masters_are_recovered_from_the_third_by_a_signed_directive(
     ])?;
     lab.drop_everywhere()?;
     let new = carried_over(lab, &lost, "written before the loss")?;
-    let archived = lab.masters[1].must("ls", &["/var/lib/etcd/archive"])?;
+    let archived = lab.masters[1].must("ls", &["/var/lib/quorate-etcd/archive"])?;
     ensure!(archived.starts_with(lost.trim_start_matches('0')), "the archive of m2 holds: {archived}");
 
     let directive = lab.desk.drop_for(&lab.masters[1])?;

@@ -5,6 +5,7 @@ use super::seal::Secret;
 use super::{Mark, Seen};
 use crate::durable::{self, DurableError};
 use crate::etcd::local::boot::boot_s;
+use crate::etcd::local::storage;
 use crate::etcd::local::wal::tail::{Log, read};
 use crate::etcd::local::wal::{MOST_SEGMENT_BYTES, MOST_SEGMENTS, segment};
 use crate::etcd::{EtcdError, LocalStatus};
@@ -46,7 +47,7 @@ pub fn look(paths: &Paths) -> Seen {
         counted: noted.and_then(|noted| noted.tpm),
         tpm,
         secret: std::fs::read(secret_path(paths)).ok().and_then(|bytes| Some(Secret::of(bytes.try_into().ok()?))),
-        log: Place::open(&paths.etcd_data()).ok().and_then(|data| log(&data, "member")),
+        log: Place::open(&storage::directory(paths)).ok().and_then(|data| log(&data, "member")),
     }
 }
 

@@ -1,0 +1,87 @@
+//! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`, or back.
+
+use crate::cli::turn::{classed, exit_of, in_words};
+use crate::cli::{Exit, duration};
+use crate::delivery::here;
+use crate::etcd::local::location::Move;
+use crate::etcd::local::storage;
+use crate::out;
+use crate::paths::Paths;
+use crate::reconcile::absence::{Absence, Asked};
+use crate::reconcile::lock;
+use crate::systemd::bus::Bus;
+use crate::systemd::{Unit, UnitAction, Verb};
+use crate::turn::Purpose;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::{sayln, warnln};
+use std::path::Path;
+use std::time::Duration;
+
+/// Longer than `TimeoutStopSec=` of both units.
+const STOPS_WITHIN: Duration = Duration::from_secs(30);
+
+/// Arguments of `quorate etcd move-data`.
+#[derive(Debug, clap::Args)]
+pub(super) struct MoveArgs {
+    /// Move it back to /var/lib/etcd, before going back to a release that knows only that directory
+    #[arg(long)]
+    back: bool,
+    /// Longest time to wait until the other masters can do without this one: 0s, 90s, 30m
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
+    wait: Duration,
+    /// Do not ask the other masters; a cluster of one or two is down until this member is back
+    #[arg(long)]
+    force: bool,
+}
+
+pub(super) async fn run(paths: &Paths, args: &MoveArgs, json: bool) -> Result<Exit> {
+    let to = if args.back { paths.etcd_data() } else { paths.own_etcd_data() };
+    let moved = storage::directory(paths) != to;
+    if moved {
+        stop_and_move(paths, args, &to).await?;
+    }
+    if json {
+        out::json(&serde_json::json!({ "directory": to, "moved": moved }));
+    } else {
+        sayln!(
+            "etcd's data is in '{}' {}",
+            to.display(),
+            if moved { "now; the member is starting" } else { "already" }
+        );
+    }
+    Ok(Exit::Fine)
+}
+
+async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> {
+    let refused = |why: String| anyhow!(why).context(Exit::Refused);
+    if *paths != Paths::default() {
+        return Err(refused("only the data of the running system can be moved".into()));
+    }
+    if !args.back && here::may_be_left(paths) {
+        return Err(refused(
+            "this image is on trial, and the one before may not find moved data; wait until it is blessed".into(),
+        ));
+    }
+    let checked = Move::check(paths, to).map_err(refused)?;
+    let bus = Bus::connect().await.context(Exit::Failed)?;
+    let _lock = if args.force {
+        lock::take(&paths.lock(), args.wait, |_| {}).await.context(Exit::Waiting)?
+    } else {
+        let absence = Absence::open(paths).await.map_err(classed)?;
+        let mut tell = |what: &str| warnln!("{what}");
+        match absence.ask(Purpose::Maintenance, "moving etcd's data", args.wait, &mut tell).await.map_err(classed)? {
+            Asked::Taken(_, lock) => lock,
+            Asked::Ruled(ruling) => {
+                return Err(
+                    anyhow!("{}\n'--force' moves the data without asking", in_words(&ruling)).context(exit_of(&ruling))
+                );
+            }
+        }
+    };
+    // That run waits for the lock. However this ends, it starts both units and gives the turn back.
+    bus.queue("quorate-reconcile.service").await.context(Exit::Failed)?;
+    for unit in [Unit::Vrrpd, Unit::Etcd] {
+        bus.execute(UnitAction { unit, verb: Verb::Stop }, STOPS_WITHIN).await.context(Exit::Failed)?;
+    }
+    checked.execute(paths).context(Exit::Failed)
+}
