@@ -167,7 +167,7 @@ impl Router {
             self.end_return(now);
         } else if let Some(port) = links.port_of(self.link, Family::V6) {
             // The next call, a second later, tries again.
-            let _ = port.rejoin_v6();
+            let _ = port.report_group();
         }
     }
 

@@ -61,13 +61,6 @@ fn set<T: Copy>(socket: &OwnedFd, level: c_int, name: c_int, value: T) -> io::Re
     if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
-fn group_v6(index: u32) -> libc::ipv6_mreq {
-    libc::ipv6_mreq {
-        ipv6mr_multiaddr: libc::in6_addr { s6_addr: super::packet::GROUP_V6.octets() },
-        ipv6mr_interface: index,
-    }
-}
-
 fn bind_to_device(socket: &OwnedFd, link: &str) -> io::Result<()> {
     let name = std::ffi::OsString::from(link);
     Ok(nix::sys::socket::setsockopt(socket, nix::sys::socket::sockopt::BindToDevice, &name)?)
@@ -142,7 +135,11 @@ impl Port {
                 set(&send, libc::IPPROTO_IP, libc::IP_TOS, CLASS_NETWORK_CONTROL)?;
             }
             Family::V6 => {
-                set(&send, libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP, group_v6(index))?;
+                let request = libc::ipv6_mreq {
+                    ipv6mr_multiaddr: libc::in6_addr { s6_addr: super::packet::GROUP_V6.octets() },
+                    ipv6mr_interface: index,
+                };
+                set(&send, libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP, request)?;
                 set(&send, libc::IPPROTO_IPV6, libc::IPV6_MULTICAST_IF, interface)?;
                 set(&send, libc::IPPROTO_IPV6, libc::IPV6_MULTICAST_LOOP, 0 as c_int)?;
                 set(&send, libc::IPPROTO_IPV6, libc::IPV6_MULTICAST_HOPS, c_int::from(TTL))?;
@@ -159,14 +156,26 @@ impl Port {
         Ok(Self { receive, send, family, index })
     }
 
-    /// Leaves and joins the IPv6 group, which makes the kernel send an MLD report. IPv4 needs none: switches flood
-    /// 224.0.0.0/24 (RFC 4541 §2.1.2).
+    /// Sends an MLD report for the IPv6 group (RFC 2710 §3), which the kernel does not do when the carrier returns.
+    /// Switches of both MLD versions take it. IPv4 needs none: they flood 224.0.0.0/24 (RFC 4541 §2.1.2).
     ///
     /// # Errors
-    /// When the link vanished.
-    pub fn rejoin_v6(&self) -> io::Result<()> {
-        let _not_joined = set(&self.send, libc::IPPROTO_IPV6, libc::IPV6_DROP_MEMBERSHIP, group_v6(self.index));
-        set(&self.send, libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP, group_v6(self.index))
+    /// Whatever the kernel says, such as that the link is down.
+    pub fn report_group(&self) -> io::Result<()> {
+        /// A hop-by-hop header with the router alert for MLD, and padding (RFC 2711).
+        const ROUTER_ALERT: [u8; 8] = [0, 0, 5, 2, 0, 0, 1, 0];
+        const LISTENER_REPORT: u8 = 131;
+        let group = super::packet::GROUP_V6;
+        let socket = open(libc::AF_INET6, libc::SOCK_RAW | libc::SOCK_NONBLOCK, libc::IPPROTO_ICMPV6)?;
+        set(&socket, libc::IPPROTO_IPV6, libc::IPV6_HOPOPTS, ROUTER_ALERT)?;
+        set(&socket, libc::IPPROTO_IPV6, libc::IPV6_MULTICAST_LOOP, 0 as c_int)?;
+        // The kernel fills in the checksum.
+        let mut report = [0; 24];
+        report[0] = LISTENER_REPORT;
+        report[8..].copy_from_slice(&group.octets());
+        let to = SockaddrIn6::from(std::net::SocketAddrV6::new(group, 0, 0, self.index));
+        nix::sys::socket::sendto(socket.as_raw_fd(), &report, &to, MsgFlags::MSG_DONTWAIT)?;
+        Ok(())
     }
 
     /// Returns the link it is bound to.

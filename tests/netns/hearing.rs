@@ -90,9 +90,12 @@ fn a_master_whose_link_returns_leaves_the_vip_with_the_working_active() {
             lab.wires.switch.run(&format!("ip link set br0 {SNOOPING}"));
             lab.start(changes);
             assert_eq!(lab.settled(), 0);
+            // Snooping is in force by now. From here on a host may take a minute to answer a query.
+            lab.wires.switch.run("ip link set br0 type bridge mcast_query_response_interval 6000");
             lab.port(0, "down");
             lab.hosts[1].comes_to(State::Active);
             lab.hosts[0].comes_to(State::Initialize);
+            let own_moves = lab.hosts[0].router().unwrap().transitions;
             let moves = lab.hosts[1].router().unwrap().transitions;
             if forwards_late {
                 lab.port(0, "nomaster up");
@@ -104,6 +107,7 @@ fn a_master_whose_link_returns_leaves_the_vip_with_the_working_active() {
             until_true("the returned master to hear the Active", || heard() > before + 10);
             assert_eq!(lab.settled(), 1, "{changes}");
             assert_eq!(lab.hosts[1].router().unwrap().transitions, moves, "{changes}");
+            assert!(forwards_late || lab.hosts[0].router().unwrap().transitions == own_moves + 1, "it became Active");
         }
     });
 }
