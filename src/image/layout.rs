@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The units as they land in `/usr/lib/systemd/system`.
-const UNITS: [(&str, &str); 22] = [
+const UNITS: [(&str, &str); 24] = [
     ("quorate-firstboot.service", include_str!("../../units/quorate-firstboot.service")),
     ("quorate-fallback.service", include_str!("../../units/quorate-fallback.service")),
     ("quorate-reconcile.service", include_str!("../../units/quorate-reconcile.service")),
@@ -27,6 +27,8 @@ const UNITS: [(&str, &str); 22] = [
     ("quorate-seal.socket", include_str!("../../units/quorate-seal.socket")),
     ("quorate-seal@.service", include_str!("../../units/quorate-seal@.service")),
     ("quorate-shutdown-watch.service", include_str!("../../units/quorate-shutdown-watch.service")),
+    ("quorate-data-watch.path", include_str!("../../units/quorate-data-watch.path")),
+    ("quorate-data-watch.service", include_str!("../../units/quorate-data-watch.service")),
     ("quorate-volume.service", include_str!("../../units/quorate-volume.service")),
     ("quorate-fetch.service", include_str!("../../units/quorate-fetch.service")),
     ("quorate-fetch.timer", include_str!("../../units/quorate-fetch.timer")),
@@ -38,7 +40,7 @@ const UNITS: [(&str, &str); 22] = [
 ];
 
 /// Further texts, below `/usr/lib`.
-const TEXTS: [(&str, &str); 14] = [
+const TEXTS: [(&str, &str); 15] = [
     ("systemd/system-preset/50-quorate.preset", PRESET),
     ("tmpfiles.d/quorate.conf", include_str!("../../units/tmpfiles.conf")),
     ("sysusers.d/quorate.conf", include_str!("../../units/sysusers.conf")),
@@ -47,6 +49,7 @@ const TEXTS: [(&str, &str); 14] = [
     ("systemd/system/quorate-seal@.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-shutdown-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/kubelet.service.d/50-quorate.conf", include_str!("../../units/kubelet.service.conf")),
+    ("systemd/system/quorate-data-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-firstboot.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-reconcile.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-handover.service.d/10-sandbox.conf", RECONCILE_SANDBOX),

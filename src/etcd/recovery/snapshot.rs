@@ -92,7 +92,8 @@ pub async fn stream(endpoint: &Endpoint, to: &mut impl Write, name: &Path) -> Re
     let mut check = Check::default();
     loop {
         let part = timeout(PART_DEADLINE, stream.next()).await.map_err(|_| late())?;
-        let Some(part) = part.map_err(unread)? else { break };
+        // An etcd that cannot open its database sends empty parts without end.
+        let Some(part) = part.map_err(unread)?.filter(|part| !part.is_empty()) else { break };
         check.take(&part);
         to.write_all(&part).map_err(|source| EtcdError::File { attempt: "write", path: name.to_owned(), source })?;
     }

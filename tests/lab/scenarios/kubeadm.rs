@@ -2,9 +2,12 @@
 
 use super::safety::{eventually, status_says};
 use crate::harness::master::{Fittings, Master};
+use crate::harness::network::VIP;
 use crate::harness::{Lab, must};
 use anyhow::{Context as _, ensure};
 use std::fs;
+use std::io::ErrorKind;
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -127,15 +130,26 @@ fn run_pod(master: &Master, name: &str) -> anyhow::Result<()> {
     })
 }
 
-/// Reboots the Active by `line`. By its journal, the VRRP daemon has ended before systemd began to stop units, and has
-/// not waited for its probe to fail.
+/// Reboots the Active by `line`. By its journal, the VRRP daemon has ended before systemd began to stop units.
 fn the_vip_leaves_first(lab: &mut Lab, line: &str) -> anyhow::Result<()> {
     let active = lab.holder()?;
     let master = &mut lab.masters[active];
     ensure!(shell(master, "systemd-inhibit --list")?.contains("kubelet"), "kubelet delays no shutdown");
     eventually("a free turn", || shell(master, "quorate turn; systemctl reload quorate-handover").map(drop))?;
-    shell(master, line)?;
-    master.await_off(Duration::from_secs(180))?;
+    let (mut connections, mut refused) = (0, 0);
+    std::thread::scope(|scope| {
+        let reboot = scope.spawn(|| shell(master, line).and_then(|_| master.await_off(Duration::from_secs(180))));
+        while !reboot.is_finished() {
+            let tried = TcpStream::connect_timeout(&(VIP, 8443).into(), Duration::from_secs(2));
+            connections += 1;
+            refused += usize::from(tried.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused));
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        reboot.join().map_err(|_| anyhow::anyhow!("the reboot panicked"))?
+    })?;
+    println!("'{line}': the VIP refused {refused} of {connections} connections");
+    // A plain reboot starts kubelet's shutdown and the hand-over at the same moment.
+    ensure!(refused == 0 || line != "quorate reboot", "the API server ended before the VIP left");
     lab.boot_all()?;
     await_ready(lab)?;
     let master = &lab.masters[active];
