@@ -36,6 +36,7 @@ pub mod etcd;
 pub mod http;
 #[cfg(target_os = "linux")]
 pub mod image;
+pub mod limited;
 pub mod manifest;
 #[cfg(target_os = "linux")]
 pub mod network;

@@ -30,6 +30,7 @@ const DECISIONS: &[&str] = &[
     "backup::keep",
     "backup::proof",
     "backup::store::answer",
+    "backup::store::credentials",
     "backup::store::signature",
     "backup::turn",
     "delivery::sums",
@@ -156,6 +157,7 @@ const DECISIONS: &[&str] = &[
     "pki::renewal::request",
     "pki::request",
     "pki::serving",
+    "pki::site_ca",
     "pki::succession",
     "quorum",
     "quorum::membership",
@@ -269,8 +271,18 @@ const DECISIONS: &[&str] = &[
 const FACES: &[&str] = &["main", "vrrp::arguments", "vrrp::main"];
 
 /// Drivers that belong to no subject; every driver, shell and face may use them.
-const SERVICES: &[&str] =
-    &["durable", "durable::host", "http", "journal", "notify", "out", "tls", "untrusted", "untrusted::change"];
+const SERVICES: &[&str] = &[
+    "durable",
+    "durable::host",
+    "http",
+    "journal",
+    "limited",
+    "notify",
+    "out",
+    "tls",
+    "untrusted",
+    "untrusted::change",
+];
 
 /// Drivers do I/O and decide nothing; each is named for the world it touches.
 const DRIVERS: &[&str] = &[
@@ -280,6 +292,7 @@ const DRIVERS: &[&str] = &[
     "durable::without_modes",
     "http",
     "journal",
+    "limited",
     "notify",
     "out",
     "untrusted",

@@ -121,8 +121,8 @@ pub fn writer<W: Write>(
     Ok(encryptor.wrap_output(to))
 }
 
-/// A private key that may open a backup.
-pub struct Key(Box<dyn Identity>);
+/// The private keys of one file, any of which may open a backup.
+pub struct Key(Vec<Box<dyn Identity>>);
 
 impl std::fmt::Debug for Key {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -132,38 +132,43 @@ impl std::fmt::Debug for Key {
 
 impl From<x25519::Identity> for Key {
     fn from(key: x25519::Identity) -> Self {
-        Self(Box::new(key))
+        Self(vec![Box::new(key)])
     }
 }
 
 impl Key {
-    /// Reads an OpenSSH private key, or what age-keygen(1) writes. `ask` returns the passphrase of a key that has
+    /// Reads every OpenSSH key and every key of age-keygen(1) in a file. `ask` returns the passphrase of a key that has
     /// one.
     ///
     /// # Errors
     /// It cannot be read, or is none that can be used, or the passphrase is not its own.
-    pub fn read(path: &Path, ask: impl FnOnce() -> io::Result<String>) -> Result<Self, SealError> {
+    pub fn read(path: &Path, mut ask: impl FnMut() -> io::Result<String>) -> Result<Self, SealError> {
         let unusable = |why: String| SealError::Key { path: path.to_owned(), why };
-        let bytes = fs::read(path).map_err(|error| unusable(error.to_string()))?;
-        let text = String::from_utf8_lossy(&bytes);
-        let line = text.lines().find(|line| line.starts_with("AGE-SECRET-KEY-1"));
-        if let Some(line) = line {
-            return line.trim().parse::<x25519::Identity>().map(Self::from).map_err(|why| unusable(why.to_owned()));
+        let bytes = crate::limited::read(path, MOST_KEY_BYTES).map_err(|error| unusable(error.to_string()))?;
+        let text = Zeroizing::new(String::from_utf8_lossy(&Zeroizing::new(bytes)).replace('\u{feff}', ""));
+        let mut keys: Vec<Box<dyn Identity>> = Vec::new();
+        let mut why = "it holds none in UTF-8; give the private key, not the '.pub' beside it".to_owned();
+        for line in text.split(['\n', '\r']).map(str::trim).filter(|line| line.starts_with("AGE-SECRET-KEY-1")) {
+            keys.push(Box::new(line.parse::<x25519::Identity>().map_err(|why| unusable(why.to_owned()))?));
         }
-        match ssh::Identity::from_buffer(bytes.as_slice(), None) {
-            Ok(identity @ ssh::Identity::Unencrypted(_)) => Ok(Self(Box::new(identity))),
-            Ok(ssh::Identity::Encrypted(key)) => {
-                let no_answer =
-                    |error| unusable(format!("it has a passphrase, and there is no terminal to ask at: {error}"));
-                let key = key.decrypt(SecretString::from(ask().map_err(no_answer)?));
-                let key = key.map_err(|_| unusable("that is not its passphrase".into()))?;
-                Ok(Self(Box::new(ssh::Identity::Unencrypted(key))))
+        for block in pem::parse_many(text.as_str()).map_err(|error| unusable(error.to_string()))? {
+            let width = if block.tag().starts_with("OPENSSH") { 70 } else { 64 };
+            let form = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF).set_line_wrap(width);
+            match ssh::Identity::from_buffer(Zeroizing::new(pem::encode_config(&block, form)).as_bytes(), None) {
+                Ok(identity @ ssh::Identity::Unencrypted(_)) => keys.push(Box::new(identity)),
+                Ok(ssh::Identity::Encrypted(key)) => {
+                    let no_answer =
+                        |error| unusable(format!("it has a passphrase, and there is no terminal to ask at: {error}"));
+                    let key = key.decrypt(SecretString::from(ask().map_err(no_answer)?));
+                    let key = key.map_err(|_| unusable("that is not its passphrase".into()))?;
+                    keys.push(Box::new(ssh::Identity::Unencrypted(key)));
+                }
+                Ok(ssh::Identity::Unsupported(_)) | Err(_) => {
+                    why = "only whole ssh-ed25519 keys and those of age-keygen can decrypt".into();
+                }
             }
-            Ok(ssh::Identity::Unsupported(_)) => {
-                Err(unusable("only ssh-ed25519 keys and those of age-keygen can decrypt".into()))
-            }
-            Err(error) => Err(unusable(format!("{error}; give the private key, not the '.pub' beside it"))),
         }
+        if keys.is_empty() { Err(unusable(why)) } else { Ok(Self(keys)) }
     }
 }
 
@@ -175,7 +180,7 @@ pub fn open(path: &Path, key: &Key, to: &mut impl Write) -> Result<u64, SealErro
     let closed = |why: String| SealError::Closed { path: path.to_owned(), why };
     let file = File::open(path).map_err(|source| SealError::BrokeOff { path: path.to_owned(), source })?;
     let decryptor = Decryptor::new(BufReader::new(file)).map_err(|error| closed(error.to_string()))?;
-    let reader = decryptor.decrypt(std::iter::once(key.0.as_ref()));
+    let reader = decryptor.decrypt(key.0.iter().map(AsRef::as_ref));
     let mut reader = reader.map_err(|error| closed(error.to_string()))?;
     let mut part = vec![0; PART_BYTES];
     let mut total = 0;
@@ -236,6 +241,7 @@ pub fn digest_of(path: &Path) -> io::Result<(Digest, u64)> {
     Ok((digest, bytes))
 }
 
+const MOST_KEY_BYTES: u64 = 256 << 10;
 const PART_BYTES: usize = 64 << 10;
 
 #[cfg(test)]
@@ -282,6 +288,23 @@ mod tests {
         }
         let error = open(&path, &Key::read(&stranger, silence).unwrap(), &mut Vec::new()).unwrap_err();
         assert!(matches!(error, SealError::Closed { .. }), "{error}");
+    }
+
+    #[test]
+    fn every_key_of_a_file_is_tried() {
+        let place = tempfile::tempdir().unwrap();
+        let (mut text, mut recipients) = (String::from('\u{feff}'), Vec::new());
+        for seed in [1, 2] {
+            let (age, (public, file)) = (x25519::Identity::generate(), person(place.path(), "ssh", seed));
+            text += &format!("{}\r\n{}", age.to_string().expose_secret(), fs::read_to_string(file).unwrap());
+            recipients.extend([public, age.to_public().to_string()]);
+        }
+        let [keys, backup] = ["keys", "backup.age"].map(|name| place.path().join(name));
+        fs::write(&keys, text).unwrap();
+        for recipient in recipients {
+            fs::write(&backup, sealed(&[recipient], &x25519::Identity::generate(), b"data")).unwrap();
+            assert_eq!(open(&backup, &Key::read(&keys, silence).unwrap(), &mut Vec::new()).unwrap(), 4);
+        }
     }
 
     #[test]

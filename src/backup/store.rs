@@ -3,6 +3,7 @@
 
 mod answer;
 pub mod bucket;
+mod credentials;
 pub mod directory;
 pub mod fault;
 pub mod signature;

@@ -103,7 +103,8 @@ struct Image {
 }
 
 fn read(file: &Path) -> Result<Status> {
-    let text = report::read_at_most(file, MOST_STATUS_BYTES)?;
+    let text =
+        crate::limited::read(file, MOST_STATUS_BYTES).with_context(|| format!("cannot read '{}'", file.display()))?;
     let is_none =
         || format!("'{}' is no status document: 'quorate status --json' on a master prints one", file.display());
     foreign::json(&text).with_context(is_none)

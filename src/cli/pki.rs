@@ -120,6 +120,12 @@ impl Desk {
         let ca_directory = passphrase::opened(CaDirectory::at(place))?;
         let authority = ca_directory.authority(Signs::Cluster).context(Exit::Usage)?;
         let ca = fingerprint(authority.certificate())?;
+        let ends = authority.validity()?.not_after;
+        if ends < now() {
+            let ca = foreign::path(&ca_directory.ca());
+            let why = anyhow::anyhow!("the CA '{ca}' expired at {ends}; 'quorate help trust' tells how to replace it");
+            return Err(why).context(Exit::Refused);
+        }
         if let Some(pinned) = manifest.ca.filter(|pinned| *pinned != ca) {
             return Err(anyhow::anyhow!(
                 "the manifest pins the CA sha256:{pinned}, '{}' is sha256:{ca}: use the cluster's own directory",
@@ -191,15 +197,14 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
 
 /// Issues a key and certificates to a master that is given both, where that is due, and says why.
 fn issue_bundle(desk: &Desk, manifest: &Manifest, master: &Master, renew: bool) -> Result<Option<String>> {
-    let Desk { ca_directory, authority, ca, serving } = desk;
+    let Desk { ca_directory, authority, serving, .. } = desk;
     let why = if renew {
         Some("asked for".into())
     } else {
-        needs_one(ca_directory, manifest, master, *ca, serving.as_ref())?
+        needs_one(ca_directory, manifest, master, authority, serving.as_ref())?
     };
     if why.is_some() || etcd_client_is_due(ca_directory, master)? {
         let client = authority.issue(&profile::etcd_client(now()))?;
-        ca_directory.keep_etcd_client(&master.name, &client)?;
         if why.is_some() {
             let bundle = authority.issue(&profile::node(manifest, master, now()))?;
             let bundle = if manifest.api.is_some() { bundle.with_client(&client) } else { bundle };
@@ -209,6 +214,7 @@ fn issue_bundle(desk: &Desk, manifest: &Manifest, master: &Master, renew: bool) 
             };
             ca_directory.keep_bundle(&master.name, &bundle)?;
         }
+        ca_directory.keep_etcd_client(&master.name, &client)?;
     }
     Ok(why)
 }
@@ -224,7 +230,7 @@ fn needs_one(
     ca_directory: &CaDirectory,
     manifest: &Manifest,
     master: &Master,
-    ours: Digest,
+    ours: &Authority,
     serving: Option<&Serving>,
 ) -> Result<Option<String>> {
     let bundle = match ca_directory.issued(&master.name)? {
@@ -236,7 +242,10 @@ fn needs_one(
     let expected = Expected { name: master.name.as_str(), address: master.address, ca: None, revoked };
     let mut why: Vec<String> = Vec::new();
     match fingerprint(bundle.ca()) {
-        Ok(found) if found == ours => {}
+        Ok(found) if found == fingerprint(ours.certificate())? => {
+            let refused = ours.verify(bundle.certificate(), profile::Purpose::Node).err();
+            why.extend(refused.map(|error| format!("its certificate does not verify: {error}")));
+        }
         _ => why.push("it came from another CA".into()),
     }
     if manifest.api.is_some() && (bundle.client().is_none() || bundle.client_fault().is_some()) {

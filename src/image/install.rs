@@ -18,7 +18,6 @@ use nix::errno::Errno;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use nix::sys::stat::{SFlag, fstat};
 use std::ffi::OsStr;
-use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
@@ -122,19 +121,29 @@ pub enum RunningSystem {
     Allowed,
 }
 
+/// A program with debug information fits (512 MiB).
+const MOST_PROGRAM_BYTES: u64 = 512 << 20;
+
 impl Payload {
     /// Reads what comes with the command; without a trust file it is for a package.
     ///
     /// # Errors
     /// Names the file that cannot be read.
     pub fn read(quorate: &Path, vrrpd: &Path, trust: Option<&Path>) -> Result<Self, InstallError> {
-        let read = |what, path: &Path| {
-            fs::read(path).map_err(|source| InstallError::Payload { what, path: path.to_owned(), source })
+        let read = |what, path: &Path, most| {
+            crate::limited::read(path, most).map_err(|source| InstallError::Payload {
+                what,
+                path: path.to_owned(),
+                source,
+            })
         };
         let payload = Self {
-            quorate: read("the program", quorate)?,
-            vrrpd: read("the VRRP daemon", vrrpd)?,
-            trust: trust.map(|trust| read("the trust file", trust)).transpose()?.unwrap_or_default(),
+            quorate: read("the program", quorate, MOST_PROGRAM_BYTES)?,
+            vrrpd: read("the VRRP daemon", vrrpd, MOST_PROGRAM_BYTES)?,
+            trust: trust
+                .map(|trust| read("the trust file", trust, crate::trust::keyring::MOST_BYTES))
+                .transpose()?
+                .unwrap_or_default(),
         };
         let is = |what, path: &Path, bytes: &[u8]| {
             let none = || "it is no ELF program".to_owned();

@@ -53,6 +53,36 @@ impl Scalar for CaCertificate {
     }
 }
 
+/// The CAs that vouch for a server: one certificate, or a chain or bundle of them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CaBundle(String);
+
+impl CaBundle {
+    /// Returns all certificates, PEM.
+    pub fn pem(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Scalar for CaBundle {
+    const WHAT: &'static str = CaCertificate::WHAT;
+    const EXAMPLE: &'static str = CaCertificate::EXAMPLE;
+    const NOTE: &'static str = CaCertificate::NOTE;
+
+    fn from_text(text: &str) -> Result<Self, String> {
+        let blocks = pem::parse_many(text).map_err(|error| error.to_string())?;
+        if blocks.is_empty() {
+            return Err("it holds no PEM block".to_owned());
+        }
+        let each = blocks.iter().map(|block| CaCertificate::from_text(&pem::encode(block)).map(|ca| ca.pem));
+        each.collect::<Result<_, _>>().map(Self)
+    }
+
+    fn schema() -> Json {
+        CaCertificate::schema()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,6 +97,7 @@ mod tests {
         let read = CaCertificate::from_text(ca).unwrap();
         assert_eq!(read.fingerprint(), crate::pki::bundle::fingerprint(ca).unwrap());
         assert_eq!(CaCertificate::from_text(&format!("\n{}\n\n", ca.replace('\n', "\r\n"))), Ok(read));
+        assert_eq!(CaBundle::from_text(&ca.repeat(2)).unwrap().pem().matches("BEGIN").count(), 2);
         let client = authority.issue(&profile::etcd_client(at)).unwrap();
         let table = [
             (String::new(), "it holds 0 PEM blocks"),

@@ -9,7 +9,7 @@ mod backup;
 
 pub use backup::{Backup, BackupTarget, Bucket, KeepBackups, KeepBounds};
 
-use super::authority::CaCertificate;
+use super::authority::{CaBundle, CaCertificate};
 use super::scalar::{
     Cidr, Fingerprint, HexId, HostName, HttpUrl, HttpsUrl, ImagePlace, Keeping, Milliseconds, Percent, ServiceUrl,
     Size, Socket, SystemUuid, TimeOfDay, UserName,
@@ -344,7 +344,7 @@ object! {
         /// The address at which it signs what API servers show to their clients, with 'api.serving'.
         "servingUrl" serving_url: ServiceUrl = default("'quorate pki issue' renews that"),
         /// The certificate of the CA that vouches for the service, PEM.
-        "ca" ca: CaCertificate = default("the CA of the masters' own certificates"),
+        "ca" ca: CaBundle = default("the CA of the masters' own certificates"),
     }
 }
 

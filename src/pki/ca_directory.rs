@@ -13,7 +13,7 @@
 //!     └── apiserver-etcd-client.key       0600  the same
 //! ```
 
-use super::bundle::{Bundle, Fault};
+use super::bundle::{Bundle, Fault, MOST_BYTES};
 use super::certificates::Certificates;
 use super::issue::{Authority, IssueError};
 use super::keys::{Keys, PublicKey};
@@ -139,12 +139,18 @@ impl CaDirectory {
 
     /// Returns where the certificate of a CA lies.
     pub fn certificate(&self, signs: Signs) -> PathBuf {
-        self.place.join(format!("{}.crt", signs.stem()))
+        self.file(signs, ".crt", ".pem")
     }
 
     /// Returns where its private key lies.
     pub fn key(&self, signs: Signs) -> PathBuf {
-        self.place.join(format!("{}.key", signs.stem()))
+        self.file(signs, ".key", "-key.pem")
+    }
+
+    /// Returns a file of a CA under our name, or under cfssl's where only that exists.
+    fn file(&self, signs: Signs, ours: &str, cfssl: &str) -> PathBuf {
+        let [ours, cfssl] = [ours, cfssl].map(|end| self.place.join(format!("{}{end}", signs.stem())));
+        if !ours.exists() && cfssl.exists() { cfssl } else { ours }
     }
 
     /// Returns where a master's bundle lies.
@@ -284,7 +290,8 @@ impl CaDirectory {
         let (Some(certificate), Some(key)) = (self.read(&certificate)?, self.read(&key)?) else { return Ok(None) };
         let ca = self.read(&self.ca())?.unwrap_or_default();
         let text = Zeroizing::new([key.as_str(), certificate.as_str(), ca.as_str()].concat());
-        Ok(Some(Bundle::read(text.as_bytes())))
+        // The CA's file may hold a chain.
+        Ok(Some(Bundle::read_installed(text.as_bytes())))
     }
 
     /// Keeps it, in place of an older one.
@@ -300,8 +307,8 @@ impl CaDirectory {
     }
 
     fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, WorkshopError> {
-        match fs::read_to_string(path) {
-            Ok(text) => Ok(Some(Zeroizing::new(text))),
+        match crate::limited::read(path, MOST_BYTES as u64).map(Zeroizing::new) {
+            Ok(bytes) => Ok(Some(Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned()))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(source) => Err(WorkshopError::Read { path: path.to_owned(), source }),
         }

@@ -1,22 +1,36 @@
 //! Making keys and certificates after a profile. Draws keys from the system's random source; touches no file.
 
-use super::bundle::Bundle;
+use super::bundle::{self, Bundle, der, parsed};
 use super::keys::PublicKey;
 use super::profile::{Profile, Purpose};
+use super::site_ca;
 use crate::ident::Digest;
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SubjectPublicKeyInfo,
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SubjectPublicKeyInfo,
 };
+use rustls::RootCertStore;
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
 use time::OffsetDateTime;
+use x509_parser::extensions::ParsedExtension;
 use zeroize::Zeroizing;
 
 /// The reason why a certificate could not be made.
 #[derive(Debug, thiserror::Error)]
 pub enum IssueError {
     /// The CA's own files.
-    #[error("the cluster CA is not usable")]
-    Authority(#[source] rcgen::Error),
+    #[error("{0}")]
+    Authority(String),
+    /// A peer would refuse the certificate.
+    #[error(
+        "the certificate for '{0}' does not verify ({1}); use a CA whose name constraints and extended key usage allow it"
+    )]
+    Unverified(String, String),
     /// A name that cannot stand in a certificate.
     #[error("'{0}' cannot stand in a certificate")]
     Name(String, #[source] rcgen::Error),
@@ -66,9 +80,22 @@ impl Authority {
     /// # Errors
     /// When they are no certificate and key.
     pub fn load(certificate: &str, key: &str) -> Result<Self, IssueError> {
-        let key = KeyPair::from_pem(key).map_err(IssueError::Authority)?;
-        let issuer = Issuer::from_ca_cert_pem(certificate, key).map_err(IssueError::Authority)?;
-        Ok(Self { issuer, certificate: certificate.to_owned() })
+        let (der, key) = site_ca::pair(certificate, key).map_err(IssueError::Authority)?;
+        let mut params = CertificateParams::default();
+        for extension in parsed(&der).map_err(|fault| IssueError::Authority(fault.to_string()))?.extensions() {
+            if let ParsedExtension::SubjectKeyIdentifier(id) = extension.parsed_extension() {
+                params.key_identifier_method = KeyIdMethod::PreSpecified(id.0.to_vec());
+            }
+        }
+        Ok(Self { issuer: Issuer::new(params, key), certificate: to_pem(der) })
+    }
+
+    /// Returns when its certificate is valid.
+    ///
+    /// # Errors
+    /// When that cannot be read.
+    pub fn validity(&self) -> Result<bundle::Validity, bundle::Fault> {
+        bundle::validity(&self.certificate)
     }
 
     /// Returns its certificate, PEM.
@@ -88,8 +115,8 @@ impl Authority {
     pub fn issue(&self, profile: &Profile) -> Result<Bundle, IssueError> {
         let make = |error| IssueError::Make(profile.common_name.clone(), error);
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(make)?;
-        let certificate = params(profile)?.signed_by(&key, &self.issuer).map_err(make)?;
-        Ok(Bundle::new(key.serialize_pem(), certificate.pem(), self.certificate.clone()))
+        let certificate = self.sign(profile, &key)?;
+        Ok(Bundle::new(key.serialize_pem(), certificate, self.certificate.clone()))
     }
 
     /// Returns a certificate after `profile`, PEM, for a key that whoever asked for it keeps.
@@ -99,8 +126,59 @@ impl Authority {
     pub fn certify(&self, profile: &Profile, key: &PublicKey) -> Result<String, IssueError> {
         let make = |error| IssueError::Make(profile.common_name.clone(), error);
         let key = SubjectPublicKeyInfo::from_der(key.der()).map_err(make)?;
-        Ok(params(profile)?.signed_by(&key, &self.issuer).map_err(make)?.pem())
+        self.sign(profile, &key)
     }
+
+    fn sign(&self, profile: &Profile, key: &impl PublicKeyData) -> Result<String, IssueError> {
+        let name = || profile.common_name.clone();
+        let draft = params(profile)?.signed_by(key, &self.issuer).map_err(|error| IssueError::Make(name(), error))?;
+        let finish = || -> Result<String, Box<dyn Error>> {
+            let ca = der(&self.certificate)?;
+            let signed = site_ca::with_issuer(draft.der(), parsed(&ca)?.subject().as_raw(), self.issuer.key());
+            let certificate = to_pem(signed.ok_or("it cannot be encoded")?);
+            self.verify(&certificate, profile.purpose)?;
+            Ok(certificate)
+        };
+        finish().map_err(|why| IssueError::Unverified(name(), why.to_string()))
+    }
+
+    /// Verifies a certificate (PEM) as a TLS peer that trusts this CA does, at the start of its validity.
+    ///
+    /// # Errors
+    /// The reason why the peer would refuse it.
+    pub fn verify(&self, certificate: &str, purpose: Purpose) -> Result<(), Box<dyn Error>> {
+        let serves = matches!(purpose, Purpose::Node | Purpose::Server);
+        let connects = matches!(purpose, Purpose::Node | Purpose::Client);
+        let ca = der(&self.certificate)?;
+        // Go, and so etcd, applies the extended key usage of a CA to what it signs.
+        if let Some(usage) = parsed(&ca)?.extended_key_usage()?.map(|found| found.value)
+            && !usage.any
+            && (serves && !usage.server_auth || connects && !usage.client_auth)
+        {
+            return Err("the CA lacks serverAuth or clientAuth".into());
+        }
+        let mut roots = RootCertStore::empty();
+        roots.add(ca.into())?;
+        let start = bundle::validity(certificate)?.not_before.as_second().try_into()?;
+        let at = UnixTime::since_unix_epoch(Duration::from_secs(start));
+        let certificate = CertificateDer::from(der(certificate)?);
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        if serves {
+            let (server, algorithms) =
+                (ParsedCertificate::try_from(&certificate)?, provider.signature_verification_algorithms.all);
+            verify_server_cert_signed_by_trust_anchor(&server, &roots, &[], at, algorithms)?;
+        }
+        if connects {
+            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build()?;
+            verifier.verify_client_cert(&certificate, &[], at)?;
+        }
+        Ok(())
+    }
+}
+
+fn to_pem(certificate: Vec<u8>) -> String {
+    let unix = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    pem::encode_config(&pem::Pem::new("CERTIFICATE", certificate), unix)
 }
 
 fn params(profile: &Profile) -> Result<CertificateParams, IssueError> {

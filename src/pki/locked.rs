@@ -44,8 +44,8 @@ pub fn lock(key: &str, passphrase: &str, salt: [u8; 16], iv: [u8; 16]) -> Result
 /// # Errors
 /// When it is none, or the passphrase is not its own.
 pub fn unlock(locked: &str, passphrase: &str) -> Result<Zeroizing<String>, LockError> {
-    let (_, document) = SecretDocument::from_pem(locked).map_err(|_| LockError::Form)?;
-    let locked = EncryptedPrivateKeyInfo::try_from(document.as_bytes()).map_err(|_| LockError::Form)?;
+    let block = pem::parse(locked).map_err(|_| LockError::Form)?;
+    let locked = EncryptedPrivateKeyInfo::try_from(block.contents()).map_err(|_| LockError::Form)?;
     let key = locked.decrypt(passphrase).map_err(|_| LockError::Passphrase)?;
     key.to_pem(PrivateKeyInfo::PEM_LABEL, LineEnding::LF).map_err(|_| LockError::Form)
 }

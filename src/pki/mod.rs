@@ -28,6 +28,7 @@ pub mod profile;
 pub mod renewal;
 pub mod request;
 pub mod serving;
+mod site_ca;
 pub mod succession;
 
 use crate::file::RenderedFile;

@@ -112,11 +112,19 @@ pub enum ReplayError {
 ///
 /// # Errors
 /// A line cannot be read.
-pub fn replay(mut recording: impl BufRead) -> Result<Replayed, ReplayError> {
+pub fn replay(recording: impl BufRead) -> Result<Replayed, ReplayError> {
+    /// Many times what a host keeps (16 MiB).
+    const MOST_REPLAYED: u64 = 16 << 20;
+    let mut recording = recording.take(MOST_REPLAYED + 1);
     let (mut replayed, mut text) = (Replayed::default(), Vec::new());
     for line in 1.. {
         text.clear();
         recording.read_until(b'\n', &mut text).map_err(|source| ReplayError::Read { line, source })?;
+        if recording.limit() == 0 {
+            let why =
+                format!("the file is larger than the limit of {MOST_REPLAYED} bytes; check that it is a recording");
+            return Err(ReplayError::Read { line, source: io::Error::other(why) });
+        }
         if text.last() != Some(&b'\n') {
             break;
         }

@@ -14,6 +14,7 @@ mod pages;
 mod schema;
 
 mod signing;
+mod site_files;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,7 @@
 //! A bucket of an S3 server as a store of backups: one request at a time, over TLS, with at most one part in memory.
 
 use super::answer::{self, Names, Refusal, Upload, Uploads};
+use super::credentials;
 use super::fault::{BucketError, Fault};
 use super::signature::{AccessKey, Request};
 use crate::http::{self, HttpError};
@@ -56,7 +57,7 @@ impl Access {
         let failed = |fault| BucketError { store: place.to_string(), fault };
         let found = source::store_key(paths).map_err(|error| failed(Fault::Key(error.to_string())))?;
         let (origin, text) = found.ok_or_else(|| failed(Fault::Key("there is none on this host".into())))?;
-        Self::with_key(paths, place, &origin, &text)
+        Self::with_key(paths, place, &origin, &text, None)
     }
 
     /// Returns the same with the key of one file: that of the workstation.
@@ -65,13 +66,22 @@ impl Access {
     /// It cannot be read, or there is no CA.
     pub fn of_file(paths: &Paths, place: &Place, file: &Path) -> Result<Self, BucketError> {
         let failed = |why: String| BucketError { store: place.to_string(), fault: Fault::Key(why) };
-        let text = fs::read(file).map_err(|error| failed(format!("'{}' cannot be read: {error}", file.display())))?;
-        Self::with_key(paths, place, &Origin::Named(file.to_owned()), &text)
+        let text = crate::limited::read(file, credentials::MOST_BYTES)
+            .map_err(|error| failed(format!("'{}' cannot be read: {error}", file.display())))?;
+        let named = |variable| std::env::var(variable).ok().filter(|name| !name.is_empty());
+        let profile = named("AWS_PROFILE").or_else(|| named("AWS_DEFAULT_PROFILE"));
+        Self::with_key(paths, place, &Origin::Named(file.to_owned()), &text, profile.as_deref())
     }
 
-    fn with_key(paths: &Paths, place: &Place, origin: &Origin, text: &[u8]) -> Result<Self, BucketError> {
+    fn with_key(
+        paths: &Paths,
+        place: &Place,
+        origin: &Origin,
+        text: &[u8],
+        profile: Option<&str>,
+    ) -> Result<Self, BucketError> {
         let failed = |fault| BucketError { store: place.to_string(), fault };
-        let key = AccessKey::parse(&String::from_utf8_lossy(text));
+        let key = credentials::read(&String::from_utf8_lossy(text), profile);
         let key = key.map_err(|why| failed(Fault::Key(format!("'{origin}' is none: {why}"))))?;
         let authorities = match &place.ca {
             Some(ca) => ca.clone().into_bytes(),

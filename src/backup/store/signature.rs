@@ -17,8 +17,8 @@ const SERVICE: &str = "s3";
 pub struct AccessKey {
     /// Its name, which is no secret.
     pub id: String,
-    secret: String,
-    session: Option<String>,
+    pub(super) secret: String,
+    pub(super) session: Option<String>,
 }
 
 impl fmt::Debug for AccessKey {
@@ -28,35 +28,12 @@ impl fmt::Debug for AccessKey {
 }
 
 impl AccessKey {
-    /// Reads the first profile of a file such as ~/.aws/credentials.
+    /// Reads the default profile of a file such as ~/.aws/credentials.
     ///
     /// # Errors
-    /// The line that is missing, never one that is there.
+    /// The cause, without any value of the file.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let mut profiles = 0;
-        let (mut id, mut secret, mut session) = (None, None, None);
-        for line in text.lines().map(str::trim) {
-            profiles += usize::from(line.starts_with('['));
-            let Some((name, value)) = line.split_once('=').filter(|_| profiles < 2 && !line.starts_with('#')) else {
-                continue;
-            };
-            let place = match name.trim().to_ascii_lowercase().as_str() {
-                "aws_access_key_id" => &mut id,
-                "aws_secret_access_key" => &mut secret,
-                "aws_session_token" => &mut session,
-                _ => continue,
-            };
-            let value = value.trim();
-            if !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_graphic()) {
-                *place = Some(value.to_owned());
-            }
-        }
-        let missing = |name: &str| format!("it has no line '{name} = …'");
-        Ok(Self {
-            id: id.ok_or_else(|| missing("aws_access_key_id"))?,
-            secret: secret.ok_or_else(|| missing("aws_secret_access_key"))?,
-            session,
-        })
+        super::credentials::read(text, None)
     }
 }
 
@@ -174,15 +151,5 @@ mod tests {
             let (_, value) = signed.last().unwrap();
             assert!(value.ends_with(&format!("Signature={signature}")), "{path}: {value}");
         }
-    }
-
-    #[test]
-    fn the_first_profile_is_read_and_a_missing_line_is_named_without_a_secret() {
-        let key = AccessKey::parse(FILE).unwrap();
-        assert_eq!((key.id.as_str(), key.session.clone()), ("AKIAIOSFODNN7EXAMPLE", None));
-        assert!(!format!("{key:?}").contains("wJalr"));
-        let why = AccessKey::parse("aws_access_key_id = A\naws_secret_access_key =\n").unwrap_err();
-        assert_eq!(why, "it has no line 'aws_secret_access_key = …'");
-        assert!(AccessKey::parse("[a]\n[b]\naws_access_key_id=A\naws_secret_access_key=B").is_err());
     }
 }

@@ -23,6 +23,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+/// The record of a backup has some hundred bytes (1 MiB).
+const MOST_RECORD_BYTES: u64 = 1 << 20;
+
 /// Arguments of `quorate backup list`.
 #[derive(Debug, clap::Args)]
 pub struct StoreArgs {
@@ -90,7 +93,7 @@ fn open(args: &StoreArgs) -> Result<Store> {
     if args.store.is_dir() {
         return in_directory(&args.store, args.cluster.as_deref());
     }
-    let (_, parsed) = report::manifest(&args.store)?;
+    let parsed = report::in_force(&args.store)?;
     let Ok(Manifest { cluster_id, backup, .. }) = parsed.map(|parsed| parsed.manifest) else {
         let path = args.store.display();
         bail!(anyhow!("'{path}' is no manifest that holds; 'quorate check {path}' says why").context(Exit::Usage));
@@ -100,7 +103,8 @@ fn open(args: &StoreArgs) -> Result<Store> {
         Some(manifest::Store::Directory(directory)) => in_directory(&directory, Some(&cluster_id.to_string())),
         Some(manifest::Store::Bucket(bucket)) => {
             let home = || std::env::home_dir().unwrap_or_default().join(".aws/credentials");
-            let key = args.credentials.clone().unwrap_or_else(home);
+            let shared = || std::env::var_os("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
+            let key = args.credentials.clone().or_else(shared).unwrap_or_else(home);
             let access = Access::of_file(&Paths::below(Path::new("/")), &bucket, &key).context(Exit::Usage)?;
             Store::in_bucket(&bucket, &cluster_id, access).context(Exit::Failed)
         }
@@ -109,7 +113,10 @@ fn open(args: &StoreArgs) -> Result<Store> {
 
 fn in_directory(directory: &Path, cluster: Option<&str>) -> Result<Store> {
     if let Some(text) = cluster {
-        return Ok(Store::in_directory(directory, &text.parse::<ClusterId>().context(Exit::Usage)?));
+        return Ok(Store::in_directory(
+            directory,
+            &text.to_ascii_lowercase().parse::<ClusterId>().context(Exit::Usage)?,
+        ));
     }
     let found = Store::clusters(directory).context(Exit::Failed)?;
     match found.as_slice() {
@@ -206,10 +213,10 @@ fn whole(file: &Path, record: &Record) -> Result<()> {
 /// Returns the record beside an encrypted file; none where there is none.
 fn record_of(file: &Path) -> Result<Option<Record>> {
     let path = file.with_extension("json");
-    match fs::read(&path) {
+    match crate::limited::read(&path, MOST_RECORD_BYTES) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error).with_context(|| format!("cannot read '{}'", path.display())).context(Exit::Failed),
-        Ok(bytes) => serde_json::from_slice(&bytes)
+        Ok(bytes) => crate::record::read(&bytes)
             .with_context(|| format!("'{}' is no record of a backup", path.display()))
             .context(Exit::Refused),
     }
@@ -221,7 +228,7 @@ fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(
         whole(&args.file, record)?;
     }
     let asked = format!("passphrase of '{}': ", args.identity.display());
-    let key = Key::read(&args.identity, || rpassword::prompt_password(asked)).context(Exit::Usage)?;
+    let key = Key::read(&args.identity, || rpassword::prompt_password(&asked)).context(Exit::Usage)?;
     let mut checked = Checked::new(to);
     sealed::open(&args.file, &key, &mut checked).context(Exit::Refused)?;
     let (to, written) = checked.end();

@@ -6,7 +6,6 @@ use crate::manifest::parse::parse;
 use crate::manifest::{Manifest, signature_file};
 use anyhow::Result;
 use std::fs;
-use std::io::ErrorKind;
 use std::path::Path;
 
 /// The result of pinning.
@@ -21,9 +20,9 @@ pub(super) enum Pinning {
 /// Pins `ca` in `file` when that is a manifest that pins none. A file that would not be a manifest with that one
 /// change is left alone.
 pub(super) fn into_file(file: &Path, ca: &Digest) -> Result<Pinning> {
-    let text = match fs::read(file) {
+    let text = match crate::limited::read(file, crate::manifest::parse::MOST_BYTES as u64) {
         Ok(text) => text,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Pinning::No("it is not there")),
+        Err(_) if !file.exists() => return Ok(Pinning::No("it is not there")),
         Err(_) => return Ok(Pinning::No("it cannot be read")),
     };
     if signature_file(file).exists() {

@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::image::layout;
+use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use tempfile::TempDir;
 

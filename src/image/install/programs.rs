@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::image::elf::tests::header;
+use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
 const X86: u16 = 62;

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::image::layout;
+use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 
 fn payload() -> Payload {

@@ -1,6 +1,6 @@
 //! `spec.backup` as written.
 
-use crate::manifest::authority::CaCertificate;
+use crate::manifest::authority::CaBundle;
 use crate::manifest::scalar::{BucketName, Endpoint, ObjectPrefix, Period, Recipient, Region, StorePath};
 use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Written};
@@ -56,7 +56,7 @@ object! {
         /// The region that requests are signed for.
         "region" region: Region = default("us-east-1"),
         /// The certificate of the CA that vouches for the server, PEM.
-        "ca" ca: CaCertificate = default("the public CAs of the image, /etc/ssl/certs/ca-certificates.crt"),
+        "ca" ca: CaBundle = default("the public CAs of the image, /etc/ssl/certs/ca-certificates.crt"),
     }
 }
 

@@ -14,6 +14,7 @@ use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::{Request, Response, StatusCode, header};
 use jiff::Timestamp;
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
@@ -120,7 +121,11 @@ fn client(renewal: &Renewal, question: &Question) -> Result<ClientConfig, EstErr
     let form = |error: rustls::pki_types::pem::Error| Fault::Form(error.to_string());
     let mut roots = RootCertStore::empty();
     match &renewal.service.ca {
-        Some(ca) => roots.add(der(ca)?.into())?,
+        Some(bundle) => {
+            for ca in CertificateDer::pem_slice_iter(bundle.as_bytes()) {
+                roots.add(ca.map_err(form)?)?;
+            }
+        }
         None => renewal.bundle.authorities().try_for_each(|ca| Ok::<_, EstError>(roots.add(der(ca)?.into())?))?,
     }
     let [certificate, key] = &question.shown;

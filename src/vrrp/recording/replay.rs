@@ -4,7 +4,7 @@ use super::{Entry, Line};
 use crate::machine::{Action, Event, Machine};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read as _};
 
 /// The extent of a recording in which everything was decided as before.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -68,11 +68,17 @@ pub enum ReplayError {
 /// # Errors
 /// The first line that does not come out the same.
 pub fn replay(mut recording: impl BufRead) -> Result<Replayed, ReplayError> {
+    const MOST_LINE_BYTES: u64 = 1 << 20;
     let mut machines = BTreeMap::new();
     let (mut replayed, mut text) = (Replayed::default(), Vec::new());
     for line in 1.. {
         text.clear();
-        recording.read_until(b'\n', &mut text).map_err(|source| ReplayError::Read { line, source })?;
+        let mut limited = recording.by_ref().take(MOST_LINE_BYTES + 1);
+        limited.read_until(b'\n', &mut text).map_err(|source| ReplayError::Read { line, source })?;
+        if limited.limit() == 0 {
+            let why = format!("it is longer than the limit of {MOST_LINE_BYTES} bytes; check that this is a recording");
+            return Err(ReplayError::Read { line, source: io::Error::other(why) });
+        }
         if text.last() != Some(&b'\n') {
             break;
         }

@@ -52,7 +52,15 @@ pub fn look(paths: &Paths) -> Seen {
 }
 
 fn noted(paths: &Paths) -> Option<Noted> {
-    std::fs::read(path(paths)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok())
+    let path = path(paths);
+    match std::fs::read(&path).and_then(|bytes| Ok(crate::record::read(&bytes)?)) {
+        Ok(noted) => Some(noted),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
+        Err(error) => {
+            tracing::warn!("'{}' cannot be read, so a rolled-back disk may go unnoticed: {error}", path.display());
+            None
+        }
+    }
 }
 
 fn secret_path(paths: &Paths) -> PathBuf {
