@@ -1,6 +1,8 @@
 //! `quorate image`: the two acts that bring the version of `spec.image` into the other slot of this master. What
 //! `quorate-image-fetch.service` and `quorate-image.service` execute.
 
+mod rollback;
+
 use super::Exit;
 use super::narrate::Narrator;
 use crate::delivery::{fetch, install};
@@ -41,6 +43,14 @@ enum Act {
     },
     /// Have systemd-sysupdate write what was fetched into the other slot
     Install,
+    /// Check that an earlier version can read what this master has stored; changes nothing
+    #[command(
+        after_help = "Exit codes: 0 the rollback can go ahead, 3 it would stop this master, 2 PROGRAM cannot be run."
+    )]
+    CheckRollback {
+        /// The 'quorate' program of the earlier version; it is run with your privileges
+        program: PathBuf,
+    },
 }
 
 /// Runs the verb.
@@ -48,6 +58,11 @@ enum Act {
 /// # Errors
 /// The manifests cannot be judged, or the account of this act cannot be written.
 pub fn run(args: &ImageArgs) -> Result<Exit> {
+    let fetch_within = match &args.act {
+        Act::CheckRollback { program } => return rollback::check(&args.root, program),
+        Act::Fetch { wait } => Some(*wait),
+        Act::Install => None,
+    };
     let paths = Paths::below(&args.root);
     // What is in force, and no drop: what a run of reconcile has not accepted yet is not acted on here.
     let intake = intake_from(Where::Nowhere, &paths, trust::host::clock(&paths), Mode::DryRun).context(Exit::Failed)?;
@@ -57,15 +72,15 @@ pub fn run(args: &ImageArgs) -> Result<Exit> {
     };
     let mut narrator = Narrator::new(Duration::ZERO);
     let mut hear = |text: &str| narrator.note(Message::Note, Tone::Faint, text);
-    let delivery = match args.act {
-        Act::Fetch { wait } => {
+    let delivery = match fetch_within {
+        Some(wait) => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
             let delivery = runtime.block_on(fetch::fetch(&paths, image, wait, &mut hear));
             // The thread that resolves a name cannot be interrupted.
             runtime.shutdown_background();
             delivery
         }
-        Act::Install => install::install(&paths, image, &mut hear),
+        None => install::install(&paths, image, &mut hear),
     };
     match delivery.context(Exit::Failed)? {
         Some(delivery) => tell(&mut narrator, &delivery),

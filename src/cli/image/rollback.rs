@@ -1,0 +1,101 @@
+//! `quorate image check-rollback PROGRAM`: would an earlier version keep this master running?
+//!
+//! Only that version knows what it can read. It plans on this host, which changes nothing, and the two plans are compared.
+
+use crate::cli::{Exit, plan};
+use crate::etcd::local::storage;
+use crate::foreign;
+use crate::paths::Paths;
+use crate::pki;
+use crate::systemd::secrets;
+use anyhow::{Context, Result};
+use quorate_base::sayln;
+use serde_json::Value as Json;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
+    let (paths, shown) = (Paths::below(root), foreign::path(program));
+    // A bare name would be looked up in PATH, and find this version.
+    let earlier = || Command::new(Path::new(".").join(program));
+    let mut command = earlier();
+    command.args(["plan", "--json"]).stderr(Stdio::inherit());
+    if root != Path::new("/") {
+        command.arg("--root").arg(root);
+    }
+    let output = command.output().with_context(|| format!("cannot run '{shown}'")).context(Exit::Usage)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let ours = runtime.block_on(plan::as_json(&paths))?;
+    let key = paths.node_pki().join(pki::KEY);
+    let sealed = std::fs::read(&key).is_ok_and(|content| secrets::is_sealed(&content)).then_some(key.as_path());
+    let mut obstacles = obstacles(&ours, &foreign::json(&output.stdout).unwrap_or_default(), sealed);
+    // While etcd runs, a plan does not show where a version would look for its data.
+    let knows_both =
+        || earlier().args(["etcd", "move-data", "--help"]).output().is_ok_and(|help| help.status.success());
+    if storage::directory(&paths) != paths.etcd_data() && !knows_both() {
+        obstacles = vec![
+            "- It looks for etcd's data in /var/lib/etcd. Move it there:\n    quorate etcd move-data --back".into(),
+        ];
+    }
+    if obstacles.is_empty() {
+        sayln!("'{shown}' reads what this master has stored: the rollback can go ahead");
+        return Ok(Exit::Fine);
+    }
+    sayln!("do not roll back to '{shown}' yet:\n{}\nThen run this check again.", obstacles.join("\n"));
+    Ok(Exit::Refused)
+}
+
+/// Returns what stops the earlier version and not this one, with the steps that remove it.
+fn obstacles(ours: &Json, theirs: &Json, sealed_key: Option<&Path>) -> Vec<String> {
+    let list = |plan: &Json, name: &str| plan[name].as_array().cloned().unwrap_or_default();
+    let text = |item: &Json, name: &str| item[name].as_str().unwrap_or_default().to_owned();
+    if !theirs["blocked"].is_array() {
+        return vec![
+            "- It makes no plan here. If it cannot read a trust file, install it with the current signers as its \
+             allowed_signers, and with that file's 'version' and 'threshold' in policy.yaml."
+                .into(),
+        ];
+    }
+    if theirs["generationInForce"] != ours["generationInForce"] {
+        let causes: Vec<String> = list(theirs, "refusedDrops").iter().map(|drop| text(drop, "why")).collect();
+        return vec![format!(
+            "- It cannot read generation {}: {}\n  Sign a later generation that its 'quorate verify' accepts, and \
+             deliver that to all masters.",
+            ours["generationInForce"],
+            causes.join("; ")
+        )];
+    }
+    let known = list(ours, "blocked");
+    let mut blocked = list(theirs, "blocked");
+    blocked.retain(|item| known.iter().all(|known| known["what"] != item["what"]));
+    if let Some(key) = sealed_key.map(foreign::path).filter(|_| blocked.iter().any(|item| item["part"] == "pki")) {
+        return vec![format!(
+            "- It cannot use the sealed key, and would not start etcd. Store the key in clear:\n    \
+             systemctl mask --runtime --now quorate-reconcile.service\n    \
+             (umask 077 && systemd-creds decrypt {key} {key}.clear && mv {key}.clear {key} && sync)"
+        )];
+    }
+    let told = |item| format!("- {}: {}\n  It needs {}.", text(item, "what"), text(item, "why"), text(item, "unblock"));
+    blocked.iter().map(told).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_what_stops_the_earlier_version_alone_is_an_obstacle() {
+        let fine = json!({ "generationInForce": 2, "blocked": [] });
+        let no_key = json!({ "generationInForce": 2, "blocked": [{ "part": "pki", "what": "no key" }] });
+        assert!(obstacles(&fine, &fine, None).is_empty() && obstacles(&no_key, &no_key, None).is_empty());
+        for (theirs, sealed, words) in [
+            (&Json::Null, None, "makes no plan"),
+            (&json!({ "generationInForce": 1, "blocked": [] }), None, "cannot read generation 2"),
+            (&no_key, Some(Path::new("node.key")), "systemd-creds decrypt node.key"),
+            (&no_key, None, "no key"),
+        ] {
+            assert!(obstacles(&fine, theirs, sealed).concat().contains(words), "{words}");
+        }
+    }
+}
