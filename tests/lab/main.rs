@@ -7,10 +7,25 @@
 
 mod harness;
 mod scenarios;
+mod upgrade;
+
+use harness::Lab;
+use harness::runner::{Named, scenarios};
+
+/// Masters that change between a release and this tree: `make test-upgrade`.
+const UPGRADES: &[Named<Lab>] = scenarios![
+    upgrade::the_last_release_is_upgraded_and_rolled_back_without_losing_a_write,
+    upgrade::the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps,
+    upgrade::masters_of_different_releases_form_one_cluster,
+    upgrade::a_manifest_that_only_the_newer_version_reads_costs_no_master,
+    upgrade::a_master_that_cannot_read_its_manifest_runs_the_one_before,
+];
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
     harness::runner::main(if harness::packages::Packaged::asked().is_some() {
         scenarios::PACKAGES
+    } else if harness::releases::built().is_some() {
+        UPGRADES
     } else {
         scenarios::SCENARIOS
     })

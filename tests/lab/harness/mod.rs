@@ -27,6 +27,7 @@ pub mod observer;
 pub mod packages;
 pub mod record;
 pub mod registers;
+pub mod releases;
 pub mod runner;
 pub mod story;
 pub mod tree;

@@ -8,6 +8,7 @@ use super::{Lab, go_first};
 use anyhow::Context as _;
 use etcd_client::{Certificate, Client, ConnectOptions, Identity, TlsOptions};
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fs;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -35,6 +36,8 @@ pub struct Writer {
 pub struct Written {
     pub acknowledged: usize,
     pub failed: usize,
+    /// Acknowledged writes that got the revision of an earlier one: etcd had lost that.
+    pub repeated: usize,
     /// The longest time between two acknowledged writes.
     pub longest: Duration,
 }
@@ -49,6 +52,11 @@ pub struct Member {
 impl Writer {
     /// Starts it; returns once the first write is acknowledged.
     pub fn start(lab: &Lab) -> anyhow::Result<Self> {
+        Self::start_every(lab, PAUSE)
+    }
+
+    /// Starts it with this pause between two writes.
+    pub fn start_every(lab: &Lab, pause: Duration) -> anyhow::Result<Self> {
         let over = Arc::new(AtomicBool::new(false));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let mut members = runtime.block_on(async {
@@ -62,7 +70,7 @@ impl Writer {
         let until = Arc::clone(&over);
         let thread = std::thread::spawn(move || {
             go_first();
-            Ok(runtime.block_on(LocalSet::new().run_until(write_until(&members, &until))))
+            Ok(runtime.block_on(LocalSet::new().run_until(write_until(&members, &until, pause))))
         });
         Ok(Self { over, thread })
     }
@@ -87,12 +95,13 @@ pub async fn member(master: &Master) -> anyhow::Result<Member> {
     Ok(Member { at, client: Client::connect([format!("https://{}:{}", at.0, at.1)], Some(options)).await? })
 }
 
-async fn write(member: &mut Member) -> anyhow::Result<()> {
+/// Returns the revision of the write.
+async fn write(member: &mut Member) -> anyhow::Result<i64> {
     let attempt = async {
         // The library would connect again and again in silence where nobody listens.
         TcpStream::connect(member.at).await?;
-        member.client.put("lab/written", "x", None).await?;
-        anyhow::Ok(())
+        let answer = member.client.put("lab/written", "x", None).await?;
+        anyhow::Ok(answer.header().context("no header")?.revision())
     };
     timeout(ATTEMPT, attempt).await?
 }
@@ -101,12 +110,18 @@ async fn write(member: &mut Member) -> anyhow::Result<()> {
 struct Account {
     written: Written,
     last: Instant,
+    revisions: BTreeSet<i64>,
     /// The member that is asked.
     at: usize,
 }
 
-async fn write_until(members: &[Member], over: &AtomicBool) -> Written {
-    let account = Rc::new(RefCell::new(Account { written: Written::default(), last: Instant::now(), at: 0 }));
+async fn write_until(members: &[Member], over: &AtomicBool, pause: Duration) -> Written {
+    let account = Rc::new(RefCell::new(Account {
+        written: Written::default(),
+        last: Instant::now(),
+        revisions: BTreeSet::new(),
+        at: 0,
+    }));
     let many = members.len();
     while !over.load(Ordering::Relaxed) {
         let (asked, account) = (account.borrow().at, Rc::clone(&account));
@@ -114,7 +129,8 @@ async fn write_until(members: &[Member], over: &AtomicBool) -> Written {
         spawn_local(async move {
             let outcome = write(&mut member).await;
             let mut account = account.borrow_mut();
-            if outcome.is_ok() {
+            if let Ok(revision) = outcome {
+                account.written.repeated += usize::from(!account.revisions.insert(revision));
                 account.written.acknowledged += 1;
                 account.written.longest = account.written.longest.max(account.last.elapsed());
                 account.last = Instant::now();
@@ -124,7 +140,7 @@ async fn write_until(members: &[Member], over: &AtomicBool) -> Written {
                 account.at = if account.at == asked { (asked + 1) % many } else { account.at };
             }
         });
-        sleep(PAUSE).await;
+        sleep(pause).await;
     }
     sleep(ATTEMPT).await;
     account.borrow().written

@@ -1,0 +1,218 @@
+//! Upgrades and rollbacks between the releases and this tree, each with its own programs and units.
+
+mod fixture;
+
+use crate::harness::Lab;
+use crate::harness::desk::Signer;
+use crate::harness::master::{DropPlace, Master};
+use crate::harness::releases::Version;
+use crate::harness::wait;
+use crate::harness::writer::Writer;
+use anyhow::{Context as _, Result, ensure};
+use quorate::ident::{Digest, Generation};
+use quorate::paths::Paths;
+use quorate::trust::store;
+use serde_json::Value as Json;
+use std::fs;
+use std::time::Duration;
+
+const FIRST: &str = "b981ddc";
+const LAST: &str = "ba6152c";
+const LIMIT: Duration = Duration::from_secs(120);
+
+pub fn the_last_release_is_upgraded_and_rolled_back_without_losing_a_write(lab: &mut Lab) -> Result<()> {
+    there_and_back(lab, LAST, |_, _| Ok(()))
+}
+
+/// The first release cannot open a sealed key.
+pub fn the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps(lab: &mut Lab) -> Result<()> {
+    there_and_back(lab, FIRST, follow_refusal)
+}
+
+/// Expects the rollback to be refused, and runs the commands that the refusal prints.
+fn follow_refusal(master: &Master, to: &Version) -> Result<()> {
+    let refusal = check_rollback(master, to, 3)?;
+    let mut steps = refusal.lines().filter_map(|line| line.strip_prefix("    "));
+    steps.try_for_each(|step| master.must("sh", &["-c", step]).map(drop))
+}
+
+fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Version) -> Result<()>) -> Result<()> {
+    let (old, new) = (lab.release(commit)?, lab.current());
+    form(lab, [&old; 3])?;
+    fixture::record_if_missing(lab, &old)?;
+    let before = members(lab)?;
+    let writer = Writer::start_every(lab, Duration::from_millis(50))?;
+    let mut travel = || {
+        (0..3).try_for_each(|master| restart(lab, master, &new))?;
+        // The way back then reads a generation that the new version stored.
+        lab.desk.revise(&[("generation: 1 ", "generation: 2 ")])?;
+        let next = fs::read_to_string(lab.desk.manifest())?;
+        lab.masters.iter().try_for_each(|master| deliver(lab, master, &next))?;
+        lab.masters.iter().try_for_each(|master| await_generation(master, 2))?;
+        (0..3).try_for_each(|master| {
+            before_rollback(&lab.masters[master], &old)?;
+            check_rollback(&lab.masters[master], &old, 0)?;
+            restart(lab, master, &old)
+        })
+    };
+    let (travelled, written) = (travel(), writer.end()?);
+    travelled?;
+    ensure!(members(lab)? == before, "a member was replaced");
+    for master in &lab.masters {
+        let key: Json = serde_json::from_str(&master.etcdctl(&["get", "lab/written", "--write-out=json"])?)?;
+        // Every write raises the version of the key by one, also one whose answer was lost.
+        let kept = key["kvs"][0]["version"].as_u64().context("the written key is gone")?;
+        ensure!(
+            written.acknowledged > 0 && kept > written.acknowledged as u64,
+            "{kept} writes are left of {written:?}"
+        );
+        await_generation(master, 2)?;
+    }
+    ensure!(written.repeated == 0, "etcd gave a revision out twice, so it lost a write: {written:?}");
+    println!("{commit} and back: {written:?}");
+    lab.wipe_all()
+}
+
+/// m1 leads the formation, so each version leads once.
+pub fn masters_of_different_releases_form_one_cluster(lab: &mut Lab) -> Result<()> {
+    for commit in [FIRST, LAST] {
+        let (old, new) = (lab.release(commit)?, lab.current());
+        form(lab, [&old, &new, &new]).with_context(|| format!("{commit} leads"))?;
+        form(lab, [&new, &old, &old]).with_context(|| format!("{commit} follows"))?;
+    }
+    // m1 never ran a release, and has its data where none looks.
+    let (old, before) = (lab.release(LAST)?, members(lab)?);
+    follow_refusal(&lab.masters[0], &old)?;
+    lab.await_converged()?;
+    check_rollback(&lab.masters[0], &old, 0)?;
+    restart(lab, 0, &old)?;
+    ensure!(members(lab)? == before, "a member was replaced");
+    lab.wipe_all()
+}
+
+pub fn a_manifest_that_only_the_newer_version_reads_costs_no_master(lab: &mut Lab) -> Result<()> {
+    let (old, new) = (lab.release(LAST)?, lab.current());
+    form(lab, [&old; 3])?;
+    let newer = generation(lab, 2)?.replace("  etcd:", "  etcd:\n    maxRequestBytes: 1.5Mi");
+
+    // On trial it is not stored, so the fallback works.
+    lab.masters[2].give_boot_partition("2", &["bareos_1.efi", "bareos_2+2-1.efi"])?;
+    restart(lab, 2, &new)?;
+    deliver(lab, &lab.masters[2], &newer)?;
+    await_status(&lab.masters[2], "image 2 is on trial")?;
+    restart(lab, 2, &old)?;
+    await_generation(&lab.masters[2], 1)?;
+
+    // Once blessed it is stored, and the rollback is refused until a generation that both read.
+    lab.masters[2].give_boot_partition("2", &["bareos_1.efi", "bareos_2.efi"])?;
+    restart(lab, 2, &new)?;
+    deliver(lab, &lab.masters[2], &newer)?;
+    await_generation(&lab.masters[2], 2)?;
+    let refusal = check_rollback(&lab.masters[2], &old, 3)?;
+    ensure!(refusal.contains("cannot read generation 2") && refusal.contains("1.5Mi"), "{refusal}");
+    deliver(lab, &lab.masters[2], &generation(lab, 3)?)?;
+    await_generation(&lab.masters[2], 3)?;
+    check_rollback(&lab.masters[2], &old, 0)?;
+    restart(lab, 2, &old)?;
+    lab.wipe_all()
+}
+
+/// No later version exists yet, so the test stores its manifest.
+pub fn a_master_that_cannot_read_its_manifest_runs_the_one_before(lab: &mut Lab) -> Result<()> {
+    form(lab, [&lab.current(); 3])?;
+    let before = members(lab)?;
+    let bytes = (generation(lab, 2)? + "  laterField: true\n").into_bytes();
+    let signature = String::from_utf8(lab.desk.sign_unasked(&bytes, Signer::Admin)?)?;
+    let stored = store::Stored { bytes, signature, record: None };
+    for master in &mut lab.masters {
+        master.cut_power()?;
+        let paths = Paths::below(master.var().join(".."));
+        let mut mark = store::high_water(&paths)?.context("no manifest was accepted")?;
+        (mark.highest.generation, mark.highest.digest) = (Generation(2), Digest::of(&stored.bytes));
+        store::accept(&paths, &mark, &stored)?;
+    }
+    lab.boot_all()?;
+    until("the VIP and three voters", || {
+        ensure!(lab.healthy_voters()? == 3, "a voter is missing");
+        lab.holder().map(drop)
+    })?;
+    await_status(&lab.masters[0], "cannot read generation 2")?;
+
+    // A master without data would replace its member. It does once both the manifest and the records are readable.
+    lab.masters[2].must("sh", &["-c", "systemctl stop quorate-etcd && rm -r /var/lib/*etcd/member"])?;
+    await_status(&lab.masters[2], "the membership of etcd is not changed")?;
+    lab.masters[0].etcdctl(&["put", "/quorate/members", r#"{"formatVersion":2}"#])?;
+    lab.masters.iter().try_for_each(|master| deliver(lab, master, &generation(lab, 3)?))?;
+    await_status(&lab.masters[2], "'/quorate/members' in etcd cannot be read")?;
+    ensure!(members(lab)? == before, "the members changed");
+    lab.masters[0].etcdctl(&["del", "/quorate/members"])?;
+    lab.masters[2].must("systemctl", &["start", "--no-block", "quorate-reconcile"])?;
+    lab.await_converged()?;
+    lab.wipe_all()
+}
+
+fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
+    lab.wipe_all()?;
+    lab.masters.iter().try_for_each(Master::forget_boot_partition)?;
+    let backup = format!("  backup: {{ to: {{ directory: /mnt }}, recipients: [\"{}\"] }}\n", lab.desk.public_key()?);
+    let all = |commit| versions.iter().all(|version| version.name == commit);
+    lab.desk.prepare_edited(|starter| match (all(FIRST), all(LAST)) {
+        // Forms that the first release accepted and the second refused.
+        (true, _) => format!("%YAML 1.2\n---\n# \u{1f9d1}\u{200d}\u{1f692}\n{starter}"),
+        (_, true) => format!("{starter}{backup}"),
+        _ => starter.to_owned(),
+    })?;
+    versions.iter().enumerate().try_for_each(|(master, version)| lab.boot_with(master, version))?;
+    lab.drop_everywhere()?;
+    lab.await_converged()
+}
+
+fn restart(lab: &mut Lab, master: usize, version: &Version) -> Result<()> {
+    until("a shutdown", || lab.masters[master].must("systemctl", &["--no-block", "poweroff"]).map(drop))?;
+    lab.masters[master].await_off(LIMIT)?;
+    lab.boot_with(master, version)?;
+    lab.await_converged().with_context(|| format!("{} with {}", lab.masters[master].name, version.name))
+}
+
+/// Runs the check, which has to end with `code`, and returns what it printed.
+fn check_rollback(master: &Master, to: &Version, code: i32) -> Result<String> {
+    fs::copy(&to.program, master.var().join("earlier"))?;
+    let output = master.ask("quorate", &["image", "check-rollback", "/var/earlier"])?;
+    fs::remove_file(master.var().join("earlier"))?;
+    ensure!(output.status.code() == Some(code), "check-rollback on {}: {output:?}", master.name);
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+fn generation(lab: &Lab, number: u64) -> Result<String> {
+    Ok(fs::read_to_string(lab.desk.manifest())?.replace("generation: 1 ", &format!("generation: {number} ")))
+}
+
+fn deliver(lab: &Lab, master: &Master, manifest: &str) -> Result<()> {
+    let signature = lab.desk.sign_unasked(manifest.as_bytes(), Signer::Admin)?;
+    master.put_drop(DropPlace::Run, &[("manifest.yaml.sig", &signature), ("manifest.yaml", manifest.as_bytes())])
+}
+
+fn members(lab: &Lab) -> Result<String> {
+    lab.masters[0].etcdctl(&["member", "list"])
+}
+
+fn await_generation(master: &Master, number: u64) -> Result<()> {
+    until("the generation", || {
+        let plan: Json = serde_json::from_str(&master.must("quorate", &["plan", "--json"])?)?;
+        ensure!(plan["generationInForce"] == number, "{} has not generation {number}: {plan}", master.name);
+        Ok(())
+    })
+}
+
+fn await_status(master: &Master, words: &str) -> Result<()> {
+    master.must("systemctl", &["start", "--no-block", "quorate-reconcile"])?;
+    until(words, || {
+        let status = String::from_utf8(master.ask("quorate", &["status"])?.stdout)?;
+        ensure!(status.split_whitespace().collect::<Vec<_>>().join(" ").contains(words), "{status}");
+        Ok(())
+    })
+}
+
+fn until(what: &str, condition: impl FnMut() -> Result<()>) -> Result<()> {
+    wait::until(what, LIMIT, |_, _| {}, condition).map(drop)
+}

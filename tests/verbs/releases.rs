@@ -1,0 +1,125 @@
+//! What each release stored still opens, and what it offered to programs is still there (tests/releases/README.md).
+
+mod surface;
+
+use quorate::etcd::client::record::{GENESIS_KEY, GenesisRecord};
+use quorate::etcd::local::highwater::mark;
+use quorate::etcd::marker::{Held, Marker, store};
+use quorate::manifest::intake::{Change, Mode, intake};
+use quorate::paths::Paths;
+use quorate::pki::bundle::Expected;
+use quorate::pki::ca_directory::{CaDirectory, Signs};
+use quorate::pki::{self, profile};
+use quorate::status::{Status, metrics};
+use quorate::systemd::secrets;
+use quorate::trust::clock::Clock;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use tempfile::TempDir;
+
+const CURRENT: &str = env!("CARGO_BIN_EXE_quorate");
+
+fn releases() -> Vec<PathBuf> {
+    let entries = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases")).unwrap();
+    let folders: Vec<_> = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()).collect();
+    assert!(folders.len() >= 2, "{folders:?}");
+    folders
+}
+
+fn unpack(release: &Path) -> TempDir {
+    println!("release {}", release.display());
+    let place = tempfile::tempdir().unwrap();
+    let tar = Command::new("tar").arg("-xzf").arg(release.join("state.tar.gz")).current_dir(&place).status();
+    assert!(tar.unwrap().success());
+    place
+}
+
+#[test]
+fn the_state_and_the_ca_directory_of_every_release_open() {
+    for release in releases() {
+        let place = unpack(&release);
+        let paths = Paths::below(place.path().join("host"));
+        let taken = intake(&paths, Clock { now: jiff::Timestamp::now(), trusted: true }, Mode::Store).unwrap();
+        assert_eq!((taken.change, taken.refused), (Change::Nothing, vec![]));
+        let manifest = taken.in_force.unwrap().manifest.get().clone();
+        let Held::Marker(Marker::Formed { etcd, member, .. }) = store::read(&paths) else { panic!("no marker") };
+        assert_eq!(mark::look(&paths).mark.map(|mark| (mark.cluster, mark.member)), Some((etcd, member)));
+
+        let records = fs::read_to_string(place.path().join("etcd.txt")).unwrap();
+        let genesis = records.lines().skip_while(|line| *line != GENESIS_KEY).nth(1).unwrap();
+        let genesis: GenesisRecord = quorate::record::read(genesis.as_bytes()).unwrap();
+        assert_eq!(u64::from_str_radix(&genesis.etcd, 16), Ok(etcd));
+
+        let (directory, then) = (CaDirectory::at(&place.path().join("pki")), manifest.issued_at);
+        let (authority, master) = (directory.authority(Signs::Cluster).unwrap(), &manifest.masters[0]);
+        let issued = directory.issued(&master.name).unwrap().unwrap().unwrap();
+        // Only the systemd of its own machine opens a sealed key; the upgrade suite covers that.
+        let key = paths.node_pki().join(pki::KEY);
+        if secrets::is_sealed(&fs::read(&key).unwrap()) {
+            fs::write(key, issued.key()).unwrap();
+        }
+        let pki::Installed::Present(installed) = pki::host::observe(&paths, then).installed else { panic!("no key") };
+        let renewed = authority.issue(&profile::node(&manifest, master, then)).unwrap();
+        let expected = Expected { name: master.name.as_str(), address: master.address, ca: manifest.ca, revoked: &[] };
+        for bundle in [&issued, &installed, &renewed] {
+            assert_eq!(bundle.faults(&expected, then), []);
+            authority.verify(bundle.certificate(), profile::Purpose::Node).unwrap();
+        }
+    }
+}
+
+#[test]
+fn the_backups_of_every_release_open() {
+    let places: Vec<_> = releases()
+        .iter()
+        .map(|release| unpack(release))
+        .filter(|place| place.path().join("backups").exists())
+        .collect();
+    assert!(!places.is_empty());
+    for place in places {
+        let script = "\"$0\" backup fetch backups && \"$0\" backup verify *.age --identity admin";
+        let output = Command::new("sh").args(["-c", script, CURRENT]).current_dir(&place).output().unwrap();
+        assert!(
+            output.status.success() && String::from_utf8_lossy(&output.stdout).contains("restored once"),
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
+fn the_status_of_every_release_gives_the_same_series() {
+    let series = |text: &str| -> BTreeSet<String> {
+        // The labels of this one hold the version of the program.
+        let samples = text.lines().filter(|line| !line.starts_with('#') && !line.starts_with("quorate_build_info"));
+        let types = text.lines().filter(|line| line.starts_with("# TYPE"));
+        samples.filter_map(|line| Some(line.rsplit_once(' ')?.0)).chain(types).map(str::to_owned).collect()
+    };
+    for release in releases() {
+        let place = unpack(&release);
+        let paths = Paths::below(place.path().join("host"));
+        let status: Status = quorate::record::read(&fs::read(paths.status()).unwrap()).unwrap();
+        nothing_is_gone(&series(&fs::read_to_string(paths.metrics()).unwrap()), &series(&metrics::render(&status)));
+    }
+}
+
+#[test]
+fn the_surface_of_every_release_is_still_there() {
+    for release in releases() {
+        let file = release.join("surface.txt");
+        if let Some(built) = std::env::var_os("QUORATE_RELEASES").filter(|_| !file.exists()) {
+            let program = Path::new(&built).join(release.file_name().unwrap()).join("quorate");
+            let lines = surface::of(&program, unpack(&release).path());
+            fs::write(&file, lines.into_iter().map(|line| line + "\n").collect::<String>()).unwrap();
+        }
+        let recorded = fs::read_to_string(file).unwrap().lines().map(str::to_owned).collect();
+        nothing_is_gone(&recorded, &surface::of(Path::new(CURRENT), unpack(&release).path()));
+    }
+}
+
+fn nothing_is_gone(recorded: &BTreeSet<String>, now: &BTreeSet<String>) {
+    assert!(recorded.len() > 20, "{recorded:?}");
+    let gone: Vec<_> = recorded.difference(now).collect();
+    assert!(gone.is_empty(), "a release had these: {gone:#?}");
+}
