@@ -1,6 +1,7 @@
 //! The faults in the cluster, as seen from this host: quorum, VIP, the other masters.
 
 use super::{Finding, Verdict, units};
+use crate::etcd::change::MEMBERS;
 use crate::plan::Part;
 use crate::quorum;
 use crate::status::{EtcdStatus, Health, MemberRole, Status, VrrpRole, storm};
@@ -57,6 +58,13 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
             Verdict::Degraded,
             "this master cannot take part in the virtual router",
             "its link or its address is missing; another master may well be active",
+        ),
+        Some(VrrpRole::Active) if planned => return None,
+        // A master that waits for its new address advertises from its old one, which the manifest no longer has.
+        Some(VrrpRole::Backup) if status.blocked.iter().any(|blocked| blocked.what == MEMBERS) => (
+            Verdict::Degraded,
+            "the VIP's holder is at none of the manifest's addresses",
+            "a master that has not taken its new address, or has not left yet, may hold it",
         ),
         Some(VrrpRole::Active | VrrpRole::Backup) => {
             (Verdict::Down, "no master is known to hold the VIP", "no advertisement was heard")

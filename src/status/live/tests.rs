@@ -302,3 +302,20 @@ fn what_guards_this_host_is_told_as_the_daemon_says_it_now() {
     let seen = overlay(document(), &Live { protection, ..live() }, at(41));
     assert_eq!(seen.protection, Some(protection));
 }
+
+#[test]
+fn a_vip_that_is_held_from_a_former_address_is_not_down() {
+    let what = crate::etcd::change::MEMBERS;
+    let moving = Status { blocked: vec![crate::etcd::blocked(Hold::Waiting, what, "", "")], ..document() };
+    let mut lacks_address = moving.clone();
+    lacks_address.blocked[0].part = Part::Network;
+    let table = [
+        (moving, machine::State::Backup, false),
+        (lacks_address, machine::State::Active, false),
+        (document(), machine::State::Backup, true),
+    ];
+    for (status, role, down) in table {
+        let seen = Live { vrrp: daemon_of_m2(role, "10.20.0.73", -5, 1), ..live() };
+        assert_eq!(verdict(&overlay(status, &seen, at(1)), at(1)) == Verdict::Down, down, "{role:?}");
+    }
+}
