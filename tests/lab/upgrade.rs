@@ -110,7 +110,7 @@ pub fn a_manifest_that_only_the_newer_version_reads_costs_no_master(lab: &mut La
     await_generation(&lab.masters[2], 2)?;
     let refusal = check_rollback(&lab.masters[2], &old, 3)?;
     ensure!(refusal.contains("cannot read generation 2") && refusal.contains("1.5Mi"), "{refusal}");
-    deliver(lab, &lab.masters[2], &generation(lab, 3)?)?;
+    lab.masters.iter().try_for_each(|master| deliver(lab, master, &generation(lab, 3)?))?;
     await_generation(&lab.masters[2], 3)?;
     check_rollback(&lab.masters[2], &old, 0)?;
     restart(lab, 2, &old)?;
@@ -168,7 +168,12 @@ fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
 }
 
 fn restart(lab: &mut Lab, master: usize, version: &Version) -> Result<()> {
-    until("a shutdown", || lab.masters[master].must("systemctl", &["--no-block", "poweroff"]).map(drop))?;
+    let host = &lab.masters[master];
+    if version.name == FIRST {
+        // As check-rollback says: that release would never give the reboot lock back.
+        host.must("systemctl", &["stop", "quorate-handover"])?;
+    }
+    until("a shutdown", || host.must("systemctl", &["--no-block", "poweroff"]).map(drop))?;
     lab.masters[master].await_off(LIMIT)?;
     lab.boot_with(master, version)?;
     lab.await_converged().with_context(|| format!("{} with {}", lab.masters[master].name, version.name))

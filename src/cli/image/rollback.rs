@@ -29,16 +29,21 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
     let key = paths.node_pki().join(pki::KEY);
     let sealed = std::fs::read(&key).is_ok_and(|content| secrets::is_sealed(&content)).then_some(key.as_path());
     let mut obstacles = obstacles(&ours, &foreign::json(&output.stdout).unwrap_or_default(), sealed);
+    let has_verb = |verb: &[&str]| earlier().args(verb).arg("--help").output().is_ok_and(|help| help.status.success());
     // While etcd runs, a plan does not show where a version would look for its data.
-    let knows_both =
-        || earlier().args(["etcd", "move-data", "--help"]).output().is_ok_and(|help| help.status.success());
-    if storage::directory(&paths) != paths.etcd_data() && !knows_both() {
+    if storage::directory(&paths) != paths.etcd_data() && !has_verb(&["etcd", "move-data"]) {
         obstacles = vec![
             "- It looks for etcd's data in /var/lib/etcd. Move it there:\n    quorate etcd move-data --back".into(),
         ];
     }
     if obstacles.is_empty() {
         sayln!("'{shown}' reads what this master has stored: the rollback can go ahead");
+        if !has_verb(&["turn"]) {
+            sayln!(
+                "It would never give the reboot lock back. When all members are healthy, reboot without the lock:\n    \
+                 systemctl stop quorate-handover && systemctl reboot"
+            );
+        }
         return Ok(Exit::Fine);
     }
     sayln!("do not roll back to '{shown}' yet:\n{}\nThen run this check again.", obstacles.join("\n"));
