@@ -9,7 +9,6 @@ Version: %{quorate_version}
 Release: 1
 Summary: Signed manifests for the masters of a bare-metal Kubernetes cluster
 License: Apache-2.0
-URL: https://github.com/quorate/quorate
 Requires: glibc >= %{quorate_glibc}, libgcc
 # ssh-keygen makes the keys that sign.
 Recommends: openssh-clients
@@ -37,6 +36,8 @@ rm -r %{buildroot}/usr/lib/extension-release.d
 
 %files
 /usr/bin/quorate
+%dir /usr/lib/quorate
+/usr/lib/quorate/quorate-vrrpd
 /usr/share/bash-completion/completions/quorate
 /usr/share/zsh/site-functions/_quorate
 /usr/share/fish/vendor_completions.d/quorate.fish
@@ -44,7 +45,7 @@ rm -r %{buildroot}/usr/lib/extension-release.d
 /usr/share/doc/quorate
 
 %files master
-/usr/lib/quorate
+/usr/lib/quorate/trust
 /usr/lib/systemd/system/*
 /usr/lib/systemd/system-preset/50-quorate.preset
 /usr/lib/sysusers.d/quorate.conf

@@ -59,7 +59,7 @@ struct Report {
 pub fn run(args: &InstallArgs) -> anyhow::Result<Exit> {
     let this = std::env::current_exe().context("cannot find the running program")?;
     let program = args.quorate.clone().unwrap_or(this);
-    let vrrpd = args.vrrpd.clone().unwrap_or_else(|| program.with_file_name("quorate-vrrpd"));
+    let vrrpd = args.vrrpd.clone().unwrap_or_else(|| daemon_of(&program));
     let running = if args.yes { RunningSystem::Allowed } else { RunningSystem::Refused };
     let tree = Tree::open(&args.root, running).map_err(classed)?;
     let payload = Payload::read(&program, &vrrpd, args.trust.as_deref()).map_err(classed)?;
@@ -101,6 +101,13 @@ pub fn run(args: &InstallArgs) -> anyhow::Result<Exit> {
     }
     let different = reports.iter().any(|report| report.found != EntryState::Same);
     Ok(if args.check && different { Exit::Pending } else { Exit::Fine })
+}
+
+/// Returns the VRRP daemon that belongs to `program`: beside it, or where a package puts it.
+fn daemon_of(program: &Path) -> PathBuf {
+    let beside = program.with_file_name("quorate-vrrpd");
+    let packaged = program.with_file_name("../lib/quorate/quorate-vrrpd");
+    if !beside.exists() && packaged.exists() { packaged } else { beside }
 }
 
 const MANUAL_MODE: u32 = 0o644;
