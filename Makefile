@@ -1,17 +1,19 @@
 # Everything a newcomer needs, as root on Debian 12 or newer with a Rust toolchain.
 
-.PHONY: help demo lab check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
+.PHONY: help install demo lab check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
 
 help:
+	@echo "make install both programs, into ~/.cargo/bin (PREFIX=/usr/local)"
 	@echo "make demo    three masters converge from one signed manifest, and lose one"
 	@echo "make lab     three masters that stay: lab ssh m1, lab cut m2, lab heal, lab status, lab stop"
 	@echo "make check   the short loop: format, lints, documentation, unit tests, verbs, the laws of the house"
-	@echo "make test    every check: format, lints, unit, network namespace, etcd and lab tests"
+	@echo "make test    what CI runs: 'make check', network namespaces, the main etcd faults, one lab run"
+	@echo "make test-SUITE   a long suite: etcd lab upgrade install metal kubernetes image-boot image-update image-roll, or all"
 	@echo "make etcd    every fault with another etcd than Debian's newest (ETCD=3.7, 3.6, bookworm, trixie)"
 	@echo "make fuzz    looks for inputs that reach new branches of the readers, and keeps them (SECONDS=60 for each reader)"
 	@echo "make kube    build a newer Kubernetes for demo, lab and tests than the one that is fetched (once, with Go)"
 	@echo "make bench   what reconcile and a failover cost, beside keepalived and the protocol's own limit"
-	@echo "make image TRUST=allowed_signers   the BareOS disk image, into target/image (VERSION=1 KEYS=target/image/keys ARCHITECTURE=arm64)"
+	@echo "make image TRUST=allowed_signers   the BareOS disk image, into target/image (VERSION=1 KEYS=target/image/keys ARCHITECTURE=arm64 KUBERNETES=DIR)"
 	@echo "make prove                         explore the virtual router, the turn and the first formation exhaustively, within wide bounds"
 	@echo "make prove HOURS=8                 simulated worlds of masters for so long, or SEEDS=100000; SEED=… EVENTS=… lives through one again"
 	@echo "make chaos MINUTES=10 SEED=7 MASTERS=5   random faults on real masters, under clients of etcd and a prober of the VIP"
@@ -27,16 +29,25 @@ help:
 prepare:
 	@tests/lab/prepare
 
-# A Kubernetes API server comes over the network while the processors compile, once. Without one the lab says so.
-demo lab: prepare
-	@echo "building the programs (some minutes the first time)"
-	@tests/kube/install --fetch >/dev/null & cargo build --bins --example $@ && wait && target/debug/examples/$@
+demo lab:
+	@tests/lab/start $@
+
+# Both programs: 'quorate install' copies the VRRP daemon into images. Other systems than Linux get 'quorate' alone.
+PREFIX ?= $(or $(CARGO_HOME),$(HOME)/.cargo)
+PROGRAMS_HERE := quorate $(if $(filter Linux,$(shell uname)),quorate-vrrpd)
+install:
+	cargo build --locked --release $(PROGRAMS_HERE:%=--bin %)
+	install -d "$(PREFIX)/bin"
+	install $(PROGRAMS_HERE:%="$(or $(CARGO_TARGET_DIR),target)/release/%") "$(PREFIX)/bin"
 
 check: prepare
-	@tests/run check
+	@SEEDS=10 tests/run check
 
 test: prepare
-	@tests/run
+	@tests/run test
+
+test-%: prepare
+	@tests/run $*
 
 # A quarter of an hour; the first time Go builds that etcd.
 ETCD ?= 3.7
@@ -57,16 +68,19 @@ bench: prepare
 
 VERSION ?= 1
 KEYS ?= target/image/keys
-image: prepare
+OUTPUT ?= target/image
+# As 'make install' has built them. PROFILE=ship gives smaller programs, and takes ten minutes more.
+PROFILE ?= release
+image:
 	@test -n "$(TRUST)" || { echo "make image TRUST=FILE: the allowed_signers whose keys may sign for this image"; exit 2; }
-	@cargo build --quiet --profile ship --bins
-	@programs=target/ship; test -z "$(ARCHITECTURE)" || programs="$$(dist/programs $(ARCHITECTURE))" && \
-		KEYS="$(KEYS)" ARCHITECTURE="$(ARCHITECTURE)" INSTALLER=target/ship/quorate \
-		image/build "$$programs" "$(TRUST)" target/image --image-version="$(VERSION)"
+	@tests/lab/prepare --demo
+	@cargo build --quiet --profile $(PROFILE) --bins
+	@programs=target/$(PROFILE); test -z "$(ARCHITECTURE)" || programs="$$(dist/programs $(ARCHITECTURE))" && \
+		KEYS="$(KEYS)" ARCHITECTURE="$(ARCHITECTURE)" INSTALLER=target/$(PROFILE)/quorate \
+		image/build "$$programs" "$(TRUST)" "$(OUTPUT)" --image-version="$(VERSION)"
 
 image-test: prepare
-	@cargo test --test image
-	@IMAGE_ROLL=1 cargo test --test image
+	@tests/run image-boot image-update image-roll
 
 # On another processor than arm64 both the build and the machine emulate one: half an hour the first time.
 image-arm64: prepare

@@ -64,7 +64,7 @@ fn a_demo_that_is_interrupted_leaves_nothing_behind() {
         return;
     }
     for (signal, code) in [(Signal::SIGINT, 130), (Signal::SIGTERM, 143)] {
-        let child = Command::new(demo()).stdout(Stdio::piped()).stderr(Stdio::null()).stdin(Stdio::null()).spawn();
+        let child = Command::new(demo()).stdout(Stdio::piped()).stdin(Stdio::null()).spawn();
         let mut demo = Guarded(child.unwrap());
         let pid = demo.0.id();
         let before = traces(0);
@@ -72,10 +72,7 @@ fn a_demo_that_is_interrupted_leaves_nothing_behind() {
         let told = lines.find(|line| line.contains("node.pem into") || line.contains("cannot run here"));
         match told {
             Some(line) if line.contains("node.pem into") => {}
-            other => {
-                println!("SKIPPED {test}: it ended before its masters were up: {other:?}");
-                return;
-            }
+            other => panic!("the demo ended before its masters were up: {other:?}"),
         }
         assert!(traces(pid).len() > before.len(), "a demo at work leaves traces, or this test sees nothing");
         kill(Pid::from_raw(pid.try_into().unwrap()), signal).unwrap();

@@ -38,7 +38,7 @@ fn main() -> anyhow::Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Side::Outside(outside) => {
-            tree::ensure(&programs.lab_directory())?;
+            tree::ensure()?;
             outside.run_inside()
         }
         Side::Inside(inside) => {

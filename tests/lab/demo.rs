@@ -31,7 +31,7 @@ fn main() -> anyhow::Result<ExitCode> {
             story.chapter("The operating system");
             story
                 .step("the BareOS image as a tree: Debian 13 with systemd and etcd (built once, then kept)", || {
-                    tree::ensure(&programs.lab_directory())
+                    tree::ensure()
                 })?;
             outside.run_inside()
         }
@@ -49,13 +49,13 @@ fn main() -> anyhow::Result<ExitCode> {
 
 fn tell(story: &Story, lab: &mut Lab) -> anyhow::Result<()> {
     story.chapter("Image build: one command puts quorate into the tree");
-    story.shown("quorate install --root image --trust allowed_signers", &excerpt(&lab.installed, 5));
+    story.shown("quorate install --root image --trust allowed_signers", "");
 
     story.chapter("The administrator's desk: one signed manifest for all masters");
     let api = kube::kept();
     let edit = |starter: &str| if api.is_ok() { kube::with_api(starter) } else { starter.to_owned() };
-    for (command, output) in lab.desk.prepare_edited(edit)? {
-        story.shown(&command, &excerpt(&output, 6));
+    for (command, _) in lab.desk.prepare_edited(edit)? {
+        story.shown(&command, "");
     }
 
     story.chapter("Three masters boot, each with the same image and an empty /var");
@@ -74,7 +74,6 @@ fn tell(story: &Story, lab: &mut Lab) -> anyhow::Result<()> {
     }
     story.wait(SETTLED, LIMIT, || settled(lab))?;
     let holder = lab.holder()?;
-    show(story, lab, holder, "status")?;
 
     story.chapter("The active master loses power");
     let observer = Observer::start()?;
@@ -104,9 +103,9 @@ fn tell(story: &Story, lab: &mut Lab) -> anyhow::Result<()> {
         seconds(failover.answered)
     ));
     let successor = lab.holder()?;
-    // At once, from what lies on this host; then with what the timer's next run has asked of the others.
-    show(story, lab, successor, "status")?;
     let gone = format!("{} does not answer", lab.masters[holder].name);
+    lab.masters[successor].must("systemctl", &["start", "--no-block", "quorate-reconcile"])?;
+    story.shown("systemctl start quorate-reconcile   # or wait 30 s for its timer", "");
     story.wait(&format!("the next run of reconcile on {}", lab.masters[successor].name), LIMIT, || {
         let text = said(lab, successor, "status")?;
         let first = text.lines().next().unwrap_or_default().to_owned();
@@ -117,11 +116,11 @@ fn tell(story: &Story, lab: &mut Lab) -> anyhow::Result<()> {
 
     story.chapter("The master comes back by itself");
     story.step("lab heal: power on", || control::act(lab, &["heal"]))?;
-    story.wait(SETTLED, LIMIT, || settled(lab))?;
-    for master in 0..lab.masters.len() {
-        show(story, lab, master, "plan")?;
-    }
-    show(story, lab, holder, "status")?;
+    story.wait("one VIP, three healthy etcd voters, and a fine status on that master", LIMIT, || {
+        lab.converged().and_then(|()| lab.masters[holder].status_is_fine())
+    })?;
+    let status = said(lab, holder, "status")?;
+    story.shown(&format!("quorate status | head -1   # on {name}"), status.lines().next().unwrap_or_default());
     story.end("Done; the lab vanishes with this process.");
     Ok(())
 }
@@ -230,13 +229,4 @@ fn show(story: &Story, lab: &Lab, master: usize, verb: &str) -> anyhow::Result<(
 fn said(lab: &Lab, master: usize, verb: &str) -> anyhow::Result<String> {
     let output = lab.masters[master].ask("quorate", &[verb])?;
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
-/// Returns the first lines of an output, and how many more there were.
-fn excerpt(text: &str, most: usize) -> String {
-    let lines: Vec<_> = text.trim_end().lines().collect();
-    if lines.len() <= most + 1 {
-        return lines.join("\n");
-    }
-    format!("{}\n… {} more lines", lines[..most].join("\n"), lines.len() - most)
 }

@@ -33,7 +33,7 @@ fn main() -> anyhow::Result<ExitCode> {
             }
             let story = Story::new();
             story.step("the BareOS image as a tree (built once, then kept)", || {
-                tree::ensure(&programs.lab_directory())
+                tree::ensure()
             })?;
             outside.run_inside()
         }

@@ -30,7 +30,7 @@ const TOKEN: &str = "of-the-lab-alone";
 
 /// Returns the directory of the programs that `tests/kube/install` keeps; why there is none, otherwise.
 pub fn kept() -> Result<PathBuf, String> {
-    let install = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kube/install");
+    let install = super::checkout().join("tests/kube/install");
     let output = Command::new(&install).arg("--kept").output();
     let output = output.map_err(|error| format!("cannot run '{}': {error}", install.display()))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();

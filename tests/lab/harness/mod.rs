@@ -11,6 +11,8 @@
 // Each of its users needs another part of it.
 #![allow(dead_code, unused_macros, unused_imports)]
 
+// The demo and the standing lab are built without an etcd client.
+#[cfg(test)]
 pub mod audit;
 pub mod clients;
 pub mod cluster;
@@ -18,6 +20,7 @@ pub mod control;
 pub mod desk;
 mod disk;
 pub mod events;
+#[cfg(test)]
 pub mod figures;
 pub mod isolation;
 pub mod kube;
@@ -26,12 +29,14 @@ pub mod network;
 pub mod observer;
 pub mod packages;
 pub mod record;
+#[cfg(test)]
 pub mod registers;
 pub mod releases;
 pub mod runner;
 pub mod story;
 pub mod tree;
 pub mod wait;
+#[cfg(test)]
 pub mod writer;
 
 use desk::Desk;
@@ -46,6 +51,12 @@ pub fn go_first() {
     let thread = nix::unistd::gettid().to_string();
     // Where that is not allowed, what is measured is the worse for it, and no less true.
     let _ = Command::new("chrt").args(["--fifo", "--pid", "40", &thread]).output();
+}
+
+/// Returns the root of the checkout, whichever package this file is compiled in.
+pub fn checkout() -> &'static Path {
+    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
+    package.ancestors().find(|folder| folder.join("Cargo.lock").exists()).unwrap_or(package)
 }
 
 /// Returns how many masters there are: 3, or 5 where `make chaos` asks for them.
@@ -81,7 +92,7 @@ impl Lab {
 
     /// Returns an operating system tree without quorate, to be written to.
     pub fn bare_tree(&self, name: &str) -> anyhow::Result<PathBuf> {
-        tree::lay(&tree::place(&self.programs.lab_directory())?, &self.work, name)
+        tree::lay(&tree::ensure()?, &self.work, name)
     }
 
     /// Runs `quorate install` into a tree, however it ends.
@@ -109,7 +120,7 @@ impl runner::World for Lab {
     fn prepare(programs: &Programs) -> anyhow::Result<()> {
         match Packaged::asked() {
             Some(packaged) => packaged.tree(&programs.lab_directory()).map(drop),
-            None => tree::ensure(&programs.lab_directory()).map(drop),
+            None => tree::ensure().map(drop),
         }
     }
 
@@ -128,7 +139,7 @@ impl runner::World for Lab {
                 (image, String::new())
             }
             None => {
-                let tree = tree::place(&programs.lab_directory())?;
+                let tree = tree::ensure()?;
                 tree::install(&tree, &work, &programs.quorate(), &desk.trust())?
             }
         };
@@ -136,6 +147,7 @@ impl runner::World for Lab {
         Ok(Self { masters, desk, installed, api_servers: None, inside, image, work, programs })
     }
 
+    #[cfg(test)]
     fn audit(&mut self) -> anyhow::Result<runner::Audited> {
         Ok(runner::Audited { deeds: audit::judge(self)?, decisions: audit::decide_again(self)? })
     }

@@ -54,7 +54,7 @@ pub fn record(lab: &Lab, master: usize, case: &str, names: [usize; 3]) -> anyhow
 }
 
 fn place(case: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/status/cases").join(case)
+    super::checkout().join("tests/status/cases").join(case)
 }
 
 /// Returns the text with every master under its name and address in the case.

@@ -4,6 +4,9 @@ use super::wait;
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
+/// A wait that lasts longer prints what it is waiting for.
+const SLOW: Duration = Duration::from_secs(20);
+
 /// A teller.
 #[derive(Debug)]
 pub struct Story {
@@ -39,8 +42,10 @@ impl Story {
 
     /// Waits for something and says what was in the way meanwhile.
     pub fn wait<T>(&self, what: &str, limit: Duration, look: impl FnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
-        println!("  {} waiting: {what}", self.paint("33", "…"));
         let told = |after: Duration, reason: &str| {
+            if after < SLOW {
+                return;
+            }
             let reason = reason.lines().next().unwrap_or_default();
             println!("      {}", self.paint("2", &format!("{:>7}  {reason}", seconds(after))));
         };

@@ -5,42 +5,20 @@
 //! tree carries nothing of quorate; each lab lays an overlay over it and runs `quorate install` on that.
 
 use super::must;
-use anyhow::Context as _;
-use nix::fcntl::{Flock, FlockArg};
 use quorate::ident::Digest;
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Returns the tree of the current definition, built when it is not there yet. Two labs that start together build it
-/// once.
-pub fn ensure(lab_directory: &Path) -> anyhow::Result<PathBuf> {
-    fs::create_dir_all(lab_directory)?;
-    let tree = place(lab_directory)?;
-    let lock = File::create(lab_directory.join("lock"))?;
-    let _lock =
-        Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("cannot lock the cache")?;
-    if tree.exists() {
-        return Ok(tree);
-    }
-    let unfinished = tree.with_extension("building");
-    if unfinished.exists() {
-        fs::remove_dir_all(&unfinished)?;
-    }
-    must(Command::new(definition().join("build")).arg("--lab").arg(&unfinished))?;
-    fs::rename(unfinished.join("tree"), &tree)?;
-    fs::remove_dir_all(unfinished)?;
-    Ok(tree)
-}
-
-/// Returns where the tree of the current definition is, built or not.
-pub fn place(lab_directory: &Path) -> anyhow::Result<PathBuf> {
-    Ok(lab_directory.join(format!("tree-{}", defined()?.short())))
+/// Returns the tree of the current definition, built when it is not there yet.
+pub fn ensure() -> anyhow::Result<PathBuf> {
+    let printed = must(&mut Command::new(definition().join("lab-tree")))?;
+    Ok(String::from_utf8(printed.stdout)?.trim().into())
 }
 
 /// Returns where the image is defined.
 pub fn definition() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("image")
+    super::checkout().join("image")
 }
 
 /// Returns a digest over everything that the image is defined by. What its packages contain is not in it.
