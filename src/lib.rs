@@ -33,6 +33,8 @@ pub mod delivery;
 #[cfg(target_os = "linux")]
 pub mod etcd;
 #[cfg(target_os = "linux")]
+pub mod host;
+#[cfg(target_os = "linux")]
 pub mod http;
 #[cfg(target_os = "linux")]
 pub mod image;
@@ -44,6 +46,7 @@ pub mod pki;
 pub mod quorum;
 #[cfg(target_os = "linux")]
 pub mod reconcile;
+pub mod remote;
 #[cfg(target_os = "linux")]
 pub mod report;
 #[cfg(target_os = "linux")]

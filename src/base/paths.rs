@@ -187,6 +187,26 @@ paths! {
     boot_id: "proc/sys/kernel/random/boot_id",
     /// That an administrator has this host in maintenance; it outlasts reboots.
     maintenance: "var/lib/quorate/maintenance.json",
+    /// The last network that worked, which each boot starts with.
+    host_record: "var/lib/quorate/network.json",
+    /// The progress of `spec.host`; one writer, quorate-host.service.
+    host_report: "run/quorate/host.json",
+    /// Present while a network change is on trial.
+    network_trial: "run/quorate/network-trial",
+    /// Present while networkd has not reloaded the files below.
+    network_unfinished: "run/quorate/network-unfinished",
+    /// The volatile configuration of systemd-networkd.
+    networkd_settings: "run/systemd/network",
+    /// The DNS servers of the manifest.
+    resolved_settings: "run/systemd/resolved.conf.d/60-quorate.conf",
+    /// The NTP servers of the manifest.
+    timesyncd_settings: "run/systemd/timesyncd.conf.d/60-quorate.conf",
+    /// The SSH keys of the manifest; durable, so that they work even if quorate does not.
+    authorized_keys: "var/lib/quorate/ssh/root",
+    /// The public SSH host key of the BareOS image.
+    ssh_host_key: "var/lib/ssh/ssh_host_ed25519_key.pub",
+    /// The note that a seed volume carried cloud-init files.
+    ignored_seed_files: "run/quorate/ignored-seed-files",
     /// hostname(5): the static host name, where an administrator or the image gave one.
     hostname: "etc/hostname",
     /// SMBIOS serial number of the machine; readable by root only.

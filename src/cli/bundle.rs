@@ -19,11 +19,13 @@ use std::time::Duration;
 #[derive(Debug, clap::Args)]
 pub struct ReportArgs {
     /// File for the archive, '-' for standard output; a name with this host and the time by default
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "all")]
     output: Option<PathBuf>,
     /// Collect from the system below this directory; its units, journal and plan cannot be asked then
     #[arg(long, value_name = "DIRECTORY", default_value = "/")]
     root: PathBuf,
+    #[command(flatten)]
+    targets: super::forward::Targets,
 }
 
 /// Planning asks the other masters; a bundle is made when they do not answer.
@@ -34,6 +36,9 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// # Errors
 /// When the archive cannot be written. What cannot be collected is said in the archive.
 pub fn run(args: &ReportArgs) -> Result<Exit> {
+    if let Some(masters) = args.targets.masters()? {
+        return Ok(super::forward::report(&masters, args.output.as_deref()));
+    }
     let now = now();
     let mut entries = vec![Entry::new("version.txt", format!("quorate {}\n", env!("CARGO_PKG_VERSION")).as_bytes())];
     let paths = Paths::below(&args.root);
@@ -80,7 +85,10 @@ async fn plan(paths: &Paths) -> Entry {
 /// Returns `quorate-report-m1-20261122T200000Z.tar` in the directory one stands in.
 fn name(now: Timestamp) -> PathBuf {
     let host = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok());
-    let host = host.unwrap_or_else(|| "host".into());
+    file_name(host.as_deref().unwrap_or("host"), now)
+}
+
+pub(super) fn file_name(host: &str, now: Timestamp) -> PathBuf {
     let time = format!("{now:.0}").replace(['-', ':'], "");
     format!("quorate-report-{host}-{time}.tar").into()
 }

@@ -110,7 +110,7 @@ fn read(file: &Path) -> Result<Status> {
     foreign::json(&text).with_context(is_none)
 }
 
-fn print(before: &Manifest, after: &Manifest, effects: &[Effect]) {
+pub(super) fn print(before: &Manifest, after: &Manifest, effects: &[Effect]) {
     sayln!("cluster '{}', generation {} -> {}", after.name, before.generation, after.generation);
     if effects.is_empty() {
         sayln!("nothing changes for the cluster");

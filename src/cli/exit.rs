@@ -41,6 +41,13 @@ impl Exit {
         error.downcast_ref::<Exit>().copied().unwrap_or(Exit::Unexpected)
     }
 
+    /// Returns the meaning of the exit code of quorate on another host.
+    pub fn from_code(code: i32) -> Exit {
+        use Exit::*;
+        let known = [Fine, Usage, Refused, Pending, NotTrusted, Invalid, Reverted, Failed, Degraded, Down, Waiting];
+        known.into_iter().find(|exit| i32::from(exit.code()) == code).unwrap_or(Unexpected)
+    }
+
     /// Returns the number the shell sees.
     pub fn code(self) -> u8 {
         match self {

@@ -3,9 +3,8 @@
 //! The topics are plain text files beside this one, so that whoever corrects one needs no Rust; `quorate man` makes
 //! manual pages of the same texts.
 
-use super::{Cli, Exit};
+use super::Exit;
 use anyhow::{Context, Result, anyhow};
-use clap::CommandFactory;
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use quorate_base::{say, sayln};
 use std::ffi::OsStr;
@@ -62,7 +61,7 @@ pub const TOPICS: [Topic; 4] = [
 /// # Errors
 /// [`Exit::Usage`] when there is no such verb or topic.
 pub fn run(args: &HelpArgs) -> Result<Exit> {
-    let mut command = Cli::command();
+    let mut command = super::groups::command();
     let Some(about) = &args.about else {
         super::shown(&command.render_help());
         sayln!("\nTopics ('quorate help TOPIC'):");
@@ -134,6 +133,8 @@ fn wrapped(paragraph: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::Cli;
+    use clap::CommandFactory;
 
     #[test]
     fn no_line_of_a_topic_is_broader_than_a_page() {

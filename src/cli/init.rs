@@ -1,10 +1,14 @@
 //! `quorate init --masters 3`: a commented starter manifest on stdout, valid as it is.
 //!
-//! Its addresses and host names are examples to be replaced; the cluster id is drawn anew each time, because two
+//! Without `--master`, its addresses and host names are examples to be replaced;
+//! the cluster id is drawn anew each time, because two
 //! clusters with one id would accept each other's manifests.
 
-use super::Exit;
+mod site;
+
+use super::{Exit, report};
 use crate::ident::{Digest, Generation};
+use crate::manifest::parse::parse;
 use crate::pki::bundle::fingerprint;
 use crate::pki::ca_directory::CaDirectory;
 use crate::quorum::Environment;
@@ -29,6 +33,8 @@ pub struct InitArgs {
     /// Directory of the cluster CA; when it is there already, the manifest pins it
     #[arg(long, value_name = "DIR", default_value = "pki")]
     dir: PathBuf,
+    #[command(flatten)]
+    site: site::Site,
 }
 
 /// Prints the starter manifest.
@@ -38,10 +44,11 @@ pub struct InitArgs {
 pub fn run(args: &InitArgs) -> Result<Exit> {
     let name: crate::ident::ClusterName = args.name.parse().context(Exit::Usage)?;
     let environment = if args.test { Environment::Test } else { Environment::Production };
+    let masters = if args.site.master.is_empty() { args.masters } else { args.site.master.len() };
     if let Ruling::Refused { why, instead } =
-        policy::judge(args.masters, environment, Generation(1), &Acknowledgements::default())
+        policy::judge(masters, environment, Generation(1), &Acknowledgements::default())
     {
-        let in_a_test = policy::judge(args.masters, Environment::Test, Generation(1), &Acknowledgements::default());
+        let in_a_test = policy::judge(masters, Environment::Test, Generation(1), &Acknowledgements::default());
         let instead = match in_a_test {
             Ruling::Refused { .. } => instead,
             _ => "start with 3 masters, or for a trial with '--test'".to_owned(),
@@ -50,7 +57,11 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
     }
     let authority = std::fs::read_to_string(CaDirectory::at(&args.dir).ca()).ok();
     let ca = authority.as_deref().map(fingerprint).transpose()?;
-    say!("{}", starter(name.as_str(), args.masters, environment, ca, &random_uuid()?, &now()));
+    let text = starter(name.as_str(), masters, args.site.spec()?, environment, ca, &random_uuid()?, &now());
+    if let Err(findings) = parse("the manifest of these flags", text.as_bytes()) {
+        return Ok(report::refuse(&findings, false));
+    }
+    say!("{text}");
     Ok(Exit::Fine)
 }
 
@@ -58,6 +69,7 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
 fn starter(
     name: &str,
     masters: usize,
+    site: Option<String>,
     environment: Environment,
     ca: Option<Digest>,
     cluster_id: &str,
@@ -67,9 +79,10 @@ fn starter(
         Environment::Production => "production",
         Environment::Test => "test",
     };
+    let first = if site.is_some() { "Next" } else { "Replace the example addresses and names, then" };
     let mut text = format!(
         "\
-# The manifest of one cluster. Replace the example addresses and names, then:
+# The manifest of one cluster. {first}:
 #   quorate pki init          # makes the cluster CA and pins it here
 #   quorate check manifest.yaml
 #   quorate sign manifest.yaml --key ~/.ssh/id_ed25519
@@ -83,11 +96,23 @@ metadata:
   issuedAt: {issued_at}
 spec:
   environment: {environment}
-  vip:
+"
+    );
+    let pin = ca
+        .map(|ca| format!("  pki: {{ ca: \"sha256:{ca}\" }}   # bundles of another CA are refused\n"))
+        .unwrap_or_default();
+    let vrrp = "  vrrp:\n    advertiseInterval: 100ms   # the VIP moves within about three of these\n";
+    if let Some(site) = site {
+        return format!(
+            "{text}{site}{pin}{vrrp}  etcd:   # 'quorate next' writes the cluster's id here\n    phase: genesis\n"
+        );
+    }
+    text.push_str(
+        "  vip:
     addresses: [10.20.0.100]   # unused, in the masters' subnet; IPv4, IPv6, or one of each
     interface: eth0            # kernel name, alternative name or MAC address
   masters:                     # order = preference for the VIP
-"
+",
     );
     for number in 1..=masters {
         let _ = writeln!(
@@ -96,13 +121,9 @@ spec:
             10 + number
         );
     }
-    if let Some(ca) = ca {
-        let _ = writeln!(text, "  pki: {{ ca: \"sha256:{ca}\" }}   # bundles of another CA are refused");
-    }
+    text.extend([&pin, vrrp]);
     text.push_str(
-        "  vrrp:
-    advertiseInterval: 100ms   # the VIP moves within about three of these
-  health:                      # a master whose own API server fails gives way to a healthy one
+        "  health:                      # a master whose own API server fails gives way to a healthy one
     - { https: \"https://127.0.0.1:6443/livez\", interval: 1s, fall: 3, rise: 2 }
   etcd:
     phase: genesis             # once formed, sign what 'quorate status' shows: formed: { clusterId: … }
@@ -132,7 +153,6 @@ fn now() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::parse::parse;
 
     #[test]
     fn a_starter_manifest_is_valid_as_it_is() {
@@ -140,7 +160,8 @@ mod tests {
             [(3, Environment::Production), (5, Environment::Production), (1, Environment::Test), (2, Environment::Test)]
         {
             for ca in [None, Some(Digest::of(b"ca"))] {
-                let text = starter("trial", masters, environment, ca, &random_uuid().unwrap(), "2026-11-22T20:00:00Z");
+                let text =
+                    starter("trial", masters, None, environment, ca, &random_uuid().unwrap(), "2026-11-22T20:00:00Z");
                 let parsed = parse("manifest.yaml", text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}"));
                 assert_eq!((parsed.manifest.masters.len(), parsed.manifest.ca), (masters, ca));
             }

@@ -97,7 +97,8 @@ pub fn run(args: &InstallArgs) -> anyhow::Result<Exit> {
         sayln!("{}", serde_json::to_string_pretty(&reports)?);
     } else {
         sayln!("{}", summary(&reports));
-        needs.notes.iter().for_each(|note| sayln!("note: {}", foreign::sentence(note)));
+        let server = if args.check { tree.server_notes() } else { Vec::new() };
+        needs.notes.iter().chain(&server).for_each(|note| sayln!("note: {}", foreign::sentence(note)));
     }
     let different = reports.iter().any(|report| report.found != EntryState::Same);
     Ok(if args.check && different { Exit::Pending } else { Exit::Fine })

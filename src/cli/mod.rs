@@ -4,6 +4,7 @@
 //! `--json` for programs) and returns how it ended; an error travels up to `main`, the only place that prints an
 //! error chain and the only place that exits. `anyhow` is used here and nowhere below.
 
+mod apply;
 #[cfg(target_os = "linux")]
 mod at_boot;
 #[cfg(target_os = "linux")]
@@ -11,18 +12,26 @@ pub mod backup;
 #[cfg(target_os = "linux")]
 pub mod bundle;
 pub mod check;
+mod cluster;
 #[cfg(target_os = "linux")]
 pub mod collect;
 mod colour;
 pub mod completions;
 #[cfg(target_os = "linux")]
+mod configure;
+#[cfg(target_os = "linux")]
 mod confirm;
+#[cfg(target_os = "linux")]
+mod console;
 pub mod diff;
 #[cfg(target_os = "linux")]
 pub mod enrol;
 #[cfg(target_os = "linux")]
 pub mod etcd;
 mod exit;
+#[cfg(target_os = "linux")]
+mod forward;
+mod groups;
 pub mod help;
 #[cfg(target_os = "linux")]
 pub mod image;
@@ -36,16 +45,21 @@ pub mod maintenance;
 pub mod man;
 #[cfg(target_os = "linux")]
 mod narrate;
+mod next;
 pub mod pki;
 #[cfg(target_os = "linux")]
 pub mod plan;
 #[cfg(target_os = "linux")]
 pub mod reboot;
 #[cfg(target_os = "linux")]
+mod receive;
+#[cfg(target_os = "linux")]
 pub mod reconcile;
 mod report;
 pub mod schema;
+mod seed;
 pub mod sign;
+mod signed;
 #[cfg(target_os = "linux")]
 pub mod status;
 #[cfg(target_os = "linux")]
@@ -63,8 +77,7 @@ mod wrap;
 pub use exit::Exit;
 
 use crate::out;
-use clap::{Parser, Subcommand};
-#[cfg(target_os = "linux")]
+use clap::{FromArgMatches, Parser, Subcommand};
 use std::time::Duration;
 
 /// Keeps every master of a BareOS cluster as one signed manifest describes it, and refuses what could cost the quorum.
@@ -84,12 +97,26 @@ pub struct Cli {
 /// The verbs of quorate.
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Print a commented starter manifest
+    /// Print the manifest of a new cluster
     Init(init::InitArgs),
     /// Check a manifest: format, meaning, quorum policy; offline
     Check(check::CheckArgs),
     /// Tell what a new manifest will do to the cluster, in which order, and what it risks
     Diff(diff::DiffArgs),
+    /// Write each master's seed volume, or its cloud-init user-data
+    Seed(seed::SeedArgs),
+    /// Turn the manifest into the next generation, with the id of the running etcd cluster
+    Next(next::NextArgs),
+    /// Deliver a signed manifest to all masters over SSH, and wait until they have converged
+    Apply(apply::ApplyArgs),
+    #[cfg(target_os = "linux")]
+    /// Take a delivery of 'quorate apply' from standard input
+    #[command(hide = true)]
+    Receive(receive::ReceiveArgs),
+    #[cfg(target_os = "linux")]
+    /// Apply spec.host (quorate-host.service)
+    #[command(hide = true)]
+    Configure,
     /// Print the JSON Schema of a manifest, a plan or a status
     Schema(schema::SchemaArgs),
     #[cfg(target_os = "linux")]
@@ -159,7 +186,7 @@ pub enum Verb {
 /// # Errors
 /// As [`Cli::run`]. What is wrong with the command line is printed here, and is an answer.
 pub fn run() -> anyhow::Result<Exit> {
-    match Cli::try_parse() {
+    match groups::command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli.run(),
         // Help and version are answers like any other: they go where answers go.
         Err(answer) if !answer.use_stderr() => {
@@ -201,6 +228,13 @@ impl Cli {
             Verb::Init(args) => init::run(&args),
             Verb::Check(args) => check::run(&args),
             Verb::Diff(args) => diff::run(&args),
+            Verb::Seed(args) => seed::run(&args),
+            Verb::Next(args) => next::run(&args),
+            Verb::Apply(args) => apply::run(&args),
+            #[cfg(target_os = "linux")]
+            Verb::Receive(args) => receive::run(&args),
+            #[cfg(target_os = "linux")]
+            Verb::Configure => configure::run(),
             Verb::Schema(args) => schema::run(&args),
             #[cfg(target_os = "linux")]
             Verb::Install(args) => install::run(&args),
@@ -243,7 +277,6 @@ impl Cli {
     }
 }
 
-#[cfg(target_os = "linux")]
 /// Returns a span of time as people write it: `90s`, `10m`.
 fn duration(text: &str) -> Result<Duration, String> {
     let span: jiff::SignedDuration =

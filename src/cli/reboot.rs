@@ -21,7 +21,7 @@ pub struct RebootArgs {
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
     wait: Duration,
     /// Go without the turn and past what holds a reboot back, at once; may cost the quorum
-    #[arg(long, conflicts_with_all = ["wait", "reason"])]
+    #[arg(long, conflicts_with_all = ["wait", "reason", "all"])]
     force: bool,
     /// Reason, in words that the others see
     #[arg(long, value_name = "TEXT", default_value = "")]
@@ -29,6 +29,8 @@ pub struct RebootArgs {
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
     root: PathBuf,
+    #[command(flatten)]
+    targets: super::forward::Targets,
 }
 
 const EXIT_CODES: &str =
@@ -39,6 +41,12 @@ const EXIT_CODES: &str =
 /// # Errors
 /// This host is no master, or systemd refuses; then the turn is given back.
 pub fn run(args: &RebootArgs) -> Result<Exit> {
+    if let Some(masters) = args.targets.masters()? {
+        let (wait, reason) = (format!("--wait={}s", args.wait.as_secs()), format!("--reason={}", args.reason));
+        let command: &[&str] =
+            if args.force { &["quorate", "reboot", "--force"] } else { &["quorate", "reboot", &wait, &reason] };
+        return super::forward::reboot(&masters, command, args.wait);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     runtime.block_on(async {
         if args.force {

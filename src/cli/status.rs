@@ -42,14 +42,19 @@ pub struct StatusArgs {
     #[arg(long, conflicts_with_all = ["watch", "html"])]
     json: bool,
     /// Stay, redraw every second, and tell what changes
-    #[arg(long, conflicts_with = "html")]
+    #[arg(long, conflicts_with_all = ["html", "remote"])]
     watch: bool,
+    /// With --watch, also show what identifies this host: MAC addresses, UUID, key fingerprints
+    #[arg(long, requires = "watch")]
+    console: bool,
     /// Write one self-contained page, to be attached to an incident
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "remote")]
     html: Option<PathBuf>,
     /// Read the status of the system below this directory
     #[arg(long, value_name = "DIRECTORY", default_value = "/")]
     root: PathBuf,
+    #[command(flatten)]
+    targets: super::forward::Targets,
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 fine, 4 converging, 75 waiting, 9 degraded, 3 refused, 8 a step failed, \
@@ -60,10 +65,13 @@ const EXIT_CODES: &str = "Exit codes: 0 fine, 4 converging, 75 waiting, 9 degrad
 /// # Errors
 /// No document, one that cannot be read, or a page that cannot be written.
 pub fn run(args: &StatusArgs) -> Result<Exit> {
+    if let Some(masters) = args.targets.masters()? {
+        return super::forward::status(&masters, args.json);
+    }
     let paths = Paths::below(&args.root);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     if args.watch {
-        return runtime.block_on(watch::run(&paths));
+        return runtime.block_on(watch::run(&paths, args.console));
     }
     let status = runtime.block_on(seen_now(&paths))?;
     let now = now();
@@ -90,7 +98,8 @@ pub(super) async fn as_json(paths: &Paths) -> Result<Value> {
 /// # Errors
 /// As [`read`].
 pub async fn seen_now(paths: &Paths) -> Result<Status> {
-    let status = read(&paths.status())?;
+    let mut status = read(&paths.status())?;
+    status.host_settings = crate::host::store::report(paths).or(status.host_settings);
     let here = *paths == Paths::below(Path::new("/"));
     let vrrp = observe::state(&paths.vrrpd_state());
     // The system below another directory need not run: only a daemon that writes there is alive.

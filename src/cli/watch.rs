@@ -23,6 +23,10 @@ use tokio::sync::mpsc::Receiver;
 
 /// The pause between two readings of the document: as often as its ages change.
 const PERIOD: Duration = Duration::from_secs(1);
+/// The same on a console, which is drawn for as long as the host runs.
+const CONSOLE_PERIOD: Duration = Duration::from_secs(5);
+/// A serial console repeats its page after so many periods, for whoever has just connected.
+const REPEAT_AFTER: u32 = 12;
 /// The number of changes that stay on the screen.
 const CHANGES_KEPT: usize = 8;
 
@@ -37,9 +41,11 @@ enum Next {
 ///
 /// # Errors
 /// A terminal that went away, or a process without signals.
-pub async fn run(paths: &Paths) -> Result<Exit> {
+pub async fn run(paths: &Paths, console: bool) -> Result<Exit> {
     let mut signals = Signals::listen().context("cannot wait for signals")?;
-    let mut period = tokio::time::interval(PERIOD);
+    let mut period = tokio::time::interval(if console { CONSOLE_PERIOD } else { PERIOD });
+    period.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut unchanged = 0;
     let mut terminal = colour::drawable(&io::stdout()).then(Terminal::take).transpose()?;
     let mut keys = terminal.as_ref().filter(|terminal| terminal.hears_keys()).map(|_| terminal::keys());
     let mut view = View::default();
@@ -62,12 +68,22 @@ pub async fn run(paths: &Paths) -> Result<Exit> {
         let now = now();
         let first = view.is_new();
         let news = view.see(seen_now(paths).await.map_err(|error| format!("{error:#}")), now);
+        if console {
+            let header = super::console::header(paths).await;
+            unchanged = if news.is_empty() && header == view.header { (unchanged + 1) % REPEAT_AFTER } else { 0 };
+            view.header = header;
+        }
         let mut out = io::stdout().lock();
         let written = match &terminal {
             Some(terminal) => {
-                let ends = if terminal.hears_keys() { "q ends" } else { "Ctrl-C ends" };
+                let ends = match (console, terminal.hears_keys()) {
+                    (true, _) => "every 5 s; log in by SSH",
+                    (_, true) => "every second; q ends",
+                    (_, false) => "every second; Ctrl-C ends",
+                };
                 out.write_all(frame(&view, now, size(), paint(), ends).as_bytes())
             }
+            None if console && unchanged == 0 => write!(out, "\n--- {now:.0}\n{}", view.screen(now, Paint::Plain)),
             None if first => write!(out, "{}", view.screen(now, Paint::Plain)),
             None => news.iter().try_for_each(|line| writeln!(out, "{now:.0}  {line}")),
         };
@@ -126,6 +142,8 @@ impl Signals {
 /// The picture so far.
 #[derive(Debug, Default)]
 struct View {
+    /// The lines above the status, on a console.
+    header: String,
     /// The last document, with the time at which it was read.
     last: Option<(Status, Timestamp)>,
     /// The reason why there is none just now.
@@ -179,7 +197,7 @@ impl View {
     fn drawn(&self, paint: Paint, draw: impl Fn(&Status) -> String) -> String {
         let fault = self.fault.as_ref().map(|fault| format!("{}  {fault}\n\n", paint.tone(Tone::Bad, "unreadable")));
         let screen = self.last.as_ref().map(|(status, _)| draw(status));
-        fault.unwrap_or_default() + &screen.unwrap_or_default()
+        self.header.clone() + &fault.unwrap_or_default() + &screen.unwrap_or_default()
     }
 }
 
@@ -189,10 +207,14 @@ type Size = (usize, usize);
 /// Returns one frame: the screen above, the changes below; what does not fit is cut at the end of the screen, and said.
 fn frame(view: &View, now: Timestamp, (columns, rows): Size, paint: Paint, ends: &str) -> String {
     let mut below = vec![String::new()];
+    // A console has 25 rows, and its header needs those of the changes.
     below.extend(
-        view.changes.iter().map(|(at, line)| format!("{}  {line}", paint.tone(Tone::Faint, &format!("{at:.0}")))),
+        view.changes
+            .iter()
+            .filter(|_| view.header.is_empty())
+            .map(|(at, line)| format!("{}  {line}", paint.tone(Tone::Faint, &format!("{at:.0}")))),
     );
-    below.push(paint.tone(Tone::Faint, &format!("every second; {ends}")));
+    below.push(paint.tone(Tone::Faint, ends));
     below.truncate(rows);
     let room = rows - below.len();
     let lines = |screen: &str| -> Vec<String> { wrapped(screen, columns.max(1)).lines().map(str::to_owned).collect() };
@@ -274,13 +296,13 @@ mod tests {
         view.see(Ok(document("quorum-lost")), at(1));
         view.see(Ok(document("active-master-dead")), at(2));
         for (columns, rows) in [(80, 24), (20, 6), (200, 100), (1, 1), (40, 0)] {
-            let frame = frame(&view, at(2), (columns, rows), Paint::Colour, "q ends");
+            let frame = frame(&view, at(2), (columns, rows), Paint::Colour, "every second; q ends");
             assert!(frame.lines().count() <= rows.max(1), "{columns}×{rows}");
             assert!(rows < 24 || frame.contains("→"), "{columns}×{rows}: {frame}");
         }
-        let frame = frame(&view, at(2), (80, 24), Paint::Plain, "q ends");
+        let frame = frame(&view, at(2), (80, 24), Paint::Plain, "every second; q ends");
         assert!(frame.contains("  do   "), "the remedy is on a small screen too: {frame}");
-        let low = super::frame(&view, at(2), (80, 12), Paint::Plain, "q ends");
+        let low = super::frame(&view, at(2), (80, 12), Paint::Plain, "every second; q ends");
         assert!(low.contains("more lines"), "what is hidden is said: {low}");
     }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The units as they land in `/usr/lib/systemd/system`.
-const UNITS: [(&str, &str); 24] = [
+const UNITS: [(&str, &str); 25] = [
     ("quorate-firstboot.service", include_str!("../../units/quorate-firstboot.service")),
     ("quorate-fallback.service", include_str!("../../units/quorate-fallback.service")),
     ("quorate-reconcile.service", include_str!("../../units/quorate-reconcile.service")),
@@ -30,6 +30,7 @@ const UNITS: [(&str, &str); 24] = [
     ("quorate-data-watch.path", include_str!("../../units/quorate-data-watch.path")),
     ("quorate-data-watch.service", include_str!("../../units/quorate-data-watch.service")),
     ("quorate-volume.service", include_str!("../../units/quorate-volume.service")),
+    ("quorate-host.service", include_str!("../../units/quorate-host.service")),
     ("quorate-fetch.service", include_str!("../../units/quorate-fetch.service")),
     ("quorate-fetch.timer", include_str!("../../units/quorate-fetch.timer")),
     ("quorate-backup.service", include_str!("../../units/quorate-backup.service")),
@@ -267,7 +268,7 @@ mod tests {
     fn what_may_not_write_the_system_may_not_write_run_either() {
         let units = UNITS.iter().map(|(_, text)| *text).chain([RECONCILE_SANDBOX]);
         let strict: Vec<_> = units.filter(|unit| unit.lines().any(|line| line.starts_with("ProtectSystem="))).collect();
-        assert_eq!(strict.len(), 9, "every unit that runs a program, those of reconcile by their drop-in");
+        assert_eq!(strict.len(), 11, "every unit that runs a program, those of reconcile by their drop-in");
         for unit in strict {
             assert!(unit.lines().any(|line| line == "ReadOnlyPaths=/run"), "{unit}");
         }
@@ -304,6 +305,7 @@ mod tests {
                 "etc/systemd/system/paths.target.wants/quorate-reconcile.path",
                 "etc/systemd/system/sockets.target.wants/quorate-varlink.socket",
                 "etc/systemd/system/multi-user.target.wants/quorate-volume.service",
+                "etc/systemd/system/multi-user.target.wants/quorate-host.service",
                 "etc/systemd/system/multi-user.target.wants/quorate-fetch.service",
                 "etc/systemd/system/timers.target.wants/quorate-fetch.timer",
                 "etc/systemd/system/timers.target.wants/quorate-backup.timer",

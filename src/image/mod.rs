@@ -11,6 +11,7 @@ pub mod elf;
 pub mod install;
 pub mod layout;
 pub mod needs;
+pub mod server;
 
 use std::fmt;
 use std::path::PathBuf;

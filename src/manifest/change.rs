@@ -5,6 +5,7 @@
 
 mod authorities;
 mod backup;
+mod host;
 mod image;
 mod members;
 mod router;
@@ -34,6 +35,7 @@ pub fn effects(before: &Manifest, after: &Manifest) -> Vec<Effect> {
     paperwork(before, after, &mut effects);
     certificates(before, after, &mut effects);
     api(before, after, &mut effects);
+    host::effects(before, after, &mut effects);
     router::effects(before, after, &mut effects);
     members::effects(before, after, &mut effects);
     settings::effects(before, after, &mut effects);

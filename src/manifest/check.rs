@@ -9,6 +9,7 @@ mod advice;
 mod api;
 mod authority;
 mod backup;
+mod host;
 mod image;
 mod masters;
 mod names;
@@ -51,6 +52,7 @@ pub(super) fn document(document: &Document, unread: &[Finding]) -> Vec<Finding> 
     }
     masters::masters(spec, &mut found);
     address::networks(spec, &mut found);
+    host::host(spec, &mut found);
     router::vrrp(spec, &mut found);
     names::masters(spec, &mut found);
     probe::probes(spec, &mut found);

@@ -6,6 +6,7 @@
 //! v1 only ever gains optional keys: a manifest that was valid stays valid and keeps its meaning.
 
 mod backup;
+pub mod host;
 
 pub use backup::{Backup, BackupTarget, Bucket, KeepBackups, KeepBounds};
 
@@ -68,6 +69,10 @@ object! {
         "vip" vip: Vip = required("clients reach the API server by it"),
         /// The masters, in order of preference for the VIP.
         "masters" masters: Vec<Written<Master>> = required("they are the cluster"),
+        /// The masters' host name, network, DNS and NTP servers, and SSH keys.
+        "host" host: host::Host = default("quorate leaves these settings alone"),
+        /// True when masters fetch newer signed manifests and trust files from each other.
+        "peerSync" peer_sync: bool = default("false"),
         /// The virtual router.
         "vrrp" vrrp: Vrrp = default("the defaults of its fields"),
         /// Probes of this master's own services; a failing one lowers its claim to the VIP.
@@ -97,7 +102,8 @@ object! {
     Vip, "'vip'" {
         /// One IPv4 address, one IPv6 address, or one of each.
         "addresses" addresses: Vec<Written<IpAddr>> = required("clients reach the API server by it"),
-        /// The link that carries it on every master: kernel name, alternative name or MAC address.
+        /// The link that carries it on every master: kernel name, alternative name, MAC address, or 'auto' for the
+        /// link with the master's own address.
         "interface" interface: LinkLabel = required("quorate never guesses a network interface"),
     }
 }
@@ -113,6 +119,8 @@ object! {
         "identity" identity: Identity = required("a host has to know which master it is"),
         /// The link that carries the VIP on this master.
         "interface" interface: LinkLabel = default("'vip.interface'"),
+        /// The settings of 'spec.host' that differ on this master.
+        "host" host: host::MasterHost = default("the defaults of its fields"),
     }
 }
 

@@ -14,10 +14,12 @@ pub mod dates;
 pub mod document;
 pub mod earlier;
 pub mod former;
+pub mod host;
 pub mod identity;
 pub mod image;
 #[cfg(target_os = "linux")]
 pub mod intake;
+pub mod next;
 pub mod parse;
 pub mod refusal;
 pub mod scalar;
@@ -84,6 +86,10 @@ pub struct Manifest {
     pub vip: Vip,
     /// `spec.masters`, in order of preference for the VIP.
     pub masters: Vec<Master>,
+    /// `spec.host`.
+    pub host: Option<host::Host>,
+    /// `spec.peerSync`: masters fetch newer generations from each other.
+    pub peer_sync: bool,
     /// `spec.vrrp`.
     pub vrrp: Vrrp,
     /// `spec.health`; where it is not written and `spec.api` is, the probe of that API server.

@@ -145,6 +145,7 @@ fn empty() -> Finding {
 fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
     let metadata = document.metadata?.value;
     let spec = document.spec?.value;
+    let host = super::host::Host::of(&spec);
     let vip = spec.vip?.value;
     let formed = spec.etcd.as_ref().and_then(|written| written.value.formed.as_ref());
     let follows = formed.and_then(|formed| formed.value.follows.as_ref()).map(|written| written.value.0);
@@ -193,6 +194,8 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
             interface: vip.interface?.value,
         },
         masters: masters?,
+        host,
+        peer_sync: spec.peer_sync.is_some_and(|written| written.value),
         vrrp: vrrp(spec.vrrp.map(|written| written.value), &cluster_id)?,
         health: probes?,
         api,

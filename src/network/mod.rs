@@ -1,6 +1,6 @@
 //! The network as quorate needs it: one link that can carry the VIP, and this master's own address.
 //!
-//! quorate does not configure links: the image's network service does. This part finds the link that the
+//! The host's network service configures links, by its own files or those of `host`. This part finds the link that the
 //! manifest's label means, and says why it cannot carry the VIP. It never adds or removes an address; the VIP
 //! has one writer, `quorate-vrrpd`.
 
@@ -75,6 +75,11 @@ pub enum Carrier {
 }
 
 impl Link {
+    /// Returns whether `address` is one of its own.
+    pub fn holds(&self, address: IpAddr) -> bool {
+        self.addresses.iter().any(|net| net.addr() == address)
+    }
+
     /// Returns whether `label` means this link: its name, an alternative name, or its MAC address.
     pub fn answers_to(&self, label: &LinkLabel) -> bool {
         let label = label.as_str();

@@ -1,6 +1,7 @@
 //! The choice of the link that carries the VIP, or every reason why none can.
 
 use super::{Carrier, Desired, Link, Observed};
+use crate::manifest::host::AUTO_INTERFACE;
 use crate::plan::{Blocked, Hold, Part};
 use ipnet::IpNet;
 use std::net::IpAddr;
@@ -46,6 +47,9 @@ fn named<'a>(desired: &Desired, links: &'a [Link]) -> Result<&'a Link, Blocked> 
     let matching: Vec<&Link> = links.iter().filter(|link| link.answers_to(&desired.label)).collect();
     match matching.as_slice() {
         [link] => Ok(link),
+        [] if desired.label.as_str() == AUTO_INTERFACE => {
+            links.iter().find(|link| link.holds(desired.address)).ok_or_else(|| missing_address(desired, links))
+        }
         [] => Err(obstacle(
             Hold::Refused,
             &format!("interface '{}' does not exist here", desired.label),
@@ -82,15 +86,16 @@ fn passes_frames(link: &Link) -> Option<Blocked> {
 
 /// etcd binds to this address and peers connect to it: a host without it is not this master, or not ready.
 fn holds_own_address(desired: &Desired, links: &[Link]) -> Option<Blocked> {
-    let held = links.iter().flat_map(|link| &link.addresses).any(|net| net.addr() == desired.address);
-    (!held).then(|| {
-        obstacle(
-            Hold::Waiting,
-            "this master's address is missing",
-            format!("no link holds this master's address {}; there are: {}", desired.address, listed(links)),
-            "the network service setting it, or a manifest with this master's real address",
-        )
-    })
+    (!links.iter().any(|link| link.holds(desired.address))).then(|| missing_address(desired, links))
+}
+
+fn missing_address(desired: &Desired, links: &[Link]) -> Blocked {
+    obstacle(
+        Hold::Waiting,
+        "this master's address is missing",
+        format!("no link holds this master's address {}; there are: {}", desired.address, listed(links)),
+        "the network service setting it, or a manifest with this master's real address",
+    )
 }
 
 fn has_base_address(link: &Link, vip: IpAddr) -> Option<Blocked> {

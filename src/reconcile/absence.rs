@@ -209,7 +209,7 @@ impl Absence {
     }
 
     /// Judges under the lock on the member list and takes the turn in one transaction; or why not.
-    async fn take(
+    pub(super) async fn take(
         &self,
         purpose: Purpose,
         reason: &str,

@@ -54,7 +54,7 @@ impl Account<'_> {
         failed.splice(0..0, self.failed.iter().cloned());
         // The drop could not be read: however well the rest goes, this host is not what the manifest asks for.
         let phase = if self.failed.is_empty() || phase == Phase::Converging { phase } else { Phase::Failed };
-        let status = foreign::document(compose(Known {
+        let mut status = foreign::document(compose(Known {
             at: now(),
             phase,
             refused_drops: &self.refused_drops,
@@ -68,6 +68,7 @@ impl Account<'_> {
             failed,
             backup: take::state(self.paths),
         }));
+        status.host_settings = crate::host::store::report(self.paths);
         // A status is a tree of strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(&status).unwrap_or_default();
         durable::replace(&self.paths.status(), text.as_bytes(), MODE, None)?;

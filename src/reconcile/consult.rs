@@ -1,4 +1,5 @@
-//! The manifests that the other masters accepted, fetched by a host that has accepted nothing yet.
+//! The manifests that the other masters accepted, fetched by a host that has accepted nothing yet, and
+//! with `spec.peerSync` by every run.
 //!
 //! A host that is installed anew remembers no generation and no key that was taken away; the others do. Their documents
 //! are laid beside what was dropped, with their signatures, before the first manifest is judged. When no master answers
@@ -7,9 +8,9 @@
 use super::observe;
 use crate::etcd::service::material::Material;
 use crate::etcd::survey;
-use crate::ident::NodeName;
+use crate::ident::{Digest, NodeName};
 use crate::manifest::intake::{Mode, intake};
-use crate::manifest::source::collected::{Collection, Slot};
+use crate::manifest::source::collected::{self, Collection, Slot};
 use crate::manifest::source::{DROPPED_MANIFEST, DROPPED_TRUST};
 use crate::paths::Paths;
 use crate::pki;
@@ -19,10 +20,11 @@ use crate::trust::store;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tokio::time::timeout;
 
 /// The time that the others have for an answer, with all their connections.
 const PATIENCE: Duration = Duration::from_secs(4);
+/// The same for a regular run, which a dead master must not hold up for long.
+const SYNC_PATIENCE: Duration = Duration::from_secs(2);
 /// More trust files than this are not taken from one master in one boot.
 const MOST_TRUST_FILES: usize = 64;
 
@@ -52,9 +54,42 @@ pub(super) async fn consult(paths: &Paths, clock: Clock) {
         return;
     }
     let Some((desired, material)) = first(paths, clock).await else { return };
-    if let Ok(answers) = timeout(PATIENCE, survey::signed(&desired.etcd(), &material)).await {
+    let _kept = keep(paths, survey::signed(&desired.etcd(), &material, PATIENCE).await);
+}
+
+/// Fetches what the other masters have accepted and this one has not, if the manifest says so. The copies are new
+/// input to the run, which verifies them like any drop.
+pub(super) async fn sync(desired: &super::Desired) {
+    if !desired.manifest().peer_sync {
+        return;
+    }
+    let paths = desired.paths();
+    let Ok(material) = crate::etcd::observe::read_material(paths) else { return };
+    let mut answers = survey::signed(&desired.etcd(), &material, SYNC_PATIENCE).await;
+    if answers.is_empty() {
+        return;
+    }
+    let own = papers(paths);
+    answers.retain(|name, text| {
+        desired.manifest().master(name).is_some() && Some(&*text) != own.as_ref() && has_news(paths, text)
+    });
+    // A copy that was refused would otherwise be reported until the next boot.
+    let outdated = |slot: &Slot| matches!(slot, Slot::Master(name, _) if !answers.contains_key(name));
+    for copy in collected::look(paths).0.iter().filter(|copy| outdated(&copy.slot)) {
+        let _removed = std::fs::remove_dir_all(&copy.directory);
+    }
+    if !answers.is_empty() {
         let _kept = keep(paths, answers);
     }
+}
+
+/// Returns whether a master's papers hold a manifest or a trust file that this host has never accepted.
+fn has_news(paths: &Paths, text: &[u8]) -> bool {
+    let Ok(papers) = serde_json::from_slice::<Papers>(text) else { return false };
+    let (manifests, trust) =
+        (store::accepted(paths).unwrap_or_default(), host::accepted_trust(paths).unwrap_or_default());
+    let digest = Digest::of(papers.manifest.content.as_bytes());
+    manifests.iter().all(|known| known.digest != digest) || papers.trust.iter().any(|paper| !trust.contains(paper))
 }
 
 /// Returns whom to ask and with which key: what the first manifest and the first bundle would make of this host.

@@ -34,7 +34,7 @@ const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// The pause between two looks of a long step for something dropped meanwhile.
 const LOOK_FOR_INPUT: Duration = Duration::from_secs(1);
 /// The unit that a run is to systemd.
-const RUN_UNIT: &str = "quorate-reconcile.service";
+pub(super) const RUN_UNIT: &str = "quorate-reconcile.service";
 /// A try does not wait for etcd: the VIP does not either.
 const TRIAL_TOLD_WITHIN: Duration = Duration::from_secs(2);
 /// The user that quorate-etcd.service runs as (units/sysusers.conf).

@@ -9,6 +9,7 @@ pub mod apply;
 pub mod attempt;
 pub mod away;
 mod cautions;
+pub mod configure;
 mod consult;
 pub mod decided;
 pub mod firewall;

@@ -131,8 +131,10 @@ pub fn vrrp(paths: &Paths, unit: UnitState) -> virtual_router::Observed {
 /// Returns whether an administrator has this host in maintenance. A note that cannot be read ends nothing.
 pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
     let unreadable = |why: String| Some(Maintenance { since: None, reason: why });
+    // A network trial keeps the VIP, the leadership and the reboot lock as maintenance does.
+    let trial = || Maintenance { since: None, reason: "a network change is on trial, and ends by itself".into() };
     match fs::read(paths.maintenance()) {
-        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        Err(error) if error.kind() == ErrorKind::NotFound => paths.network_trial().exists().then(trial),
         Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
         Ok(bytes) => match foreign::json(&bytes) {
             Ok(maintenance) => Some(maintenance),

@@ -4,18 +4,18 @@ use super::absence::TurnAtEnd;
 use super::account::{Account, Follower, News};
 use super::apply::{self, Ending, Event, Failure};
 use super::attempt::{self, Ended, Try};
-use super::consult::consult;
+use super::consult::{self, consult};
 use super::host::{Fault, Host};
 use super::lock::{self, LockError};
 use super::machine::Machine;
 use super::recording::Recorder;
 use super::shutdown::{self, HoldBackError};
-use super::{Desired, moves, observe};
+use super::{Desired, configure, moves, observe};
 use crate::durable::{self, DurableError};
 use crate::etcd::local::location;
 use crate::etcd::marker;
 use crate::journal::chain;
-use crate::manifest::identity::IdentityError;
+use crate::manifest::identity::{self, IdentityError};
 use crate::manifest::intake::{Change, Class, Intake, IntakeError, Mode, Refused, intake, intake_from};
 use crate::manifest::source::{Origin, Where};
 use crate::paths::Paths;
@@ -26,6 +26,7 @@ use crate::systemd::logind::LogindError;
 use crate::trust;
 use crate::turn::proof::is_looked_for;
 use jiff::Timestamp;
+use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -120,7 +121,7 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
         consult(paths, trust::host::clock(paths)).await;
         // Before the intake: what is dropped while it reads makes this pass begin again.
         let mut machine = Machine::new(paths.clone()).await;
-        let (intake, failed) = take_in(paths, tell)?;
+        let (intake, failed) = take_in(paths, mode(paths).await, tell)?;
         tell(Told::Intake(&intake));
         // However it ended: the path unit does not fire for what arrives while its service runs.
         let faults = failed.iter().map(|(_, fault)| *fault).collect();
@@ -177,11 +178,38 @@ impl Passed {
     }
 }
 
+/// Returns whether to store what the intake chooses. The first manifest binds a host to its cluster for good, so a
+/// seed that was made for other machines is shown with its fault and not stored.
+async fn mode(paths: &Paths) -> Mode {
+    if !matches!(trust::store::high_water(paths), Ok(None)) {
+        return Mode::Store;
+    }
+    let first = intake(paths, trust::host::clock(paths), Mode::DryRun).ok().and_then(|intake| intake.in_force);
+    match first.as_ref().map(|first| first.manifest.get()).filter(|manifest| manifest.host.is_some()) {
+        Some(seed) if identity::which(seed, &observe::facts(paths).await).is_err() => Mode::DryRun,
+        _ => Mode::Store,
+    }
+}
+
+/// Does during a long wait what each run does at its start and its end.
+async fn meanwhile(desired: &Desired) -> Infallible {
+    loop {
+        sleep(Duration::from_secs(15)).await;
+        configure::request(desired.paths(), desired.manifest()).await;
+        consult::sync(desired).await;
+    }
+}
+
 /// Returns what is in force from here on. When nothing can be taken in (a full disk, a damaged store), what was
 /// accepted earlier is kept to all the same, and the failure is part of the account.
-fn take_in(paths: &Paths, tell: &mut dyn FnMut(Told<'_>)) -> Result<(Intake, Vec<(FailedStep, Fault)>), RunError> {
+fn take_in(
+    paths: &Paths,
+    mode: Mode,
+    tell: &mut dyn FnMut(Told<'_>),
+) -> Result<(Intake, Vec<(FailedStep, Fault)>), RunError> {
     let clock = || trust::host::clock(paths);
-    let error = match intake(paths, clock(), Mode::Store) {
+    let error = match intake(paths, clock(), mode) {
+        Ok(intake) if mode == Mode::DryRun => return Ok((Intake { change: Change::Nothing, ..intake }, Vec::new())),
         Ok(intake) => return Ok((intake, Vec::new())),
         Err(error) => error,
     };
@@ -224,6 +252,7 @@ async fn pass(
         let news = News { blocked: vec![blocked], ..News::default() };
         return account.write(Phase::NoManifest, None, news).map(Passed::early).map(Some);
     };
+    configure::request(paths, manifest.get()).await;
     let desired = match observe::desired(manifest.clone(), paths).await {
         Ok(Some(desired)) => desired,
         Ok(None) => return Ok(None),
@@ -248,6 +277,7 @@ async fn pass(
     let ending = tokio::select! {
         ending = apply::converge(machine, &desired, deadline, &mut hear) => ending,
         never = shutdown::keep_in_step_meanwhile(&desired) => match never {},
+        never = meanwhile(&desired) => match never {},
     };
     if let Some(error) = recorder.trouble() {
         tell(Told::Ignored(&format!("decisions are missing in the recording: {}, ignoring", chain(&error))));
@@ -277,6 +307,7 @@ async fn pass(
         }
         hold_back(machine, Some(&desired), tell).await;
         moves::news(paths, status).iter().for_each(|what| tell(Told::Turn(what)));
+        consult::sync(&desired).await;
     }
     Ok(status.map(|status| Passed { status, faults, knows_its_units, unproven }))
 }

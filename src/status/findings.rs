@@ -9,6 +9,7 @@ mod backup;
 mod cluster;
 mod host;
 mod image;
+mod settings;
 mod turn;
 mod units;
 
@@ -137,6 +138,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     host::failed(status, &mut found);
     host::refused_drops(status, &mut found);
     found.extend(rest);
+    found.extend(settings::settings(status));
     units::units(status, &mut found);
     found.extend(host::since(status, now));
     found.extend(cluster::etcd(status));

@@ -103,6 +103,9 @@ pub struct Status {
     /// The file systems that quorate and etcd write to, each once.
     #[serde(default)]
     pub storage: Vec<Volume>,
+    /// The progress of `spec.host`; none where quorate leaves the host's settings alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host_settings: Option<crate::host::Report>,
     /// The backups as this master sees them; none where the manifest asks for none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<crate::backup::State>,

@@ -287,7 +287,7 @@ impl Host {
     /// Returns what the masters accepted, as the others of this one tell it.
     pub async fn signed(&self) -> Vec<(String, String)> {
         let material = etcd::observe::read_material(&self.paths).unwrap();
-        let found = etcd::survey::signed(&self.desired, &material).await;
+        let found = etcd::survey::signed(&self.desired, &material, std::time::Duration::from_secs(30)).await;
         found.into_iter().map(|(name, text)| (name.to_string(), String::from_utf8(text).unwrap())).collect()
     }
 

@@ -118,10 +118,15 @@ pub async fn publish_signed(
 
 /// Returns what the masters accepted, from the first of the others that answers; nothing when none does. Asks all at
 /// once.
-pub async fn signed(desired: &Desired, material: &Material) -> BTreeMap<NodeName, Vec<u8>> {
+pub async fn signed(
+    desired: &Desired,
+    material: &Material,
+    patience: std::time::Duration,
+) -> BTreeMap<NodeName, Vec<u8>> {
     let asked = desired
         .peers()
-        .map(|(name, address)| async move { Endpoint::open(name, *address, material).await.ok()?.signed().await.ok() });
+        .map(|(name, address)| async move { Endpoint::open(name, *address, material).await.ok()?.signed().await.ok() })
+        .map(|answer| async move { tokio::time::timeout(patience, answer).await.ok()? });
     let mut all = BTreeMap::new();
     for found in join_all(asked).await.into_iter().flatten() {
         // A member that lags behind may know less of one master; the signatures decide what is newer, not this

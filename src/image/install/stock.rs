@@ -5,7 +5,7 @@ use super::{InstallError, Tree};
 use crate::foreign;
 use crate::image::elf::{self, Machine};
 use crate::image::needs::{self, Needs, Program, Stock};
-use crate::image::{Payload, TreeKind, layout};
+use crate::image::{Payload, TreeKind, layout, server};
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::sys::stat::{SFlag, fstat};
@@ -37,6 +37,20 @@ impl Tree {
             }),
             _ => Ok(needs::judge(&stock, own)),
         }
+    }
+
+    /// Returns a note for each thing that a server's image should have and this tree lacks.
+    pub fn server_notes(&self) -> Vec<String> {
+        if self.kind == TreeKind::Extension {
+            return Vec::new();
+        }
+        let modules = Path::new("usr/lib/modules");
+        let kernels = self.names(modules).unwrap_or_default();
+        let lists = kernels
+            .iter()
+            .flat_map(|kernel| ["modules.order", "modules.builtin"].map(|list| modules.join(kernel).join(list)));
+        let drivers: Vec<u8> = lists.filter_map(|list| self.bytes(&list, MOST_TEXT_BYTES).ok()?).flatten().collect();
+        server::notes(|path| self.resolve(Path::new(path), OFlag::O_PATH).is_ok(), &String::from_utf8_lossy(&drivers))
     }
 
     fn stock(&self, loader: Option<&Path>) -> Result<Stock, InstallError> {

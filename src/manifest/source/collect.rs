@@ -86,6 +86,7 @@ pub fn volumes(paths: &Paths) -> Result<Vec<Collected>, DurableError> {
     let (mut collected, mut done) = (Vec::new(), Vec::new());
     // While one is read another may be attached, and systemd does not start a unit again that is still running.
     while let Some((slot, place, origin)) = next(paths, &done) {
+        note_cloud_init(paths, &place)?;
         collected.push(volume(&collection, &slot, &place, origin)?);
         done.push(slot);
     }
@@ -96,6 +97,23 @@ pub fn volumes(paths: &Paths) -> Result<Vec<Collected>, DurableError> {
         }
     }
     Ok(collected)
+}
+
+/// Notes for the console that a volume carries cloud-init's files, whose author may expect them to take effect.
+fn note_cloud_init(paths: &Paths, place: &Path) -> Result<(), DurableError> {
+    let Ok(device) = open(place) else { return Ok(()) };
+    // With a limit of no bytes the content is never read. A config drive has a directory, 'openstack'.
+    let has = |name: &&'static str| {
+        let read = volume::read(&device, &[Wanted { name, most: 0 }]);
+        matches!(read, Err(VolumeError::TooLarge { .. } | VolumeError::NotAFile { .. }))
+    };
+    let found: Vec<_> =
+        ["user-data", "meta-data", "network-config", "vendor-data", "openstack"].into_iter().filter(has).collect();
+    if found.is_empty() {
+        return Ok(());
+    }
+    let note = format!("ignored unsigned cloud-init files ({}); use spec.host", found.join(", "));
+    crate::durable::replace(&paths.ignored_seed_files(), note.as_bytes(), 0o644, None)
 }
 
 /// Returns the next volume, where it is, and that in words. Those to which udev gives our labels come first: a foreign

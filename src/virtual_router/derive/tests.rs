@@ -129,6 +129,8 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
         settings: manifest::settings::EtcdSettings::default(),
         firewall: None,
         backup: None,
+        host: None,
+        peer_sync: false,
         acknowledged: Default::default(),
         ca: None,
         renewal: None,

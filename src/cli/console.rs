@@ -1,0 +1,40 @@
+//! The lines that `quorate status --watch --console` shows above the status: what identifies this host.
+
+use crate::manifest::host::scalar::SshKey;
+use crate::manifest::identity::Fact;
+use crate::network::{self, Observed};
+use crate::paths::Paths;
+use crate::reconcile::observe;
+use crate::yaml::read::Scalar;
+use crate::{foreign, pki};
+use std::fs;
+
+/// Returns the header, with an empty line at its end.
+pub(super) async fn header(paths: &Paths) -> String {
+    let facts = observe::facts(paths).await;
+    let known = |name: &str, fact: Fact<String>| match fact {
+        Fact::Known(value) if !value.is_empty() => format!("{name}{value}  "),
+        _ => String::new(),
+    };
+    let identity = known("", facts.hostname) + &known("UUID ", facts.uuid) + &known("serial ", facts.serial);
+    let mut rows = vec![("server", identity)];
+    match network::kernel::observe().await {
+        Observed::Links(links) => {
+            // Pods and their network add links by the hundred.
+            let own = |link: &network::Link| !link.permanent_macs.is_empty() || link.name.starts_with("quorate-");
+            for mut link in links.into_iter().filter(own) {
+                link.alt_names.clear();
+                link.addresses.retain(|net| !net.to_string().starts_with("fe80:"));
+                link.mac = link.permanent_macs.first().copied();
+                rows.push(("link", link.to_string()));
+            }
+        }
+        Observed::Unknown { why } => rows.push(("link", why)),
+    }
+    let key = fs::read_to_string(paths.ssh_host_key()).ok().and_then(|text| SshKey::from_text(&text).ok());
+    rows.extend(key.map(|key| ("ssh key", key.fingerprint)));
+    rows.extend(pki::host::request(paths).map(|(_, request, _)| ("enrol", request.fingerprint().to_string())));
+    rows.extend(fs::read_to_string(paths.ignored_seed_files()).ok().map(|note| ("seed", note)));
+    let lines = rows.iter().map(|(name, value)| format!("{name:<8} {}\n", foreign::sentence(value.trim())));
+    lines.collect::<String>() + "\n"
+}

@@ -1,0 +1,33 @@
+//! The first page of `--help`, with the verbs grouped by where they run.
+
+use super::Cli;
+use clap::{Command, CommandFactory};
+
+const WORKSTATION: &str = "On the workstation";
+const BOTH: &str = "On the workstation or a master";
+const MASTER: &str = "On a master";
+const REFERENCE: &str = "Reference";
+
+fn group(verb: &str) -> &'static str {
+    match verb {
+        "status" | "reboot" | "report" | "backup" => BOTH,
+        "enrol" | "plan" | "collect" | "reconcile" | "turn" | "maintenance" | "etcd" | "image" => MASTER,
+        "schema" | "tolerance" | "help" | "completions" | "man" => REFERENCE,
+        _ => WORKSTATION,
+    }
+}
+
+/// Returns the definition of the command line with that page. clap itself has no headings for subcommands.
+pub(super) fn command() -> Command {
+    let command = Cli::command();
+    let mut page = "{about}\n\n{usage-heading} {usage}\n".to_owned();
+    for heading in [WORKSTATION, BOTH, MASTER, REFERENCE] {
+        let verbs = command.get_subcommands().filter(|verb| !verb.is_hide_set() && group(verb.get_name()) == heading);
+        let rows: String =
+            verbs.map(|verb| format!("  {:<12} {}\n", verb.get_name(), verb.get_about().unwrap_or_default())).collect();
+        if !rows.is_empty() {
+            page += &format!("\n{heading}:\n{rows}");
+        }
+    }
+    command.help_template(page + "\nOptions:\n{options}")
+}

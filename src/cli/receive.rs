@@ -1,0 +1,70 @@
+//! `quorate receive`: the master's side of `quorate apply`. It judges a delivery and puts it into a drop directory.
+
+use super::Exit;
+use super::reconcile::{classes, exit_of_refused};
+use crate::ident::Digest;
+use crate::manifest::intake::{Mode, intake_from};
+use crate::manifest::source::{DROPPED_MANIFEST, Origin, Where};
+use crate::manifest::{DROPPED_BUNDLE, identity, signature_file};
+use crate::paths::Paths;
+use crate::reconcile::observe;
+use crate::remote::{Delivery, Receipt};
+use crate::{durable, out, trust};
+use anyhow::{Context, Result, anyhow};
+use std::io::Read;
+use std::path::Path;
+
+/// More than the largest manifest, signature file and bundle as JSON.
+const MOST_BYTES: u64 = 4 << 20;
+
+/// Arguments of `quorate receive`.
+#[derive(Debug, clap::Args)]
+pub struct ReceiveArgs {
+    /// Only judge the delivery
+    #[arg(long)]
+    check: bool,
+}
+
+/// Reads a delivery from standard input.
+///
+/// # Errors
+/// This host would refuse the manifest, or is not the master that the delivery is for.
+pub fn run(args: &ReceiveArgs) -> Result<Exit> {
+    let paths = Paths::default();
+    let input = std::io::stdin().lock().take(MOST_BYTES);
+    let delivery: Delivery = serde_json::from_reader(input).context("the input is no delivery of 'quorate apply'")?;
+    let staged = tempfile::tempdir_in(paths.run()).context("quorate is not turned on here")?;
+    let file = staged.path().join(DROPPED_MANIFEST);
+    write(&file, &delivery)?;
+    let intake = intake_from(Where::Named(&file), &paths, trust::host::clock(&paths), Mode::DryRun)?;
+    let digest = Digest::of(delivery.manifest.as_bytes());
+    let Some(accepted) = intake.in_force.filter(|found| found.manifest.get().digest == digest) else {
+        let refused = intake.refused.iter().find(|refused| matches!(refused.origin, Origin::Named(_)));
+        let why = refused.map_or("see 'quorate status' there", |refused| &refused.why);
+        let exit = exit_of_refused(classes(refused)).unwrap_or(Exit::Refused);
+        return Err(anyhow!("it refuses the manifest: {why}")).context(exit);
+    };
+    if let Some(expected) = &delivery.master {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+        let facts = runtime.block_on(observe::facts(&paths));
+        let found = &identity::which(accepted.manifest.get(), &facts).context(Exit::Refused)?.name;
+        if found != expected {
+            let other = anyhow!("the host at this address is {found}; correct 'address' or 'identity' of {expected}");
+            return Err(other).context(Exit::Refused);
+        }
+    }
+    let receipt = Receipt { at: super::status::now() };
+    if !args.check {
+        if let Some(bundle) = &delivery.bundle {
+            durable::replace(&paths.run_drop().join(DROPPED_BUNDLE), bundle.as_bytes(), 0o600, None)?;
+        }
+        write(&paths.run_drop().join(DROPPED_MANIFEST), &delivery)?;
+    }
+    out::json(&receipt);
+    Ok(Exit::Fine)
+}
+
+fn write(file: &Path, delivery: &Delivery) -> Result<()> {
+    durable::replace(&signature_file(file), delivery.signature.as_bytes(), 0o600, None)?;
+    Ok(durable::replace(file, delivery.manifest.as_bytes(), 0o600, None)?)
+}

@@ -1,0 +1,55 @@
+//! The host's own settings, from `spec.host`: quorate renders files, and systemd's services and sshd do the work.
+//!
+//! Host name, DNS, NTP and SSH keys apply at once. A network change is a trial: it lives in `/run` until the peers and
+//! the gateway have answered over it, so that a crash or a power cut returns to the last network that worked.
+
+pub mod change;
+pub mod probe;
+pub mod render;
+pub mod store;
+pub mod system;
+
+use crate::ident::Digest;
+use crate::manifest::host::Network;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The unit that applies the settings.
+pub const UNIT: &str = "quorate-host.service";
+
+/// The progress of `spec.host` on this master.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    /// The manifest that this report is about.
+    pub digest: Digest,
+    /// The state of its settings.
+    pub state: State,
+    /// The cause of any state but `applied`.
+    pub why: String,
+}
+
+/// The state of a manifest's host settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    /// The host is configured as the manifest says.
+    Applied,
+    /// The network change waits for the reboot lock, or is on trial.
+    Pending,
+    /// The network change failed its trial; the previous network is in use.
+    Reverted,
+    /// A setting could not be applied; each run of reconcile tries again.
+    Failed,
+}
+
+/// The durable record of this host's network.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Record {
+    /// The network that each boot starts with; none while quorate leaves the links alone.
+    pub confirmed: Option<Network>,
+    /// The last manifest whose network failed its trial, with the cause.
+    pub rejected: Option<(Digest, String)>,
+    /// The MTU of each port before quorate first set it. networkd does not restore it.
+    pub original_mtus: BTreeMap<String, u32>,
+}

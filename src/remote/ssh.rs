@@ -1,0 +1,152 @@
+//! Runs commands on a master with `ssh`. The destination is always a parsed IP address, and every word of a command
+//! is quoted, so no text of a manifest becomes an option or shell code.
+
+use crate::foreign;
+use crate::ident::NodeName;
+use std::io::{self, Read, Write};
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+/// The exit code by which ssh reports a failure of its own.
+const SSH_FAILED: i32 = 255;
+/// More than the largest support bundle.
+const MOST_BYTES: u64 = 256 << 20;
+
+/// The way to log in.
+#[derive(Debug, Clone)]
+pub struct Login {
+    /// The account; any other than root needs sudo without a password.
+    pub user: String,
+    /// A configuration file in place of the user's.
+    pub config: Option<PathBuf>,
+}
+
+/// One master, as ssh reaches it.
+#[derive(Debug, Clone)]
+pub struct Connection {
+    /// The way to log in.
+    pub login: Login,
+    /// The master.
+    pub name: NodeName,
+    /// Its address.
+    pub address: IpAddr,
+    /// The address under which its host key is known, while it moves to another.
+    pub known_as: Option<IpAddr>,
+}
+
+/// The result of a command that ran.
+#[derive(Debug)]
+pub struct Reply {
+    /// Its exit code.
+    pub code: i32,
+    /// Its standard output.
+    pub output: Vec<u8>,
+    /// Its standard error, as one line.
+    pub errors: String,
+}
+
+/// The reason why a command did not run to its end.
+#[derive(Debug, thiserror::Error)]
+#[error("{name} ({address}): {cause}")]
+pub struct Unreachable {
+    name: NodeName,
+    address: IpAddr,
+    cause: String,
+}
+
+impl Connection {
+    /// Runs `words` as root with `input` on standard input.
+    ///
+    /// # Errors
+    /// ssh failed; the text has the remedy.
+    pub fn run(&self, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
+        self.finish(exchange(self.command(words).stdout(Stdio::piped()), input))
+    }
+
+    /// Runs `words` with their output on this process's own.
+    ///
+    /// # Errors
+    /// As [`Connection::run`].
+    pub fn show(&self, words: &[&str]) -> Result<Reply, Unreachable> {
+        self.finish(exchange(&mut self.command(words), &[]))
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the user's ssh brings their keys, agent and jump hosts")]
+    fn command(&self, words: &[&str]) -> Command {
+        let mut ssh = Command::new("ssh");
+        if let Some(config) = &self.login.config {
+            ssh.arg("-F").arg(config);
+        }
+        ssh.args(["-T", "-oConnectTimeout=20", "-oServerAliveInterval=10", "-l", &self.login.user]);
+        ssh.args(self.known_as.map(|address| format!("-oHostKeyAlias={address}")));
+        let sudo: &[&str] = if self.login.user == "root" { &[] } else { &["sudo", "-n"] };
+        let quoted: Vec<String> =
+            sudo.iter().chain(words).map(|word| format!("'{}'", word.replace('\'', r"'\''"))).collect();
+        ssh.arg("--").arg(self.address.to_string()).arg(quoted.join(" "));
+        ssh
+    }
+
+    fn finish(&self, reply: io::Result<Reply>) -> Result<Reply, Unreachable> {
+        let cause = match reply {
+            Ok(reply) if reply.code != SSH_FAILED => return Ok(reply),
+            Ok(reply) => self.explain(&reply.errors),
+            Err(error) => format!("cannot run 'ssh': {error}; install the OpenSSH client"),
+        };
+        Err(Unreachable { name: self.name.clone(), address: self.address, cause })
+    }
+
+    fn explain(&self, errors: &str) -> String {
+        let (user, address) = (&self.login.user, self.address);
+        let accept = format!("'ssh {user}@{address} true', and compare the fingerprint with the master's console");
+        if errors.contains("IDENTIFICATION HAS CHANGED") {
+            format!("its SSH host key has changed; if it was reinstalled, run 'ssh-keygen -R {address}' and {accept}")
+        } else if errors.contains("Host key verification failed") {
+            format!("its SSH host key is not known; run {accept}")
+        } else if errors.contains("Permission denied") {
+            format!(
+                "it refuses your key for '{user}'; run 'ssh-add KEY' with a key of spec.host.sshKeys, or use --user"
+            )
+        } else {
+            format!("{errors}; check its power and cable, and the address on its console")
+        }
+    }
+}
+
+fn exchange(ssh: &mut Command, input: &[u8]) -> io::Result<Reply> {
+    let mut child = ssh.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let (output, errors) = std::thread::scope(|scope| {
+        // If ssh ends before it has read its input, its exit code says why.
+        scope.spawn(move || stdin.map(|mut stdin| stdin.write_all(input)));
+        let errors = scope.spawn(|| read(stderr));
+        (read(stdout), errors.join().unwrap_or_else(|_| Ok(Vec::new())))
+    });
+    let code = child.wait()?.code().unwrap_or(SSH_FAILED);
+    let errors = String::from_utf8_lossy(&errors?).split_whitespace().collect::<Vec<_>>().join(" ");
+    Ok(Reply { code, output: output?, errors: foreign::sentence(&errors) })
+}
+
+fn read(pipe: Option<impl Read>) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if let Some(pipe) = pipe {
+        pipe.take(MOST_BYTES).read_to_end(&mut bytes)?;
+    }
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a real shell reads the command, as on a master")]
+    fn a_remote_shell_reads_each_word_as_text() {
+        let login = Login { user: "root".into(), config: None };
+        let master = Connection { login, name: "m1".parse().unwrap(), address: [127, 0, 0, 1].into(), known_as: None };
+        let text = "it's $(echo x); `echo y` \\ \"*\"\n-o";
+        let ssh = master.command(&["printf", "%s", text]);
+        let printed = Command::new("sh").arg("-c").arg(ssh.get_args().last().unwrap()).output().unwrap();
+        assert_eq!(printed.stdout, text.as_bytes());
+    }
+}
