@@ -13,6 +13,7 @@ mod harness;
 mod machine;
 mod processor;
 mod serial;
+mod server;
 mod tpm;
 mod versions;
 mod world;

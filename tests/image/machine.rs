@@ -6,6 +6,7 @@
 use crate::harness::{must, network, wait};
 use crate::processor::Processor;
 use crate::serial::Shell;
+use crate::server::Server;
 use crate::tpm::Tpm;
 use anyhow::{Context as _, ensure};
 use base64ct::{Base64, Encoding as _};
@@ -45,6 +46,8 @@ pub struct Machine {
     pub disk_limit: Duration,
     /// Further disks, read-only.
     pub volumes: Vec<PathBuf>,
+    /// The hardware of a server, in place of virtio devices, credentials and the shell.
+    pub server: Option<Server>,
     power: Option<Running>,
 }
 
@@ -78,6 +81,7 @@ impl Machine {
             ],
             disk_limit: DISK_LIMIT,
             volumes: Vec::new(),
+            server: None,
             name,
             number,
             processor,
@@ -95,7 +99,7 @@ impl Machine {
     pub fn new_disk(&self, image: &Path) -> anyhow::Result<()> {
         let disk = self.disk();
         let mut create = self.tool("qemu-img");
-        create.args(["create", "-q", "-f", "qcow2", "-F", "raw", "-b"]).arg(image).arg(disk).arg("4G");
+        create.args(["create", "-q", "-f", "qcow2", "-F", "raw", "-b"]).arg(image).arg(disk).arg("8G");
         must(&mut create).map(drop)
     }
 
@@ -150,31 +154,47 @@ impl Machine {
         for former in [&socket, &self.monitor()] {
             let _ = fs::remove_file(former);
         }
-        // Added to that of the kernel image: a root shell. And a kernel that counts ticks while it gets no processor
-        // would take its timer for a broken one, and stand still.
-        let patience = self.disk_limit.as_secs();
-        let line = self.processor.second_line();
-        let command_line =
-            format!("no_timer_check systemd.debug_shell={line} systemd.default_device_timeout_sec={patience}");
         let mut qemu = self.tool(self.processor.emulator());
         qemu.args(self.processor.arguments())
-            .args(["-accel", "tcg,thread=multi", "-smp", "2", "-m", "1024"])
+            .args(["-accel", "tcg,thread=multi", "-smp", "2"])
             .args(["-display", "none", "-nodefaults", "-uuid", &uuid])
             .args(["-drive", &format!("if=pflash,format=raw,file={}", self.firmware().display())])
-            .args(["-drive", &format!("if=virtio,file={}", self.disk().display())])
             .args(["-netdev", &format!("tap,id=lan,ifname={tap},script=no,downscript=no")])
-            .args(["-device", &format!("virtio-net-pci,netdev=lan,mac=52:54:00:00:00:{:02x}", self.number)])
-            .args(["-serial", &format!("file:{}", self.console().display())])
-            .args(["-serial", &format!("unix:{},server=on,wait=off", socket.display())])
             .args(["-monitor", &format!("unix:{},server=on,wait=off", self.monitor().display())])
-            .args(["-device", "qemu-xhci,id=usb"])
-            .args(["-smbios", &format!("type=11,value=io.systemd.stub.kernel-cmdline-extra={command_line}")]);
+            .args(["-device", "qemu-xhci,id=usb"]);
+        if let Some(server) = &self.server {
+            qemu.args(server.arguments(&self.disk(), &self.console(), &socket));
+        } else {
+            self.fit_as_guest(&mut qemu)?;
+        }
         let mut tpm = None;
         if let Some(device) = self.processor.tpm() {
             let running = Tpm::start(self.tool("swtpm"), &self.tpm())?;
             qemu.args(running.arguments(device));
             tpm = Some(running);
         }
+        let log = File::create(self.directory.join("qemu.log"))?;
+        let qemu = qemu.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
+        self.power = Some(Running { qemu, _tpm: tpm, shell: None });
+        if self.server.is_some() {
+            wait::until("the monitor", LOOK, |_, _| {}, || self.order("set_link spare off"))?;
+        }
+        Ok(())
+    }
+
+    /// Adds what a hypervisor can give: virtio devices, credentials, and a root shell.
+    fn fit_as_guest(&self, qemu: &mut Command) -> anyhow::Result<()> {
+        let (line, patience) = (self.processor.second_line(), self.disk_limit.as_secs());
+        let command_line = format!("systemd.debug_shell={line} systemd.default_device_timeout_sec={patience}");
+        qemu.args(["-m", "1024", "-drive", &format!("if=virtio,file={}", self.disk().display())])
+            .args(["-device", &format!("virtio-net-pci,netdev=lan,mac=52:54:00:00:00:{:02x}", self.number)])
+            .args(["-serial", &format!("file:{}", self.console().display())])
+            .args(["-serial", &format!("unix:{},server=on,wait=off", self.socket().display())])
+            // A kernel that counts ticks while it gets no processor would take its timer for a broken one.
+            .args([
+                "-smbios",
+                &format!("type=11,value=io.systemd.stub.kernel-cmdline-extra=no_timer_check {command_line}"),
+            ]);
         for volume in &self.volumes {
             qemu.args(["-drive", &format!("if=virtio,format=raw,readonly=on,file={}", volume.display())]);
         }
@@ -185,9 +205,6 @@ impl Machine {
             fs::write(&file, format!("io.systemd.credential.binary:{}={value}", credential.name))?;
             qemu.args(["-smbios", &format!("type=11,path={}", file.display())]);
         }
-        let log = File::create(self.directory.join("qemu.log"))?;
-        let qemu = qemu.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
-        self.power = Some(Running { qemu, _tpm: tpm, shell: None });
         Ok(())
     }
 
@@ -244,7 +261,8 @@ impl Machine {
     /// Shuts it down in order and lets it start again.
     pub fn reboot(&mut self) -> anyhow::Result<()> {
         let former = self.boot_id()?;
-        self.must("systemctl reboot")?;
+        // A plain reboot is refused until every peer has reported that it is healthy; this one waits for that.
+        self.must("(quorate reboot >/dev/kmsg 2>&1 &)")?;
         self.await_boot_after(&former).map(drop)
     }
 
@@ -258,16 +276,30 @@ impl Machine {
 
     /// Plugs a USB stick with that content into it, for as long as it stays on.
     pub fn plug_in(&mut self, stick: &Path) -> anyhow::Result<()> {
+        let drive = format!("drive_add 0 if=none,id=stick,format=raw,readonly=on,file={}", stick.display());
+        self.order(&format!("{drive}\ndevice_add usb-storage,bus=usb.0,drive=stick"))
+    }
+
+    /// Types a line on the serial console of a server.
+    pub fn type_line(&self, text: &str) -> anyhow::Result<()> {
+        let mut line = UnixStream::connect(self.socket())?;
+        line.write_all(format!("{text}\r").as_bytes())?;
+        // QEMU drops what the guest has not read when the connection ends; the echo shows that it has.
+        line.set_read_timeout(Some(LOOK))?;
+        Ok(BufReader::new(line).read_until(b'\n', &mut Vec::new()).map(drop)?)
+    }
+
+    /// Gives commands to QEMU's monitor, and waits until they are done.
+    pub fn order(&self, commands: &str) -> anyhow::Result<()> {
         let monitor = UnixStream::connect(self.monitor())?;
         monitor.set_read_timeout(Some(LOOK))?;
         let (mut orders, mut told) = (monitor.try_clone()?, BufReader::new(monitor));
-        let drive = format!("drive_add 0 if=none,id=stick,format=raw,readonly=on,file={}", stick.display());
-        writeln!(orders, "{drive}\ndevice_add usb-storage,bus=usb.0,drive=stick\ninfo usb")?;
+        writeln!(orders, "{commands}\ninfo status")?;
         let mut line = String::new();
-        while !line.contains("Product QEMU USB MSD") {
+        while !line.contains("VM status") {
             line.clear();
             ensure!(told.read_line(&mut line)? > 0, "the monitor of {} is gone", self.name);
-            ensure!(!line.contains("Error"), "{} takes no stick: {line}", self.name);
+            ensure!(!line.contains("Error"), "{} refuses '{commands}': {line}", self.name);
         }
         Ok(())
     }

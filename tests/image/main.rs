@@ -2,7 +2,7 @@
 //!
 //! What the lab cannot show on containers: firmware, UKI, dm-verity, a first boot that makes its own `/var`,
 //! credentials from firmware, an update and what happens when it is broken. Without KVM a boot takes a minute on an
-//! idle machine and several on a busy one, so `tests/run` starts it last and `cargo test` leaves it out.
+//! idle machine and several on a busy one, so `cargo test` leaves it out. `IMAGE_SUITE` chooses the scenarios.
 
 #![expect(clippy::disallowed_methods, reason = "a test drives real programs by the real clock")]
 
@@ -12,10 +12,13 @@ mod extension;
 #[path = "../lab/harness/mod.rs"]
 mod harness;
 mod machine;
+mod metal;
 mod processor;
 mod roll;
 mod scenarios;
 mod serial;
+mod server;
+mod site;
 mod tpm;
 mod update;
 #[allow(dead_code, reason = "the bench builds again")]
@@ -23,6 +26,7 @@ mod versions;
 mod world;
 
 use harness::runner::{Named, scenarios};
+use site::Site;
 use world::Image;
 
 /// The profile of the programs in the image: no test shows what those that ship have beyond that.
@@ -30,13 +34,29 @@ const PROFILE: &str = "release";
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
     let is_set = |name| std::env::var_os(name).is_some();
-    harness::runner::main(match (is_set("IMAGE_ROLL"), is_set(extension::EXTENSIONS), is_set(world::ARM64)) {
-        (true, ..) => ROLL,
-        (_, true, _) => EXTENSIONS,
-        (.., true) => ARM64,
-        _ => SCENARIOS,
+    harness::runner::main(match suite().as_str() {
+        _ if is_set(extension::EXTENSIONS) => EXTENSIONS,
+        _ if is_set(world::ARM64) => ARM64,
+        "boot" => BOOT,
+        "update" => UPDATE,
+        "roll" => ROLL,
+        "metal" => return harness::runner::main(METAL),
+        "kubernetes" => return harness::runner::main(KUBERNETES),
+        other => anyhow::bail!("no IMAGE_SUITE '{other}': boot, update, roll, metal or kubernetes"),
     })
 }
+
+fn suite() -> String {
+    std::env::var("IMAGE_SUITE").unwrap_or_else(|_| "boot".into())
+}
+
+const METAL: &[Named<Site>] = scenarios![
+    metal::the_initrd_has_the_disk_drivers_of_servers_and_microcode,
+    metal::getting_started_works_as_written,
+    metal::a_server_waits_with_dhcp_and_a_seed_moves_it_to_a_bond_and_vlan,
+];
+
+const KUBERNETES: &[Named<Site>] = scenarios![metal::kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut,];
 
 /// Needs an image for another processor, and emulates that: `make image-arm64`.
 const ARM64: &[Named<Image>] = scenarios![scenarios::a_master_on_arm64_forms_a_cluster_with_two_on_x86_64,];
@@ -44,11 +64,19 @@ const ARM64: &[Named<Image>] = scenarios![scenarios::a_master_on_arm64_forms_a_c
 /// Of a release, which `make dist-test` builds.
 const EXTENSIONS: &[Named<Image>] = scenarios![extension::an_extension_is_merged_only_as_it_was_signed,];
 
-/// A roll reads, compares and writes whole images: too long without KVM for `make test`, so `make image-test` has it.
-const ROLL: &[Named<Image>] =
-    scenarios![roll::one_drop_rolls_the_disk_image_over_all_masters_and_a_false_digest_reaches_no_slot,];
+const ROLL: &[Named<Image>] = scenarios![
+    roll::one_drop_rolls_the_disk_image_over_all_masters_and_a_false_digest_reaches_no_slot,
+    update::a_disk_of_the_last_release_updates_to_this_image,
+];
 
-const SCENARIOS: &[Named<Image>] = scenarios![
+const UPDATE: &[Named<Image>] = scenarios![
+    update::an_update_boots_and_is_blessed,
+    update::a_rollback_boots_the_version_before,
+    update::a_version_that_never_proves_itself_gives_way_to_the_one_before,
+    update::a_master_that_hangs_is_reset_by_its_watchdog_and_comes_back,
+];
+
+const BOOT: &[Named<Image>] = scenarios![
     scenarios::as_a_directory_it_passes_the_gate_and_carries_no_kernel,
     scenarios::a_master_without_a_manifest_boots_and_says_on_its_console_what_it_waits_for,
     scenarios::the_firmware_enforces_the_signature_of_the_image,
@@ -56,10 +84,6 @@ const SCENARIOS: &[Named<Image>] = scenarios![
     scenarios::a_volume_plugged_into_the_waiting_master_makes_three_converge,
     scenarios::after_a_power_cut_of_the_site_it_converges_without_any_drop,
     tpm::the_key_lies_sealed_on_the_disk_and_another_machine_does_not_open_it,
-    update::an_update_boots_and_is_blessed,
-    update::a_rollback_boots_the_version_before,
-    update::a_version_that_never_proves_itself_gives_way_to_the_one_before,
-    update::a_master_that_hangs_is_reset_by_its_watchdog_and_comes_back,
     scenarios::a_reinstalled_master_takes_the_manifest_from_its_firmware_and_rejoins,
     damage::a_flipped_byte_of_the_root_stops_the_kernel_and_starts_the_machine_again,
     damage::a_root_that_cannot_be_opened_starts_the_machine_again,

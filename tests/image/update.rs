@@ -1,6 +1,8 @@
 //! Updates: a new version into the other slot, a reboot, and the way back.
 
+use crate::harness::master::Master;
 use crate::harness::wait;
+use crate::versions;
 use crate::world::Image;
 use anyhow::ensure;
 use std::time::Duration;
@@ -16,8 +18,11 @@ pub fn an_update_boots_and_is_blessed(image: &mut Image) -> anyhow::Result<()> {
     ensure!(version(image)? == "1", "it starts from version {}", version(image)?);
     install(image, 2)?;
     ensure!(kernels(image)? == ["bareos_1.efi", "bareos_2+3-0.efi"], "kernels: {:?}", kernels(image)?);
-    // The data as an image leaves it whose users have other numbers.
-    image.machine.must("chown -R 991:991 /var/lib/quorate-etcd")?;
+    // The data as an image leaves it whose users have other numbers; only once etcd has stopped, which needs its files.
+    image.machine.must(
+        "systemd-run --remain-after-exit -p Before=quorate-etcd.service \
+         -p 'ExecStop=/bin/sh -c \"chown -R 991:991 /var/lib/*etcd\"' true",
+    )?;
     image.machine.reboot()?;
     ensure!(version(image)? == "2", "version {} was booted", version(image)?);
     let blessed = || {
@@ -27,10 +32,19 @@ pub fn an_update_boots_and_is_blessed(image: &mut Image) -> anyhow::Result<()> {
     };
     wait::until("the blessing of version 2", BLESSED_WITHIN, |_, _| {}, blessed)?;
     image.await_converged()?;
-    let foreign =
-        image.machine.must("find /var/lib/quorate-etcd -ignore_readdir_race ! \\( -user etcd -group etcd \\)")?;
+    let foreign = image.machine.must("find /var/lib/*etcd -ignore_readdir_race ! \\( -user etcd -group etcd \\)")?;
     ensure!(foreign.trim().is_empty(), "not handed over to etcd: {foreign}");
     Ok(())
+}
+
+pub fn a_disk_of_the_last_release_updates_to_this_image(image: &mut Image) -> anyhow::Result<()> {
+    if image.machine.is_on() {
+        image.machine.cut_power()?;
+    }
+    image.peers.iter_mut().try_for_each(Master::wipe)?;
+    image.sign_manifest()?;
+    image.machine.new_disk(&versions::released_disk(&image.desk.trust())?)?;
+    an_update_boots_and_is_blessed(image)
 }
 
 pub fn a_rollback_boots_the_version_before(image: &mut Image) -> anyhow::Result<()> {
@@ -49,9 +63,9 @@ pub fn a_version_that_never_proves_itself_gives_way_to_the_one_before(image: &mu
     image.converge()?;
     let proved = version(image)?;
     install(image, 3)?;
+    image.machine.reboot()?;
     let mut boot = image.machine.boot_id()?;
-    image.machine.must("systemctl reboot")?;
-    let mut booted = Vec::new();
+    let mut booted = vec![version(image)?];
     while booted.len() < BOOTS {
         boot = image.machine.await_boot_after(&boot)?;
         booted.push(version(image)?);

@@ -1,7 +1,7 @@
 //! The versions of the image that the tests boot: the first, its successor, and a third that is broken.
 
 use crate::PROFILE;
-use crate::harness::{Programs, must, tree};
+use crate::harness::{Programs, checkout, must, tree};
 use anyhow::Context as _;
 use quorate::ident::Digest;
 use std::collections::BTreeSet;
@@ -31,15 +31,26 @@ impl Built {
     /// Finds it where it was built.
     pub fn find(programs: &Programs) -> anyhow::Result<Self> {
         let directory = directory(programs);
-        let root = parts(&directory, 1)?.into_iter().find(|part| part.to_string_lossy().contains(".root."));
         Ok(Self {
             disk: directory.join("bareos_1.raw"),
-            root: root.context("the root of version 1 was not split off")?,
+            root: root(&directory)?,
             tree: directory.join("tree"),
             quorate: release(programs).join("quorate"),
             updates: directory.join("updates.ext4"),
         })
     }
+}
+
+/// Returns the root file system of version 1 in the output of a build.
+pub fn root(directory: &Path) -> anyhow::Result<PathBuf> {
+    let root = parts(directory, 1)?.into_iter().find(|part| part.to_string_lossy().contains(".root."));
+    root.context("the root of version 1 was not split off")
+}
+
+/// Returns the disk image of the last release, which is built once.
+pub fn released_disk(trust: &Path) -> anyhow::Result<PathBuf> {
+    let built = must(Command::new(checkout().join("tests/image/released")).arg("ba6152c").arg(trust))?;
+    Ok(String::from_utf8(built.stdout)?.trim().into())
 }
 
 /// Builds the programs, and all versions when they are not yet of these programs and this definition.
@@ -132,7 +143,7 @@ fn build_one(programs: &Path, trust: &Path, directory: &Path, version: u8, optio
 
 /// Returns the programs as an image carries them. Those of a debug build would take a machine without KVM minutes to
 /// run.
-fn released(programs: &Programs) -> anyhow::Result<PathBuf> {
+pub fn released(programs: &Programs) -> anyhow::Result<PathBuf> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
     must(Command::new(cargo).args(["build", "--quiet", "--profile", PROFILE, "--bins", "--manifest-path", manifest]))?;
@@ -164,7 +175,7 @@ fn parts(directory: &Path, version: u8) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 /// Returns a digest over everything the image is made from, but for what its packages contain.
-fn stamp(programs: &Path, trust: &Path) -> anyhow::Result<String> {
+pub fn stamp(programs: &Path, trust: &Path) -> anyhow::Result<String> {
     let files = [programs.join("quorate"), programs.join("quorate-vrrpd"), trust.to_owned()];
     let digests = files.iter().map(|file| Ok(Digest::of(&fs::read(file)?).to_string()));
     let digests = digests.collect::<anyhow::Result<String>>()?;

@@ -49,26 +49,16 @@ impl World for Image {
         let built = versions::directory(programs);
         let desk = Desk::kept(&built.join("desk"), &programs.quorate())?;
         versions::build(programs, &desk.trust())?;
+        if std::env::var("IMAGE_SUITE").is_ok_and(|suite| suite == "roll") {
+            versions::released_disk(&desk.trust())?;
+        }
         if asked() == Processor::Arm64 { versions::build_arm64(programs, &desk.trust()) } else { Ok(()) }
     }
 
     fn furnish(inside: Inside, programs: &Programs) -> anyhow::Result<Self> {
-        let work = programs.lab_directory().join("run");
-        inside.furnish(&work)?;
-        network::create_bridge()?;
-        let directory = versions::directory(programs);
         let (built, processor) = (Built::find(programs)?, asked());
-        let tools = tools(processor)?;
-        // The tools see the lab's directories under their own names, and the devices they drive.
-        for place in [Path::new("/dev"), Path::new("/proc"), &work, &directory] {
-            let seen = tools.join(place.strip_prefix("/")?);
-            fs::create_dir_all(&seen)?;
-            must(Command::new("mount").arg("--rbind").arg(place).arg(&seen))?;
-        }
-        let root = work.join("root");
-        fs::create_dir_all(&root)?;
-        must(Command::new("mount").args(["-t", "erofs", "-o", "ro,loop"]).arg(&built.root).arg(&root))
-            .context("the kernel of this machine has to know erofs")?;
+        let (work, tools) = set_up(&inside, programs, processor, &built.root)?;
+        let (directory, root) = (versions::directory(programs), work.join("root"));
         let disk = match processor {
             Processor::X86 => built.disk.clone(),
             Processor::Arm64 => versions::arm64(programs),
@@ -93,6 +83,32 @@ impl World for Image {
         }
         text
     }
+}
+
+/// Makes the link and mounts the root file system `image` as `root` in the work directory. Returns that directory and
+/// the tools tree.
+pub fn set_up(
+    inside: &Inside,
+    programs: &Programs,
+    processor: Processor,
+    image: &Path,
+) -> anyhow::Result<(PathBuf, PathBuf)> {
+    let work = programs.lab_directory().join("run");
+    inside.furnish(&work)?;
+    network::create_bridge()?;
+    let directory = versions::directory(programs);
+    let tools = tools(processor)?;
+    // The tools see the lab's directories under their own names, and the devices they drive.
+    for place in [Path::new("/dev"), Path::new("/proc"), &work, &directory] {
+        let seen = tools.join(place.strip_prefix("/")?);
+        fs::create_dir_all(&seen)?;
+        must(Command::new("mount").arg("--rbind").arg(place).arg(&seen))?;
+    }
+    let root = work.join("root");
+    fs::create_dir_all(&root)?;
+    must(Command::new("mount").args(["-t", "erofs", "-o", "ro,loop"]).arg(image).arg(&root))
+        .context("the kernel of this machine has to know erofs")?;
+    Ok((work, tools))
 }
 
 /// Returns the processor of the virtual machine.

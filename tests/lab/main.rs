@@ -26,6 +26,8 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         scenarios::PACKAGES
     } else if harness::releases::built().is_some() {
         UPGRADES
+    } else if std::env::var("LAB_SUITE").is_ok_and(|suite| suite == "servers") {
+        scenarios::SERVERS
     } else {
         scenarios::SCENARIOS
     })

@@ -32,9 +32,7 @@ fn main() -> anyhow::Result<ExitCode> {
                 return Ok(refused(anyhow::anyhow!("a lab runs here already: 'lab stop' ends it")));
             }
             let story = Story::new();
-            story.step("the BareOS image as a tree (built once, then kept)", || {
-                tree::ensure()
-            })?;
+            story.step("the BareOS image as a tree (built once, then kept)", tree::ensure)?;
             outside.run_inside()
         }
         Side::Inside(inside) => {

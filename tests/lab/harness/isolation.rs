@@ -211,4 +211,4 @@ fn hierarchies() -> Vec<PathBuf> {
 }
 
 /// Sparse: what three masters write is far less.
-const DISK_BYTES: u64 = 8 << 30;
+const DISK_BYTES: u64 = 16 << 30;

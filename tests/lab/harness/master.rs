@@ -40,6 +40,8 @@ pub struct Fittings {
     pub directories: Vec<(PathBuf, &'static str)>,
     /// Words of the command line.
     pub command_line: Vec<String>,
+    /// True for a server as it is delivered: a known MAC address, no host name, no network configuration.
+    pub bare: bool,
 }
 
 #[derive(Debug)]
@@ -151,6 +153,8 @@ impl Master {
         // Into the control group before the first line of nspawn, which takes the group it starts in for its own.
         let join = cgroup.places().into_iter().map(|place| format!("echo $$ >{}/cgroup.procs; ", place.display()));
         let bind = |what: &str, place: &str| format!("{}:{place}", self.directory.join(what).display());
+        let bare = self.fittings.bare;
+        let link = if bare { self.bare_link()? } else { format!("--network-veth-extra={}:eth0", self.port()) };
         let mut nspawn = Command::new("sh")
             .arg("-c")
             .arg(format!("{}exec \"$@\"", join.collect::<String>()))
@@ -158,14 +162,14 @@ impl Master {
             .arg("--directory")
             .arg(image)
             .arg(format!("--machine={}", self.name))
-            .arg(format!("--hostname={}", self.name))
+            .arg(format!("--hostname={}", if bare { "localhost" } else { &self.name }))
             .arg(format!("--uuid={}", self.machine_id))
-            .arg("--private-network")
             // A container has it not by default, and with it goes the system call: the VRRP daemon locks its memory.
             .arg("--capability=CAP_IPC_LOCK")
-            .arg(format!("--network-veth-extra={}:eth0", self.port()))
+            .arg("--private-network")
+            .arg(link)
             .arg(format!("--bind={}", bind("var", "/var")))
-            .arg(format!("--bind-ro={}", bind("lab.network", "/etc/systemd/network/10-lab.network")))
+            .args((!bare).then(|| format!("--bind-ro={}", bind("lab.network", "/etc/systemd/network/10-lab.network"))))
             .args(self.fittings()?)
             .arg("--")
             .args(&self.fittings.command_line)
@@ -186,6 +190,18 @@ impl Master {
                 Err(error.context(format!("{} does not boot; its console:\n{}", self.name, self.console_tail())))
             }
         }
+    }
+
+    /// Makes the cable of a bare server, and returns the option that hands its end to the container.
+    fn bare_link(&self) -> anyhow::Result<String> {
+        let (port, name) = (self.port(), &self.name);
+        let mac = format!("52:54:00:00:00:{}", &self.machine_id[30..]);
+        let script = format!(
+            "ip link delete {port}; ip netns delete {name}
+             ip netns add {name} && ip link add {port} type veth peer eth0 address {mac} netns {name}"
+        );
+        must(Command::new("sh").args(["-c", &script]))?;
+        Ok(format!("--network-namespace-path=/run/netns/{name}"))
     }
 
     fn await_boot(&self, nspawn: &mut Child) -> anyhow::Result<Pid> {
@@ -292,6 +308,10 @@ impl Master {
             Err(error) => return Err(error.into()),
         }
         nspawn.wait()?;
+        // The network namespace of a bare server outlives its container.
+        if self.fittings.bare {
+            let _gone = Command::new("ip").args(["link", "delete", &self.port()]).output();
+        }
         Ok(())
     }
 

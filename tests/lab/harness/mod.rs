@@ -18,6 +18,7 @@ pub mod clients;
 pub mod cluster;
 pub mod control;
 pub mod desk;
+pub mod device;
 mod disk;
 pub mod events;
 #[cfg(test)]
@@ -36,6 +37,7 @@ pub mod runner;
 pub mod story;
 pub mod tree;
 pub mod wait;
+pub mod workstation;
 #[cfg(test)]
 pub mod writer;
 
@@ -108,6 +110,16 @@ impl Lab {
             std::fs::copy(&file, directory.join(file.file_name().unwrap_or_default()))?;
         }
         Ok(())
+    }
+
+    /// Returns a workstation with an empty folder and the key that the image trusts.
+    pub fn workstation(&self) -> anyhow::Result<workstation::Workstation> {
+        workstation::Workstation::in_lab(&self.work, &self.work.join("desk/admin"), &self.programs.quorate())
+    }
+
+    /// Returns a master that is switched off.
+    pub fn new_master(&self, number: u8) -> anyhow::Result<Master> {
+        Master::new(number, &self.work)
     }
 
     /// Takes every master back to the moment before its first boot.

@@ -23,6 +23,7 @@ mod recovery;
 mod renewal;
 mod roll;
 mod safety;
+mod servers;
 mod sources;
 mod stays;
 mod stolen;
@@ -42,6 +43,15 @@ pub const PACKAGES: &[Named<Lab>] = scenarios![
     packages::a_removed_package_leaves_no_vip_no_unit_and_the_data_of_etcd,
 ];
 
+/// Masters that are set up by seeds and managed over SSH: `make test-servers`.
+pub const SERVERS: &[Named<Lab>] = scenarios![
+    servers::a_wrong_seed_is_named_and_the_right_one_still_works,
+    servers::apply_is_all_or_nothing_and_an_absent_master_catches_up_from_its_peers,
+    servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,
+    servers::a_new_network_is_kept_and_an_interrupted_trial_is_not,
+    servers::a_wrong_gateway_vlan_or_mtu_is_reverted_and_writes_go_on,
+];
+
 /// All others, in the order in which they run.
 pub const SCENARIOS: &[Named<Lab>] = scenarios![
     builders::a_directory_is_installed_into_once_and_then_unchanged,
@@ -58,6 +68,7 @@ pub const SCENARIOS: &[Named<Lab>] = scenarios![
     renewal::a_service_of_the_site_renews_the_certificates_of_all_masters,
     enrol::three_masters_enrol_with_keys_of_their_own_and_form_the_cluster,
     enrol::a_disk_in_another_machine_has_no_key_and_asks_for_another_one,
+    servers::the_manual_forms_a_cluster_and_replaces_a_dead_master,
     converge::a_drop_brings_one_vip_and_three_healthy_voters,
     converge::masters_that_wait_say_for_whom_and_the_last_one_completes_the_cluster,
     converge::the_vrrp_daemon_runs_in_real_time_with_locked_memory_and_a_fence,

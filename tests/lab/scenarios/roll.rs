@@ -1,8 +1,8 @@
 //! The roll of an image, with the real units. The boot loader is the lab: it starts the highest version whose tries are
 //! not used up, as systemd-boot does, and a version that is broken never comes up.
 
-use super::sources::Loop;
 use super::turn::{everybody_may_go, gone_down, run_everywhere};
+use crate::harness::device::Loop;
 use crate::harness::master::{Fittings, Master};
 use crate::harness::{Lab, must, wait};
 use anyhow::{Context as _, ensure};

@@ -1,6 +1,7 @@
 //! The ways in which a manifest reaches a master without a login, each with its real carrier.
 
 use crate::harness::Lab;
+use crate::harness::device::Loop;
 use crate::harness::master::{Fittings, Master};
 use crate::harness::network::{self, BRIDGE, CLIENT, Cable};
 use crate::harness::{must, wait};
@@ -8,7 +9,6 @@ use anyhow::{Context as _, ensure};
 use quorate_testkit::server::{Answer, Pages, Server};
 use std::fs;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -214,28 +214,3 @@ fn told(master: &Master, units: &str, line: &str) -> anyhow::Result<()> {
 /// Label, directory, image.
 const ISO: &str = r#"genisoimage -quiet -joliet -rock -volid "$1" -output "$3" "$2""#;
 const FAT: &str = r#"mkfs.vfat -n "$1" -C "$3" 1440 >/dev/null && mcopy -i "$3" "$2"/* ::"#;
-
-/// A block device over an image file, until it is dropped.
-pub(super) struct Loop(pub(super) PathBuf);
-
-impl Loop {
-    fn over(image: &Path) -> anyhow::Result<Self> {
-        Self::attach(image, &["--read-only"])
-    }
-
-    /// Returns a disk that can be written to.
-    pub(super) fn writable(image: &Path) -> anyhow::Result<Self> {
-        Self::attach(image, &[])
-    }
-
-    fn attach(image: &Path, options: &[&str]) -> anyhow::Result<Self> {
-        let output = must(Command::new("losetup").args(["--find", "--show"]).args(options).arg(image))?;
-        Ok(Self(String::from_utf8_lossy(&output.stdout).trim().into()))
-    }
-}
-
-impl Drop for Loop {
-    fn drop(&mut self) {
-        let _let_go = Command::new("losetup").arg("--detach").arg(&self.0).status();
-    }
-}

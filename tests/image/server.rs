@@ -1,0 +1,40 @@
+//! The hardware of a virtual machine that resembles a server: SATA disk, two Intel ports, a screen, a serial line.
+
+use std::path::{Path, PathBuf};
+
+/// The media that its owner has attached.
+#[derive(Debug, Clone, Default)]
+pub struct Server {
+    /// A read-only USB disk, which boots first.
+    pub medium: Option<PathBuf>,
+    /// A CD.
+    pub seed: Option<PathBuf>,
+}
+
+impl Server {
+    /// Returns QEMU's arguments. The second port has no cable.
+    pub fn arguments(&self, disk: &Path, console: &Path, keyboard: &Path) -> Vec<String> {
+        let mut pairs = vec![
+            ("-m", "3072".to_owned()),
+            ("-vga", "std".into()),
+            ("-drive", format!("if=none,id=disk,file={}", disk.display())),
+            ("-device", "ide-hd,drive=disk,bus=ide.0,bootindex=2".into()),
+            ("-device", "e1000e,netdev=lan,mac=52:54:00:00:00:01,romfile=".into()),
+            ("-device", "e1000e,id=spare,mac=52:54:00:00:01:01,romfile=".into()),
+            (
+                "-chardev",
+                format!("socket,id=line,path={},server=on,wait=off,logfile={}", keyboard.display(), console.display()),
+            ),
+            ("-serial", "chardev:line".into()),
+        ];
+        for (id, file, device) in
+            [("medium", &self.medium, "usb-storage,bootindex=1"), ("seed", &self.seed, "ide-cd,bus=ide.1")]
+        {
+            if let Some(file) = file {
+                pairs.push(("-drive", format!("if=none,id={id},format=raw,readonly=on,file={}", file.display())));
+                pairs.push(("-device", format!("{device},drive={id}")));
+            }
+        }
+        pairs.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
+    }
+}

@@ -1,0 +1,182 @@
+//! Masters that get their network and SSH keys from a seed, and are managed from the workstation.
+
+use crate::harness::master::{Fittings, Master};
+use crate::harness::workstation::{SIGN, Workstation, blocks};
+use crate::harness::writer::Writer;
+use crate::harness::{Lab, must, wait};
+use anyhow::{Context as _, ensure};
+use std::process::Command;
+use std::time::Duration;
+
+const HEALTHY: &str = "3 of 3 voters healthy";
+
+/// Runs `scenario` with the seeds of Getting started attached to blank masters, and leaves blank masters behind.
+fn seeded(lab: &mut Lab, scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Result<()>) -> anyhow::Result<()> {
+    lab.wipe_all()?;
+    let mut desk = lab.workstation()?;
+    // The lab's tree has neither resolved nor timesyncd; the virtual machine covers them.
+    desk.run(&blocks("getting-started.md", "2.")?[0].replace("--dns 10.20.0.1 --ntp ntp.example.net", ""))?;
+    for master in &mut lab.masters {
+        desk.attach(master, &format!("seeds/{}.iso", master.name))?;
+    }
+    let outcome = scenario(lab, &mut desk);
+    let outcome =
+        outcome.map_err(|error| anyhow::anyhow!("{error:#}\n{}", crate::harness::runner::World::evidence(lab)));
+    lab.wipe_all()?;
+    lab.masters = (1..=3).map(|number| lab.new_master(number)).collect::<Result<_, _>>()?;
+    outcome
+}
+
+fn form(lab: &mut Lab, desk: &Workstation) -> anyhow::Result<()> {
+    lab.boot_all()?;
+    lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 90).map(drop))?;
+    desk.expect(&blocks("getting-started.md", "4.")?[0], 0, "is in force on 3 of 3 masters")?;
+    desk.expect(&blocks("getting-started.md", "5.")?[0], 0, HEALTHY)
+}
+
+fn until(what: &str, mut holds: impl FnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
+    wait::until(what, Duration::from_secs(150), |_, _| {}, || holds()?.then_some(()).context("not yet")).map(drop)
+}
+
+fn generation(master: &Master) -> anyhow::Result<u64> {
+    Ok(master.status()?.manifest.context("no manifest")?.generation.0)
+}
+
+pub fn the_manual_forms_a_cluster_and_replaces_a_dead_master(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        lab.masters[0].etcdctl(&["put", "witness", "kept"])?;
+        lab.masters[2].wipe()?;
+        let steps = blocks("masters.md", "Replace a master")?;
+        desk.run(&steps[0])?;
+        desk.edit(desk.run("grep 'name: \"m3\"' manifest.yaml")?.trim(), &steps[1])?;
+        desk.run(&steps[2])?;
+        lab.masters[2] = lab.new_master(4)?;
+        desk.attach(&mut lab.masters[2], "seeds/m4.iso")?;
+        lab.boot_all()?;
+        desk.accept_host_key(lab.masters[2].address, 90)?;
+        desk.expect(&steps[3], 0, HEALTHY)?;
+        ensure!(lab.masters[2].etcdctl(&["get", "witness"])?.contains("kept"));
+        lab.converged()
+    })
+}
+
+pub fn a_wrong_seed_is_named_and_the_right_one_still_works(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        let other = blocks("getting-started.md", "2.")?[0].replace("52:54:00:00:00:", "52:54:00:00:99:");
+        desk.run(&format!("mkdir other; cd other; {other}"))?;
+        desk.attach(&mut lab.masters[0], "other/seeds/m1.iso")?;
+        desk.attach(&mut lab.masters[1], "seeds/m3.iso")?;
+        lab.boot_all()?;
+        let says =
+            |master: &Master, text| Ok(String::from_utf8(master.ask("quorate", &["status"])?.stdout)?.contains(text));
+        until("the refusal of another cluster's seed", || says(&lab.masters[0], "this host is no master"))?;
+        until("the refusal of another master's seed", || says(&lab.masters[1], "'m3'"))?;
+        let stored = lab.masters[0].must("find", &["/var/lib/quorate", "-type", "f"])?;
+        ensure!(stored.is_empty(), "the wrong seed left files: {stored}");
+        for master in &mut lab.masters[..2] {
+            master.cut_power()?;
+            desk.attach(master, &format!("seeds/{}.iso", master.name))?;
+        }
+        form(lab, desk)
+    })
+}
+
+pub fn apply_is_all_or_nothing_and_an_absent_master_catches_up_from_its_peers(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        desk.expect("quorate report --all; tar -tf quorate-report-m2-*.tar", 0, "plan.json")?;
+        desk.expect("quorate next; quorate apply", 5, "is not signed as it is now")?;
+        desk.expect(
+            "ssh-keygen -q -t ed25519 -N '' -f other; quorate sign --key other; quorate apply",
+            5,
+            "m1 (10.20.0.11)",
+        )?;
+        desk.run("rm manifest.yaml.sig")?;
+        desk.revise(&[("00:00:03", "00:00:33")])?;
+        desk.expect("quorate apply", 3, "none of the masters")?;
+        desk.revise(&[("00:00:33", "00:00:03")])?;
+        lab.masters[2].cut_power()?;
+        desk.expect("quorate apply", 1, "--skip m3")?;
+        ensure!(generation(&lab.masters[0])? == 2 && generation(&lab.masters[1])? == 2, "a failed apply delivered");
+        desk.expect("quorate apply --skip m3", 0, "on 2 of 3 masters")?;
+        // It returns from being off, and then reinstalled from the seed of generation 1.
+        for reinstalled in [false, true] {
+            if reinstalled {
+                lab.masters[2].wipe()?;
+            }
+            lab.boot_all()?;
+            until("generation 3 on m3", || Ok(generation(&lab.masters[2])? == 3))?;
+            lab.await_converged()?;
+        }
+        desk.expect(&format!("quorate next; {SIGN}; quorate apply"), 1, "its SSH host key has changed")?;
+        ensure!(generation(&lab.masters[0])? == 3, "a failed apply delivered");
+        desk.run("ssh-keygen -R 10.20.0.13")?;
+        desk.accept_host_key(lab.masters[2].address, 90)?;
+        desk.expect("quorate apply", 0, "on 3 of 3 masters")
+    })
+}
+
+pub fn a_wrong_gateway_vlan_or_mtu_is_reverted_and_writes_go_on(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        let writer = Writer::start(lab)?;
+        let (right, wrong) = ("gateways: [\"10.20.0.1\"]", "gateways: [\"10.20.0.9\"]");
+        desk.revise(&[(right, wrong)])?;
+        desk.expect("quorate apply", 7, "the gateway 10.20.0.9 does not answer")?;
+        for master in &lab.masters {
+            let default = || master.must("ip", &["route", "show", "default"]);
+            until("the old route", || {
+                default().map(|routes| routes.contains("via 10.20.0.1 ") && routes.lines().count() == 1)
+            })?;
+        }
+        desk.revise(&[(wrong, &format!("{right}\n      vlan: 7"))])?;
+        desk.expect("quorate apply", 7, "network change reverted")?;
+        // A switch sees single frames; a veth pair would pass on whole bursts, whatever its MTU.
+        for master in &lab.masters {
+            master.must("ip", &["link", "set", "eth0", "gso_max_segs", "1"])?;
+        }
+        desk.revise(&[("vlan: 7", "mtu: 9000")])?;
+        desk.expect("quorate apply", 7, "the MTU is too large")?;
+        desk.revise(&[("mtu: 9000", "mtu: 1500")])?;
+        desk.expect("quorate apply", 0, "on 3 of 3 masters")?;
+        let written = writer.end()?;
+        println!("  {written:?}");
+        // Two masters on trial at once would stop writes for most of 45 s.
+        ensure!(written.longest < Duration::from_secs(15), "the quorum was lost: {written:?}");
+        lab.await_converged()
+    })
+}
+
+pub fn a_new_network_is_kept_and_an_interrupted_trial_is_not(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        lab.masters.iter_mut().for_each(|master| master.fit(Fittings { bare: true, ..Fittings::default() }));
+        desk.revise(&[("10.20.0.13", "10.20.0.23")])?;
+        desk.expect("quorate pki issue; quorate apply --wait 4m", 0, "on 3 of 3 masters")?;
+        lab.masters[2].address = "10.20.0.23".parse()?;
+        desk.accept_host_key(lab.masters[2].address, 90)?;
+        lab.await_converged()?;
+        // A second port without a cable to the others.
+        lab.masters[2].must("ip", &["link", "add", "eth1", "type", "veth", "peer", "eth2"])?;
+        desk.revise(&[("\"m3\",", "\"m3\", host: { ports: [eth1] },")])?;
+        desk.expect("quorate apply --wait 0s", 75, "not every master")?;
+        let has_address = |master: &Master| Ok(master.must("ip", &["address", "show", "eth0"])?.contains("10.20.0.23"));
+        until("the trial", || has_address(&lab.masters[2]).map(|has: bool| !has))?;
+        lab.masters[2].cut_power()?;
+        lab.boot_all()?;
+        until("the confirmed network", || has_address(&lab.masters[2]))?;
+        desk.await_output("quorate status --on m3 || true", "no network port 'eth1'", 90)?;
+        lab.await_converged()
+    })
+}
+
+pub fn the_real_cloud_init_delivers_the_user_data_of_a_seed(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        desk.run("quorate seed --cloud-init --master m1")?;
+        let run = crate::harness::checkout().join("tests/lab/cloud-init");
+        must(Command::new(run).arg(desk.folder.join("seeds/m1.user-data")).arg(lab.masters[0].var()))?;
+        lab.masters[0].fit(Fittings { bare: true, ..Fittings::default() });
+        form(lab, desk)
+    })
+}
