@@ -90,6 +90,8 @@ pub fn compose(known: Known<'_>) -> Status {
     let router = seen.and_then(|seen| router(seen.vrrp));
     let active = manifest.zip(router).and_then(|(manifest, router)| active(manifest, router));
     let me = known.cluster.and_then(|cluster| cluster.me);
+    let holds = router.is_some_and(|router| role(router.state) == VrrpRole::Active);
+    let active = active.or(me.filter(|_| holds).map(|me| &me.name));
     let hindrance = manifest
         .zip(me)
         .zip(seen)

@@ -135,6 +135,7 @@ fn moved(part: &RouterState, document: Timestamp) -> Option<Event> {
 fn daemon(status: &mut Status, state: &ObservedState, part: Option<&RouterState>) {
     let active: Option<IpAddr> = part.and_then(|part| part.active);
     let named = status.masters.iter().find(|master| Some(master.address) == active).map(|master| master.name.clone());
+    let named = named.or(status.host.clone().filter(|_| part.is_some_and(|part| role(part.state) == VrrpRole::Active)));
     for master in &mut status.masters {
         master.vrrp = match part {
             Some(part) if Some(&master.name) == status.host.as_ref() => role(part.state),

@@ -60,6 +60,8 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
             "its link or its address is missing; another master may well be active",
         ),
         Some(VrrpRole::Active) if planned => return None,
+        // IPv6 advertisements come from a link-local address, which names no master. A Backup hears them, or takes over.
+        Some(VrrpRole::Backup) if vip.addresses.first().is_some_and(|vip| vip.is_ipv6()) => return None,
         // A master that waits for its new address advertises from its old one, which the manifest no longer has.
         Some(VrrpRole::Backup) if status.blocked.iter().any(|blocked| blocked.what == MEMBERS) => (
             Verdict::Degraded,

@@ -32,6 +32,7 @@ pub mod packages;
 pub mod record;
 #[cfg(test)]
 pub mod registers;
+#[cfg(test)]
 pub mod releases;
 pub mod runner;
 pub mod story;

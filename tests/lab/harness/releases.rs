@@ -29,7 +29,7 @@ impl Lab {
     /// Installs a release, and gives the desk its program.
     pub fn release(&mut self, commit: &str) -> anyhow::Result<Version> {
         let program = built().context("run 'make test-upgrade'")?.join(commit).join("quorate");
-        let (bare, work) = (tree::place(&self.programs.lab_directory())?, tempfile::tempdir_in(&self.work)?.keep());
+        let (bare, work) = (tree::ensure()?, tempfile::tempdir_in(&self.work)?.keep());
         let (tree, _) = tree::install(&bare, &work, &program, &self.desk.trust())?;
         self.desk = Desk::kept(&self.work.join("desk"), &program)?;
         Ok(Version { name: commit.into(), program, tree })

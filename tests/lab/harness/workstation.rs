@@ -5,8 +5,8 @@ use super::master::{Fittings, Master};
 use super::{checkout, must, succeeded, wait};
 use anyhow::{Context as _, ensure};
 use nix::unistd::{User, geteuid};
+use std::fmt::Display;
 use std::fs;
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
@@ -106,7 +106,7 @@ impl Workstation {
     }
 
     /// Answers ssh's question about a new host key with yes, once the host lets the key in. Returns the fingerprint.
-    pub fn accept_host_key(&self, address: Ipv4Addr, seconds: u64) -> anyhow::Result<String> {
+    pub fn accept_host_key(&self, address: impl Display, seconds: u64) -> anyhow::Result<String> {
         let login = format!("ssh -oStrictHostKeyChecking=accept-new -oConnectTimeout=20 root@{address} echo logged in");
         self.await_output(&login, "logged in", seconds)?;
         let known = self.run(&format!("ssh-keygen -l -F {address}"))?;

@@ -47,6 +47,7 @@ pub const PACKAGES: &[Named<Lab>] = scenarios![
 pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::a_wrong_seed_is_named_and_the_right_one_still_works,
     servers::apply_is_all_or_nothing_and_an_absent_master_catches_up_from_its_peers,
+    servers::the_manual_works_with_ipv6_alone,
     servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,
     servers::a_new_network_is_kept_and_an_interrupted_trial_is_not,
     servers::a_wrong_gateway_vlan_or_mtu_is_reverted_and_writes_go_on,

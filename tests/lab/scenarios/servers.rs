@@ -3,19 +3,23 @@
 use crate::harness::master::{Fittings, Master};
 use crate::harness::workstation::{SIGN, Workstation, blocks};
 use crate::harness::writer::Writer;
-use crate::harness::{Lab, must, wait};
+use crate::harness::{Lab, must, network, wait};
 use anyhow::{Context as _, ensure};
 use std::process::Command;
 use std::time::Duration;
 
 const HEALTHY: &str = "3 of 3 voters healthy";
 
+/// Returns the commands that write the seeds. The lab's tree has neither resolved nor timesyncd.
+fn seeds() -> anyhow::Result<String> {
+    Ok(blocks("getting-started.md", "2.")?[0].replace("--dns 10.20.0.1 --ntp ntp.example.net", ""))
+}
+
 /// Runs `scenario` with the seeds of Getting started attached to blank masters, and leaves blank masters behind.
 fn seeded(lab: &mut Lab, scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Result<()>) -> anyhow::Result<()> {
     lab.wipe_all()?;
     let mut desk = lab.workstation()?;
-    // The lab's tree has neither resolved nor timesyncd; the virtual machine covers them.
-    desk.run(&blocks("getting-started.md", "2.")?[0].replace("--dns 10.20.0.1 --ntp ntp.example.net", ""))?;
+    desk.run(&seeds()?)?;
     for master in &mut lab.masters {
         desk.attach(master, &format!("seeds/{}.iso", master.name))?;
     }
@@ -30,6 +34,10 @@ fn seeded(lab: &mut Lab, scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Res
 fn form(lab: &mut Lab, desk: &Workstation) -> anyhow::Result<()> {
     lab.boot_all()?;
     lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 90).map(drop))?;
+    seal(desk)
+}
+
+fn seal(desk: &Workstation) -> anyhow::Result<()> {
     desk.expect(&blocks("getting-started.md", "4.")?[0], 0, "is in force on 3 of 3 masters")?;
     desk.expect(&blocks("getting-started.md", "5.")?[0], 0, HEALTHY)
 }
@@ -63,7 +71,7 @@ pub fn the_manual_forms_a_cluster_and_replaces_a_dead_master(lab: &mut Lab) -> a
 
 pub fn a_wrong_seed_is_named_and_the_right_one_still_works(lab: &mut Lab) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
-        let other = blocks("getting-started.md", "2.")?[0].replace("52:54:00:00:00:", "52:54:00:00:99:");
+        let other = seeds()?.replace("52:54:00:00:00:", "52:54:00:00:99:");
         desk.run(&format!("mkdir other; cd other; {other}"))?;
         desk.attach(&mut lab.masters[0], "other/seeds/m1.iso")?;
         desk.attach(&mut lab.masters[1], "seeds/m3.iso")?;
@@ -72,7 +80,7 @@ pub fn a_wrong_seed_is_named_and_the_right_one_still_works(lab: &mut Lab) -> any
             |master: &Master, text| Ok(String::from_utf8(master.ask("quorate", &["status"])?.stdout)?.contains(text));
         until("the refusal of another cluster's seed", || says(&lab.masters[0], "this host is no master"))?;
         until("the refusal of another master's seed", || says(&lab.masters[1], "'m3'"))?;
-        let stored = lab.masters[0].must("find", &["/var/lib/quorate", "-type", "f"])?;
+        let stored = lab.masters[0].must("find", &["/var/lib/quorate", "-type", "f", "!", "-name", "own-directory"])?;
         ensure!(stored.is_empty(), "the wrong seed left files: {stored}");
         for master in &mut lab.masters[..2] {
             master.cut_power()?;
@@ -178,5 +186,20 @@ pub fn the_real_cloud_init_delivers_the_user_data_of_a_seed(lab: &mut Lab) -> an
         must(Command::new(run).arg(desk.folder.join("seeds/m1.user-data")).arg(lab.masters[0].var()))?;
         lab.masters[0].fit(Fittings { bare: true, ..Fittings::default() });
         form(lab, desk)
+    })
+}
+
+pub fn the_manual_works_with_ipv6_alone(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, _| {
+        network::speak_ipv6()?;
+        let mut desk = lab.workstation()?;
+        desk.run(&seeds()?.replace("10.20.0.", "fd00:20::").replace("/24", "/64"))?;
+        for master in &mut lab.masters {
+            desk.attach(master, &format!("seeds/{}.iso", master.name))?;
+        }
+        lab.boot_all()?;
+        (11..=13).try_for_each(|host| desk.accept_host_key(format!("fd00:20::{host}"), 90).map(drop))?;
+        seal(&desk)?;
+        desk.accept_host_key(network::VIP6, 30).map(drop)
     })
 }
