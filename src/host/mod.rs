@@ -48,6 +48,8 @@ pub enum State {
 pub struct Record {
     /// The network that each boot starts with; none while quorate leaves the links alone.
     pub confirmed: Option<Network>,
+    /// The host name that each boot starts with, before the network card that identifies the host has a driver.
+    pub hostname: Option<String>,
     /// The last manifest whose network failed its trial, with the cause.
     pub rejected: Option<(Digest, String)>,
     /// The MTU of each port before quorate first set it. networkd does not restore it.

@@ -7,7 +7,7 @@ use crate::host::change::{self, Method, Path, Peers};
 use crate::host::{Record, Report, State, probe, render, store, system};
 use crate::journal::chain;
 use crate::manifest::host::Network;
-use crate::manifest::identity::{self, IdentityError};
+use crate::manifest::identity;
 use crate::manifest::intake::{Mode, intake_from};
 use crate::manifest::source::Where;
 use crate::manifest::{Manifest, Master};
@@ -51,11 +51,12 @@ pub async fn run(paths: &Paths, tell: &mut dyn FnMut(&Report)) -> io::Result<()>
         let manifest = found.manifest.get();
         let mut job = Job { paths, manifest, tell, connected: &mut connected };
         let outcome = async { job.apply(record?, accepted).await }.await;
-        let (state, why) = outcome.unwrap_or_else(|error| (State::Failed, chain(&error)));
+        let outcome = outcome.unwrap_or_else(|error| Some((State::Failed, chain(&error))));
         let untouched = manifest.host.is_none() && store::report(paths).is_none();
-        if state == State::Applied && (untouched || !accepted) {
+        let Some((state, why)) = outcome.filter(|(state, _)| *state != State::Applied || (accepted && !untouched))
+        else {
             return store::put(&paths.host_report(), None).map(drop);
-        }
+        };
         job.report(state, why)?;
         if state != State::Pending {
             return Ok(());
@@ -89,26 +90,30 @@ impl Job<'_> {
         store::save(&self.paths.host_report(), &report)
     }
 
-    async fn apply(&mut self, record: Record, accepted: bool) -> io::Result<(State, String)> {
+    /// Returns none on a host that the manifest does not name. Its network card may be late, so reconcile asks again.
+    async fn apply(&mut self, mut record: Record, accepted: bool) -> io::Result<Option<(State, String)>> {
         let host = self.manifest.host.clone().unwrap_or_default();
         let me = identity::which(self.manifest, &observe::facts(self.paths).await);
-        let name = me.as_ref().ok().and_then(|me| host.names.get(&me.name));
+        if let Some(me) = me.as_ref().ok().filter(|me| accepted && record.hostname.as_ref() != host.names.get(&me.name))
+        {
+            record.hostname = host.names.get(&me.name).cloned();
+            store::save(&self.paths.host_record(), &record)?;
+        }
         let is_outdated = self.manifest.stands_in_for.is_some();
         // The SSH keys of an old seed or an old generation must not open the host.
         if accepted && !is_outdated {
             store::put(&self.paths.authorized_keys(), render::authorized_keys(&host).as_deref())?;
         }
         // A failure here does not hold the network back.
-        let basics = if accepted { system::set_basics(self.paths, &host, name).await } else { Ok(()) };
+        let basics =
+            if accepted { system::set_basics(self.paths, &host, record.hostname.as_ref()).await } else { Ok(()) };
         let outcome = match me {
             _ if is_outdated => (State::Applied, String::new()),
             Ok(me) => self.network(record, me, host.networks.get(&me.name)).await?,
             // A former master keeps its network, which it needs to leave the cluster.
-            Err(IdentityError::None { .. }) => (State::Applied, String::new()),
-            Err(_) if host.networks.is_empty() => (State::Applied, String::new()),
-            Err(error) => return Err(io::Error::other(error)),
+            Err(_) => return basics.map(|()| None),
         };
-        if outcome.0 == State::Applied { basics.map(|()| outcome) } else { Ok(outcome) }
+        if outcome.0 == State::Applied { basics.map(|()| Some(outcome)) } else { Ok(Some(outcome)) }
     }
 
     async fn network(
