@@ -60,15 +60,22 @@ pub fn getting_started_works_as_written(site: &mut Site) -> anyhow::Result<()> {
     desk.expect(&format!("{SSH} hostname"), 0, "m1")?;
     desk.expect("ssh -oPubkeyAuthentication=no root@10.20.0.11 true", 255, "denied (publickey)")?;
     let status = desk.run(&blocks(PAGE, "5.")?[0])?;
-    ensure!(status.contains(HEALTHY) && !status.contains("runs etcd"), "{status}");
+    ensure!(
+        status.contains(HEALTHY) && !status.contains("runs etcd") && !status.contains("TPM is present"),
+        "{status}"
+    );
     println!("{status}");
     site.screenshot("status")?;
+    desk.run(&format!(
+        "{SSH} 'test -x /usr/sbin/mount.nfs4 && echo backups /mnt tmpfs defaults >/var/lib/fstab && sync'"
+    ))?;
 
     let start = Instant::now();
     site.start(Server::default())?;
     desk.await_output("quorate status --on m1", HEALTHY, BOOT)?;
     println!("  power-on to voter after a power cut, without the seed: {:.0?}", start.elapsed());
     desk.expect("quorate status --on m1", 0, "generation 2")?;
+    desk.expect(&format!("{SSH} findmnt /mnt"), 0, "backups")?;
     desk.expect(&format!("{SSH} systemctl --failed"), 0, "0 loaded units")?;
     desk.expect("quorate reboot --on m1 --reason \"it's \\$(due)\"", 0, "m1  is back")
 }
