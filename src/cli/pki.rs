@@ -180,7 +180,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         return Ok(Exit::Fine);
     }
     if bundles > 0 {
-        sayln!("drop each file as 'node.pem' on its own master and nowhere else; it holds a private key");
+        sayln!("each file holds a private key; 'quorate seed' or 'quorate apply' takes it to its own master");
         sayln!("beside it lies what the API server of that master shows to etcd: apiserver-etcd-client.crt and .key");
     }
     if let Some(shared) = shared {

@@ -67,9 +67,14 @@ pub async fn run(paths: &Paths, console: bool) -> Result<Exit> {
         }
         let now = now();
         let first = view.is_new();
-        let news = view.see(seen_now(paths).await.map_err(|error| format!("{error:#}")), now);
+        let booting = console && !paths.status().exists();
+        let news = if booting {
+            Vec::new()
+        } else {
+            view.see(seen_now(paths).await.map_err(|error| format!("{error:#}")), now)
+        };
         if console {
-            let header = super::console::header(paths).await;
+            let header = super::console::header(paths).await + if booting { "starting\n" } else { "" };
             unchanged = if news.is_empty() && header == view.header { (unchanged + 1) % REPEAT_AFTER } else { 0 };
             view.header = header;
         }
