@@ -47,7 +47,7 @@ const IN_SEVERAL_VERSIONS: [&str; 16] = [
 ];
 
 /// The packages of this workspace.
-const OURS: [&str; 4] = ["quorate", "quorate-base", "quorate-testkit", "quorate-vrrp"];
+const OURS: [&str; 5] = ["quorate", "quorate-base", "quorate-lab", "quorate-testkit", "quorate-vrrp"];
 
 const CRATES_IO: &str = "registry+https://github.com/rust-lang/crates.io-index";
 

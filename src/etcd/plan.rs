@@ -205,7 +205,7 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
     plan
 }
 
-/// An older etcd gets its start, since it runs as long as the cluster's version has not been raised. If it exits at
+/// Lets an older etcd start, since it runs as long as the cluster's version has not been raised. If it exits at
 /// every start, the image is at fault.
 fn survives_downgrade(seen: &Observed) -> Result<(), Refusal> {
     let exited =

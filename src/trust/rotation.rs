@@ -29,7 +29,7 @@ pub struct Root {
     pub keyring: Keyring,
     /// The latest restart of the generations, of this version or one before it.
     pub restart: Option<Restart>,
-    /// What this version cannot read in a trust file that a later one stored. It may be a restriction.
+    /// The part of a stored trust file that only a later version can read. It may be a restriction.
     pub unread: Option<String>,
 }
 

@@ -171,7 +171,8 @@ fn help_of_every_verb_and_topic() {
         let words = lines.take_while(|line| line.starts_with("  ")).filter_map(|line| line.split_whitespace().next());
         words.map(str::to_owned).collect()
     };
-    let (verbs, topics) = (listed("Commands:"), listed("Topics"));
+    let verbs = ["On the workstation:", "On the workstation or", "On a master", "Reference"].map(listed).concat();
+    let topics = listed("Topics");
     assert!(verbs.len() >= 17 && topics.len() == 4, "{verbs:?} {topics:?}");
     for word in verbs.iter().chain(&topics) {
         expect(&format!("help-{word}"), desk.path(), &["help", word]);

@@ -73,7 +73,7 @@ pub struct View {
     pub generation: Option<Generation>,
     /// The recovery that the cluster came out of, as recorded in it.
     pub recovered: Option<Recovered>,
-    /// Why one of the three records above is there and cannot be read. No membership changes while this is set.
+    /// The error, if one of the three records above cannot be read. No membership changes while this is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable: Option<String>,
     /// The furthest state that each master recorded of its own member; any master could have written it.

@@ -4,6 +4,7 @@ use super::{BondMode, Port};
 use crate::ident::Mac;
 use crate::manifest::scalar::HostName;
 use crate::yaml::read::Scalar;
+use serde_json::{Value as Json, json};
 use ssh_key::{HashAlg, PublicKey};
 use std::net::IpAddr;
 
@@ -32,6 +33,10 @@ impl Scalar for SshKey {
         }
         Ok(Self { line: words[..2].join(" "), fingerprint: first.fingerprint(HashAlg::Sha256).to_string() })
     }
+
+    fn schema() -> Json {
+        json!({ "type": "string", "pattern": r"^\s*\S+\s+AAAA" })
+    }
 }
 
 /// The name or address of a server.
@@ -45,8 +50,12 @@ impl Scalar for Server {
     fn from_text(text: &str) -> Result<Self, String> {
         match text.parse::<IpAddr>() {
             Ok(address) => Ok(Self(address.to_string())),
-            Err(_) => HostName::from_text(text.trim_end_matches('.')).map(|name| Self(name.0)),
+            Err(_) => HostName::from_text(text).map(|name| Self(name.0)),
         }
+    }
+
+    fn schema() -> Json {
+        json!({ "type": "string", "anyOf": [HostName::schema(), { "format": "ipv6" }] })
     }
 }
 
@@ -63,6 +72,10 @@ impl Scalar for Port {
             Err(_) if (1..128).contains(&text.len()) && text.chars().all(plain) => Ok(Port::Name(text.to_owned())),
             Err(_) => Err("a port's name has letters, digits, '.', '_' and '-'".into()),
         }
+    }
+
+    fn schema() -> Json {
+        json!({ "type": "string", "anyOf": [Mac::schema(), { "pattern": "^[A-Za-z0-9._-]{1,127}$" }] })
     }
 }
 
