@@ -156,7 +156,13 @@ impl Machine {
         }
         let mut qemu = self.tool(self.processor.emulator());
         qemu.args(self.processor.arguments())
-            .args(["-accel", "tcg,thread=multi", "-smp", "2"])
+            // A second processor spins while the first one is not scheduled. kubeadm demands it.
+            .args([
+                "-accel",
+                "tcg",
+                "-smp",
+                if std::env::var("IMAGE_SUITE").is_ok_and(|suite| suite == "kubernetes") { "2" } else { "1" },
+            ])
             .args(["-display", "none", "-nodefaults", "-uuid", &uuid])
             .args(["-drive", &format!("if=pflash,format=raw,file={}", self.firmware().display())])
             .args(["-netdev", &format!("tap,id=lan,ifname={tap},script=no,downscript=no")])
@@ -185,7 +191,8 @@ impl Machine {
     /// Adds what a hypervisor can give: virtio devices, credentials, and a root shell.
     fn fit_as_guest(&self, qemu: &mut Command) -> anyhow::Result<()> {
         let (line, patience) = (self.processor.second_line(), self.disk_limit.as_secs());
-        let command_line = format!("systemd.debug_shell={line} systemd.default_device_timeout_sec={patience}");
+        let command_line =
+            format!("mitigations=off systemd.debug_shell={line} systemd.default_device_timeout_sec={patience}");
         qemu.args(["-m", "1024", "-drive", &format!("if=virtio,file={}", self.disk().display())])
             .args(["-device", &format!("virtio-net-pci,netdev=lan,mac=52:54:00:00:00:{:02x}", self.number)])
             .args(["-serial", &format!("file:{}", self.console().display())])

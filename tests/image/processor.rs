@@ -48,7 +48,8 @@ impl Processor {
                 // A fifth level of pages costs an emulator a tenth of its time. An older model would lack a timer that
                 // always runs, and its kernel stands still where it gets little of a processor.
                 "-cpu",
-                "max,la57=off",
+                // Guests prefer these instructions, which are slow when emulated.
+                "max,la57=off,erms=off,fsrm=off,avx2=off,smap=off",
                 "-drive",
                 "if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.secboot.fd",
                 "-device",
