@@ -60,10 +60,7 @@ pub fn getting_started_works_as_written(site: &mut Site) -> anyhow::Result<()> {
     desk.expect(&format!("{SSH} hostname"), 0, "m1")?;
     desk.expect("ssh -oPubkeyAuthentication=no root@10.20.0.11 true", 255, "denied (publickey)")?;
     let status = desk.run(&blocks(PAGE, "5.")?[0])?;
-    ensure!(
-        status.contains(HEALTHY) && !status.contains("runs etcd") && !status.contains("TPM is present"),
-        "{status}"
-    );
+    ensure!(status.contains(HEALTHY) && !status.contains("note etcd"), "{status}");
     println!("{status}");
     site.screenshot("status")?;
     desk.run(&format!(
