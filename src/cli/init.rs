@@ -10,7 +10,7 @@ use super::{Exit, report};
 use crate::ident::{Digest, Generation};
 use crate::manifest::parse::parse;
 use crate::pki::bundle::fingerprint;
-use crate::pki::ca_directory::CaDirectory;
+use crate::pki::ca_directory::{CaDirectory, Signs};
 use crate::quorum::Environment;
 use crate::quorum::policy::{self, Acknowledgements, Ruling};
 use anyhow::{Context, Result, bail};
@@ -55,14 +55,26 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
         };
         return Err(anyhow::anyhow!("{why}: {instead}")).context(Exit::Refused);
     }
-    let authority = std::fs::read_to_string(CaDirectory::at(&args.dir).ca()).ok();
-    let ca = authority.as_deref().map(fingerprint).transpose()?;
+    let ca = pinned(CaDirectory::at(&args.dir))?;
     let text = starter(name.as_str(), masters, args.site.spec()?, environment, ca, &random_uuid()?, &now());
     if let Err(findings) = parse("the manifest of these flags", text.as_bytes()) {
         return Ok(report::refuse(&findings, false));
     }
     say!("{text}");
     Ok(Exit::Fine)
+}
+
+/// Returns the fingerprint of the cluster CA, if there is one. Of a chain, that is the certificate of the CA's key.
+fn pinned(directory: CaDirectory) -> Result<Option<Digest>> {
+    if !directory.ca().exists() {
+        return Ok(None);
+    }
+    let text = String::from_utf8_lossy(&report::read(&directory.ca())?).into_owned();
+    if text.matches("BEGIN CERTIFICATE").count() <= 1 {
+        return Ok(Some(fingerprint(&text)?));
+    }
+    let authority = super::pki::passphrase::opened(directory)?.authority(Signs::Cluster).context(Exit::Usage)?;
+    Ok(Some(fingerprint(authority.certificate())?))
 }
 
 /// Returns the text of a starter manifest.

@@ -1,6 +1,6 @@
 //! `quorate pki init|issue|sign`: the cluster CA and the masters' certificates, made on the workstation.
 
-mod passphrase;
+pub(super) mod passphrase;
 mod pin;
 mod serving;
 mod sign;

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow};
 use zeroize::Zeroizing;
 
 /// Returns the directory with what opens its keys, where they are locked.
-pub(super) fn opened(ca_directory: CaDirectory) -> Result<CaDirectory> {
+pub(in crate::cli) fn opened(ca_directory: CaDirectory) -> Result<CaDirectory> {
     if !ca_directory.is_locked()? {
         return Ok(ca_directory);
     }
