@@ -29,6 +29,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+/// Far more than any status document has.
+const MOST_BYTES: u64 = 4 << 20;
 /// A liveness bound: the kernel lists its links within milliseconds.
 const KERNEL_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 /// A liveness bound: systemd tells of a unit within milliseconds, unless it is being reloaded.
@@ -98,6 +100,11 @@ pub(super) async fn as_json(paths: &Paths) -> Result<Value> {
 /// # Errors
 /// As [`read`].
 pub async fn seen_now(paths: &Paths) -> Result<Status> {
+    seen(paths, true).await
+}
+
+/// Returns the same, with or without the units. Asking for them keeps systemd busy, which a console would do for ever.
+pub(super) async fn seen(paths: &Paths, with_units: bool) -> Result<Status> {
     let mut status = read(&paths.status())?;
     status.host_settings = crate::host::store::report(paths).or(status.host_settings);
     let here = *paths == Paths::below(Path::new("/"));
@@ -114,7 +121,7 @@ pub async fn seen_now(paths: &Paths) -> Result<Status> {
         return Ok(live::overlay(status, &Live { vrrp, network, units, storage, protection }, now()));
     }
     let asked = tokio::time::timeout(KERNEL_ANSWERS_WITHIN, network::kernel::observe());
-    let (network, units) = tokio::join!(asked, units());
+    let (network, units) = tokio::join!(asked, async { if with_units { units().await } else { Vec::new() } });
     let network = network.unwrap_or_else(|_| unasked("the kernel did not answer"));
     let storage = storage::storage(paths, None);
     let protection = protection::protection();
@@ -150,6 +157,9 @@ async fn units() -> Vec<UnitSeen> {
 /// # Errors
 /// Names the file and what to do about it.
 pub fn read(path: &Path) -> Result<Status> {
+    if path.metadata().is_ok_and(|file| file.len() > MOST_BYTES) {
+        bail!("'{}' has more than {MOST_BYTES} bytes; 'quorate reconcile' writes a new one", path.display());
+    }
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => bail!(

@@ -4,7 +4,7 @@
 //! etcd hangs, and when the file disappears and comes back. Without a terminal it prints the screen once and then one
 //! line per change, for a log.
 
-use super::status::{now, paint, seen_now};
+use super::status::{now, paint, seen};
 use super::terminal::{self, Terminal};
 use super::wrap::wrapped;
 use super::{Exit, colour};
@@ -71,7 +71,7 @@ pub async fn run(paths: &Paths, console: bool) -> Result<Exit> {
         let news = if booting {
             Vec::new()
         } else {
-            view.see(seen_now(paths).await.map_err(|error| format!("{error:#}")), now)
+            view.see(seen(paths, !console).await.map_err(|error| format!("{error:#}")), now)
         };
         if console {
             let header = super::console::header(paths).await + if booting { "starting\n" } else { "" };

@@ -44,10 +44,11 @@ pub enum Method {
     Locked,
 }
 
-/// Chooses the method. `isolated` is the time since the path to any peer was last whole.
-pub fn method(may_vote: bool, peers: &Peers, isolated: Duration) -> Method {
+/// Chooses the method. `has_address` says that the host holds its address of the manifest already.
+/// `isolated` is the time since the path to any peer was last whole.
+pub fn method(may_vote: bool, has_address: bool, peers: &Peers, isolated: Duration) -> Method {
     match may_vote {
-        false if peers.values().all(|path| *path == Path::Silent) => Method::AtOnce,
+        false if !has_address || peers.values().all(|path| *path == Path::Silent) => Method::AtOnce,
         true if !peers.is_empty() && isolated < ISOLATED_AFTER => Method::Locked,
         _ => Method::Unlocked,
     }

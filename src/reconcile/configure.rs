@@ -143,7 +143,8 @@ impl Job<'_> {
         }
         let may_vote =
             !matches!(marker::store::read(self.paths), Held::Nothing | Held::Marker(Marker::Prepared { .. }));
-        let method = change::method(may_vote, &before, self.connected.elapsed());
+        let has_address = links().await?.iter().any(|link| link.holds(me.address));
+        let method = change::method(may_vote, has_address, &before, self.connected.elapsed());
         let turn = match method {
             Method::Locked => match take_turn(self.paths).await {
                 Ok(absence) => Some(absence),

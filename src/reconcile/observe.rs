@@ -132,7 +132,7 @@ pub fn vrrp(paths: &Paths, unit: UnitState) -> virtual_router::Observed {
 pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
     let unreadable = |why: String| Some(Maintenance { since: None, reason: why });
     // A network trial keeps the VIP, the leadership and the reboot lock as maintenance does.
-    let trial = || Maintenance { since: None, reason: "a network change is on trial, and ends by itself".into() };
+    let trial = || Maintenance { since: None, reason: crate::host::ON_TRIAL.into() };
     match fs::read(paths.maintenance()) {
         Err(error) if error.kind() == ErrorKind::NotFound => paths.network_trial().exists().then(trial),
         Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),

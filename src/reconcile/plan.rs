@@ -189,7 +189,10 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
         hold: Hold::Waiting,
         what: "this master does not take the VIP over".into(),
         why,
-        unblock: "'quorate maintenance end' on this host".into(),
+        unblock: match maintenance.reason.as_str() {
+            crate::host::ON_TRIAL => "the end of that trial".into(),
+            _ => "'quorate maintenance end' on this host".into(),
+        },
     });
     plan
 }

@@ -18,8 +18,10 @@ fn a_voter_needs_the_lock_until_it_has_been_cut_off_for_a_minute() {
         (false, &[HostOnly, Silent], 0, Method::Unlocked),
         (false, &[Silent, Silent], 0, Method::AtOnce),
     ] {
-        assert_eq!(method(may_vote, &peers(paths), Duration::from_secs(seconds)), expected, "{paths:?}");
+        assert_eq!(method(may_vote, true, &peers(paths), Duration::from_secs(seconds)), expected, "{paths:?}");
     }
+    let on_dhcp = |may_vote| method(may_vote, false, &peers(&[Whole]), Duration::ZERO);
+    assert_eq!([on_dhcp(false), on_dhcp(true)], [Method::AtOnce, Method::Locked]);
 }
 
 #[test]
