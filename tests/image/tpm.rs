@@ -1,6 +1,6 @@
 //! The TPM of a virtual machine: what a master's private key is sealed for.
 
-use crate::harness::wait;
+use crate::harness::{must, wait};
 use crate::world::Image;
 use anyhow::{Context as _, ensure};
 use std::path::{Path, PathBuf};
@@ -28,7 +28,11 @@ pub struct Tpm {
 impl Tpm {
     /// Starts `program` with the state in `directory`, a new TPM where there is none.
     pub fn start(mut program: Command, directory: &Path) -> anyhow::Result<Self> {
-        fs::create_dir_all(directory)?;
+        if !directory.exists() {
+            fs::create_dir_all(directory)?;
+            // As on servers. The firmware hashes the kernel image once for each bank.
+            must(Command::new("swtpm_setup").args(["--tpm2", "--pcr-banks", "sha256", "--tpmstate"]).arg(directory))?;
+        }
         let socket = directory.join("control");
         let _former = fs::remove_file(&socket);
         let process = program
