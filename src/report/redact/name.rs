@@ -22,7 +22,7 @@ pub fn level(name: &str, before: &str) -> Option<Level> {
     // kubeadm's --discovery-token-ca-cert-hash, systemd's names of credentials, and the shell's directories.
     let named = ["loadcredential", "importcredential", "conditioncredential"].contains(&joined.as_str());
     let public = matches!(last, "key" | "keys") && matches!(before.as_str(), "public" | "pub");
-    if public || named || joined.contains("certhash") || matches!(name, "PWD" | "OLDPWD") {
+    if public || named || joined.contains("certhash") || matches!(name, "PWD" | "OLDPWD" | "sshKeys") {
         return None;
     }
     let sure = SURE.iter().any(|stem| joined.contains(stem)) || has(SURE_PARTS);
