@@ -268,7 +268,7 @@ mod tests {
     fn what_may_not_write_the_system_may_not_write_run_either() {
         let units = UNITS.iter().map(|(_, text)| *text).chain([RECONCILE_SANDBOX]);
         let strict: Vec<_> = units.filter(|unit| unit.lines().any(|line| line.starts_with("ProtectSystem="))).collect();
-        assert_eq!(strict.len(), 11, "every unit that runs a program, those of reconcile by their drop-in");
+        assert_eq!(strict.len(), 10, "every unit that runs a program, those of reconcile by their drop-in");
         for unit in strict {
             assert!(unit.lines().any(|line| line == "ReadOnlyPaths=/run"), "{unit}");
         }
