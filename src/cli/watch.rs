@@ -89,7 +89,7 @@ pub async fn run(paths: &Paths, console: bool) -> Result<Exit> {
                 out.write_all(frame(&view, now, size(), paint(), ends).as_bytes())
             }
             None if console && unchanged == 0 => write!(out, "\n--- {now:.0}\n{}", view.screen(now, Paint::Plain)),
-            None if first => write!(out, "{}", view.screen(now, Paint::Plain)),
+            None if first && !console => write!(out, "{}", view.screen(now, Paint::Plain)),
             None => news.iter().try_for_each(|line| writeln!(out, "{now:.0}  {line}")),
         };
         match written.and_then(|()| out.flush()) {
