@@ -6,7 +6,7 @@ use crate::network::{self, Observed};
 use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::yaml::read::Scalar;
-use crate::{foreign, pki};
+use crate::{foreign, pki, trust};
 use std::fs;
 
 /// Returns the header, with an empty line at its end.
@@ -35,6 +35,9 @@ pub(super) async fn header(paths: &Paths) -> String {
     rows.extend(key.map(|key| ("ssh key", key.fingerprint)));
     rows.extend(pki::host::request(paths).map(|(_, request, _)| ("enrol", request.fingerprint().to_string())));
     rows.extend(fs::read_to_string(paths.ignored_seed_files()).ok().map(|note| ("seed", note)));
+    if matches!(trust::store::high_water(paths), Ok(None)) {
+        rows.push(("seed", "attach the volume that 'quorate seed' wrote for this server".into()));
+    }
     let lines = rows.iter().map(|(name, value)| format!("{name:<8} {}\n", foreign::sentence(value.trim())));
     lines.collect::<String>() + "\n"
 }
