@@ -61,7 +61,9 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
     }
     let kernel = netlink()?;
     // networkd neither changes nor removes a bond or VLAN that exists.
-    for index in [render::VLAN, render::BOND].into_iter().filter_map(|name| if_nametoindex(name).ok()) {
+    let stacked: Vec<u32> =
+        [render::VLAN, render::BOND].into_iter().filter_map(|name| if_nametoindex(name).ok()).collect();
+    for &index in &stacked {
         kernel.link().del(index).execute().await.map_err(io::Error::other)?;
     }
     for (name, mtu) in record.original_mtus.iter().filter(|_| network.is_none()) {
@@ -69,7 +71,12 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
         let link = LinkUnspec::new_with_index(index).mtu(*mtu).build();
         kernel.link().set(link).execute().await.map_err(io::Error::other)?;
     }
-    call("network1", ".Manager", "Reload", &()).await?;
+    if stacked.is_empty() {
+        call("network1", ".Manager", "Reload", &()).await?;
+    } else {
+        // A reload can overtake the kernel's news of the removal, and networkd then never creates the links again.
+        call("systemd1", ".Manager", "RestartUnit", &("systemd-networkd.service", "replace")).await?;
+    }
     put(&unfinished, None).map(drop)
 }
 
