@@ -114,6 +114,7 @@ impl Key {
 }
 
 fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, SigningError> {
+    #[expect(clippy::disallowed_methods, reason = "ssh-keygen signs with RSA keys and asks for passphrases")]
     let mut command = Command::new("ssh-keygen");
     command.args(["-q", "-Y", "sign", "-n", namespace, "-f"]).arg(key);
     // With a pipe as input and DISPLAY set, it would start a graphical prompt that may not be installed.

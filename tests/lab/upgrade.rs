@@ -24,7 +24,7 @@ pub fn the_last_release_is_upgraded_and_rolled_back_without_losing_a_write(lab: 
     there_and_back(lab, LAST, |_, _| Ok(()))
 }
 
-/// The first release cannot open a sealed key.
+/// Needs those steps, because the first release cannot open a sealed key.
 pub fn the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps(lab: &mut Lab) -> Result<()> {
     there_and_back(lab, FIRST, follow_refusal)
 }

@@ -1,4 +1,4 @@
-//! What each release stored still opens, and what it offered to programs is still there (tests/releases/README.md).
+//! Each release's stored files still open, and its interfaces are still there (tests/releases/README.md).
 
 mod surface;
 

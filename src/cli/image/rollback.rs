@@ -17,6 +17,7 @@ use std::process::{Command, Stdio};
 pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
     let (paths, shown) = (Paths::below(root), foreign::path(program));
     // A bare name would be looked up in PATH, and find this version.
+    #[expect(clippy::disallowed_methods, reason = "only the earlier program knows what it can read")]
     let earlier = || Command::new(Path::new(".").join(program));
     let mut command = earlier();
     command.args(["plan", "--json"]).stderr(Stdio::inherit());

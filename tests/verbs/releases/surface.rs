@@ -58,7 +58,7 @@ pub fn of(program: &Path, place: &Path) -> BTreeSet<String> {
     facts
 }
 
-/// The completion script has a `case` label for each verb, followed by the words that it takes.
+/// Reads the completion script: a `case` label for each verb, followed by the words that it takes.
 fn verbs_and_flags(script: &str) -> BTreeSet<String> {
     let lines: Vec<&str> = script.lines().map(str::trim).collect();
     let mut facts = BTreeSet::new();
