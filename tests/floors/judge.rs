@@ -1,8 +1,9 @@
 //! The laws of the house, held against the files that are there.
 
 use super::house::{House, Target};
+use super::layers;
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The floors, lowest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,10 +23,8 @@ pub enum Floor {
 /// The table that a tree is judged by.
 #[derive(Debug, Clone, Copy)]
 pub struct Laws<'a> {
-    /// The files on each floor.
-    pub floors: &'a [(Floor, &'a [&'a str])],
-    /// Folders whose files are all faces.
-    pub faces: &'a [&'a str],
+    /// The patterns of each layer ([`layers`]).
+    pub floors: &'a [(Floor, &'a str)],
     /// Drivers that belong to no subject.
     pub services: &'a [&'a str],
     /// The subjects that each subject may import from.
@@ -112,13 +111,14 @@ const ACTS: &[&str] = &[
 pub struct Judge<'a> {
     house: &'a House,
     laws: Laws<'a>,
+    layers: BTreeMap<String, Floor>,
     used: RefCell<BTreeSet<(&'a str, &'a str)>>,
 }
 
 impl<'a> Judge<'a> {
     /// Returns every fault of the tree, and of the table.
     pub fn faults(house: &'a House, laws: Laws<'a>) -> Vec<String> {
-        let judge = Self { house, laws, used: RefCell::default() };
+        let judge = Self { house, laws, layers: layers::derive(house, laws.floors), used: RefCell::default() };
         let mut faults = house.faults.clone();
         for module in house.files.keys() {
             judge.file(module, &mut faults);
@@ -134,11 +134,7 @@ impl<'a> Judge<'a> {
 
     fn file(&self, module: &str, faults: &mut Vec<String>) {
         let Some(file) = self.house.files.get(module) else { return };
-        let Some(floor) = self.floor(module) else {
-            faults
-                .push(format!("{}: '{module}' stands in no list of tests/floors.rs; name its floor there", file.place));
-            return;
-        };
+        let floor = self.layers[module];
         if file.source.behind_tests {
             faults.push(format!("{}: code behind a test module; put that last, or into a file of its own", file.place));
         }
@@ -168,10 +164,10 @@ impl<'a> Judge<'a> {
             let world = WORLD.iter().find(|path| is_within(&target.path, path))?;
             let value = VALUES.iter().any(|path| is_within(&target.path, path)) || target.path == "std::net";
             let free = floor > Floor::Decisions || value || self.is_allowed(from, world);
-            return (!free).then(|| "that touches the world".to_owned());
+            return (!free)
+                .then(|| "that touches the world, and this file is a decision or imported by one".to_owned());
         };
-        // The error of a driver is a word: an error enum of a decision may carry it as its source.
-        if target.path.split("::").any(|word| word.ends_with("Error")) {
+        if layers::is_error(target) {
             return None;
         }
         self.import(from, floor, to).filter(|_| !self.is_allowed(from, to))
@@ -179,8 +175,8 @@ impl<'a> Judge<'a> {
 
     /// Returns why `from` may not import from `to`.
     fn import(&self, from: &str, high: Floor, to: &str) -> Option<String> {
-        // What has no floor has its fault already. A root only declares modules and passes their names on.
-        let low = self.floor(to)?;
+        // A root only declares modules and passes their names on.
+        let low = *self.layers.get(to)?;
         if from == to || from == "lib" {
             return None;
         }
@@ -202,13 +198,6 @@ impl<'a> Judge<'a> {
         }
     }
 
-    fn floor(&self, module: &str) -> Option<Floor> {
-        if self.laws.faces.contains(&subject(module)) {
-            return Some(Floor::Faces);
-        }
-        self.laws.floors.iter().find(|(_, list)| list.contains(&module)).map(|(floor, _)| *floor)
-    }
-
     fn is_allowed(&self, module: &str, what: &str) -> bool {
         let entry = self.laws.allowed.iter().find(|(of, thing, _)| *of == module && *thing == what);
         if let Some((module, thing, _)) = entry {
@@ -219,13 +208,9 @@ impl<'a> Judge<'a> {
 
     /// An entry that nothing needs is a door left open.
     fn table(&self, faults: &mut Vec<String>) {
-        let mut listed = BTreeSet::new();
-        for module in self.laws.floors.iter().flat_map(|(_, list)| *list) {
-            if !self.house.files.contains_key(*module) {
-                faults.push(format!("tests/floors.rs lists '{module}', which is no file"));
-            }
-            if !listed.insert(module) {
-                faults.push(format!("tests/floors.rs lists '{module}' twice"));
+        for pattern in self.laws.floors.iter().flat_map(|(_, patterns)| patterns.split(' ')) {
+            if !self.house.files.keys().any(|module| layers::fit(pattern, module).is_some()) {
+                faults.push(format!("tests/floors.rs lists '{pattern}', which is no file"));
             }
         }
         let used = self.used.borrow();

@@ -29,11 +29,10 @@ const SOUND: &[(&str, &str)] = &[
 
 const LAWS: Laws<'static> = Laws {
     floors: &[
-        (Floor::Words, &["lib", "base", "vrrp", "ident"]),
-        (Floor::Decisions, &["manifest", "network", "network::plan", "etcd", "etcd::plan", "vrrp::machine"]),
-        (Floor::Drivers, &["durable", "network::kernel"]),
+        (Floor::Words, "lib base vrrp ident"),
+        (Floor::Decisions, "*::plan *::machine etcd manifest::*"),
+        (Floor::Drivers, "durable *::kernel"),
     ],
-    faces: &["cli"],
     services: &["durable"],
     neighbours: &[("network", &["manifest"]), ("etcd", &["manifest"])],
     allowed: &[],
@@ -199,12 +198,14 @@ fn a_file_that_no_list_names_is_found() {
         "manifest/mod.rs".into(),
         "use crate::ident::Digest;\nmod tests;\npub struct Manifest(pub Digest);".into(),
     );
-    texts.insert("manifest/tests.rs".into(), "fn f() {}".into());
+    texts.insert("manifest/tests.rs".into(), "use std::fs;".into());
     let faults = Judge::faults(&House::read(&texts, PACKAGES), LAWS);
-    assert_eq!(
-        faults,
-        ["manifest/tests.rs: 'manifest::tests' stands in no list of tests/floors.rs; name its floor there"]
-    );
+    assert!(matches!(&faults[..], [fault] if fault.starts_with("manifest/tests.rs:1")), "{faults:?}");
+}
+
+#[test]
+fn a_file_without_a_pattern_has_to_be_pure_if_a_decision_imports_it() {
+    found("network/mod.rs", "pub mod kernel;\npub mod plan;\npub struct Link(std::fs::File);", "touches the world");
 }
 
 #[test]
@@ -231,8 +232,8 @@ fn an_entry_that_nothing_needs_is_found() {
         sound(Laws { allowed, ..LAWS }),
         ["tests/floors.rs allows 'etcd::plan' to use 'std::fs', and it does not"]
     );
-    let floors: Vec<_> = LAWS.floors.iter().copied().chain([(Floor::Shells, &["gone", "ident"] as &[&str])]).collect();
-    let expected = ["tests/floors.rs lists 'gone', which is no file", "tests/floors.rs lists 'ident' twice"];
+    let floors: Vec<_> = LAWS.floors.iter().copied().chain([(Floor::Shells, "gone")]).collect();
+    let expected = ["tests/floors.rs lists 'gone', which is no file"];
     assert_eq!(sound(Laws { floors: &floors, ..LAWS }), expected);
 }
 
@@ -245,10 +246,7 @@ fn a_circle_within_a_subject_is_found_at_each_of_its_imports() {
             "pub mod change;\npub mod plan;\npub mod watch;\npub use watch::Watched;\npub struct Desired;",
         );
         let texts = sound.chain([&words]).chain(more).map(|(place, text)| ((*place).to_owned(), (*text).to_owned()));
-        let decisions = ["manifest", "network", "network::plan", "etcd", "etcd::change", "etcd::plan", "etcd::watch"];
-        let decisions: Vec<_> = decisions.into_iter().chain(["vrrp::machine"]).collect();
-        let floors = [LAWS.floors[0], (Floor::Decisions, decisions.as_slice()), LAWS.floors[2]];
-        let laws = Laws { floors: &floors, neighbours: &[("network", &["manifest"])], ..LAWS };
+        let laws = Laws { neighbours: &[("network", &["manifest"])], ..LAWS };
         let faults = Judge::faults(&House::read(&texts.collect(), PACKAGES), laws);
         faults.iter().map(|fault| fault.split(" imports").next().unwrap_or_default().to_owned()).collect::<Vec<_>>()
     };
