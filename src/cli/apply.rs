@@ -105,17 +105,16 @@ fn prepare(args: &ApplyArgs, signed: &Signed) -> Result<Vec<Target>> {
     for (master, answer) in answers {
         let connection = args.login.to(master);
         let delivery = delivery(Some(master.name.clone()), signed.bundle(&args.dir, master)?);
-        let former = before.as_ref().and_then(|before| before.master(&master.name));
-        targets.push(
-            match (answer, former.filter(|was| was.address != master.address && was.identity == master.identity)) {
-                (Ok(_), _) => Target { connection, moved: None, delivery },
-                (Err(_), Some(former)) => {
-                    let moved = Some(Connection { known_as: Some(former.address), ..connection });
-                    Target { connection: args.login.to(former), moved, delivery }
-                }
-                (Err(error), None) => bail!("{error:#}. If it is down, add '--skip {}'", master.name),
-            },
-        );
+        let former =
+            before.as_ref().and_then(|before| before.masters.iter().find(|was| was.identity == master.identity));
+        targets.push(match (answer, former.filter(|was| was.address != master.address)) {
+            (Ok(_), _) => Target { connection, moved: None, delivery },
+            (Err(_), Some(former)) => {
+                let moved = Some(Connection { known_as: Some(former.address), ..connection });
+                Target { connection: args.login.to(former), moved, delivery }
+            }
+            (Err(error), None) => bail!("{error:#}. If it is down, add '--skip {}'", master.name),
+        });
     }
     match &before {
         Some(before) if before.digest != manifest.digest => {

@@ -129,6 +129,19 @@ impl Desired {
         }
     }
 
+    /// Returns the same for a host that lacks its new address, and stays the member `name` at `address` of the etcd
+    /// `cluster`. A recovery waits for the new address too.
+    #[must_use]
+    pub fn keeping(mut self, name: &NodeName, address: IpAddr, cluster: u64) -> Self {
+        if self.members.insert(name.clone(), address).is_none() {
+            self.members.remove(&self.me);
+        }
+        if matches!(self.phase, EtcdPhase::Recovery(_)) {
+            self.phase = EtcdPhase::Formed { cluster_id: cluster };
+        }
+        Self { me: name.clone(), address, ..self }
+    }
+
     /// Returns whether the manifest no longer names this master: not under this name at this address.
     pub fn is_leaving(&self) -> bool {
         self.members.get(&self.me) != Some(&self.address)

@@ -6,7 +6,7 @@
 
 use super::care::{daily, defragment, rest};
 use super::change::watch::{Record, Watched};
-use super::client::{Endpoint, poll, probe};
+use super::client::{ClientError, Endpoint, poll, probe};
 use super::cluster::fit::{Fit, fit};
 use super::cluster::list::Listed;
 use super::cluster::{PeerSeen, View};
@@ -31,6 +31,7 @@ use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Looks at everything that [`super::plan::plan`] needs.
@@ -62,6 +63,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
         local: Local::Silent { why: "not asked: this master has no usable certificate".into() },
         peers: BTreeMap::new(),
         view: None,
+        denied: None,
         conditions: BTreeMap::new(),
         past: highwater::Seen::default(),
         versions: BTreeMap::new(),
@@ -75,10 +77,12 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
         seen.past = highwater::mark::look(paths);
     }
     if let Ok(material) = &seen.material {
-        (seen.local, seen.view) = local(desired, material).await;
+        let denial = Denial::default();
+        (seen.local, seen.view) = local(desired, material, &denial).await;
         if needs::others(desired, &seen) {
-            (seen.peers, seen.view) = others(desired, material).await;
+            (seen.peers, seen.view) = others(desired, material, &denial).await;
         }
+        seen.denied = denial.0.into_inner().filter(|_| seen.view.is_none());
         if needs::given_up(desired, &seen.held) {
             seen.recovery = recovery(desired, material).await;
         }
@@ -236,28 +240,45 @@ fn stamp(data: &Path) -> Option<Stamp> {
     Some(Stamp { device: found.dev(), inode: found.ino(), modified_s: found.mtime(), modified_ns: found.mtime_nsec() })
 }
 
-async fn local(desired: &Desired, material: &Material) -> (Local, Option<View>) {
+/// The first refusal by etcd's authentication during one look.
+#[derive(Default)]
+struct Denial(OnceLock<String>);
+
+impl Denial {
+    fn note<T>(&self, answer: Result<T, ClientError>) -> Result<T, ClientError> {
+        if let Some(error) = answer.as_ref().err().filter(|error| error.is_denial()) {
+            self.0.get_or_init(|| error.to_string());
+        }
+        answer
+    }
+}
+
+async fn local(desired: &Desired, material: &Material, denial: &Denial) -> (Local, Option<View>) {
     let endpoint = match Endpoint::open(&desired.me, desired.address, material).await {
         Ok(endpoint) => endpoint,
         Err(error) => return (Local::Silent { why: error.to_string() }, None),
     };
-    let status = match endpoint.status().await {
+    let status = match denial.note(endpoint.status().await) {
         Ok(status) => status,
         Err(error) => return (Local::Silent { why: error.to_string() }, None),
     };
     // A learner serves no linearizable read; the voters answer instead.
-    let view = if status.role == Role::Voter { endpoint.view().await.ok() } else { None };
+    let view = if status.role == Role::Voter { denial.note(endpoint.view().await).ok() } else { None };
     (Local::Answers(status), view)
 }
 
-async fn others(desired: &Desired, material: &Material) -> (BTreeMap<NodeName, PeerSeen>, Option<View>) {
+async fn others(
+    desired: &Desired,
+    material: &Material,
+    denial: &Denial,
+) -> (BTreeMap<NodeName, PeerSeen>, Option<View>) {
     let Ok(tls) = material.client() else { return (BTreeMap::new(), None) };
     let asked = desired.peers().map(|(name, address)| async {
         let port = probe::members(&tls, name, *address).await;
         // Only a cluster that has run can read with quorum; one that is forming would cost the whole deadline.
         let view = match &port {
             PeerSeen::Members { members, .. } if members.iter().any(Listed::has_run) => {
-                async { Endpoint::open(name, *address, material).await?.view().await }.await.ok()
+                denial.note(async { Endpoint::open(name, *address, material).await?.view().await }.await).ok()
             }
             _ => None,
         };

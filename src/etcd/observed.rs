@@ -63,6 +63,9 @@ pub struct Observed {
     pub peers: BTreeMap<NodeName, PeerSeen>,
     /// The member list, if a member gave it behind a quorum read.
     pub view: Option<View>,
+    /// etcd's refusal, if its authentication kept this master from reading the member list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub denied: Option<String>,
     /// The condition of each listed member, by member id; asked only where a change of the list is at stake.
     pub conditions: BTreeMap<u64, Condition>,
     /// The known past of the data, while etcd is stopped.

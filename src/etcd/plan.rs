@@ -7,14 +7,15 @@ mod empty;
 mod leave;
 pub mod needs;
 pub mod replaced;
+pub mod reset;
 
 use super::action::aside::{Ended, put_aside};
 use super::change::watch::{EVICT_AFTER, REJOIN_AFTER};
 use super::change::{self, Due, Facts, Permit, Ruling, Wanted};
-use super::cluster::View;
 use super::cluster::alarm::{self, Alarm};
 use super::cluster::fit::{former_own, own};
 use super::cluster::list::Listed;
+use super::cluster::{PeerSeen, View};
 use super::local::highwater::{self, Fault};
 use super::marker::formers::is_to_be_noted;
 use super::marker::{Held, Marker};
@@ -34,6 +35,11 @@ use crate::systemd::{self, Unit, UnitState};
 /// Returns what is done next for this host's member, and what is not done and why.
 pub fn plan(desired: &Desired, seen: &Observed) -> Plan<Action> {
     let mut plan = gated(seen, decide(desired, seen));
+    // Every other row would take the refused read for a lost quorum.
+    if let Some(why) = &seen.denied {
+        plan.blocked.retain(|blocked| blocked.what == UNFIT_IMAGE);
+        plan.block(blocked(Hold::Refused, "etcd's authentication is enabled and shuts quorate out", why, DISABLE_AUTH));
+    }
     // Before anything else, and also where everything else is blocked: a later generation depends on it.
     let may_form = seen.held == Held::Nothing && matches!(seen.data, DataDirectory::Absent | DataDirectory::Empty);
     if may_form && !desired.is_leaving() && is_to_be_noted(&seen.formers, &desired.phase, desired.generation) {
@@ -82,7 +88,9 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
         Err(why) => return refuse(why.clone(), "drop this master's 'node.pem' ('quorate pki issue')"),
     };
     let marker = match &seen.held {
-        Held::Unknown { why } => return refuse(why.clone(), "repair the storage of the marker; it is never guessed"),
+        Held::Unknown { why } => {
+            return refuse(why.clone(), &or_archive("repair its storage or boot the version that wrote it"));
+        }
         Held::Nothing => None,
         Held::Marker(marker) => Some(marker),
     };
@@ -90,7 +98,7 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
         && *marker.cluster() != desired.cluster
     {
         let why = format!("this master belongs to cluster {}, the manifest to {}", marker.cluster(), desired.cluster);
-        return refuse(why, "drop the manifest of its own cluster, or archive its data and marker by hand");
+        return refuse(why, &or_archive("drop the manifest of its own cluster"));
     }
     let turn = recovery::plan::turn(desired, seen, marker);
     if let Turn::Instead(plan) = turn {
@@ -101,10 +109,9 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
     }
     let mut plan = match &seen.data {
         DataDirectory::Unknown { why } => refuse(why.clone(), "mount the data partition and make it writable"),
-        DataDirectory::Foreign { found } => refuse(
-            format!("the data directory holds '{found}' without a write-ahead log"),
-            "archive the data directory once it is clear whose data it is",
-        ),
+        DataDirectory::Foreign { found } => {
+            refuse(format!("the data directory holds '{found}' without a write-ahead log"), &or_archive(OWN_DISK))
+        }
         DataDirectory::HasWal | DataDirectory::Absent | DataDirectory::Empty if desired.is_leaving() => {
             leave::leave(desired, seen, material, marker)
         }
@@ -123,6 +130,18 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
     if let Some(ended) = ended(desired, seen, marker) {
         return put_aside(seen, &ended, marker, GONE);
     }
+    if let Some(ended) = left_behind(desired, seen).filter(|_| marker.is_none()) {
+        return put_aside(seen, &ended, marker, GONE);
+    }
+    if listens_elsewhere(desired, seen) {
+        return systemd::plan::stopped(
+            Unit::Etcd,
+            &seen.unit,
+            Part::Etcd,
+            "it listens at this master's former address",
+        )
+        .map(Action::Unit);
+    }
     if let Some(damage) = &seen.damage {
         return replaced::damaged(desired, seen, damage, marker);
     }
@@ -138,7 +157,7 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
                 Hold::Refused,
                 START,
                 format!("the data directory holds data that quorate did not put there: {holds}"),
-                "archive the data directory; this master then joins as a new member",
+                or_archive(OWN_DISK),
             ));
             return plan;
         }
@@ -147,7 +166,7 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
         && own != *cluster_id
     {
         let why = format!("this master's data is of etcd cluster {own:x}, the manifest names {cluster_id:x}");
-        plan.block(blocked(Hold::Refused, START, why, "correct 'spec.etcd.formed.clusterId', or archive the data"));
+        plan.block(blocked(Hold::Refused, START, why, other_cluster(seen, *cluster_id)));
         return plan;
     }
     match (unfit(desired, seen), &seen.view) {
@@ -160,8 +179,16 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
             plan.block(blocked(Hold::Waiting, START, why, WENT_BACK));
             return plan;
         }
+        (Some((Fault::Unproven { why }, ended)), Some(view)) if view.cluster == ended.etcd => {
+            plan.block(blocked(Hold::Refused, START, why, or_archive("boot the version of quorate that wrote it")));
+            return plan;
+        }
+        (Some((Fault::Unproven { why }, _)), _) => {
+            plan.block(blocked(Hold::Waiting, START, why, UNPROVEN));
+            return plan;
+        }
         (Some((Fault::NotItsOwn { why }, _)), _) => {
-            plan.block(blocked(Hold::Refused, START, why, "find out whose data it is, and put this master's own back"));
+            plan.block(blocked(Hold::Refused, START, why, or_archive(OWN_DISK)));
             return plan;
         }
     }
@@ -205,6 +232,30 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
     plan
 }
 
+/// Returns the membership whose data outlived a reinstall of this host, if its cluster has a quorum without it.
+fn left_behind(desired: &Desired, seen: &Observed) -> Option<Ended> {
+    let log = seen.past.log.as_ref()?;
+    let view = seen.view.as_ref().filter(|view| view.cluster == log.cluster && desired.may_be(view.cluster))?;
+    let mine = own(desired, view).or_else(|| former_own(desired, view));
+    let is_mine = view.member(log.member).is_none_or(|entry| Some(entry) == mine);
+    is_mine.then_some(Ended { etcd: log.cluster, member: log.member })
+}
+
+/// Returns whether the member of a lost cluster still runs with the address that this master had before.
+fn listens_elsewhere(desired: &Desired, seen: &Observed) -> bool {
+    let is_closed = seen.recovery.as_ref().is_some_and(|recovery| recovery.own_port == PeerSeen::NotListening);
+    let is_outdated = || {
+        let mut plan = Plan::default();
+        render_start(&mut plan, desired, seen, &Start::Existing, "");
+        !plan.is_empty()
+    };
+    is_closed
+        && matches!((&desired.phase, &seen.held), (EtcdPhase::Recovery(order), Held::Marker(Marker::Formed { etcd, .. })) if order.lost == *etcd)
+        && seen.view.is_none()
+        && matches!(seen.local, Local::Silent { .. })
+        && (seen.unit == UnitState::Active || (seen.unit == UnitState::Changing && is_outdated()))
+}
+
 /// Lets an older etcd start, since it runs as long as the cluster's version has not been raised. If it exits at
 /// every start, the image is at fault.
 fn survives_downgrade(seen: &Observed) -> Result<(), Refusal> {
@@ -218,7 +269,10 @@ pub(in crate::etcd) fn unfit(desired: &Desired, seen: &Observed) -> Option<(Faul
     let remembers = seen.view.as_ref().and_then(|view| view.marks.get(&desired.me));
     match &seen.held {
         Held::Marker(Marker::Formed { etcd, member, .. } | Marker::Joining { etcd, member, .. }) => {
-            Some((highwater::judge(&seen.past, remembers, *etcd, *member)?, Ended { etcd: *etcd, member: *member }))
+            let unreadable = seen.view.as_ref().and_then(|view| view.unreadable_marks.get(&desired.me));
+            let fault = highwater::judge(&seen.past, remembers, *etcd, *member)
+                .or_else(|| highwater::unproven(&seen.past, remembers, unreadable));
+            Some((fault?, Ended { etcd: *etcd, member: *member }))
         }
         _ => None,
     }
@@ -260,10 +314,10 @@ fn stuck(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<
     seen.watched.stuck_for(view, *member, REJOIN_AFTER).then(|| changing(desired, seen, view, wanted, &why))
 }
 
-/// Removes the voter that this master had at its former address; it then joins as a new member.
+/// Removes the voter that this master had under its former name or address; it then joins as a new member.
 fn moving(desired: &Desired, seen: &Observed, view: &View) -> Option<Plan<Action>> {
     let wanted = Wanted::RemoveMember { cluster: view.cluster, entry: former_own(desired, view)?.clone() };
-    Some(changing(desired, seen, view, wanted, "this master has a new address"))
+    Some(changing(desired, seen, view, wanted, "this master has a new name or address"))
 }
 
 /// Returns the facts of this look that a change of the member list is judged by.
@@ -307,7 +361,7 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         && status.cluster != cluster
     {
         let why = format!("etcd runs cluster {:x}, this master's marker says {cluster:x}", status.cluster);
-        plan.block(blocked(Hold::Refused, HEALTHY, why, "archive whichever data is not this cluster's"));
+        plan.block(blocked(Hold::Refused, HEALTHY, why, or_archive(OWN_DISK)));
         return plan;
     }
     // It answers nothing then, and would look like a cluster without a quorum.
@@ -329,7 +383,7 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         && status.member != *member
     {
         let why = format!("etcd runs as member {:x}, this master's marker says {member:x}", status.member);
-        plan.block(blocked(Hold::Refused, HEALTHY, why, "find out whose data directory this is"));
+        plan.block(blocked(Hold::Refused, HEALTHY, why, or_archive(OWN_DISK)));
         return plan;
     }
     if status.role == Role::Learner {
@@ -420,12 +474,32 @@ fn record(status: &LocalStatus, marker: Option<&Marker>) -> Action {
     Action::RecordFormed { etcd: status.cluster, member: status.member, round }
 }
 
+/// Returns a remedy that ends with archiving the data.
+fn or_archive(first: &str) -> String {
+    format!("{first}, or run {ARCHIVE} here; this master then joins as a new member")
+}
+
+/// Returns the remedy for data of another cluster than `named`. Unless that cluster runs, its id may be mistyped.
+fn other_cluster(seen: &Observed, named: u64) -> String {
+    let correct =
+        format!("sign a generation with the right id in 'spec.etcd.formed.clusterId' and 'follows: \"{named:016x}\"'");
+    if seen.view.as_ref().is_some_and(|view| view.cluster == named) { or_archive(&correct) } else { correct }
+}
+
+const OWN_DISK: &str = "put this master's own disk back";
 /// The heading of a refusal that only another image ends. It fails the boot check.
 pub const UNFIT_IMAGE: &str = "this image's etcd cannot open the data";
+/// The command that archives unusable data. It acts only while a remedy names it.
+pub const ARCHIVE: &str = "'quorate etcd archive --yes'";
 const GONE: &str = "the cluster no longer lists this member";
 const START: &str = "etcd is not started";
 const WENT_BACK: &str = "a majority of the others, beside whom it rejoins by itself; or its newer disk. If all masters went back to one \
                          and the same moment: remove 'reached.json' from /var/lib/quorate/etcd on each";
+const UNPROVEN: &str = "a majority of the others, who keep a copy. If this disk was never restored from an image: \
+                        'mv /var/lib/quorate/etcd/reached.json /var/lib/quorate/etcd/reached.unreadable'";
+const DISABLE_AUTH: &str = "with the password of etcd's user root, run 'etcdctl --endpoints https://127.0.0.1:2379 --cacert \
+                            /run/quorate/etcd/ca.crt --cert /run/quorate/etcd/node.crt --key /run/quorate/etcd/node.key \
+                            --user root auth disable' on a master; no data is lost";
 const HEALTHY: &str = "the etcd member is not healthy";
 
 #[cfg(test)]

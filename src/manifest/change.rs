@@ -174,6 +174,15 @@ fn certificates(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             "issue new bundles with 'quorate pki issue' and drop them on every master",
             Some("clients that check names refuse the masters at the new virtual IP until then"),
         );
+        let is_issued_here = after.api.as_ref().is_some_and(|api| api.serving.is_some());
+        if !is_issued_here && after.vip.addresses.iter().any(|vip| !before.vip.addresses.contains(vip)) {
+            effects.add(
+                Part::Pki,
+                "the API servers' own certificates may lack the new virtual IP".into(),
+                "renew them with it first (kubeadm: 'certSANs', which 'quorate kubeadm' prints), then update each kubeconfig",
+                Some("kubectl and kubelets refuse an API server whose certificate lacks the address that they use"),
+            );
+        }
     }
 }
 

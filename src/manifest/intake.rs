@@ -179,6 +179,7 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
         image: image.as_ref(),
         clock: &clock,
         provisioning_awaited: refused.iter().any(awaited),
+        has_marker: paths.markers().join(super::succession::MARKER).try_exists().unwrap_or(true),
     };
     let mut choice = choose(&here, &offered);
     let held = on_trial.map(|why| (Class::Awaited, why)).or_else(|| rotate::unread(&roots.current));

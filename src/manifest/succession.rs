@@ -3,8 +3,11 @@
 
 use super::{EtcdPhase, Manifest, Recovery};
 use crate::ident::{Generation, NodeName};
-use crate::quorum::membership::{Succession, Transition, judge_transition};
+use crate::quorum::membership::{Succession, judge_transition};
 use crate::trust::rollback::{self, Admission, Least};
+
+/// The file name of a master's membership marker. Where it exists, [`judge_bootstrapped`] applies.
+pub const MARKER: &str = "member.json";
 
 /// The reason why a manifest may not follow the one in force.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -70,18 +73,16 @@ pub enum SuccessionError {
         /// The last one.
         last: Generation,
     },
-    /// The masters change before the cluster is sealed.
+    /// A machine that holds one master's etcd data would become another master.
     #[error(
-        "'etcd' says 'phase: genesis' in both generations and the masters change ({change}): masters that are listed no \
-         longer may have formed the cluster, and others would form a second one; once it exists write 'formed' with its \
-         'clusterId' ('quorate status'), and replace masters then; if it was never formed, go back to the masters of \
-         generation {before}, or install all masters anew with a new 'metadata.clusterId' and generation 1"
+        "'{is}' gets the identity of '{was}', and that machine holds the etcd member of '{was}'; keep the identities, or \
+         replace '{was}' in one generation and reuse its machine in the next"
     )]
-    FormersChanged {
-        /// The masters that come and go.
-        change: String,
-        /// The generation in force.
-        before: Generation,
+    IdentityTaken {
+        /// The master that the machine was.
+        was: NodeName,
+        /// The master that it would be.
+        is: NodeName,
     },
     /// It says which manifest it replaces, and that is not the one in force.
     #[error(
@@ -133,15 +134,8 @@ pub fn judge(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError>
         let first = Generation(before.generation.0.saturating_add(1));
         return Err(SuccessionError::RecoveryUnseen { first, last: Generation(after.generation.0 - 1) });
     }
-    let (from, to) = (before.seats(), after.seats());
-    if let Succession::Refused { why, instead } =
-        judge_transition((before.generation, &from), (after.generation, &to), &after.acknowledged)
-    {
-        return Err(SuccessionError::Masters { why, instead });
-    }
-    let change = Transition::between(&from, &to);
-    if (&before.etcd, &after.etcd) == (&EtcdPhase::Genesis, &EtcdPhase::Genesis) && !change.is_empty() {
-        return Err(SuccessionError::FormersChanged { change: change.to_string(), before: before.generation });
+    if changes_running_cluster(before, after) {
+        judge_masters(before, after)?;
     }
     // A host that was away sees a later manifest than the one that is superseded; it cannot tell.
     let next = after.generation.0 == before.generation.0.saturating_add(1);
@@ -151,6 +145,48 @@ pub fn judge(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError>
         }
         _ => Ok(()),
     }
+}
+
+/// Returns whether the masters of `after` have to be reached from those of `before`, one member at a time.
+fn changes_running_cluster(before: &Manifest, after: &Manifest) -> bool {
+    match (&before.etcd, &after.etcd) {
+        // A recovery builds a new member list, and so does a bootstrap.
+        (_, EtcdPhase::Recovery(_) | EtcdPhase::Genesis) => false,
+        // A recovery that is called off returns to the masters before it.
+        (EtcdPhase::Recovery(order), EtcdPhase::Formed { cluster_id }) => order.lost != *cluster_id,
+        // A new id means that this host missed a recovery.
+        (EtcdPhase::Formed { cluster_id: was }, EtcdPhase::Formed { cluster_id: is }) => was == is,
+        (EtcdPhase::Genesis, EtcdPhase::Formed { .. }) => after.follows.is_none(),
+    }
+}
+
+fn judge_masters(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError> {
+    let (from, to) = (before.seats(), after.seats());
+    if let Succession::Refused { why, instead } =
+        judge_transition((before.generation, &from), (after.generation, &to), &after.acknowledged)
+    {
+        return Err(SuccessionError::Masters { why, instead });
+    }
+    let is_next = after.generation.0 == before.generation.0.saturating_add(1);
+    for is in after.masters.iter().filter(|is| is_next && before.master(&is.name).is_some()) {
+        if let Some(was) = before.masters.iter().find(|was| was.identity == is.identity && was.name != is.name) {
+            return Err(SuccessionError::IdentityTaken { was: was.name.clone(), is: is.name.clone() });
+        }
+    }
+    Ok(())
+}
+
+/// Judges an unsealed manifest on a host that has agreed to a bootstrap, so that the cluster may be running.
+///
+/// # Errors
+/// The masters change in a way that a running cluster cannot follow.
+pub fn judge_bootstrapped(before: &Manifest, after: &Manifest) -> Result<(), String> {
+    if after.etcd != EtcdPhase::Genesis {
+        return Ok(());
+    }
+    judge_masters(before, after).map_err(|error| {
+        format!("{error}. If the cluster has never formed, run 'quorate etcd reset --yes' on every master instead")
+    })
 }
 
 /// Gives the whole verdict of a host that has `before` in force: the ratchet and the rules above. Trusted by one
@@ -171,7 +207,6 @@ pub fn follows(before: &Manifest, after: &Manifest) -> Result<(), String> {
 mod tests {
     use super::*;
     use crate::ident::Digest;
-    use crate::manifest::Master;
 
     fn manifest(generation: u64, etcd: EtcdPhase) -> Manifest {
         let text = include_str!("../../spec/examples/three-masters.yaml");
@@ -265,46 +300,33 @@ mod tests {
         assert!(matches!(judge(&before, &after), Err(SuccessionError::Masters { .. })));
     }
 
-    /// One replacement each, two of them: the way to a set that shares one master with the first.
+    fn renumbered(generation: u64, etcd: EtcdPhase) -> Manifest {
+        let mut after = manifest(generation, etcd);
+        after.masters.iter_mut().zip(11..).for_each(|(master, host)| master.address = [10, 30, 0, host].into());
+        after
+    }
+
     #[test]
-    fn the_masters_do_not_change_while_the_cluster_may_still_be_formed() {
-        let changed = |generation, etcd: EtcdPhase, change: &dyn Fn(&mut Manifest)| {
-            let mut after = manifest(generation, etcd);
-            change(&mut after);
-            after
-        };
-        let moved = |after: &mut Manifest| after.masters[0].address = "10.20.0.21".parse().unwrap();
-        let renamed = |after: &mut Manifest| after.masters[1].name = "m4".parse().unwrap();
-        let grown = |after: &mut Manifest| {
-            for (name, address) in [("m4", "10.20.0.14"), ("m5", "10.20.0.15")] {
-                let more = Master {
-                    name: name.parse().unwrap(),
-                    address: address.parse().unwrap(),
-                    ..after.masters[0].clone()
-                };
-                after.masters.push(more);
-            }
-        };
-        let changes: [&dyn Fn(&mut Manifest); 3] = [&moved, &renamed, &grown];
-        let genesis = || EtcdPhase::Genesis;
-        let formed = || EtcdPhase::Formed { cluster_id: 7 };
-        for (number, change) in changes.into_iter().enumerate() {
-            let before = manifest(1, genesis());
-            for generation in [2, 3] {
-                let error = judge(&before, &changed(generation, genesis(), change)).unwrap_err();
-                assert!(matches!(error, SuccessionError::FormersChanged { .. }), "{number}: {error}");
-                let said = error.to_string();
-                assert!(said.contains("'formed'") && said.contains("generation 1"), "{said}");
-            }
-            assert_eq!(judge(&before, &changed(2, formed(), change)), Ok(()), "{number}: once it is sealed");
-            assert_eq!(judge(&manifest(1, formed()), &changed(2, formed(), change)), Ok(()), "{number}");
-        }
-        let reordered = |after: &mut Manifest| after.masters.swap(0, 2);
-        assert_eq!(
-            judge(&manifest(1, genesis()), &changed(2, genesis(), &reordered)),
-            Ok(()),
-            "preferences may change"
-        );
+    fn any_correction_is_accepted_until_this_host_has_agreed_to_a_bootstrap() {
+        let (before, mut after) = (manifest(1, EtcdPhase::Genesis), renumbered(2, EtcdPhase::Genesis));
+        assert_eq!(follows(&before, &after), Ok(()));
+        assert!(judge_bootstrapped(&before, &after).unwrap_err().contains("'quorate etcd reset --yes'"));
+        after.masters[1..].clone_from_slice(&before.masters[1..]);
+        assert_eq!(judge_bootstrapped(&before, &after), Ok(()), "a running cluster can move one master");
+    }
+
+    #[test]
+    fn a_recovery_may_list_any_masters() {
+        let formed = |cluster_id| EtcdPhase::Formed { cluster_id };
+        let (before, mut restore) = (manifest(1, formed(7)), renumbered(2, recovery("m2", None)));
+        assert!(follows(&before, &renumbered(2, formed(7))).unwrap_err().contains("'quorate help recovery'"));
+        assert_eq!(follows(&before, &restore), Ok(()));
+        restore.masters[0].name = "m7".parse().unwrap();
+        assert_eq!(follows(&before, &restore), Ok(()), "with a new name");
+        assert_eq!(follows(&restore, &manifest(3, formed(7))), Ok(()), "called off");
+        assert!(follows(&restore, &manifest(3, formed(8))).is_err(), "the new cluster runs");
+        let sealed = Manifest { follows: Some(7), ..renumbered(3, formed(8)) };
+        assert_eq!(follows(&before, &sealed), Ok(()), "on a host that missed the recovery");
     }
 
     fn recovery(from: &str, instead_of: Option<&str>) -> EtcdPhase {

@@ -220,6 +220,15 @@ pub fn judge_transition(
     }
     let passed = usize::try_from(after.0.0.saturating_sub(before.0.0)).unwrap_or(usize::MAX);
     let stages = transition.stages();
+    let is_reused =
+        |seat: &Seat| transition.added.contains(&seat.name) && before.1.iter().any(|old| old.address == seat.address);
+    let leaves_first = !transition.moved.is_empty() || after.1.iter().any(is_reused);
+    if (from == 1 && stages > 0) || (from == 2 && passed == 1 && leaves_first) {
+        return refused(
+            format!("{transition}: the old member would have to leave first, and a cluster of {from} cannot spare it"),
+            "restore a backup onto the new masters ('quorate help recovery'), or grow a cluster of 2 to 3 first".into(),
+        );
+    }
     if stages > passed {
         return refused(
             format!(
@@ -229,7 +238,7 @@ pub fn judge_transition(
             ),
             format!(
                 "make it {stages} manifests, one generation each, with one replacement, or one step between 3 and 5 \
-                 masters, in each"
+                 masters, in each; to renumber a whole site at once, see 'quorate help recovery'"
             ),
         );
     }

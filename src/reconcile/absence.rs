@@ -30,8 +30,6 @@ use tokio::time::Instant;
 
 /// Between two questions whether this master may go.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
-/// The time that a run of reconcile that is at work may go on once the turn is free.
-const RUN_ENDS_WITHIN: Duration = Duration::from_secs(60);
 /// The variable by which systemd gives a sandboxed unit the boot id (`%b`), since it does not see the kernel's own
 /// file.
 const BOOT_VARIABLE: &str = "QUORATE_BOOT";
@@ -177,13 +175,18 @@ impl Absence {
         patience: Duration,
         tell: &mut dyn FnMut(&str),
     ) -> Result<Asked, AbsenceError> {
+        // A reboot is part of the maintenance, and the others go on showing that.
+        let maintenance =
+            observe::maintenance(&self.paths).filter(|note| note.since.is_some() && purpose == Purpose::Reboot);
+        let (purpose, reason) =
+            maintenance.as_ref().map_or((purpose, reason), |note| (Purpose::Maintenance, &note.reason));
         let until = Instant::now() + patience;
         let mut said = String::new();
         loop {
             let mut ruling = may_go(&self.facts().await);
             if ruling == Safety::Safe {
                 // Nothing else changes this host from here on: no run, no try.
-                let lock = lock::take(&self.paths.lock(), RUN_ENDS_WITHIN, |_| {}).await?;
+                let lock = lock::take_over(&self.paths, until.saturating_duration_since(Instant::now())).await?;
                 // Where none can lead in its place, the judge says why.
                 let _leads_no_more = self.hand_on().await;
                 match self.take(purpose, reason, may_go_as_follower).await {
@@ -275,7 +278,7 @@ impl Absence {
         let voice = Voice::find(&self.desired, &self.material).await?;
         let (outlook, read) = voice.look(&self.material).await?;
         let own = outlook.view.turn.turn().filter(|turn| turn.holder == self.desired.me && turn.boot == self.boot);
-        if own.is_some() {
+        if own.is_some() && observe::maintenance(&self.paths).is_none() {
             voice.give_back(&read, None).await?;
         }
         Ok(())

@@ -107,7 +107,11 @@ pub async fn converge<H: Host>(
         }
         let turn = observed.etcd.view.as_ref().map(|view| &view.turn);
         let now = Instant::now();
-        if now >= deadline || away::waits_for_who_waits(&desired.me().name, turn, &blocked) {
+        // Maintenance lasts for hours, and a run that waits holds the lock and the boot.
+        if now >= deadline
+            || plan::is_in_maintenance(&observed)
+            || away::waits_for_who_waits(&desired.me().name, turn, &blocked)
+        {
             return Ending::Waiting(blocked);
         }
         tokio::time::sleep_until((now + LOOK_AGAIN).min(deadline)).await;

@@ -6,7 +6,12 @@ use crate::paths::Paths;
 use crate::pki::KEY;
 use crate::systemd::credentials::Binding;
 use crate::systemd::secrets;
+use rustls::client::verify_server_name;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::server::ParsedCertificate;
 use std::fs;
+use std::net::IpAddr;
 use zeroize::Zeroizing;
 
 const FREE_THE_TPM: &str = "an owner password is the usual cause: remove it with 'tpm2_changeauth -c owner -p PASSWORD' \
@@ -53,5 +58,18 @@ fn rescued(paths: &Paths) -> Option<Advice> {
         what: format!("etcd's files were deleted while it ran; a snapshot from that moment is in '{snapshot}'"),
         remedy: "this master rejoins by itself if the others have a quorum; otherwise see 'quorate help recovery'"
             .into(),
+    })
+}
+
+/// Returns a note if this master's certificate was issued for other VIPs.
+pub(super) fn lacks_vip(pem: &[u8], vips: &[IpAddr]) -> Option<Advice> {
+    let der = CertificateDer::from_pem_slice(pem).ok()?;
+    let certificate = ParsedCertificate::try_from(&der).ok()?;
+    let vip = vips.iter().find(|vip| verify_server_name(&certificate, &(**vip).into()).is_err())?;
+    Some(Advice {
+        what: format!("this master's certificate lacks the VIP {vip}, so etcd's clients refuse it under that address"),
+        remedy:
+            "run 'quorate pki issue' and 'quorate apply' on the workstation; check the API server's certificate too"
+                .into(),
     })
 }

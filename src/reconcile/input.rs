@@ -4,7 +4,7 @@ use crate::paths::Paths;
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The marks that tell one version of a file from another without opening it: inode, size, and change time in seconds
 /// and ns.
@@ -14,8 +14,8 @@ type Stamp = (u64, u64, i64, i64);
 #[derive(Debug)]
 pub struct Drops {
     directories: Vec<PathBuf>,
-    /// Beginning and ending maintenance is input too.
-    file: PathBuf,
+    /// Beginning and ending maintenance is input too, and so is a request for the lock.
+    files: [PathBuf; 2],
     seen: BTreeMap<PathBuf, Stamp>,
 }
 
@@ -23,9 +23,9 @@ impl Drops {
     /// Remembers what lies there now.
     pub fn seen(paths: &Paths) -> Self {
         let directories: Vec<PathBuf> = paths.drops().into_iter().chain([paths.collected()]).collect();
-        let file = paths.maintenance();
-        let seen = look(&directories, &file);
-        Self { directories, file, seen }
+        let files = [paths.maintenance(), super::lock::request(paths)];
+        let seen = look(&directories, &files);
+        Self { directories, files, seen }
     }
 
     /// Forgets `files`, which the run itself removed: that is no input.
@@ -35,15 +35,15 @@ impl Drops {
 
     /// Returns whether anything came, went or changed since [`Drops::seen`]. Stays true: the run has to begin again.
     pub fn changed(&self) -> bool {
-        look(&self.directories, &self.file) != self.seen
+        look(&self.directories, &self.files) != self.seen
     }
 }
 
 /// Returns a directory or file that cannot be read counts as not there: this only decides when to look again, and the
 /// next run reports it.
-fn look(directories: &[PathBuf], file: &Path) -> BTreeMap<PathBuf, Stamp> {
+fn look(directories: &[PathBuf], files: &[PathBuf]) -> BTreeMap<PathBuf, Stamp> {
     let stamp = |data: &fs::Metadata| (data.ino(), data.size(), data.ctime(), data.ctime_nsec());
-    let file = fs::metadata(file).ok().map(|data| (file.to_owned(), stamp(&data)));
+    let files = files.iter().filter_map(|file| Some((file.clone(), stamp(&fs::metadata(file).ok()?))));
     directories
         .iter()
         .filter_map(|directory| fs::read_dir(directory).ok())
@@ -53,7 +53,7 @@ fn look(directories: &[PathBuf], file: &Path) -> BTreeMap<PathBuf, Stamp> {
             let data = entry.metadata().ok()?;
             Some((entry.path(), stamp(&data)))
         })
-        .chain(file)
+        .chain(files)
         .collect()
 }
 

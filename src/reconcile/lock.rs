@@ -1,5 +1,6 @@
 //! One reconcile at a time: an advisory lock that the kernel drops with its holder, however that one ends.
 
+use crate::paths::Paths;
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
@@ -10,6 +11,11 @@ use std::time::Duration;
 /// The pause between two looks of a waiting run. flock(2) could block instead, but then the run could not name the
 /// holder.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
+
+/// The time for which a command lets a run finish undisturbed.
+const FINISHES_WITHIN: Duration = Duration::from_secs(5);
+/// The time that a run needs to step aside: one look and one systemd job.
+const YIELDS_WITHIN: Duration = Duration::from_secs(20);
 
 /// The reason why the lock was not had.
 #[derive(Debug, thiserror::Error)]
@@ -72,6 +78,40 @@ pub async fn take(path: &Path, patience: Duration, mut waiting: impl FnMut(&str)
         tokio::time::sleep(LOOK_AGAIN).await;
         waited += LOOK_AGAIN;
     }
+}
+
+/// Returns the file that a command locks while it asks for the run lock.
+pub(super) fn request(paths: &Paths) -> PathBuf {
+    paths.lock().with_extension("request")
+}
+
+/// Takes the run lock for a command. A run that only waits would keep it for minutes, so this makes it step aside.
+///
+/// # Errors
+/// When the holder keeps it, or a file cannot be opened.
+pub async fn take_over(paths: &Paths, patience: Duration) -> Result<Lock, LockError> {
+    if let Ok(lock) = take(&paths.lock(), FINISHES_WITHIN, |_| {}).await {
+        return Ok(lock);
+    }
+    let _request = take(&request(paths), YIELDS_WITHIN, |_| {}).await?;
+    take(&paths.lock(), patience.max(YIELDS_WITHIN), |_| {}).await
+}
+
+/// Returns whether a command waits in [`take_over`].
+pub fn is_requested(paths: &Paths) -> bool {
+    File::open(request(paths)).is_ok_and(|file| {
+        matches!(Flock::lock(file, FlockArg::LockSharedNonblock), Err((_, nix::errno::Errno::EWOULDBLOCK)))
+    })
+}
+
+/// Lets the command that waits in [`take_over`] go first, and takes the lock again.
+///
+/// # Errors
+/// As [`take`].
+pub async fn step_aside(lock: Lock, paths: &Paths, patience: Duration) -> Result<Lock, LockError> {
+    drop(lock);
+    drop(take(&request(paths), patience, |_| {}).await?);
+    take(&paths.lock(), patience, |_| {}).await
 }
 
 fn write_holder(file: &mut File) -> io::Result<()> {

@@ -228,9 +228,13 @@ impl Host for Machine {
         );
         let etcd = self.etcd.observe(&desired.etcd(), member).await;
         self.downgraded = etcd.programs.downgrade().is_some();
-        self.readdressed = desired.kept.is_some() && observe::holds(&network, desired.me().address);
+        self.readdressed = desired.kept.is_some() && observe::has_address(desired, &network);
         let mut cluster = etcd::survey::survey(&desired.etcd(), &etcd).await;
         cluster.advice.extend(cautions::look(&self.paths));
+        let certificate = etcd.material.as_ref().map(|material| material.certificate());
+        cluster
+            .advice
+            .extend(certificate.ok().and_then(|pem| cautions::lacks_vip(pem, &desired.manifest().vip.addresses)));
         let mut pki = pki::host::observe(&self.paths, now());
         if let Some(shown) = pki::succession::question(&desired.pki(), &pki) {
             pki.others = meeting::meet(&desired.etcd(), &shown).await;

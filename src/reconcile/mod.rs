@@ -59,8 +59,8 @@ pub struct Desired {
     paths: Paths,
     earlier: Earlier,
     former: BTreeMap<NodeName, IpAddr>,
-    /// The name and address that member and certificate keep while this host lacks the manifest's address.
-    kept: Option<Master>,
+    /// The name, address and etcd cluster that this host keeps while it lacks the manifest's address.
+    kept: Option<(Master, u64)>,
 }
 
 impl Desired {
@@ -102,7 +102,7 @@ impl Desired {
 
     /// Returns the part for keys and certificates.
     pub fn pki(&self) -> pki::Desired {
-        pki::Desired::new(self.manifest(), self.kept.as_ref().unwrap_or(&self.me))
+        pki::Desired::new(self.manifest(), self.kept.as_ref().map_or(&self.me, |(kept, _)| kept))
     }
 
     /// Returns the part for the API server beside this master, where the manifest names one.
@@ -124,14 +124,11 @@ impl Desired {
     /// Returns the part for the etcd member.
     pub fn etcd(&self) -> etcd::Desired {
         let former = self.former.clone();
-        let mut desired =
-            etcd::Desired { former, ..etcd::Desired::new(self.manifest(), &self.me, self.earlier.clone()) };
-        if let Some(kept) = &self.kept {
-            desired.members.remove(&self.me.name);
-            desired.members.insert(kept.name.clone(), kept.address);
-            (desired.me, desired.address) = (kept.name.clone(), kept.address);
+        let desired = etcd::Desired { former, ..etcd::Desired::new(self.manifest(), &self.me, self.earlier.clone()) };
+        match &self.kept {
+            Some((kept, cluster)) => desired.keeping(&kept.name, kept.address, *cluster),
+            None => desired,
         }
-        desired
     }
 
     /// Returns the part for the network.

@@ -8,7 +8,7 @@ use crate::ident::NodeName;
 use crate::journal::chain;
 use crate::manifest::identity::{self, Fact, HostFacts, IdentityError};
 use crate::manifest::intake;
-use crate::manifest::{EtcdPhase, Identity, Manifest, Master};
+use crate::manifest::{Identity, Manifest, Master};
 use crate::network;
 use crate::paths::Paths;
 use crate::pki::bundle::MOST_BYTES;
@@ -75,21 +75,18 @@ pub async fn desired(manifest: Verified<Manifest>, paths: &Paths) -> Result<Opti
 }
 
 /// Returns the master that this host's member runs as, if the manifest gives it an address that the host lacks.
-async fn kept(desired: &Desired) -> Option<Master> {
-    let is_member = matches!(store::read(desired.paths()), Held::Marker(Marker::Formed { .. }));
-    if !is_member || matches!(desired.manifest().etcd, EtcdPhase::Recovery(_)) {
-        return None;
-    }
+async fn kept(desired: &Desired) -> Option<(Master, u64)> {
+    let Held::Marker(Marker::Formed { etcd: cluster, .. }) = store::read(desired.paths()) else { return None };
     let (name, address) = etcd::observe::read_material(desired.paths()).ok()?.issued_to()?;
-    let wanted = desired.me().address;
-    let lacks_it = address != wanted && !holds(&network::kernel::observe().await, wanted);
-    lacks_it.then(|| Master { name, address, ..desired.me().clone() })
+    let lacks_it = address != desired.me().address && !has_address(desired, &network::kernel::observe().await);
+    lacks_it.then(|| (Master { name, address, ..desired.me().clone() }, cluster))
 }
 
-/// Returns whether a link is known to have `address`.
-pub(super) fn holds(network: &network::Observed, address: IpAddr) -> bool {
+/// Returns whether a link is known to have this master's address. A network on trial may still be reverted.
+pub(super) fn has_address(desired: &Desired, network: &network::Observed) -> bool {
     let network::Observed::Links(links) = network else { return false };
-    links.iter().flat_map(|link| &link.addresses).any(|net| net.addr() == address)
+    links.iter().flat_map(|link| &link.addresses).any(|net| net.addr() == desired.me().address)
+        && !desired.paths().network_trial().exists()
 }
 
 /// Returns what `manifest` asks of its master `me`, with what this host knows of the generations before.

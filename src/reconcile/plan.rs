@@ -3,9 +3,10 @@
 use super::{Action, Desired, Observed, firewall};
 use crate::etcd::CareStep;
 use crate::etcd::cluster::claim::Claimed;
+use crate::file::ObservedFile;
 use crate::manifest::{Master, Transport};
 use crate::plan::{Blocked, Hold, Part, Plan, Step};
-use crate::systemd::{self, Unit, UnitAction, Verb};
+use crate::systemd::{self, Unit, UnitAction, UnitState, Verb};
 use crate::turn::Maintenance;
 use crate::{etcd, network, pki, virtual_router};
 use quorate_vrrp::machine::State;
@@ -50,7 +51,7 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
     let mut plan = Plan::default();
     plan.extend(vip(desired, observed));
     match &desired.kept {
-        Some(kept) => plan.extend(await_address(desired, observed, kept)),
+        Some((kept, _)) => plan.extend(await_address(desired, observed, kept)),
         None => plan.extend(pki::plan::plan(&desired.pki(), &observed.pki).map(Action::Pki)),
     }
     if let (Some(desired), Some(seen)) = (desired.api(), &observed.api) {
@@ -58,7 +59,14 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
     }
     // What is installed decides, and nothing that was dropped: a refused file withholds nothing, nor does a renewal
     // that fails.
-    if pki::plan::usable(&desired.pki(), &observed.pki) {
+    if is_stopped_for_maintenance(observed) {
+        plan.block(etcd::blocked(
+            Hold::Waiting,
+            "etcd stays stopped",
+            "it was stopped during maintenance",
+            "'quorate maintenance end' on this host",
+        ));
+    } else if pki::plan::usable(&desired.pki(), &observed.pki) {
         plan.extend(member(&desired.etcd(), &observed.etcd, holds_vip(observed)).map(Action::Etcd));
     } else {
         plan.block(Blocked {
@@ -70,6 +78,20 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
         });
     }
     plan
+}
+
+/// Returns whether an administrator has this host in maintenance; a network trial is none.
+pub(super) fn is_in_maintenance(observed: &Observed) -> bool {
+    observed.maintenance.as_ref().is_some_and(|maintenance| maintenance.reason != crate::host::ON_TRIAL)
+}
+
+/// Returns whether etcd has run in this boot and was stopped in maintenance. Its disk may be half moved.
+pub(super) fn is_stopped_for_maintenance(observed: &Observed) -> bool {
+    let etcd::Observed { files, places, unit, .. } = &observed.etcd;
+    let has_run = matches!(files.get(&places.run.join("environment")), Some(ObservedFile::Present { .. }));
+    let is_stopped =
+        *unit == UnitState::Inactive || matches!(unit, UnitState::Failed { result, .. } if result == "timeout");
+    is_in_maintenance(observed) && has_run && is_stopped
 }
 
 /// Keeps the certificate of a master whose new address does not exist here: that address may be mistyped.

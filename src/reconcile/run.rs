@@ -105,7 +105,7 @@ pub struct Finished {
 pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Result<Finished, RunError> {
     let Options { paths, patience, trial, at_boot } = options;
     durable::directory(&paths.run(), 0o755)?;
-    let _lock = lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
+    let mut held = lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
     if let Err(error) = location::choose(paths, marker::store::read(paths) != marker::Held::Nothing) {
         tell(Told::Ignored(&format!("etcd's data directory stays as it is: {}", chain(&error))));
     }
@@ -121,6 +121,10 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
         consult(paths, trust::host::clock(paths)).await;
         // Before the intake: what is dropped while it reads makes this pass begin again.
         let mut machine = Machine::new(paths.clone()).await;
+        if lock::is_requested(paths) {
+            held = lock::step_aside(held, paths, *patience).await?;
+            continue;
+        }
         let (intake, failed) = take_in(paths, mode(paths).await, tell)?;
         tell(Told::Intake(&intake));
         // However it ended: the path unit does not fire for what arrives while its service runs.

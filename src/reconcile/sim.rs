@@ -203,6 +203,7 @@ impl SimHost {
     fn view(&self, desired: &Desired) -> Option<View> {
         (self.etcd == UnitState::Active).then(|| View {
             unreadable: None,
+            unreadable_marks: BTreeMap::new(),
             cluster: ETCD_CLUSTER,
             members: self.listed.clone(),
             leader: MEMBER,
@@ -372,6 +373,7 @@ impl Host for SimHost {
                 serving: Default::default(),
                 defragmented_ago: None,
                 vanished: None,
+                denied: None,
                 disk_bytes: Some(1 << 40),
                 database_bytes: None,
                 damage: None,

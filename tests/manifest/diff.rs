@@ -10,7 +10,7 @@ const BACKUP_AFTER: &str = "  backup: { every: 1h, keep: { hourly: 24 }, to: { d
 /// A name, and what is replaced by what in the example with three masters.
 type Case = (&'static str, &'static [(&'static str, &'static str)]);
 
-const CASES: [Case; 23] = [
+const CASES: [Case; 24] = [
     ("nothing", &[]),
     ("replacement", &[("name: m3, address: 10.20.0.13", "name: m4, address: 10.20.0.14")]),
     ("moved", &[("10.20.0.13", "10.20.0.23")]),
@@ -22,6 +22,7 @@ const CASES: [Case; 23] = [
              identity: { hostname: m5 } }\n  vrrp:",
         )],
     ),
+    ("same-address", &[("name: m3,", "name: m4,")]),
     ("two-replacements", &[("10.20.0.12", "10.20.0.22"), ("10.20.0.13", "10.20.0.23")]),
     ("virtual-ip", &[("10.20.0.100", "10.20.0.200"), ("interface: eth0", "interface: bond0")]),
     ("virtual-router", &[("routerId: 51", "routerId: 52"), ("multicast", "unicast"), ("100ms", "1s")]),
@@ -99,7 +100,9 @@ const CASES: [Case; 23] = [
 /// is sealed.
 fn in_force(name: &str) -> &'static str {
     match name {
-        "replacement" | "moved" | "three-to-five" | "two-replacements" => "formed: { clusterId: cdf818194e3a8c32 }",
+        "replacement" | "same-address" | "moved" | "three-to-five" | "two-replacements" => {
+            "formed: { clusterId: cdf818194e3a8c32 }"
+        }
         "second-recovery" => "recovery: { lostClusterId: cdf818194e3a8c32, from: m2, expiresAt: 2026-11-22T22:00:00Z }",
         _ => "phase: genesis",
     }

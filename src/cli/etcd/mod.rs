@@ -1,6 +1,7 @@
 //! `quorate etcd …`: what on-call would use etcdctl for, which the image does not have. Asks with this master's own
-//! certificate, beginning at its own member; reads only, but for `defrag`, `disarm`, `move-data` and `snapshot`.
+//! certificate, beginning at its own member; the verbs in this file only read.
 
+mod archive;
 mod disarm;
 mod move_data;
 mod upkeep;
@@ -58,6 +59,10 @@ enum Verb {
     Snapshot(upkeep::SnapshotArgs),
     /// Move this master's data to /var/lib/quorate-etcd, out of reach of 'kubeadm reset'
     MoveData(move_data::MoveArgs),
+    /// Archive data that this master cannot use, when 'quorate status' asks for it; the master then rejoins
+    Archive(archive::ArchiveArgs),
+    /// Archive a bootstrap that cannot finish, so that the masters of the manifest in force form the cluster
+    Reset(archive::ArchiveArgs),
 }
 
 /// Runs the verb.
@@ -68,17 +73,19 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
     let paths = Paths::below(&args.root);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     runtime.block_on(async {
-        let inspector = Inspector::open(&paths).await.context(Exit::Failed)?;
+        let inspector = async || Inspector::open(&paths).await.context(Exit::Failed);
         match &args.verb {
-            Verb::Members => members(&inspector, args.json).await,
-            Verb::Health => health(&inspector, args.json).await,
-            Verb::Hash => hash(&inspector, args.json).await,
-            Verb::Size => size(&inspector, args.json).await,
-            Verb::Get(get) => upkeep::get(&inspector, get, args.json).await,
+            Verb::Members => members(&inspector().await?, args.json).await,
+            Verb::Health => health(&inspector().await?, args.json).await,
+            Verb::Hash => hash(&inspector().await?, args.json).await,
+            Verb::Size => size(&inspector().await?, args.json).await,
+            Verb::Get(get) => upkeep::get(&inspector().await?, get, args.json).await,
             Verb::MoveData(how) => move_data::run(&paths, how, args.json).await,
-            Verb::Defrag => upkeep::defrag(&inspector, args.json).await,
-            Verb::Disarm(disarm) => disarm::run(&inspector, disarm, args.json).await,
-            Verb::Snapshot(snapshot) => upkeep::snapshot(&inspector, snapshot, args.json).await,
+            Verb::Archive(how) => archive::run(&paths, how, archive::Scope::Data, args.json).await,
+            Verb::Reset(how) => archive::run(&paths, how, archive::Scope::Bootstrap, args.json).await,
+            Verb::Defrag => upkeep::defrag(&inspector().await?, args.json).await,
+            Verb::Disarm(disarm) => disarm::run(&inspector().await?, disarm, args.json).await,
+            Verb::Snapshot(snapshot) => upkeep::snapshot(&inspector().await?, snapshot, args.json).await,
         }
     })
 }

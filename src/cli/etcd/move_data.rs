@@ -18,7 +18,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// Longer than `TimeoutStopSec=` of both units.
-const STOPS_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const STOPS_WITHIN: Duration = Duration::from_secs(30);
 
 /// Arguments of `quorate etcd move-data`.
 #[derive(Debug, clap::Args)]
@@ -65,7 +65,7 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
     let checked = Move::check(paths, to).map_err(refused)?;
     let bus = Bus::connect().await.context(Exit::Failed)?;
     let _lock = if args.force {
-        lock::take(&paths.lock(), args.wait, |_| {}).await.context(Exit::Waiting)?
+        lock::take_over(paths, args.wait).await.context(Exit::Waiting)?
     } else {
         let absence = Absence::open(paths).await.map_err(classed)?;
         let mut tell = |what: &str| warnln!("{what}");

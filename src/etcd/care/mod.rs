@@ -47,7 +47,6 @@ pub fn may_begin(facts: Facts<'_>) -> Result<(), (String, String)> {
             Fit::Foreign => {
                 return Err((format!("member {} is not in the manifest", listed.label()), "its removal".into()));
             }
-            Fit::Discord { why } => return Err((why, "correct the manifest".into())),
         }
         if listed.role == Role::Learner {
             return Err((format!("{} is still learning", listed.label()), "that learner becoming a voter".into()));

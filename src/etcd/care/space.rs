@@ -49,7 +49,7 @@ pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> P
 fn actor<'a>(desired: &Desired, voters: impl Iterator<Item = &'a Listed>) -> Option<NodeName> {
     let master = |listed: &Listed| match fit(desired, listed) {
         Fit::Master(name) => Some(name),
-        Fit::Foreign | Fit::Discord { .. } => None,
+        Fit::Foreign => None,
     };
     voters.filter_map(master).min()
 }

@@ -46,10 +46,6 @@ pub fn due(facts: Facts<'_>, watched: &Watched) -> Due {
                 }
             }
             Fit::Foreign => foreign.push(listed),
-            Fit::Discord { why } => {
-                let unblock = "correct the manifest, or remove that member by hand";
-                return Due::Blocked(blocked(Hold::Refused, MEMBERS, why, unblock));
-            }
         }
     }
     // Learners first: they cost nothing, and one without an owner keeps every master from joining (fault 8). Then

@@ -175,7 +175,6 @@ fn allowed(wanted: &Wanted, facts: Facts<'_>) -> Result<(), Blocked> {
             let what = format!("make member {member:x} a voter");
             match facts.view.member(*member).map(|listed| fit(facts.desired, listed)) {
                 None => refused(&what, format!("member {member:x} is no longer listed"), "it joining as a new member"),
-                Some(Fit::Discord { why }) => refused(&what, why, "correct the manifest"),
                 Some(Fit::Master(name)) if name == facts.desired.me => {
                     let back = facts.view.recovered.is_some();
                     judge(facts, if back { Change::PromoteBack } else { Change::Promote }, &what)
@@ -201,7 +200,6 @@ fn removal(facts: Facts<'_>, target: &Listed) -> Result<(), Blocked> {
             let why = format!("it is {name}'s, and a listed master is never removed by another one");
             return Err(blocked(Hold::Refused, &what, why, "a manifest that replaces it"));
         }
-        Fit::Discord { why } => return Err(blocked(Hold::Refused, &what, why.clone(), "correct the manifest")),
         Fit::Master(_) | Fit::Foreign => {}
     }
     if target.role == Role::Learner {
@@ -209,9 +207,11 @@ fn removal(facts: Facts<'_>, target: &Listed) -> Result<(), Blocked> {
     }
     // Only the host that has the new address knows that it is no typing error.
     if let Some((name, address)) = moved(desired, target).filter(|to| *to != (&desired.me, &desired.address)) {
+        let (place, field) =
+            if target.name == name.as_str() { ("its new", "address") } else { ("that member's", "name") };
         return Err(wait(
-            format!("it keeps its vote until {name} runs at its new address {address}"),
-            &format!("{name} having {address} and a certificate for it, or a generation that corrects the address"),
+            format!("it keeps its vote until {name} runs at {place} address {address}"),
+            &format!("{name} having {address} and a certificate for it, or a generation that corrects the {field}"),
         ));
     }
     let lives = conditions.get(&target.id) == Some(&HEALTHY);
@@ -245,7 +245,7 @@ fn removal(facts: Facts<'_>, target: &Listed) -> Result<(), Blocked> {
 /// moment. A master that moved to another address is no newcomer beside itself: it has one data directory, and cannot
 /// join while its former member runs (fault 22).
 fn newcomer<'a>(facts: Facts<'a>, target: &Listed) -> Option<&'a NodeName> {
-    if facts.desired.members.keys().any(|name| name.as_str() == target.name) {
+    if moved(facts.desired, target).is_some() {
         return None;
     }
     let voters = || facts.view.members.iter().filter(|listed| listed.role == Role::Voter);

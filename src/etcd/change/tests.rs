@@ -117,7 +117,7 @@ fn fault_12_the_url_says_whose_entry_it_is_and_the_name_may_not_contradict() {
     assert_eq!(fit(&desired, &voter(3)), Fit::Foreign);
     let moved = Listed { peer_urls: vec![peer_url(address(9))], ..voter(2) };
     assert_eq!(fit(&desired, &moved), Fit::Foreign);
-    assert!(matches!(fit(&desired, &Listed { name: "m1".into(), ..voter(2) }), Fit::Discord { .. }));
+    assert_eq!(fit(&desired, &Listed { name: "m1".into(), ..voter(2) }), Fit::Foreign);
 }
 
 #[test]

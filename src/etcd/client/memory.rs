@@ -23,7 +23,7 @@ impl Endpoint {
     }
 
     /// Returns how far each master's member was when it last told, as far as this member knows.
-    pub(super) async fn marks(&self) -> Result<BTreeMap<NodeName, Sealed>, ClientError> {
+    pub(super) async fn marks(&self) -> Result<BTreeMap<NodeName, Result<Sealed, String>>, ClientError> {
         let read = RangeRequest::below(MARKS_KEY.as_bytes()).locally();
         let found = self.ask("marks", READ_DEADLINE, read).await?;
         Ok(found.kvs.iter().filter_map(mark).collect())
@@ -51,6 +51,9 @@ impl Endpoint {
     }
 }
 
-fn mark(pair: &KeyValue) -> Option<(NodeName, Sealed)> {
-    Some((pair.below(MARKS_KEY)?.parse().ok()?, crate::record::read(&pair.value).ok()?))
+fn mark(pair: &KeyValue) -> Option<(NodeName, Result<Sealed, String>)> {
+    let name: NodeName = pair.below(MARKS_KEY)?.parse().ok()?;
+    let mark = crate::record::read(&pair.value)
+        .map_err(|error| crate::foreign::line(&format!("'{MARKS_KEY}{name}' in etcd cannot be read: {error}")));
+    Some((name, mark))
 }

@@ -182,7 +182,11 @@ impl Endpoint {
             genesis: genesis.unwrap_or_default().map(|record| record.round.nonce),
             generation: change.unwrap_or_default().map(|record| record.generation),
             recovered: recovered.unwrap_or_default(),
-            marks,
+            unreadable_marks: marks
+                .iter()
+                .filter_map(|(name, mark)| Some((name.clone(), mark.clone().err()?)))
+                .collect(),
+            marks: marks.into_iter().filter_map(|(name, mark)| Some((name, mark.ok()?))).collect(),
             claimed,
             turn: turn.held,
             from: self.name.clone(),
@@ -295,6 +299,13 @@ impl ClientError {
             Some(source) => Self::Unreachable { address, why: foreign::line(&rpc::cause(source)) },
             None => Self::Refused { call, address, message: foreign::line(status.message()) },
         }
+    }
+
+    /// Returns whether etcd refused because its authentication is enabled.
+    pub fn is_denial(&self) -> bool {
+        ["etcdserver: permission denied", "user name not found", "user not found", "user name is empty"]
+            .iter()
+            .any(|words| self.says(words))
     }
 
     /// Returns whether etcd's refusal contains these words (reference: match code and text; the words are stable across

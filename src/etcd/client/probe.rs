@@ -28,6 +28,8 @@ use tokio_rustls::TlsConnector;
 pub const CONNECT_DEADLINE: Duration = Duration::from_millis(1000);
 /// For a whole exchange.
 pub const EXCHANGE_DEADLINE: Duration = Duration::from_millis(2000);
+/// For a hash of the whole database.
+const HASH_DEADLINE: Duration = Duration::from_secs(120);
 /// An answer has a few hundred bytes per master; more than this is not one.
 pub const BODY_LIMIT_BYTES: usize = 64 * 1024;
 
@@ -76,7 +78,7 @@ pub async fn exchange(
     address: SocketAddr,
     request: Request<Full<Bytes>>,
 ) -> Result<Response<Bytes>, ProbeError> {
-    talk(None, tls, name, address, request).await.map(|(_, answer)| answer)
+    talk(None, tls, name, address, request, EXCHANGE_DEADLINE).await.map(|(_, answer)| answer)
 }
 
 /// Does what [`exchange`] does, from the address that the manifest gives this master where the host has it: the other
@@ -91,7 +93,7 @@ pub async fn exchange_from(
     address: SocketAddr,
     request: Request<Full<Bytes>>,
 ) -> Result<Response<Bytes>, ProbeError> {
-    talk(Some(own), tls, name, address, request).await.map(|(_, answer)| answer)
+    talk(Some(own), tls, name, address, request, EXCHANGE_DEADLINE).await.map(|(_, answer)| answer)
 }
 
 /// Returns the certificate that the etcd of `name` shows at its peer port, once it accepted this master's: in TLS 1.3
@@ -108,7 +110,7 @@ pub async fn certificate(
     let broke_off = |why: String| ProbeError::Http { address, why };
     let request = Request::get("/raft/probing").header("host", address.to_string()).body(Full::default());
     let request = request.map_err(|error| broke_off(error.to_string()))?;
-    let (certificate, _) = talk(None, tls, name, address, request).await?;
+    let (certificate, _) = talk(None, tls, name, address, request, EXCHANGE_DEADLINE).await?;
     certificate.ok_or_else(|| broke_off("it showed no certificate".into()))
 }
 
@@ -131,6 +133,7 @@ async fn talk(
     name: &NodeName,
     address: SocketAddr,
     request: Request<Full<Bytes>>,
+    deadline: Duration,
 ) -> Result<(Option<CertificateDer<'static>>, Response<Bytes>), ProbeError> {
     let broke_off = |why: String| ProbeError::Http { address, why: foreign::line(&why) };
     let talk = async {
@@ -153,7 +156,7 @@ async fn talk(
         let answer = answer.await.map_err(|error| broke_off(error.to_string()))?;
         Ok((shown, answer))
     };
-    within(EXCHANGE_DEADLINE, address, talk).await?
+    within(deadline, address, talk).await?
 }
 
 /// Looks at the peer port of `name`.
@@ -170,6 +173,16 @@ pub async fn members(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) 
         Ok(answer) => read_members(&answer)
             .unwrap_or_else(|why| PeerSeen::Silent { why: format!("{address} gave no member list: {why}") }),
     }
+}
+
+/// Returns the revision of the data that `name` has of `cluster`. Without a quorum, only the hash service on etcd's
+/// peer port tells it.
+pub async fn revision(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64> {
+    let address = SocketAddr::new(address, PEER_PORT);
+    let request = Request::get("/members/hashkv").header("host", address.to_string()).body(Full::from("{}")).ok()?;
+    let (_, answer) = talk(None, tls, name, address, request, HASH_DEADLINE).await.ok()?;
+    answer.headers().get("x-etcd-cluster-id").filter(|id| **id == format!("{cluster:x}"))?;
+    serde_json::from_slice::<serde_json::Value>(answer.body()).ok()?.pointer("/header/revision")?.as_i64()
 }
 
 /// Returns how many milliseconds the clock of `name` is ahead of this one's, as its etcd tells on the peer port; none

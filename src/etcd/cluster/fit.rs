@@ -13,12 +13,6 @@ pub enum Fit {
     Master(NodeName),
     /// It is no master's of the manifest.
     Foreign,
-    /// Its name says one master and its URL another (M5): quorate does nothing until the manifest or the list is
-    /// corrected.
-    Discord {
-        /// The contradiction.
-        why: String,
-    },
 }
 
 /// Finds whose entry it is. The URL decides; a name may be missing (never started) and may not contradict.
@@ -26,11 +20,8 @@ pub fn fit(desired: &Desired, listed: &Listed) -> Fit {
     let at = |address| listed.peer_urls == [peer_url(address)];
     match desired.members.iter().find(|(_, address)| at(**address)) {
         Some((name, _)) if listed.name.is_empty() || listed.name == name.as_str() => Fit::Master(name.clone()),
-        Some((name, _)) => Fit::Discord {
-            why: format!("member {:x} calls itself '{}' at the address of {name}", listed.id, listed.name),
-        },
-        // A master that moved to another address is another member to etcd: the old entry belongs to no master.
-        None => Fit::Foreign,
+        // With another name or address, a master is another member: the old entry belongs to no master.
+        Some(_) | None => Fit::Foreign,
     }
 }
 
@@ -39,13 +30,15 @@ pub fn own<'a>(desired: &Desired, view: &'a View) -> Option<&'a Listed> {
     view.members.iter().find(|listed| fit(desired, listed) == Fit::Master(desired.me.clone()))
 }
 
-/// Returns the master whose voter this is, and its new address, if the manifest has changed that address.
+/// Returns the master that takes over this voter's address under a new name, or else its name at a new address. Only
+/// that master removes the voter, because only it knows that the change is no typing error.
 pub fn moved<'a>(desired: &'a Desired, listed: &Listed) -> Option<(&'a NodeName, &'a IpAddr)> {
+    let there = desired.members.iter().find(|(_, address)| listed.peer_urls == [peer_url(**address)]);
     let named = desired.members.iter().find(|(name, _)| name.as_str() == listed.name);
-    named.filter(|_| listed.role == Role::Voter && fit(desired, listed) == Fit::Foreign)
+    there.or(named).filter(|_| listed.role == Role::Voter && fit(desired, listed) == Fit::Foreign)
 }
 
-/// Returns the voter that this master had at its former address.
+/// Returns the voter that this master had at its former address or under its former name.
 pub fn former_own<'a>(desired: &Desired, view: &'a View) -> Option<&'a Listed> {
     view.members.iter().find(|listed| moved(desired, listed) == Some((&desired.me, &desired.address)))
 }

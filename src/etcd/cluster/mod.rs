@@ -78,6 +78,9 @@ pub struct View {
     pub unreadable: Option<String>,
     /// The furthest state that each master recorded of its own member; any master could have written it.
     pub marks: BTreeMap<NodeName, Sealed>,
+    /// The error for each master whose mark cannot be read.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unreadable_marks: BTreeMap<NodeName, String>,
     /// The master that is away on purpose, as recorded in it.
     pub turn: Held,
     /// The claim of the master that is at work on its own member, as recorded in it.

@@ -134,7 +134,10 @@ impl Driver {
 
     /// Archives by one rename inside the data directory, so that it also works where that is a partition of its own.
     /// etcd owns that directory, so nothing in it is named by a path.
-    fn archive(&self, name: &str) -> Result<(), EtcdError> {
+    ///
+    /// # Errors
+    /// Names the entry that could not be made or moved.
+    pub fn archive(&self, name: &str) -> Result<(), EtcdError> {
         let data = Place::open(&storage::directory(&self.paths))?;
         let place = data.make("archive", 0o755)?.make(name, 0o755)?;
         // None is there for a run after one that was killed right behind the rename.

@@ -13,7 +13,7 @@
 //! same ([`crate::etcd::marker::formers`]): otherwise none of this would hold from one generation to the next.
 
 use super::Attestation;
-use crate::etcd::marker::formers::{self, Vouch, vouch};
+use crate::etcd::marker::formers::{self, Formers, Vouch, vouch};
 use crate::etcd::marker::round::{Nonce, Round};
 use crate::etcd::marker::{Held, Marker};
 use crate::etcd::{DataDirectory, Desired};
@@ -116,6 +116,9 @@ pub fn next(desired: &Desired, own: &Attestation, heard: &BTreeMap<NodeName, Hea
     {
         let on = not_in(desired, heard, round, &committed.node);
         let marker = Marker::Committed { round: round.clone() };
+        if let Some(held) = no_correction(desired, own, attested()).filter(|_| on.is_empty()) {
+            return held;
+        }
         return if on.is_empty() { Move::Persist(marker) } else { Move::Wait { on } };
     }
     if let Vouch::Against { why } = vouch(&own.formers, desired.generation, &desired.members) {
@@ -139,8 +142,13 @@ pub fn next(desired: &Desired, own: &Attestation, heard: &BTreeMap<NodeName, Hea
     if !on.is_empty() {
         return Move::Wait { on };
     }
+    if let Some(held) = no_correction(desired, own, attested()) {
+        return held;
+    }
     // A round that is prepared for was vouched for when it was drawn.
-    let knows = |it: &Attestation| vouch(&it.formers, desired.generation, &desired.members) == Vouch::Same;
+    let knows = |it: &Attestation| {
+        matches!(vouch(&it.formers, desired.generation, &desired.members), Vouch::Same | Vouch::Changed)
+    };
     if rounds.is_empty() && !knows(own) && !attested().any(knows) {
         let why = format!(
             "this is generation {}, and none of its masters knows the first one: a cluster may exist with other masters",
@@ -173,6 +181,28 @@ pub fn next(desired: &Desired, own: &Attestation, heard: &BTreeMap<NodeName, Hea
         [] => Move::Persist(Marker::Committed { round }),
         _ => Move::Ask { round, to },
     }
+}
+
+/// Returns the move if a master knows other first masters, and the manifest is no proven correction of them.
+fn no_correction<'a>(
+    desired: &Desired,
+    own: &'a Attestation,
+    peers: impl Iterator<Item = &'a Attestation>,
+) -> Option<Move> {
+    let all: Vec<_> = std::iter::once(own).chain(peers).collect();
+    all.iter().find_map(|witness| {
+        let Formers::Of { masters: first } = &witness.formers else { return None };
+        let has_note = |name: &NodeName| all.iter().any(|it| it.node == *name && it.formers == witness.formers);
+        if formers::is_correction(first, desired.generation, &desired.members, has_note) {
+            return None;
+        }
+        let why = format!("knows {} as its formers; {}", formers::in_words(first), formers::WAY_OUT);
+        Some(if witness.node == own.node {
+            Move::Refuse { why: format!("this master {why}") }
+        } else {
+            Move::Wait { on: BTreeMap::from([(witness.node.clone(), format!("it {why}"))]) }
+        })
+    })
 }
 
 /// Returns how this master answers a request to prepare from `from`, whose name its certificate proved.

@@ -1,4 +1,4 @@
-//! The masters that may form this cluster: those of its first generation, and no others.
+//! The masters that may form this cluster: those of its first generation, or a proven correction of them.
 //!
 //! Unanimity is worth nothing once the set changes that has to agree. As long as the manifest says `genesis` a cluster
 //! may exist that this master knows nothing of: its disk was wiped, or it is new. If its other masters had been
@@ -9,6 +9,7 @@
 
 use crate::ident::{Generation, NodeName};
 use crate::manifest::EtcdPhase;
+use crate::quorum::quorum;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -55,6 +56,8 @@ impl Formers {
 pub enum Vouch {
     /// They are those of the first generation.
     Same,
+    /// They differ, and may be a correction: [`is_correction`] decides.
+    Changed,
     /// This master does not know.
     Unknown,
     /// They are not, or what it knows cannot be read.
@@ -69,10 +72,28 @@ pub fn vouch(formers: &Formers, generation: Generation, masters: &Masters) -> Vo
     match formers {
         Formers::Unknown { why } => Vouch::Against { why: why.clone() },
         Formers::Of { masters: first } if first == masters => Vouch::Same,
+        Formers::Of { masters: first } if generation > FIRST && first.len() == masters.len() => Vouch::Changed,
         Formers::Of { masters: first } => Vouch::Against { why: format!("knows {} as its formers", in_words(first)) },
         Formers::NotSeen if generation == FIRST => Vouch::Same,
         Formers::NotSeen => Vouch::Unknown,
     }
+}
+
+/// Returns whether `masters` are the machines of `first` with corrected names or addresses. If those machines have no
+/// marker, `first` cannot have committed. A machine counts if it `has_note` of `first` or keeps its address.
+///
+/// A minority may count by name alone, because the typing error may be found before they are installed. That holds in
+/// generation 2 only: later, other machines may have formed the cluster under those names.
+pub fn is_correction(
+    first: &Masters,
+    generation: Generation,
+    masters: &Masters,
+    has_note: impl Fn(&NodeName) -> bool,
+) -> bool {
+    let (proven, rest): (Vec<_>, Vec<_>) =
+        masters.iter().partition(|(name, address)| has_note(name) || first.values().any(|was| was == *address));
+    proven.len() >= quorum(first.len())
+        && rest.iter().all(|(name, _)| generation.0 == FIRST.0 + 1 && first.contains_key(name))
 }
 
 /// Returns whether a master with this manifest has yet to note who forms its cluster.
@@ -92,8 +113,8 @@ const FIRST: Generation = Generation(1);
 
 /// The way out when the masters changed before the cluster was formed, or may have.
 pub const WAY_OUT: &str = "if the cluster exists, write 'formed' with its 'clusterId' ('quorate status' on a master \
-                           that runs it) in place of 'phase: genesis'; if it was never formed, go back to the masters \
-                           of generation 1, or install all masters anew with a new 'metadata.clusterId' and generation 1";
+                           that runs it) in place of 'phase: genesis'; if it was never formed, run \
+                           'quorate etcd reset --yes' on every master";
 
 #[cfg(test)]
 mod tests {
@@ -109,6 +130,7 @@ mod tests {
         let of = |numbers| Formers::Of { masters: masters(numbers) };
         let word = |formers: &Formers, generation| match vouch(formers, Generation(generation), &masters(&[1, 2, 3])) {
             Vouch::Same => "same",
+            Vouch::Changed => "changed",
             Vouch::Unknown => "unknown",
             Vouch::Against { .. } => "against",
         };
@@ -118,7 +140,8 @@ mod tests {
             (Formers::NotSeen, 2, "unknown"),
             (of(&[1, 2, 3]), 1, "same"),
             (of(&[1, 2, 3]), 9, "same"),
-            (of(&[1, 2, 4]), 2, "against"),
+            (of(&[1, 2, 4]), 2, "changed"),
+            (of(&[1, 2]), 2, "against"),
             (of(&[1, 2]), 1, "against"),
             (unreadable.clone(), 1, "against"),
         ];

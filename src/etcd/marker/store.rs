@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 /// Returns where the marker lies.
 pub fn path(paths: &Paths) -> PathBuf {
-    paths.markers().join("member.json")
+    paths.markers().join(crate::manifest::succession::MARKER)
 }
 
 /// Reads the marker. A file that cannot be read or understood is unknown, not nothing.

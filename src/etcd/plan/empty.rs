@@ -6,10 +6,11 @@ use crate::etcd::cluster::fit::own;
 use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::{Condition, Evidence, PeerSeen, View, evidence};
 use crate::etcd::marker::Marker;
+use crate::etcd::marker::formers::WAY_OUT;
 use crate::etcd::marker::round::Round;
 use crate::etcd::service::material::Material;
 use crate::etcd::service::{Start, key_files, revoked};
-use crate::etcd::{Action, Desired, Observed, Recent, Role, blocked, measure, peer_url};
+use crate::etcd::{Action, Desired, Observed, Recent, Role, blocked, client_url, measure, peer_url};
 use crate::ident::NodeName;
 use crate::manifest::EtcdPhase;
 use crate::plan::{Hold, Part, Plan};
@@ -57,7 +58,7 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
                 Hold::Refused,
                 START,
                 "the masters of the manifest changed while the first formation was under way",
-                "go back to the former masters until the cluster is formed",
+                WAY_OUT,
             ));
             plan
         }
@@ -91,7 +92,7 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
         }
         (Some(marker), EtcdPhase::Genesis, _) => wait(
             format!("the data of this master is gone ({marker}), and no cluster is there to join"),
-            "the other masters; if no data is left anywhere, a manifest with a new cluster id",
+            "the other masters; if no data is left anywhere, 'quorate etcd reset --yes' on every master",
         ),
     }
 }
@@ -119,12 +120,16 @@ fn beside(
         && cluster_id != view.cluster
     {
         let why = format!("the masters run etcd cluster {:x}, the manifest names {cluster_id:x}", view.cluster);
-        plan.block(blocked(Hold::Refused, START, why, "correct 'spec.etcd.formed.clusterId'"));
+        plan.block(blocked(Hold::Refused, START, why, super::other_cluster(seen, cluster_id)));
         return plan;
     }
     let url = peer_url(desired.address);
     // The first members vote before they ever run; one that was added later learns first.
     let is_first = |entry: &Listed| entry.role == Role::Voter && !entry.has_run();
+    let runs_here = |entry: &&Listed| {
+        entry.client_urls.contains(&client_url(desired.address))
+            && seen.conditions.get(&entry.id) == Some(&Condition::Healthy)
+    };
     match own(desired, view) {
         Some(entry) if is_first(entry) && round_of(marker, view).is_some() => {
             // The cluster was formed with this master's consent while it was away: a late `new` is fine (E15).
@@ -153,11 +158,11 @@ fn beside(
             )),
             None => plan.extend(start_joining(desired, seen, material, view, entry)),
         },
-        Some(entry) if seen.conditions.get(&entry.id) == Some(&Condition::Healthy) => plan.block(blocked(
+        Some(_) | None if let Some(entry) = view.members.iter().find(runs_here) => plan.block(blocked(
             Hold::Refused,
             START,
             format!("member {} runs at this master's address and has its data elsewhere", entry.label()),
-            "find out who runs it",
+            "switch off the other machine that has this address, or correct this master's address in the manifest",
         )),
         // From here on a membership would begin. A member that was added already goes on: it keeps all others waiting.
         Some(_) | None if let Some(refused) = unable(desired, seen) => return refused,
@@ -166,14 +171,14 @@ fn beside(
             let why = "its data is gone, so this master joins as a new member";
             plan.extend(changing(desired, seen, view, wanted, why));
         }
+        None if let Some(moving) = moving(desired, seen, view) => return moving,
         None => match view.members.iter().find(|listed| listed.peer_urls.contains(&url)) {
             Some(listed) => plan.block(blocked(
-                Hold::Refused,
+                Hold::Waiting,
                 START,
                 format!("member {} is listed at this master's address", listed.label()),
-                "correct the names in the manifest, or remove that member by hand",
+                "another master removing that member",
             )),
-            None if let Some(moving) = moving(desired, seen, view) => return moving,
             None if let Some(dead) = change::in_the_way(facts(desired, seen, view)) => {
                 let wanted = Wanted::RemoveMember { cluster: view.cluster, entry: dead.clone() };
                 let why = "no manifest names it, it does not answer, and no master of the manifest has a vote yet";

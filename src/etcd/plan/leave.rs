@@ -43,7 +43,12 @@ pub(super) fn leave(desired: &Desired, seen: &Observed, material: &Material, mar
     };
     if let Some(cluster) = cluster.filter(|cluster| *cluster != view.cluster) {
         let why = format!("its data is of etcd cluster {cluster:x}, the masters run {:x}", view.cluster);
-        plan.block(blocked(Hold::Refused, LEAVE, why, "correct the manifest, or archive the data"));
+        plan.block(blocked(
+            Hold::Refused,
+            LEAVE,
+            why,
+            "nothing: this host is no member of their cluster; switch it off",
+        ));
         return plan;
     }
     let Some(entry) = entry(desired, view, member) else {

@@ -23,6 +23,7 @@ pub fn others(desired: &Desired, seen: &Observed) -> bool {
         return true;
     }
     match (&seen.data, &seen.held, &seen.unit) {
+        (DataDirectory::HasWal, Held::Nothing | Held::Unknown { .. }, _) => true,
         (DataDirectory::HasWal, _, UnitState::Inactive) => false,
         // A member that was removed while it was away may hang in its start for ever (E16); one that is being formed
         // is waited for.

@@ -14,7 +14,7 @@ pub(super) fn damaged(desired: &Desired, seen: &Observed, damage: &Damage, marke
     let mut plan = Plan::default();
     let kept = |hold, unblock: String| blocked(hold, START, format!("{damage}; the data is kept"), unblock);
     let Some(Marker::Joining { etcd, member, .. } | Marker::Formed { etcd, member, .. }) = marker else {
-        plan.block(kept(Hold::Refused, "archive the data directory; this master then joins as a new member".into()));
+        plan.block(kept(Hold::Refused, or_archive(OWN_DISK)));
         return plan;
     };
     let Some(view) = &seen.view else {
@@ -30,7 +30,7 @@ pub(super) fn damaged(desired: &Desired, seen: &Observed, damage: &Damage, marke
             plan
         }
         Replaceable::Unknown => {
-            plan.block(kept(Hold::Refused, format!("find out why etcd cluster {:x} does not know it", view.cluster)));
+            plan.block(kept(Hold::Refused, or_archive(OWN_DISK)));
             plan
         }
     }

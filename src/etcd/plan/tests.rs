@@ -1,5 +1,7 @@
+mod agreement;
 mod leave;
 mod needs;
+mod remedies;
 mod running;
 mod trouble;
 
@@ -103,6 +105,7 @@ pub(in crate::etcd) fn view(members: impl IntoIterator<Item = Listed>) -> Option
     let members = members.into_iter().collect();
     Some(View {
         unreadable: None,
+        unreadable_marks: BTreeMap::new(),
         cluster: ETCD,
         members,
         leader: 1,
@@ -154,6 +157,7 @@ pub(in crate::etcd) fn fresh() -> Observed {
         serving: Default::default(),
         defragmented_ago: None,
         vanished: None,
+        denied: None,
         disk_bytes: Some(1 << 40),
         database_bytes: None,
         damage: None,
@@ -411,8 +415,8 @@ fn a_stale_entry_is_kept_while_its_removal_could_cost_the_quorum_or_its_owner_is
     let down = Condition::Unhealthy { why: "does not answer".into() };
     assert_eq!(outline(&desired(), &condition(2, down)), "WAIT", "another master is down (M4)");
     assert_eq!(outline(&desired(), &condition(3, Condition::Healthy)), "REFUSE", "another process runs as this member");
-    let renamed = Observed { view: view([voter(1), Listed { name: "x".into(), ..voter(3) }]), ..fresh() };
-    assert_eq!(outline(&desired(), &renamed), "REFUSE", "URL and name disagree (M5)");
+    let renamed = Observed { view: view([voter(1), voter(2), Listed { name: "x".into(), ..voter(3) }]), ..fresh() };
+    assert_eq!(outline(&desired(), &renamed), "remove", "a dead predecessor at this address");
 }
 
 #[test]

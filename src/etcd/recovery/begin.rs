@@ -3,12 +3,14 @@
 
 use super::RECOVER;
 use crate::etcd::cluster::PeerSeen;
+use crate::etcd::cluster::list::Listed;
 use crate::etcd::{Desired, Observed, Role, blocked, peer_url};
 use crate::ident::NodeName;
 use crate::manifest::Recovery;
 use crate::manifest::earlier::Earlier;
 use crate::plan::{Blocked, Hold};
 use crate::quorum::quorum;
+use std::collections::BTreeMap;
 
 /// Returns what keeps the named master from beginning: the time, another recovery, or a lost cluster that is not lost.
 pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
@@ -147,5 +149,59 @@ pub fn running<'a>(
         });
         !learns
     };
-    (shown.iter().filter(|(name, _)| votes(name)).count(), voters.min().unwrap_or(desired.members.len()))
+    let up = shown.iter().filter(|(name, _)| votes(name)).count();
+    // Members dial each other at their listed addresses. If none is left there, each is alone.
+    let are_apart = shown.iter().all(|(name, members)| is_displaced(desired, name, members));
+    (if are_apart { up.min(1) } else { up }, voters.min().unwrap_or(desired.members.len()))
+}
+
+/// Returns whether the manifest puts the master `name` at an address where `members` do not look for it.
+fn is_displaced(desired: &Desired, name: &NodeName, members: &[Listed]) -> bool {
+    let Some(url) = desired.members.get(name).map(|address| peer_url(*address)) else { return false };
+    let entry = members.iter().find(|member| member.name == name.as_str());
+    entry.map_or_else(
+        || members.iter().all(|member| !member.peer_urls.contains(&url)),
+        |own| !own.peer_urls.contains(&url),
+    )
+}
+
+/// Returns the members of the lost cluster if this master was renumbered. The others then still have their data, and
+/// [`is_newest`] has to hold.
+pub fn renumbered<'a>(desired: &Desired, own_port: &'a PeerSeen) -> Option<&'a [Listed]> {
+    let PeerSeen::Members { members, .. } = own_port else { return None };
+    is_displaced(desired, &desired.me, members).then_some(members)
+}
+
+/// Judges whether this master has the newest data of a majority of `members`, by the `revisions` of those that told one.
+///
+/// # Errors
+/// Too few have told theirs, or another master is ahead.
+pub fn is_newest(
+    desired: &Desired,
+    members: &[Listed],
+    revisions: &BTreeMap<NodeName, i64>,
+) -> Result<(), (Hold, String)> {
+    let me = &desired.me;
+    let own = revisions.get(me).ok_or_else(|| (Hold::Waiting, "etcd here telling its revision".to_owned()))?;
+    if let Some((name, newest)) =
+        revisions.iter().filter(|(_, revision)| *revision > own).max_by_key(|(_, revision)| **revision)
+    {
+        let why = format!(
+            "{name} has newer data (revision {newest}, {own} here); sign the next generation with \
+             'from: {name}' and 'insteadOf: {me}'"
+        );
+        return Err((Hold::Refused, why));
+    }
+    let voters = || members.iter().filter(|member| member.role == Role::Voter);
+    let is_missing =
+        |name: &&NodeName| !revisions.contains_key(name) && voters().any(|voter| voter.name == name.as_str());
+    match desired.members.keys().find(is_missing).filter(|_| revisions.len() < quorum(voters().count())) {
+        Some(name) => Err((
+            Hold::Waiting,
+            format!(
+                "{name}, which may have newer data; if its disk is lost, give it a new name in the next generation"
+            ),
+        )),
+        None => Ok(()),
+    }
 }

@@ -3,7 +3,7 @@
 //! Each step is finished by repeating it. The restored data is made beside the data directory's old place, synced, and
 //! moved in by one rename, so that what lies there is always whole.
 
-use super::begin::running;
+use super::begin::{is_newest, renumbered, running};
 use super::{dropped, snapshot};
 use crate::etcd::client::{Endpoint, probe};
 use crate::etcd::cluster::{PeerSeen, Recovered};
@@ -18,6 +18,7 @@ use crate::foreign;
 use crate::ident::{Digest, NodeName};
 use crate::journal::chain;
 use crate::manifest::{DroppedBackup, EtcdPhase, Recovery};
+use crate::plan::Hold;
 use crate::quorum::quorum;
 use crate::untrusted::{Place, ReadError};
 use futures_util::future::join_all;
@@ -90,10 +91,36 @@ impl Restore<'_> {
             }
             sleep(LOOK_AGAIN).await;
         }
+        if snapshot.is_none() {
+            self.compare(lost, &mut said).await?;
+        }
         let mut bytes = [0; 16];
         getrandom::fill(&mut bytes).map_err(|error| EtcdError::Random(error.to_string()))?;
         let begun = Begun { lost, member, nonce: Nonce::of(bytes), snapshot, stage: Stage::Affirmed };
         Ok(store::write(self.task.paths, &Marker::Recovering { cluster: self.task.desired.cluster.clone(), begun })?)
+    }
+
+    /// Makes sure that a renumbered site continues from its newest data.
+    async fn compare(&self, lost: u64, said: &mut String) -> Result<(), EtcdError> {
+        let desired = self.task.desired;
+        let tls = &self.task.material.client().map_err(|error| self.refused(error.to_string()))?;
+        let own_port = probe::members(tls, &desired.me, desired.address).await;
+        if !matches!(own_port, PeerSeen::Members { .. }) {
+            return Err(EtcdError::Waiting { what: self.task.what.to_owned(), whom: "etcd here answering".into() });
+        }
+        let Some(members) = renumbered(desired, &own_port) else { return Ok(()) };
+        loop {
+            let asked = desired.members.iter().map(|(name, address)| async move {
+                Some((name.clone(), probe::revision(tls, name, *address, lost).await?))
+            });
+            match is_newest(desired, members, &join_all(asked).await.into_iter().flatten().collect()) {
+                // A quorum may have returned during the wait.
+                Ok(()) => return self.look(lost).await.map(drop),
+                Err((Hold::Refused, why)) => return Err(self.refused(why)),
+                Err((Hold::Waiting, whom)) => pause(self.task.what, whom, said, self.task.patience).await?,
+            }
+            sleep(LOOK_AGAIN).await;
+        }
     }
 
     /// Takes one look at all masters: no member reads with quorum, no majority runs.

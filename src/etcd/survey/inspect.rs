@@ -18,6 +18,9 @@ use std::net::IpAddr;
 /// The reason why nothing can be asked.
 #[derive(Debug, thiserror::Error)]
 pub enum InspectError {
+    /// etcd's authentication refuses this master.
+    #[error("etcd's authentication is enabled; 'quorate status' shows how to disable it")]
+    Denied,
     /// No usable key and certificate.
     #[error("this host has no key material of a master: {why}; run this on a master, as root")]
     Material {
@@ -90,6 +93,7 @@ impl Inspector {
         let view = self.own.view().await;
         let (cluster, listed) = match &view {
             Ok(view) => (view.cluster, view.members.clone()),
+            Err(error) if error.is_denial() => return Err(InspectError::Denied),
             Err(_) => {
                 let status = self.own.status().await.map_err(InspectError::Silent)?;
                 (status.cluster, self.own.members().await.map_err(InspectError::Silent)?)

@@ -25,6 +25,9 @@ const MOST_API_SERVERS: u32 = 16;
 /// Asks all members at once, each with the client's deadlines, and joins that with what was observed.
 pub async fn survey(desired: &Desired, seen: &Observed) -> Summary {
     let answers = match &seen.material {
+        _ if seen.denied.is_some() => {
+            Answers { not_asked: Some("etcd's authentication is enabled".into()), ..Answers::default() }
+        }
         Ok(material) => ask_all(desired, seen, material).await,
         Err(why) => Answers { not_asked: Some(why.clone()), ..Answers::default() },
     };

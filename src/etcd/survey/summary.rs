@@ -135,6 +135,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
             (own_cluster(seen), Quorum::Unknown)
         }
         Evidence::Quorum(view) => (Some(view.cluster), Quorum::Held),
+        Evidence::NoQuorum { cluster } if seen.denied.is_some() => (Some(cluster), Quorum::Unknown),
         Evidence::NoQuorum { cluster } => (Some(cluster), Quorum::Lost),
         // No peer shows a cluster, and this master has the data of one: it exists. As long as a member knows a leader,
         // etcd is only starting here.
@@ -142,6 +143,8 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
             let led = answers.given().any(|(_, answer)| answer.leader.is_some());
             (own_cluster(seen), if led { Quorum::Unknown } else { Quorum::Lost })
         }
+        // The plan asked no peer, and a member answers all the same.
+        Evidence::None if let Some((_, answer)) = answers.given().next() => (Some(answer.cluster), Quorum::Unknown),
         Evidence::Forming | Evidence::None => (None, Quorum::Unformed),
         Evidence::Unknown => (None, Quorum::Unknown),
     };
@@ -208,6 +211,10 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
     advice.extend(alarms.into_iter().map(|alarm| {
         let (what, remedy) = Alarm::read(alarm).in_words(seen.view.as_ref());
         Advice { what, remedy: remedy.into() }
+    }));
+    advice.extend(seen.view.iter().flat_map(|view| &view.unreadable_marks).filter(|(name, _)| desired.members.contains_key(name)).map(|(name, why)| Advice {
+        what: why.clone(),
+        remedy: format!("'systemctl start quorate-reconcile' on {name} writes it again; if {name} runs a newer quorate, upgrade this master"),
     }));
     advice.extend(answers.skew_ms.iter().filter_map(|(name, skew_ms)| skewed(name, *skew_ms)));
     advice.extend(answers.data.as_ref().and_then(Comparison::advice));

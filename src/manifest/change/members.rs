@@ -7,13 +7,46 @@ use crate::quorum::membership::{Seat, Transition};
 use crate::quorum::tolerance;
 
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {
+    let change = Transition::between(&before.seats(), &after.seats());
+    match after.etcd {
+        _ if change.is_empty() => {}
+        EtcdPhase::Formed { .. } => one_at_a_time(before, after, effects),
+        EtcdPhase::Recovery(_) => effects.add(
+            Part::Etcd,
+            change.to_string(),
+            "the recovered cluster has the masters of this manifest",
+            Some("masters that still run at their old addresses are not noticed: switch them off first"),
+        ),
+        EtcdPhase::Genesis => effects.add(
+            Part::Etcd,
+            change.to_string(),
+            "these masters form the cluster; if they cannot prove that it has not formed before, their status asks for \
+             'quorate etcd reset --yes'",
+            Some("if the cluster has formed already, its masters accept only one such change per generation"),
+        ),
+    }
+    phase(before, after, effects);
+}
+
+fn one_at_a_time(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     let (seats_before, seats_after) = (before.seats(), after.seats());
-    let Transition { added, removed, moved } = Transition::between(&seats_before, &seats_after);
+    let Transition { mut added, mut removed, moved } = Transition::between(&seats_before, &seats_after);
     let at = |seats: &[Seat], name: &crate::ident::NodeName| {
         seats.iter().find(|seat| seat.name == *name).map_or_else(String::new, |seat| seat.address.to_string())
     };
     // How many have a vote once the step is done: what may be lost then is what it risks.
     let mut voters = seats_before.len();
+    added.retain(|name| {
+        let address = at(&seats_after, name);
+        let Some(old) = removed.iter().position(|old| at(&seats_before, old) == address) else { return true };
+        effects.add(
+            Part::Etcd,
+            format!("'{name}' replaces '{}' at {address}", removed.remove(old)),
+            "once it runs at that address, it removes the old member, learns and is promoted",
+            Some(&meanwhile(voters.saturating_sub(1))),
+        );
+        false
+    });
     for name in &added {
         voters += 1;
         // An even number is passed through: one more to lose, and none gained.
@@ -50,6 +83,9 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             Some(&meanwhile(voters.saturating_sub(1))),
         );
     }
+}
+
+fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     second_recovery(before, after, effects);
     match (&before.etcd, &after.etcd) {
         (EtcdPhase::Genesis, EtcdPhase::Formed { cluster_id }) => effects.add(

@@ -25,12 +25,11 @@ fn every_change_is_told_in_the_order_of_its_execution() {
         [
             "pki: 'm4' needs a certificate for its address",
             "pki: 'm5' needs a certificate for its address",
-            "etcd: 'm4' (10.20.0.14) joins",
-            "etcd: 'm5' (10.20.0.15) joins",
+            "etcd: 'm4' and 'm5' are added",
         ]
     );
     let table = [
-        ("10.20.0.13", "10.20.0.23", "etcd: 'm3' moves from 10.20.0.13 to 10.20.0.23"),
+        ("10.20.0.13", "10.20.0.23", "etcd: 'm3' is moved to another address"),
         ("routerId: 51", "routerId: 52", "vrrp: the virtual router is 52 instead of 51"),
         ("multicast", "unicast", "vrrp: advertisements go by unicast instead of multicast"),
         ("100ms", "1s", "vrrp: advertisements come every 1s instead of 100ms"),

@@ -26,6 +26,8 @@ pub(super) struct Criteria<'a> {
     pub clock: &'a Clock,
     /// True when something that provisions this host is still on its way.
     pub provisioning_awaited: bool,
+    /// True when this host has agreed to a bootstrap or been an etcd member, or may have.
+    pub has_marker: bool,
 }
 
 /// A manifest that is signed and valid by itself.
@@ -142,10 +144,12 @@ fn judge(here: &Criteria<'_>, offer: &Manifest) -> Result<(), (Class, String)> {
         return Err((Class::Unsafe, why));
     }
     image_suffices(here.image, offer).map_err(|why| (Class::Unsafe, why))?;
-    match here.in_force {
-        Some(before) => succession::judge(before, offer).map_err(|error| (Class::Unsafe, error.to_string())),
-        None => Ok(()),
+    let Some(before) = here.in_force else { return Ok(()) };
+    succession::judge(before, offer).map_err(|error| (Class::Unsafe, error.to_string()))?;
+    if here.has_marker {
+        succession::judge_bootstrapped(before, offer).map_err(|why| (Class::Unsafe, why))?;
     }
+    Ok(())
 }
 
 /// Returns what to say when an older image than the manifest in force demands was booted. It stays in force: a date or

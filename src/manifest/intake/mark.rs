@@ -139,6 +139,7 @@ mod tests {
     #[test]
     fn a_restart_keeps_the_cluster_pinned_and_the_masters_as_they_are() {
         let host = driven_up();
+        host.write(&host.paths().markers().join(crate::manifest::succession::MARKER), "{}");
         take_away(&host, 2, &[OURS], "restartGenerationsAt: 6\n");
         host.drop_signed(&generation(6).replace("3f0c6a52", "00000000"), OURS);
         assert!(host.run(Mode::Store).refused[0].why.contains("the manifest is for cluster 00000000"));

@@ -224,6 +224,7 @@ fn every_refused_drop_leaves_the_last_good_manifest_in_force_and_the_store_untou
         let host = Host::new();
         host.drop(EXAMPLE);
         host.run(Mode::Store);
+        host.write(&host.paths().markers().join(crate::manifest::succession::MARKER), "{}");
         let before = host.state();
         make(&host);
         let result = host.run(Mode::Store);

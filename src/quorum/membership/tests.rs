@@ -197,7 +197,7 @@ fn a_refusal_names_the_masters_and_the_way() {
                   they change, the cluster of 3 could not lose one more"
                 .into(),
             instead: "make it 3 manifests, one generation each, with one replacement, or one step between 3 and 5 \
-                      masters, in each"
+                      masters, in each; to renumber a whole site at once, see 'quorate help recovery'"
                 .into(),
         }
     );

@@ -70,6 +70,7 @@ pub(super) fn view(state: &mut State, at: usize) -> Result<View, Error> {
     let text = |key: &str| agreed.values.get(key).map(|value| value.text.as_bytes());
     Ok(View {
         unreadable: None,
+        unreadable_marks: BTreeMap::new(),
         cluster: status.cluster,
         members: agreed.members.values().map(listed).collect(),
         leader: status.leader.unwrap_or_default(),

@@ -1,5 +1,7 @@
 //! Masters that get their network and SSH keys from a seed, and are managed from the workstation.
 
+use super::remedies::printed;
+use super::safety::{eventually, status_says};
 use crate::harness::master::{Fittings, Master};
 use crate::harness::workstation::{SIGN, Workstation, blocks};
 use crate::harness::writer::Writer;
@@ -201,5 +203,58 @@ pub fn the_manual_works_with_ipv6_alone(lab: &mut Lab) -> anyhow::Result<()> {
         (11..=13).try_for_each(|host| desk.accept_host_key(format!("fd00:20::{host}"), 90).map(drop))?;
         seal(&desk)?;
         desk.accept_host_key(network::VIP6, 30).map(drop)
+    })
+}
+
+/// Boots every master with a new seed.
+fn reseed(lab: &mut Lab, desk: &mut Workstation) -> anyhow::Result<()> {
+    desk.run(&format!("quorate pki issue; {SIGN}; quorate seed"))?;
+    for master in &mut lab.masters {
+        if master.is_on() {
+            master.cut_power()?;
+        }
+        desk.attach(master, &format!("seeds/{}.iso", master.name))?;
+    }
+    lab.boot_all()
+}
+
+pub fn a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, _| {
+        let mut desk = lab.workstation()?;
+        desk.run(&seeds()?.replace("m2,10.20.0.12", "n2,10.20.0.42").replace("10.20.0.13", "10.20.0.43"))?;
+        desk.attach(&mut lab.masters[0], "seeds/m1.iso")?;
+        desk.attach(&mut lab.masters[1], "seeds/n2.iso")?;
+        lab.masters[2].fit(Fittings { bare: true, ..Fittings::default() });
+        lab.boot_all()?;
+        lab.masters[..2].iter().try_for_each(|master| status_says(master, "form the etcd cluster"))?;
+        for (wrong, right) in [("\"n2\"", "\"m2\""), ("10.20.0.4", "10.20.0.1"), ("generation: 1", "generation: 2")] {
+            desk.edit(wrong, right)?;
+        }
+        reseed(lab, &mut desk)?;
+        form(lab, &desk)
+    })
+}
+
+pub fn a_renumbered_site_continues_from_its_newest_data(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        let lost = super::recovery::cluster(lab, 0)?;
+        desk.run("quorate next")?;
+        lab.masters[0].cut_power()?;
+        eventually("a write without m1", || lab.masters[1].etcdctl(&["put", "witness", "kept"]).map(drop))?;
+        let expires = desk.run("date -u -d +1hour +%FT%TZ")?;
+        let order = format!("recovery: {{ lostClusterId: \"{lost}\", from: m1, expiresAt: {} }}", expires.trim());
+        desk.edit(desk.run("grep -o 'formed: {[^}]*}' manifest.yaml")?.trim(), &order)?;
+        for (master, host) in lab.masters.iter_mut().zip(21..) {
+            let old = std::mem::replace(&mut master.address, [10, 20, 0, host].into());
+            desk.edit(&old.to_string(), &master.address.to_string())?;
+        }
+        reseed(lab, desk)?;
+        let newest = [printed(&lab.masters[0], "from: ")?, printed(&lab.masters[0], "insteadOf: ")?].join(", ");
+        lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 90).map(drop))?;
+        desk.revise(&[("from: m1", &newest)])?;
+        seal(desk)?;
+        ensure!(lab.masters[0].etcdctl(&["get", "witness"])?.contains("kept"));
+        Ok(())
     })
 }

@@ -500,3 +500,24 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_correction_forms_the_cluster_only_where_the_first_masters_cannot_have_committed() {
+    let mistyped = |hosts: [u8; 3]| (1..).map(name).zip(hosts.map(|host| IpAddr::from([10, 0, 0, host]))).collect();
+    for (what, generation, first, noted, forms) in [
+        ("one address", 2, mistyped([1, 2, 30]), 3, true),
+        ("found before m3 was installed", 2, mistyped([1, 2, 30]), 1, true),
+        ("every address, at the second attempt", 3, mistyped([10, 20, 30]), 3, true),
+        ("a name and its address", 2, desired(1, &[1, 2, 9]).members, 3, true),
+        ("the first m2 and m3 may run elsewhere", 2, mistyped([1, 20, 30]), 1, false),
+        ("generation 2 may have formed it with another m3", 3, mistyped([1, 2, 30]), 2, false),
+    ] {
+        let (desired, mut all) = later(generation, &[1, 2, 3], &[]);
+        let note = Formers::Of { masters: first }.attested(desired.generation, &desired.members);
+        all[..noted].iter_mut().for_each(|master| master.formers = note.clone());
+        match next(&desired, &all[0], &heard(all[1..].to_vec()), Nonce::of([9; 16])) {
+            Move::Refuse { why } => assert!(!forms && why.contains("'quorate etcd reset --yes'"), "{what}: {why}"),
+            other => assert!(forms && matches!(other, Move::Persist(_)), "{what}: {other:?}"),
+        }
+    }
+}

@@ -34,16 +34,16 @@ pub fn path(paths: &Paths) -> PathBuf {
     paths.markers().join("reached.json")
 }
 
-/// Returns what the disk says of the past. A mark or a log that cannot be read is not compared: the start of an
-/// existing data directory must not hang on a file that is only there to find fault with it.
+/// Returns what the disk says of the past.
 pub fn look(paths: &Paths) -> Seen {
-    let noted = noted(paths);
+    let (noted, unreadable) = noted(paths).map_or_else(|why| (None, Some(why)), |noted| (noted, None));
     let tpm = counter::look(paths).unwrap_or_else(|error| {
         tracing::warn!("whether this disk is an earlier one is not known: {}", chain(&error));
         None
     });
     Seen {
         mark: noted.map(|noted| noted.mark),
+        unreadable,
         counted: noted.and_then(|noted| noted.tpm),
         tpm,
         secret: std::fs::read(secret_path(paths)).ok().and_then(|bytes| Some(Secret::of(bytes.try_into().ok()?))),
@@ -51,15 +51,12 @@ pub fn look(paths: &Paths) -> Seen {
     }
 }
 
-fn noted(paths: &Paths) -> Option<Noted> {
+fn noted(paths: &Paths) -> Result<Option<Noted>, String> {
     let path = path(paths);
     match std::fs::read(&path).and_then(|bytes| Ok(crate::record::read(&bytes)?)) {
-        Ok(noted) => Some(noted),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
-        Err(error) => {
-            tracing::warn!("'{}' cannot be read, so a rolled-back disk may go unnoticed: {error}", path.display());
-            None
-        }
+        Ok(noted) => Ok(Some(noted)),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("'{}' cannot be read: {error}", path.display())),
     }
 }
 
@@ -106,7 +103,8 @@ pub fn note(paths: &Paths, status: &LocalStatus) -> Result<(), DurableError> {
     durable::directory(&paths.markers(), 0o700)?;
     let mark = Mark::of(status);
     let is_same = |noted: &Noted| (noted.mark.cluster, noted.mark.member) == (mark.cluster, mark.member);
-    let before = noted(paths).filter(is_same);
+    // The member has just written with the quorum, so its state supersedes an unreadable mark.
+    let before = noted(paths).unwrap_or_default().filter(is_same);
     write(paths, Noted { mark, tpm: before.and_then(|noted| noted.tpm) })?;
     // A new member's data begins with a count of its own.
     let is_due = before.is_none() || is_due(paths);

@@ -45,8 +45,11 @@ impl Mark {
 /// The known past of this master's data; looked at only while etcd is stopped.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
-    /// The mark, if there is one that can be read. Without it nothing is compared.
+    /// The mark, if there is one that can be read.
     pub mark: Option<Mark>,
+    /// The error, if there is a mark that cannot be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreadable: Option<String>,
     /// The key with which this master seals the marks that the cluster remembers; without it none of those counts.
     pub secret: Option<seal::Secret>,
     /// The log on disk, if it could be read. etcd judges a damaged one by itself.
@@ -77,6 +80,11 @@ pub enum Fault {
     /// It is another member's, or of another cluster.
     NotItsOwn {
         /// The one that is meant.
+        why: String,
+    },
+    /// No readable mark shows that it is current.
+    Unproven {
+        /// The mark that cannot be read.
         why: String,
     },
     /// It is older than it was.
@@ -114,6 +122,16 @@ pub fn judge(seen: &Seen, remembers: Option<&Sealed>, cluster: u64, member: u64)
     })
 }
 
+/// Returns a fault if one copy of the mark is unreadable and the other cannot take its place. `in_etcd` is the error of
+/// the cluster's copy. Any master can write that one, so it never overrules a readable mark on this disk.
+pub fn unproven(seen: &Seen, remembers: Option<&Sealed>, in_etcd: Option<&String>) -> Option<Fault> {
+    let (log, error) = (seen.log.as_ref()?, seen.unreadable.as_ref().or(in_etcd)?);
+    let remembers = remembers.and_then(|sealed| seen.secret.as_ref()?.open(sealed));
+    let has_copy =
+        seen.mark.iter().chain(remembers).any(|mark| (mark.cluster, mark.member) == (log.cluster, log.member));
+    (!has_copy).then(|| Fault::Unproven { why: format!("the data may be an older copy: {error}") })
+}
+
 #[cfg(test)]
 mod tests {
     use super::seal::Secret;
@@ -138,6 +156,7 @@ mod tests {
             let word = |fault: Fault| match fault {
                 Fault::NotItsOwn { .. } => "other",
                 Fault::WentBack { .. } => "back",
+                Fault::Unproven { .. } => "unproven",
             };
             let secret = || Some(Secret::of([1; 32]));
             assert_eq!(judge(&Seen { mark, log, ..Seen::default() }, None, 1, 2).map(word), expected, "{what}");
@@ -181,7 +200,7 @@ mod tests {
         for (what, counted, tpm, went_back) in table {
             let log = Some(Log { cluster: 1, member: 2, term: 3, commit: 100, last: 100 });
             let mark = Mark { cluster: 1, member: 2, term: 3, applied: 100 };
-            let seen = Seen { mark: Some(mark), log, counted, tpm, secret: None };
+            let seen = Seen { mark: Some(mark), log, counted, tpm, ..Seen::default() };
             assert_eq!(matches!(judge(&seen, None, 1, 2), Some(Fault::WentBack { .. })), went_back, "{what}");
             let former = Seen { mark: Some(Mark { member: 9, ..mark }), ..seen };
             assert_eq!(judge(&former, None, 1, 2), None, "{what}, noted for a former member");

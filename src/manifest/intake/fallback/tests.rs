@@ -41,7 +41,8 @@ fn a_rule_refuses_new_input_and_leaves_a_stored_manifest_in_force() {
         assert!(parse("m", text.as_bytes()).is_err(), "{text}");
         let host = Host::new();
         store(&host, 10, &text);
-        host.drop(&generation(11).replace("10.20.0.13", "10.20.0.23"));
+        host.write(&host.paths().markers().join(crate::manifest::succession::MARKER), "{}");
+        host.drop(&generation(11).replace("address: 10.20.0.1", "address: 10.20.0.2"));
         let intake = host.run(Mode::Store);
         assert_eq!(in_force(&intake), Some(10), "{:?}", intake.refused);
         assert_eq!(intake.refused[0].class, Class::Unsafe, "the succession is still checked");

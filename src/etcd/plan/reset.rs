@@ -1,0 +1,45 @@
+//! The conditions under which an administrator may archive this master's data or reset its bootstrap.
+
+use super::{ARCHIVE, plan};
+use crate::etcd::cluster::{Evidence, evidence};
+use crate::etcd::marker::{Held, Marker};
+use crate::etcd::{DataDirectory, Desired, Observed};
+use crate::manifest::EtcdPhase;
+use crate::systemd::UnitState;
+
+/// Allows archiving where the plan names it as a remedy, so that the command cannot cost a working vote.
+///
+/// # Errors
+/// The reason for the refusal.
+pub fn may_archive(desired: &Desired, seen: &Observed) -> Result<(), String> {
+    if matches!(seen.held, Held::Unknown { .. }) && (seen.view.is_none() || seen.unit == UnitState::Active) {
+        return Err("the data may still be needed; when all other masters are healthy, run 'systemctl stop \
+                    quorate-etcd' here and repeat this command"
+            .into());
+    }
+    if plan(desired, seen).blocked.iter().any(|blocked| blocked.unblock.contains(ARCHIVE)) {
+        return Ok(());
+    }
+    Err("this master's etcd data needs no archiving; 'quorate status' shows what to do".into())
+}
+
+/// Allows a reset unless the cluster is sealed, or this master holds or sees one that has formed.
+///
+/// # Errors
+/// The reason for the refusal, and its remedy.
+pub fn may_reset(desired: &Desired, seen: &Observed) -> Result<(), String> {
+    if desired.phase != EtcdPhase::Genesis {
+        return Err("the cluster is sealed and is never bootstrapped again; see 'quorate help recovery'".into());
+    }
+    let cluster = match (&seen.data, &seen.held, evidence(seen.view.as_ref(), &seen.peers)) {
+        (DataDirectory::Unknown { why }, ..) => return Err(why.clone()),
+        (DataDirectory::HasWal, Held::Marker(Marker::Formed { etcd, .. }), _) => *etcd,
+        (.., Evidence::Quorum(view)) => view.cluster,
+        (.., Evidence::NoQuorum { cluster }) => cluster,
+        _ => return Ok(()),
+    };
+    Err(format!(
+        "etcd cluster {cluster:016x} has formed; seal it ('quorate next') and change one master per generation, or see \
+         'quorate help recovery' if it has lost its quorum"
+    ))
+}
