@@ -1,15 +1,12 @@
-//! A connection to a host by its name, and one HTTP/1.1 request over a connection that stands. Whom to trust and how
-//! long to wait is the caller's: a manifest's server, a store of backups and another master differ in both.
+//! One HTTP/1.1 request to another master, over a connection whose handshake the caller has inspected. Requests to
+//! servers outside the cluster go through [`crate::https`].
 
 use http_body_util::{BodyExt, Limited};
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use std::error::Error;
-use std::io;
-use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpStream, lookup_host};
 
 /// The reason why a request has no answer.
 #[derive(Debug, thiserror::Error)]
@@ -23,26 +20,6 @@ pub enum HttpError {
         /// The size limit, in bytes.
         most_bytes: usize,
     },
-}
-
-/// Returns the first of the host's addresses that takes a connection; each has `limit` for it, as has the name.
-///
-/// # Errors
-/// The name has no address, or what the last address said.
-pub async fn connect(host: &str, port: u16, limit: Duration) -> io::Result<TcpStream> {
-    let addresses = within(limit, lookup_host((host, port))).await?;
-    let mut last = io::Error::other("its name has no address");
-    for address in addresses {
-        match within(limit, TcpStream::connect(address)).await {
-            Ok(stream) => return Ok(stream),
-            Err(error) => last = error,
-        }
-    }
-    Err(last)
-}
-
-async fn within<T>(limit: Duration, attempt: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    tokio::time::timeout(limit, attempt).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 /// Sends `request` over `stream` and gives the head of the answer to `read`, which reads as much of the body as it

@@ -37,6 +37,8 @@ pub mod host;
 #[cfg(target_os = "linux")]
 pub mod http;
 #[cfg(target_os = "linux")]
+pub mod https;
+#[cfg(target_os = "linux")]
 pub mod image;
 pub mod limited;
 pub mod manifest;

@@ -26,19 +26,24 @@ const LICENCES: [&str; 11] = [
 
 /// Crates that are there in several versions until those that need them meet. A new one is a cost to
 /// look at first: `cargo tree --duplicates` says who asks for it.
-const IN_SEVERAL_VERSIONS: [&str; 16] = [
+const IN_SEVERAL_VERSIONS: [&str; 21] = [
     "base64",
     "bit-vec",
+    "block-buffer",
     "chacha20",
     "cpufeatures",
+    "crypto-common",
+    "digest",
     "foldhash",
     "getrandom",
     "hashbrown",
+    "hybrid-array",
     "itertools",
     "nom",
     "rand",
     "rand_chacha",
     "rand_core",
+    "spin",
     "syn",
     "thiserror",
     "thiserror-impl",
@@ -206,10 +211,19 @@ fn no_build_of_the_programs_needs_protoc() {
 }
 
 #[test]
+fn ring_is_the_only_tls_provider() {
+    let crates = tree(&["--edges", "normal"]);
+    assert!(crates.contains("ring") && crates.contains("reqwest"), "{crates:?}");
+    for unwanted in ["aws-lc-rs", "openssl-sys", "native-tls"] {
+        assert!(!crates.contains(unwanted), "the programs depend on {unwanted}");
+    }
+}
+
+#[test]
 fn the_daemon_links_no_async_runtime_no_etcd_and_no_bus() {
     let crates = tree(&["--package", "quorate-vrrp", "--edges", "normal"]);
     assert!(crates.contains("netlink-sys"), "this test does not read the tree: {crates:?}");
-    for unwanted in ["tokio", "async-io", "hyper", "tonic", "zbus", "serde-saphyr", "rcgen"] {
+    for unwanted in ["tokio", "async-io", "hyper", "reqwest", "tonic", "zbus", "serde-saphyr", "rcgen"] {
         assert!(!crates.contains(unwanted), "the daemon depends on {unwanted}");
     }
 }

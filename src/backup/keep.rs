@@ -1,22 +1,41 @@
 //! Retention: which backups may go, never the newest proven one, and never what quorate did not write.
 
 use super::{Record, newest_proven};
+use crate::ident::NodeName;
 use crate::manifest::Keep;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// One that is not proven may be on its way to it for as long as a large restoration takes.
 const UNPROVEN_FOR: SignedDuration = SignedDuration::from_hours(24);
+/// The unproven backups that each master keeps. Every one is a full copy.
+const MOST_UNPROVEN: usize = 2;
+
+/// Returns when `me` may try again, if its last proofs all failed. Without the pause it would write a copy every few
+/// minutes, which fills a store that refuses removals.
+pub fn paused_until(records: &[Record], me: &NodeName, every: Duration, now: Timestamp) -> Option<Timestamp> {
+    let proven = newest_proven(records, now).map_or(Timestamp::MIN, |newest| newest.taken_at);
+    let failed = unproven(records, me, proven, now);
+    let until = failed.iter().max()?.checked_add(every).ok()?;
+    (failed.len() >= MOST_UNPROVEN && now < until).then_some(until)
+}
+
+/// Returns the times of one master's unproven backups between `after` and `now`.
+fn unproven(records: &[Record], by: &NodeName, after: Timestamp, now: Timestamp) -> Vec<Timestamp> {
+    let own = records.iter().filter(|record| record.proven.is_none() && record.by == *by);
+    own.map(|record| record.taken_at).filter(|at| after < *at && *at <= now).collect()
+}
 
 /// Returns the backups among `records` that are not kept, by their stems. `records` are those of one cluster with a
 /// record of
 /// its own beside each: what has none was not written by quorate, and is not in the list.
 pub fn expired(records: &[Record], keep: Keep, now: Timestamp) -> Vec<String> {
-    let Some(newest) = newest_proven(records, now) else { return Vec::new() };
+    let newest = newest_proven(records, now);
     let mut proven: Vec<&Record> = records.iter().filter(|record| record.proven.is_some()).collect();
     proven.sort_by_key(|record| std::cmp::Reverse(record.taken_at));
-    let mut kept: BTreeSet<String> = BTreeSet::from([newest.stem()]);
+    let mut kept: BTreeSet<String> = newest.map(Record::stem).into_iter().collect();
     // Each period's form names the hour, day or month in UTC: the same on all masters, and without gaps or repeats.
     for (form, most) in [("%Y%m%d%H", keep.hourly), ("%Y%m%d", keep.daily), ("%Y%m", keep.monthly)] {
         let mut periods = BTreeSet::new();
@@ -31,7 +50,11 @@ pub fn expired(records: &[Record], keep: Keep, now: Timestamp) -> Vec<String> {
         // From the future: the clock that wrote it or this one is off, and neither may cost a backup.
         _ if record.taken_at > now => false,
         Some(_) => !kept.contains(&record.stem()),
-        None => record.taken_at < newest.taken_at && now.duration_since(record.taken_at) > UNPROVEN_FOR,
+        None if unproven(records, &record.by, record.taken_at, now).len() >= MOST_UNPROVEN => true,
+        None => {
+            newest.is_some_and(|newest| record.taken_at < newest.taken_at)
+                && now.duration_since(record.taken_at) > UNPROVEN_FOR
+        }
     };
     records.iter().filter(goes).map(Record::stem).collect()
 }
@@ -84,6 +107,21 @@ mod tests {
         let taken = [("2026-11-20T00:00:00Z", false), ("2026-11-20T01:00:00Z", true)];
         assert_eq!(left(&taken, keep, "2026-11-20T02:00:00Z").len(), 2);
         assert_eq!(left(&taken, keep, "2026-11-21T00:00:01Z"), ["20261120T010000Z-m2"]);
+    }
+
+    #[test]
+    fn a_master_keeps_two_unproven_copies_and_then_tries_once_per_period() {
+        let times = ["2026-11-20T00:00:00Z", "2026-11-20T00:02:00Z", "2026-11-20T00:04:00Z"];
+        let keep = Keep { hourly: 9, daily: 9, monthly: 9 };
+        let records = times.map(|time| record(time, false));
+        assert_eq!(expired(&records, keep, at(times[2])), [records[0].stem()]);
+        let paused = |records: &[Record], me: &str, now| {
+            paused_until(records, &me.parse().unwrap(), Duration::from_secs(3600), at(now))
+        };
+        assert_eq!(paused(&records, "m2", times[2]), Some(at("2026-11-20T01:04:00Z")));
+        assert_eq!(paused(&records, "m2", "2026-11-20T01:04:00Z"), None);
+        assert_eq!(paused(&records, "m1", times[2]), None);
+        assert_eq!(paused(&records[..1], "m2", times[2]), None);
     }
 
     #[test]

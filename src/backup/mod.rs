@@ -20,6 +20,10 @@ use std::time::Duration;
 /// The version of the record's form.
 pub const SCHEMA: &str = "quorate/backup/v1";
 
+/// The remedy for [`State::cleanup_error`].
+pub const CLEANUP_REMEDY: &str =
+    "let the masters delete in the store (docs/backup.md); if it is append-only, remove old backups there yourself";
+
 /// The file beside each backup that says what it is. It holds no secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -103,6 +107,9 @@ pub struct State {
     /// The hindrance to taking one that is due, or to seeing the store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<Trouble>,
+    /// The reason why this master could not remove old backups or unfinished uploads. Backups go on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup_error: Option<String>,
 }
 
 /// A proven backup, as status shows it.
@@ -217,6 +224,7 @@ pub(crate) mod tests {
             every_s: 3600,
             newest,
             trouble: None,
+            cleanup_error: None,
         };
         for (newest, now, late) in [
             (Some(newest.clone()), "2026-11-22T22:00:00Z", false),

@@ -1,4 +1,7 @@
 //! The proof of a backup: restored, it is what the cluster held.
+//!
+//! The digest shows that the store holds what etcd sent, and the restore that etcd can serve it. Key count and hash are
+//! a cross-check against the member. They are read before the snapshot, so no later compaction affects them.
 
 use super::Proven;
 use crate::etcd::cluster::compare::Hash;
@@ -12,6 +15,8 @@ pub struct Taken {
     pub snapshot: Digest,
     /// The member's revision before and after.
     pub revisions: (i64, i64),
+    /// The member's content at the first of them.
+    pub held: Held,
 }
 
 /// The backup as it was read back and restored.
@@ -27,16 +32,16 @@ pub struct Restored {
     pub hash: Hash,
 }
 
-/// The content of this master's member at the restored revision.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The content of an etcd at the revision before the snapshot. A part is none if a compaction took that revision.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Held {
     /// The number of keys.
-    pub keys: u64,
+    pub keys: Option<u64>,
     /// etcd's hash of them.
-    pub hash: Hash,
+    pub hash: Option<Hash>,
 }
 
-/// Judges the restored backup; returns the proof, with its time.
+/// Judges the restored backup, which has `held` at the revision before the snapshot; returns the proof, with its time.
 ///
 /// # Errors
 /// The difference.
@@ -49,20 +54,19 @@ pub fn judge(taken: &Taken, restored: &Restored, held: &Held, at: Timestamp) -> 
     if !(least..=most).contains(revision) {
         return Err(format!("it was restored at revision {revision}, and was taken between {least} and {most}"));
     }
-    if *keys != held.keys {
-        return Err(format!("it holds {keys} keys at revision {revision}, and the member {}", held.keys));
+    if let Some((copy, member)) = held.keys.zip(taken.held.keys)
+        && copy != member
+    {
+        return Err(format!("it holds {copy} keys at revision {least}, and the member {member}"));
     }
-    // A compaction in between changes what the hash is made of, and neither says anything about the other then.
-    if hash.compacted != held.hash.compacted {
+    // etcd hashes the history since the last compaction, so hashes after different compactions differ anyway.
+    if let Some((copy, member)) = held.hash.zip(taken.held.hash)
+        && copy.compacted == member.compacted
+        && copy.hash != member.hash
+    {
         return Err(format!(
-            "the history was compacted to {} while it was restored: the next one is taken at once",
-            held.hash.compacted
-        ));
-    }
-    if hash.hash != held.hash.hash {
-        return Err(format!(
-            "its keys have the hash {:08x} at revision {revision}, and those of the member {:08x}",
-            hash.hash, held.hash.hash
+            "its keys have the hash {:08x} at revision {least}, and those of the member {:08x}",
+            copy.hash, member.hash
         ));
     }
     Ok(Proven { at, revision: *revision, keys: *keys, hash: hash.hash })
@@ -76,21 +80,24 @@ mod tests {
     fn a_backup_is_proven_when_digest_revision_keys_and_hash_agree_and_only_then() {
         let at = Timestamp::UNIX_EPOCH;
         let hash = Hash { hash: 7, compacted: 2 };
-        let taken = Taken { snapshot: Digest::of(b"sent"), revisions: (10, 12) };
+        let held = Held { keys: Some(4), hash: Some(hash) };
+        let taken = Taken { snapshot: Digest::of(b"sent"), revisions: (10, 12), held };
         let good = Restored { snapshot: Digest::of(b"sent"), revision: 11, keys: 5, hash };
-        let held = Held { keys: 5, hash };
-        assert_eq!(judge(&taken, &good, &held, at), Ok(Proven { at, revision: 11, keys: 5, hash: 7 }));
+        let compacted = Held { hash: Some(Hash { hash: 9, compacted: 3 }), ..held };
+        let gone = Held { keys: None, hash: None };
+        for held in [held, compacted, gone] {
+            assert_eq!(judge(&taken, &good, &held, at), Ok(Proven { at, revision: 11, keys: 5, hash: 7 }));
+        }
         let rows = [
-            (Restored { snapshot: Digest::of(b"other"), ..good.clone() }, held.clone(), "has the SHA-256"),
-            (Restored { revision: 9, ..good.clone() }, held.clone(), "at revision 9"),
-            (Restored { revision: 13, ..good.clone() }, held.clone(), "at revision 13"),
-            (Restored { keys: 4, ..good.clone() }, held.clone(), "holds 4 keys"),
-            (Restored { hash: Hash { hash: 8, compacted: 2 }, ..good.clone() }, held.clone(), "has the hash"),
-            (good.clone(), Held { hash: Hash { hash: 9, compacted: 3 }, ..held }, "was compacted to 3"),
+            (Restored { snapshot: Digest::of(b"other"), ..good.clone() }, gone, "has the SHA-256"),
+            (Restored { revision: 9, ..good.clone() }, held, "at revision 9"),
+            (Restored { revision: 13, ..good.clone() }, held, "at revision 13"),
+            (good.clone(), Held { keys: Some(3), ..compacted }, "holds 3 keys"),
+            (good.clone(), Held { hash: Some(Hash { hash: 8, compacted: 2 }), ..held }, "have the hash"),
         ];
         for (restored, held, part) in rows {
             let why = judge(&taken, &restored, &held, at).unwrap_err();
-            assert!(why.contains(part) || part == "has the hash" && why.contains("have the hash"), "{part}: {why}");
+            assert!(why.contains(part), "{part}: {why}");
         }
     }
 }

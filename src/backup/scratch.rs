@@ -131,7 +131,11 @@ impl Scratch {
         let endpoint = self.start(tools).await?;
         let revision = endpoint.revision().await?;
         let keys = endpoint.count_at(revision).await?;
-        let hash: Hash = endpoint.hash_at(revision).await?;
+        let hash: Hash = match unless_compacted(endpoint.hash_at(revision).await)? {
+            Some(hash) => hash,
+            // Older versions refuse the revision of the last compaction by its number; 0 means the newest.
+            None => endpoint.hash_at(0).await?,
+        };
         Ok((endpoint, proof::Restored { snapshot, revision, keys, hash }))
     }
 
@@ -187,6 +191,21 @@ impl Scratch {
             }
             sleep(LOOK_AGAIN).await;
         }
+    }
+}
+
+/// Returns what an etcd holds at `revision`.
+pub(super) async fn held(endpoint: &Endpoint, revision: i64) -> Result<proof::Held, ClientError> {
+    Ok(proof::Held {
+        keys: unless_compacted(endpoint.count_at(revision).await)?,
+        hash: unless_compacted(endpoint.hash_at(revision).await)?,
+    })
+}
+
+fn unless_compacted<T>(answer: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    match answer {
+        Err(ClientError::Refused { message, .. }) if message.contains("has been compacted") => Ok(None),
+        answer => answer.map(Some),
     }
 }
 

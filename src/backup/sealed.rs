@@ -7,6 +7,7 @@ use crate::durable::{self, DurableError};
 use crate::ident::Digest;
 use crate::journal::chain;
 use crate::paths::Paths;
+use crate::systemd::credentials::CredentialError;
 use crate::systemd::secrets;
 use age::secrecy::{ExposeSecret, SecretString};
 use age::ssh;
@@ -79,6 +80,14 @@ pub fn own_key(paths: &Paths) -> Result<x25519::Identity, SealError> {
     let unusable = |why: String| SealError::OwnKey { path: path.clone(), why };
     match fs::read(&path).map(|content| secrets::opened(paths, NAME, content.into())) {
         Ok(Ok(key)) => String::from_utf8_lossy(&key).trim().parse().map_err(|why: &str| unusable(why.to_owned())),
+        // The key only serves to test new backups, so a lost one is replaced.
+        Ok(Err(error @ (CredentialError::Elsewhere(_) | CredentialError::FirmwareChanged))) => {
+            let digest = Digest::of(&fs::read(&path).map_err(durable::failed("read", &path))?);
+            let archived = path.with_extension(format!("key.lost-{}", digest.short()));
+            fs::rename(&path, &archived).map_err(durable::failed("archive", &path))?;
+            tracing::warn!("'{NAME}' is replaced, and kept as '{}': {error}", archived.display());
+            own_key(paths)
+        }
         Ok(Err(error)) => Err(unusable(format!(
             "{0}; if that lasts, run 'mv {1} {1}.lost': the next backup makes a new key, and the recipients' keys \
              still open the earlier backups",
@@ -249,6 +258,27 @@ mod tests {
     use super::*;
     use ssh_key::private::Ed25519Keypair;
     use ssh_key::{LineEnding, PrivateKey};
+
+    #[test]
+    fn a_key_of_another_tpm_is_archived_and_replaced_and_one_that_may_open_later_stays() {
+        for (error, lost) in [("KeyBelongsToOtherTPM", true), ("UnexpectedPCRState", true), ("Busy", false)] {
+            let root = tempfile::tempdir().unwrap();
+            let paths = Paths::below(root.path());
+            fs::create_dir_all(paths.state()).unwrap();
+            fs::create_dir_all(paths.credentials().parent().unwrap()).unwrap();
+            let old = "QUFB".repeat(60).into_bytes();
+            fs::write(paths.backup_key(), &old).unwrap();
+            let systemd = std::os::unix::net::UnixListener::bind(paths.credentials()).unwrap();
+            std::thread::spawn(move || {
+                let (mut client, _) = systemd.accept().unwrap();
+                io::BufRead::skip_until(&mut BufReader::new(&client), 0).unwrap();
+                write!(client, "{{\"error\":\"io.systemd.Credentials.{error}\"}}\0").unwrap();
+            });
+            assert_eq!(own_key(&paths).is_ok(), lost, "{error}");
+            let mut files = fs::read_dir(paths.state()).unwrap();
+            assert!(files.any(|file| fs::read(file.unwrap().path()).unwrap() == old));
+        }
+    }
 
     fn person(place: &Path, name: &str, seed: u8) -> (String, PathBuf) {
         let key = PrivateKey::from(Ed25519Keypair::from_seed(&[seed; 32]));

@@ -6,7 +6,7 @@ pub mod bucket;
 mod credentials;
 pub mod directory;
 pub mod fault;
-pub mod signature;
+mod transport;
 
 use super::Record;
 use crate::ident::{ClusterId, NodeName};
@@ -16,6 +16,7 @@ use bucket::{Access, Bucket};
 use directory::{Directory, DirectoryError};
 use fault::BucketError;
 use jiff::Timestamp;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
@@ -198,10 +199,10 @@ impl Store {
         }
     }
 
-    /// Gives the whole file `part` its name, and its record a place beside it.
+    /// Gives the whole file `part` its name. It counts as a backup once it has a [`Store::record`].
     ///
     /// # Errors
-    /// They cannot be kept.
+    /// It cannot be kept.
     pub async fn finish(&self, part: &Path, file: &File, record: &Record) -> Result<(), StoreError> {
         let name = record.object_name();
         match &self.files {
@@ -211,10 +212,22 @@ impl Store {
                 fs::remove_file(part).map_err(|source| failed("remove", part, source))?;
             }
         }
-        self.record(record).await
+        Ok(())
     }
 
-    /// Writes the record of a backup, in place of an earlier one.
+    /// Writes the record of an interrupted backup, if its file is in this store without one.
+    ///
+    /// # Errors
+    /// The store cannot be listed or written to.
+    pub async fn adopt(&self, record: &Record) -> Result<(), StoreError> {
+        let names = self.names().await?;
+        if names.contains(&record.object_name()) && !stems(&names).contains(&record.stem()) {
+            self.record(record).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes the record of a backup.
     ///
     /// # Errors
     /// It cannot be kept.
@@ -276,7 +289,7 @@ impl Store {
     pub async fn sweep(&self, me: &NodeName) -> Result<(), StoreError> {
         match &self.files {
             Files::Directory(directory) => directory.sweep(me)?,
-            Files::Bucket(bucket) => bucket.sweep(me).await?,
+            Files::Bucket(bucket) => bucket.sweep().await?,
         }
         Ok(())
     }
@@ -292,10 +305,9 @@ fn folder(cluster: &ClusterId) -> String {
 
 /// Returns the names without their ends of all backups whose file and record are both there, oldest first.
 fn stems(names: &[String]) -> Vec<String> {
-    let whole =
-        |name: &&String| name.strip_suffix(RECORD).is_some_and(|stem| names.contains(&format!("{stem}{OBJECT}")));
-    let mut stems: Vec<String> =
-        names.iter().filter(whole).filter_map(|name| name.strip_suffix(RECORD)).map(str::to_owned).collect();
+    let objects: BTreeSet<&str> = names.iter().filter_map(|name| name.strip_suffix(OBJECT)).collect();
+    let recorded = names.iter().filter_map(|name| name.strip_suffix(RECORD));
+    let mut stems: Vec<String> = recorded.filter(|stem| objects.contains(stem)).map(str::to_owned).collect();
     stems.sort();
     stems
 }

@@ -1,11 +1,11 @@
 //! One look at the backups by one master: whether one is due here, and if so taken, proven, and the old ones removed.
 
-use super::proof::{self, Held, Taken};
-use super::scratch::{Scratch, ScratchError, Tools};
+use super::proof::{self, Taken};
+use super::scratch::{self, Scratch, ScratchError, Tools};
 use super::sealed::{self, Hashing, Key, SealError};
 use super::store::{Store, StoreError};
 use super::turn::{Due, Seat, Turn, turn};
-use super::{Newest, Record, SCHEMA, State, Trouble, keep};
+use super::{Newest, Proven, Record, SCHEMA, State, Trouble, keep};
 use crate::durable::{self, DurableError};
 use crate::etcd::client::ClientError;
 use crate::etcd::cluster::Condition;
@@ -31,6 +31,8 @@ const STATE_MODE: u32 = 0o644;
 const NEXT_SECOND: Duration = Duration::from_secs(1);
 /// Left to etcd's neighbour on the disk while a backup is restored there.
 const SPARE_BYTES: u64 = 256 << 20;
+/// A few locked backups do not stop the clean-up, and a store that refuses every removal does not delay the backup.
+const MOST_FAILED_REMOVALS: usize = 10;
 
 /// The reasons why a backup was not taken, or does not count.
 #[derive(Debug, thiserror::Error)]
@@ -56,6 +58,9 @@ pub enum TakeError {
     /// A file of this host.
     #[error(transparent)]
     Durable(#[from] DurableError),
+    /// Proofs keep failing.
+    #[error("this master's last backups failed their test; the next attempt is at {0}")]
+    Paused(Timestamp),
     /// No room to restore it.
     #[error("'{}' has {available_mib} MiB left, and restoring a backup there takes {needed_mib} MiB", path.display())]
     Room {
@@ -81,14 +86,15 @@ impl TakeError {
     fn remedy(&self) -> String {
         match self {
             TakeError::Store(store) => store.remedy(),
+            TakeError::Paused(_) => "'quorate backup take' tries now and prints the cause".into(),
             TakeError::Room { path, .. } => format!("free room at '{}'", path.display()),
             TakeError::Unproven { object, .. } => {
                 format!(
-                    "the next look takes another one; if that differs as well: 'quorate etcd hash', and keep '{object}'"
+                    "run 'quorate backup take'; if that fails too, run 'quorate etcd hash' and save a copy of '{object}'"
                 )
             }
             TakeError::Seal(_) | TakeError::Durable(_) | TakeError::Scratch(_) => {
-                "'journalctl -u quorate-backup -n 50' has the whole of it; the next look tries again".into()
+                "'journalctl -u quorate-backup -n 50' has the whole of it; 'quorate backup take' tries again".into()
             }
             TakeError::Etcd(_) | TakeError::Inspect(_) | TakeError::Silent(_) => {
                 "'quorate status' says how the member is; the next look tries again".into()
@@ -140,8 +146,9 @@ impl Taker<'_> {
                 since: same.as_ref().map_or(now, |before| before.since),
                 store,
                 every_s: self.backup.every.as_secs(),
-                newest: same.and_then(|before| before.newest),
+                newest: same.as_ref().and_then(|before| before.newest.clone()),
                 trouble: None,
+                cleanup_error: same.as_ref().and_then(|before| before.cleanup_error.clone()),
             },
             taken: None,
             removed: Vec::new(),
@@ -149,7 +156,9 @@ impl Taker<'_> {
         };
         if let Err(error) = self.act(&mut looked).await {
             let what = foreign::line(&chain(&error));
-            looked.state.trouble = Some(Trouble { what, remedy: error.remedy() });
+            // During a pause, status goes on showing why the last attempt failed.
+            let cause = same.and_then(|before| before.trouble).filter(|_| matches!(error, TakeError::Paused(_)));
+            looked.state.trouble = cause.or(Some(Trouble { what, remedy: error.remedy() }));
         }
         // A state is a tree of strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(&looked.state).unwrap_or_default();
@@ -160,7 +169,11 @@ impl Taker<'_> {
     async fn act(&self, looked: &mut Looked) -> Result<(), TakeError> {
         let cluster = &self.manifest.cluster_id;
         let store = Store::on_host(self.paths, &self.backup.to, cluster)?;
-        looked.state.newest = store.newest(now()).await?.as_ref().and_then(newest);
+        let latest = store.newest(now()).await?.as_ref().and_then(newest);
+        if latest != looked.state.newest {
+            // Another master took it, and reports on its own clean-up.
+            (looked.state.newest, looked.state.cleanup_error) = (latest, None);
+        }
         let inspector = Inspector::open(self.paths).await?;
         let found = inspector.look().await?;
         let due = Due {
@@ -177,34 +190,62 @@ impl Taker<'_> {
             }
             Turn::Unfit => return Ok(()),
         }
-        store.sweep(&inspector.me).await?;
-        let mut records = store.records().await?;
-        // Before the new one, so that a store that is nearly full takes it.
-        self.forget(&store, &records, looked).await?;
-        let record = self.take(&store, &inspector, &found).await?;
-        looked.state.newest = newest(&record);
-        records.push(record.clone());
-        looked.taken = Some(record);
-        self.forget(&store, &records, looked).await
-    }
-
-    async fn forget(&self, store: &Store, records: &[Record], looked: &mut Looked) -> Result<(), TakeError> {
-        for stem in keep::expired(records, self.backup.keep, now()) {
-            store.remove(&stem).await?;
-            if !looked.removed.contains(&stem) {
-                looked.removed.push(stem);
-            }
+        if let Some(interrupted) = read_json(&self.paths.backup_pending()) {
+            store.adopt(&interrupted).await?;
         }
+        let mut records = store.records().await?;
+        looked.state.cleanup_error = store.sweep(&inspector.me).await.err().map(|error| chain(&error));
+        // Before the new one, so that a store that is nearly full takes it.
+        self.forget(&store, &mut records, looked).await;
+        if let Some(until) = keep::paused_until(&records, &inspector.me, self.backup.every, now())
+            && !self.at_once
+        {
+            return Err(TakeError::Paused(until));
+        }
+        let (mut record, proof) = self.take(&store, &inspector, &found).await?;
+        record.proven = proof.as_ref().ok().cloned();
+        // Written only once, because an append-only store refuses to replace it.
+        store.record(&record).await?;
+        let _gone = fs::remove_file(self.paths.backup_pending());
+        records.push(record.clone());
+        self.forget(&store, &mut records, looked).await;
+        proof?;
+        looked.state.newest = newest(&record);
+        looked.taken = Some(record);
         Ok(())
     }
 
-    /// Streams the snapshot into the store, and proves it.
-    async fn take(&self, store: &Store, inspector: &Inspector, found: &Look) -> Result<Record, TakeError> {
+    /// Removes the expired backups from the store and from `records`. A failure is only noted.
+    async fn forget(&self, store: &Store, records: &mut Vec<Record>, looked: &mut Looked) {
+        let mut failures = 0;
+        for stem in keep::expired(records, self.backup.keep, now()) {
+            records.retain(|record| record.stem() != stem);
+            match store.remove(&stem).await {
+                Ok(()) => looked.removed.push(stem),
+                Err(error) => {
+                    looked.state.cleanup_error = Some(chain(&error));
+                    failures += 1;
+                    if failures == MOST_FAILED_REMOVALS {
+                        return;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Streams the snapshot into the store, and returns its record and the result of its proof.
+    async fn take(
+        &self,
+        store: &Store,
+        inspector: &Inspector,
+        found: &Look,
+    ) -> Result<(Record, Result<Proven, TakeError>), TakeError> {
         let own = sealed::own_key(self.paths)?;
         let status = inspector.own.status().await?;
         let scratch = Scratch::make(&self.paths.backup_scratch())?;
         self.room(status.database_bytes)?;
         let before = inspector.own.revision().await?;
+        let held = scratch::held(&inspector.own, before).await?;
         let (mut record, part, file) = loop {
             let record = self.record(inspector, found);
             match store.begin(&record.stem(), &scratch.sealed()).await {
@@ -220,9 +261,14 @@ impl Taker<'_> {
         let file = written.inspect_err(|_| {
             let _removed = fs::remove_file(&part);
         })?;
+        let taken = Taken { snapshot: record.snapshot, revisions: (before, inspector.own.revision().await?), held };
+        // Retention only removes files that have a record. If this run dies, the next one supplies it.
+        durable::replace(&self.paths.backup_pending(), &serde_json::to_vec(&record).unwrap_or_default(), 0o600, None)?;
         store.finish(&part, &file, &record).await?;
-        let taken = Taken { snapshot: record.snapshot, revisions: (before, inspector.own.revision().await?) };
-        self.prove(store, inspector, &Key::from(own), scratch, &taken, record).await
+        // While it is open, the uploaded file still takes up room.
+        drop(file);
+        let proof = self.prove(store, &Key::from(own), scratch, &taken, &record).await;
+        Ok((record, proof))
     }
 
     async fn stream(
@@ -251,17 +297,16 @@ impl Taker<'_> {
     async fn prove(
         &self,
         store: &Store,
-        inspector: &Inspector,
         key: &Key,
         mut scratch: Scratch,
         taken: &Taken,
-        mut record: Record,
-    ) -> Result<Record, TakeError> {
+        record: &Record,
+    ) -> Result<Proven, TakeError> {
         let unproven = |why: String| TakeError::Unproven { object: record.object_name(), why };
         let path = scratch.snapshot();
         let file = |source| ScratchError::File { attempt: "write", path: path.clone(), source };
         let mut checked = Checked::new(BufWriter::new(File::create(&path).map_err(file)?));
-        let sealed = store.at_hand(&record, &scratch.sealed()).await?;
+        let sealed = store.at_hand(record, &scratch.sealed()).await?;
         sealed::open(&sealed, key, &mut checked)?;
         checked.flush().map_err(file)?;
         // What came out of a bucket is not needed any more, and its room is.
@@ -269,15 +314,9 @@ impl Taker<'_> {
         let (_, read_back) = checked.end();
         let read_back = read_back.ok_or_else(|| unproven("what was read back is no whole snapshot".into()))?;
         let tools = Tools { etcd: self.paths.etcd(), etcdutl: self.paths.etcdutl() };
-        let (_, restored) = scratch.restore(&tools, read_back.digest).await?;
-        let held = Held {
-            keys: inspector.own.count_at(restored.revision).await?,
-            hash: inspector.own.hash_at(restored.revision).await?,
-        };
-        let proven = proof::judge(taken, &restored, &held, now()).map_err(unproven)?;
-        record.proven = Some(proven);
-        store.record(&record).await?;
-        Ok(record)
+        let (copy, restored) = scratch.restore(&tools, read_back.digest).await?;
+        let held = scratch::held(&copy, taken.revisions.0.min(restored.revision)).await.map_err(ScratchError::from)?;
+        proof::judge(taken, &restored, &held, now()).map_err(unproven)
     }
 
     fn record(&self, inspector: &Inspector, found: &Look) -> Record {
@@ -324,7 +363,11 @@ fn alone(path: &Path) -> Result<Flock<File>, DurableError> {
 
 /// Returns how the backups stood when this master last looked; none where it never did, or no program of this version.
 pub fn state(paths: &Paths) -> Option<State> {
-    serde_json::from_slice(&fs::read(paths.backup_state()).ok()?).ok()
+    read_json(&paths.backup_state())
+}
+
+fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
+    serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
 
 fn seats(look: &Look) -> Vec<Seat> {

@@ -147,6 +147,10 @@ paths! {
     backup_key: "var/lib/quorate/backup.key",
     /// The place in which a backup is restored to be proven.
     backup_scratch: "var/lib/quorate/backup",
+    /// The record of the backup under way, until the store has it.
+    backup_pending: "var/lib/quorate/backup.pending.json",
+    /// The multipart upload under way, so that the run after a killed one can abort it.
+    backup_upload: "var/lib/quorate/backup.upload.json",
     /// Held by the run that takes a backup: the place above is one run's.
     backup_lock: "run/quorate/backup.lock",
     /// The CAs that the image trusts with public servers (ca-certificates).

@@ -1,11 +1,12 @@
 //! One attempt to have a version here: every file of it, each as the manifest vouches for it.
 
-use super::source::Source;
+use super::source::{Source, SourceError};
 use super::staging::{Staging, StagingError};
 use super::sums::{self, Listed};
 use super::{DeliveryError, here};
 use crate::durable::{self, DurableError};
 use crate::foreign;
+use crate::https::FetchError;
 use crate::ident::Digest;
 use crate::journal::chain;
 use crate::manifest::image::Image;
@@ -76,12 +77,21 @@ pub async fn fetch(
     loop {
         match attempt(paths, image, &mut accountant).await {
             Ok(()) => return accountant.end(Stage::Fetched, None).map(Some),
-            Err(error) if error.passes() && Instant::now() + PAUSE < until => {
+            Err(error) if error.passes() && Instant::now() + pause(&error) < until => {
                 tell(&format!("{}; trying again", chain(&error)));
-                sleep(PAUSE).await;
+                sleep(pause(&error)).await;
             }
             Err(error) => return accountant.end(Stage::Failed, Some(&error)).map(Some),
         }
+    }
+}
+
+fn pause(error: &DeliveryError) -> Duration {
+    match error {
+        DeliveryError::Source(SourceError::Fetch(FetchError::Failing { retry_after: Some(asked), .. })) => {
+            PAUSE.max(*asked)
+        }
+        _ => PAUSE,
     }
 }
 

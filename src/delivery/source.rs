@@ -5,18 +5,15 @@
 use super::DeliveryError;
 use super::staging::{Part, StagingError};
 use super::sums;
+use crate::https::trust::{self, AuthorityError};
+use crate::https::{Client, FetchError, Redirects};
 use crate::manifest::scalar::ImagePlace;
-use crate::manifest::source::cmdline::Authority;
-use crate::manifest::source::fetch::{self, FetchError, Sink};
-use crate::manifest::source::tls::{self, AuthorityError};
 use crate::paths::Paths;
 use crate::untrusted::{Place, ReadError};
-use hyper::StatusCode;
 use jiff::Timestamp;
+use reqwest::StatusCode;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use tokio_rustls::TlsConnector;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
@@ -45,7 +42,7 @@ pub enum SourceError {
         path: PathBuf,
         /// The reason.
         #[source]
-        source: Box<AuthorityError>,
+        source: Option<Box<AuthorityError>>,
     },
 }
 
@@ -61,6 +58,11 @@ impl SourceError {
             SourceError::File(ReadError::Absent(_)) => "mount it on this master, or put the files there".into(),
             SourceError::File(_) | SourceError::BrokeOff { .. } => "look at the directory on this master".into(),
             SourceError::Fetch(error) if error.passes() => "see to the server and the way to it".into(),
+            SourceError::Fetch(FetchError::Identity { .. }) => {
+                "the image's 'https-ca.pem' needs the CA of that server and of each server that it redirects to; or \
+                 name a directory"
+                    .into()
+            }
             SourceError::Fetch(_) => "serve the files of the version there".into(),
             SourceError::Authority { path, .. } => {
                 format!("bake the CA of the server into the image as '{}', or name a directory", path.display())
@@ -78,7 +80,7 @@ pub enum Source {
         /// Its URL.
         url: String,
         /// The client.
-        tls: TlsConnector,
+        client: Client,
     },
 }
 
@@ -97,9 +99,11 @@ impl Source {
         match place {
             ImagePlace::Directory(directory) => Ok(Source::Directory(paths.at(Path::new(directory)))),
             ImagePlace::Server(url) => {
-                let tls = tls::client(&Authority::Image, paths, now)
-                    .map_err(|source| SourceError::Authority { path: paths.https_ca(), source: Box::new(source) })?;
-                Ok(Source::Server { url: url.clone(), tls: TlsConnector::from(Arc::new(tls)) })
+                let untrusted = |source| SourceError::Authority { path: paths.https_ca(), source };
+                let trust = trust::file(&paths.https_ca(), now).map_err(|error| untrusted(Some(Box::new(error))))?;
+                let tls = trust.ok_or_else(|| untrusted(None))?.with_no_client_auth();
+                // The manifest signs the digests, so it does not matter which server sends the files.
+                Ok(Source::Server { url: url.clone(), client: Client::new(tls, Redirects::Follow)? })
             }
         }
     }
@@ -119,9 +123,7 @@ impl Source {
     pub async fn list(&self, name: &str) -> Result<Vec<u8>, SourceError> {
         match self {
             Source::Directory(directory) => Ok(Place::open(directory)?.read(name, sums::MOST_BYTES as u64)?),
-            Source::Server { tls, .. } => {
-                Ok(fetch::small(&self.place(name), tls, sums::MOST_BYTES, fetch::DEADLINE).await?)
-            }
+            Source::Server { client, .. } => Ok(client.small(&self.place(name), sums::MOST_BYTES).await?),
         }
     }
 
@@ -135,45 +137,34 @@ impl Source {
         part: &mut Part,
         tell: &mut dyn FnMut(u64, Option<u64>),
     ) -> Result<(), DeliveryError> {
-        let from = part.bytes();
         match self {
             Source::Directory(directory) => copy(directory, name, part, tell),
-            Source::Server { tls, .. } => {
-                let url = self.place(name);
-                let streamed = fetch::stream(&url, tls, from, &mut Growing { part, tell, of_bytes: None }).await;
-                match streamed {
-                    // What is here is all of it, or more: the digest says which.
-                    Err(FetchError::Status { status: StatusCode::RANGE_NOT_SATISFIABLE, .. }) => Ok(()),
-                    streamed => Ok(streamed.map_err(SourceError::from)??),
-                }
-            }
+            Source::Server { client, .. } => download(client, &self.place(name), part, tell).await,
         }
     }
 }
 
-/// A part that grows by what a server sends.
-struct Growing<'a> {
-    part: &'a mut Part,
-    tell: &'a mut dyn FnMut(u64, Option<u64>),
-    of_bytes: Option<u64>,
-}
-
-impl Sink for Growing<'_> {
-    type Error = StagingError;
-
-    fn begins(&mut self, at: u64, bytes: Option<u64>) -> Result<(), StagingError> {
-        if at != self.part.bytes() {
-            self.part.restart()?;
-        }
-        self.of_bytes = bytes.map(|bytes| at.saturating_add(bytes));
-        self.part.expect(bytes.unwrap_or(0))
+async fn download(
+    client: &Client,
+    url: &str,
+    part: &mut Part,
+    tell: &mut dyn FnMut(u64, Option<u64>),
+) -> Result<(), DeliveryError> {
+    let mut answer = match client.get(url, part.bytes()).await {
+        // What is here is all of it, or more: the digest says which.
+        Err(FetchError::Status { status: StatusCode::RANGE_NOT_SATISFIABLE, .. }) => return Ok(()),
+        answer => answer.map_err(SourceError::from)?,
+    };
+    if answer.status() != StatusCode::PARTIAL_CONTENT {
+        part.restart().map_err(StagingError::from)?;
     }
-
-    fn take(&mut self, piece: &[u8]) -> Result<(), StagingError> {
-        self.part.add(piece)?;
-        (self.tell)(self.part.bytes(), self.of_bytes);
-        Ok(())
+    let all = answer.bytes().map(|bytes| bytes.saturating_add(part.bytes()));
+    part.expect(answer.bytes().unwrap_or(0))?;
+    while let Some(piece) = answer.piece().await.map_err(SourceError::from)? {
+        part.add(&piece)?;
+        tell(part.bytes(), all);
     }
+    Ok(())
 }
 
 /// From a directory a file is always copied as a whole: that is quick, and it may be another one by now.

@@ -281,6 +281,8 @@ pub struct Bucket {
     pub prefix: String,
     /// `region`.
     pub region: String,
+    /// `virtualHost`.
+    pub virtual_host: bool,
     /// `ca`, PEM; none for the public CAs of the image.
     pub ca: Option<String>,
 }

@@ -359,6 +359,7 @@ fn bucket(written: document::Bucket) -> Option<Bucket> {
         bucket: written.bucket?.value.0,
         prefix: written.prefix.map_or_else(String::new, |prefix| prefix.value.0 + "/"),
         region: written.region.map_or_else(|| REGION.to_owned(), |region| region.value.0),
+        virtual_host: written.virtual_host.is_some_and(|wanted| wanted.value),
         ca: written.ca.map(|ca| ca.value.pem().to_owned()),
     })
 }

@@ -134,7 +134,8 @@ impl Authority {
         let draft = params(profile)?.signed_by(key, &self.issuer).map_err(|error| IssueError::Make(name(), error))?;
         let finish = || -> Result<String, Box<dyn Error>> {
             let ca = der(&self.certificate)?;
-            let signed = site_ca::with_issuer(draft.der(), parsed(&ca)?.subject().as_raw(), self.issuer.key());
+            let signed =
+                site_ca::with_name(draft.der(), site_ca::ISSUER, parsed(&ca)?.subject().as_raw(), self.issuer.key());
             let certificate = to_pem(signed.ok_or("it cannot be encoded")?);
             self.verify(&certificate, profile.purpose)?;
             Ok(certificate)

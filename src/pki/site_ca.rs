@@ -10,7 +10,9 @@ use x509_parser::certificate::X509Certificate;
 use zeroize::Zeroizing;
 
 /// The position of the issuer in a TBSCertificate of version 3 (RFC 5280 §4.1).
-const ISSUER: usize = 3;
+pub(super) const ISSUER: usize = 3;
+/// The position of the subject in a CertificationRequestInfo (RFC 2986 §4.1).
+pub(super) const REQUEST_SUBJECT: usize = 1;
 
 /// Returns the certificate (DER) that belongs to the key, and the key. The rest of a chain is left out: masters that
 /// trusted the site's root would let every certificate of the site into etcd.
@@ -68,12 +70,12 @@ fn may_sign(certificate: &X509Certificate<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns `certificate` (DER) with exactly these bytes as its issuer, signed again. Verifiers compare the bytes, and
+/// Returns a certificate or request (DER) with `name` as field `at`, signed again. Verifiers compare the bytes, and
 /// rcgen cannot write every name: it keeps one value per attribute, so `DC=net, DC=example` loses a part.
-pub(super) fn with_issuer(certificate: &[u8], issuer: &[u8], key: &KeyPair) -> Option<Vec<u8>> {
-    let [content, algorithm, _]: [Any; 3] = Vec::<Any>::from_der(certificate).ok()?.try_into().ok()?;
+pub(super) fn with_name(signed: &[u8], at: usize, name: &[u8], key: &KeyPair) -> Option<Vec<u8>> {
+    let [content, algorithm, _]: [Any; 3] = Vec::<Any>::from_der(signed).ok()?.try_into().ok()?;
     let mut fields = Vec::<Any>::from_der(&content.to_der().ok()?).ok()?;
-    *fields.get_mut(ISSUER)? = Any::from_der(issuer).ok()?;
+    *fields.get_mut(at)? = Any::from_der(name).ok()?;
     let content = fields.to_der().ok()?;
     let signature = BitString::from_bytes(&key.sign(&content).ok()?).ok()?;
     vec![Any::from_der(&content).ok()?, algorithm, Any::encode_from(&signature).ok()?].to_der().ok()

@@ -280,7 +280,6 @@ fn three_blank_masters_are_back_from_a_backup_in_a_time_that_is_told() {
         for run in 0..runs {
             hosts.iter_mut().for_each(Host::wipe);
             let desk_place = world.place.path().join(format!("desk-{run}"));
-            fs::create_dir(&desk_place).unwrap();
             let began = Instant::now();
             desk(&["fetch", text(&store.place), "--into", text(&desk_place)], 0);
             let file = desk_place.join(record.object_name());
@@ -350,5 +349,72 @@ fn a_store_that_is_full_or_away_and_a_backup_that_cannot_be_restored_are_told_an
         second.show(&world, &hosts[0]);
         assert!(look(&hosts[0], &manifest, true).await.taken.is_none());
         assert_eq!(store.names(&manifest), before);
+    });
+}
+
+#[test]
+fn a_backup_is_proven_whenever_etcd_compacts() {
+    with_etcdutl(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        let manifest = manifest(&person(&world, "ops").0);
+        let _store = Store::new(&world, &hosts, 64 << 10);
+        let mut etcd = client(&world, 1).await;
+        let mut compact = async |behind: i64| {
+            etcd.put("kept", "a", None).await.unwrap();
+            etcd.put("gone", "b", None).await.unwrap();
+            let revision = etcd.delete("gone", None).await.unwrap().header().unwrap().revision();
+            etcd.compact(revision - behind, None).await.unwrap();
+        };
+        // Up to the newest revision, which is a deletion.
+        compact(0).await;
+        assert!(look(&hosts[0], &manifest, true).await.taken.is_some());
+        for behind in [2, 0] {
+            tokio::select! {
+                looked = look(&hosts[0], &manifest, true) => assert!(looked.taken.is_some(), "{looked:?}"),
+                () = async { for _ in 0..100_000 { compact(behind).await } } => panic!("the backup does not end"),
+            }
+        }
+    });
+}
+
+#[test]
+fn failed_proofs_and_refused_removals_neither_fill_the_store_nor_stop_backups() {
+    with_etcdutl(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        lead(&world, 2, &[1, 2, 3]).await;
+        let (host, manifest) = (&hosts[0], manifest(&person(&world, "ops").0));
+        let store = Store::new(&world, &hosts, 64 << 10);
+        let folder = store.place.join(format!("quorate-{}", manifest.cluster_id));
+        let restore_with = |program: &Path| {
+            fs::remove_file(host.paths.etcd()).unwrap();
+            std::os::unix::fs::symlink(program, host.paths.etcd()).unwrap();
+        };
+        restore_with(Path::new("/bin/false"));
+        for _ in 0..3 {
+            assert!(look(host, &manifest, true).await.taken.is_none());
+        }
+        let mut records = store.records(&manifest).await;
+        assert_eq!((records.len(), store.names(&manifest).len()), (2, 4));
+
+        // A run died before it wrote its record. The timer supplies that, and pauses.
+        fs::copy(folder.join(records[1].stem() + ".json"), host.paths.backup_pending()).unwrap();
+        fs::remove_file(folder.join(records[1].stem() + ".json")).unwrap();
+        assert!(look(host, &manifest, false).await.state.trouble.unwrap().what.contains("could not be restored"));
+        assert_eq!(store.records(&manifest).await, records);
+
+        // Of two expired backups, the older cannot be removed.
+        for (record, at) in records.iter_mut().zip(["2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z"]) {
+            record.taken_at = at.parse().unwrap();
+            Backups::in_directory(&store.place, &manifest.cluster_id).record(record).await.unwrap();
+        }
+        fs::create_dir(folder.join(records[0].object_name())).unwrap();
+        fs::write(folder.join(records[1].object_name()), "old").unwrap();
+        restore_with(&world.etcd);
+        let looked = look(host, &manifest, true).await;
+        assert!(looked.taken.is_some() && looked.state.trouble.is_none(), "{looked:?}");
+        assert_eq!(looked.removed, [records[1].stem()]);
+        assert!(look(host, &manifest, false).await.state.cleanup_error.unwrap().contains(&records[0].object_name()));
     });
 }

@@ -5,7 +5,6 @@ use crate::genesis::{converge, hosts};
 use crate::host::Host;
 use crate::world::{NEWEST, World, etcd, private_mounts, with_etcd, with_etcdutl};
 use crate::writer::client;
-use jiff::{SignedDuration, Timestamp};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use quorate::backup::store::bucket::{Access, Bucket, PART_BYTES};
 use quorate::manifest::{self, Manifest};
@@ -53,13 +52,13 @@ fn place_of(manifest: &Manifest) -> manifest::Bucket {
 }
 
 /// Returns the bucket that `target` names, opened with a file of that text as key.
-fn open(world: &World, target: &str, key: &str, clock: Option<fn() -> Timestamp>) -> Bucket {
+fn open(world: &World, target: &str, key: &str) -> Bucket {
     let public = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAICQY6+QR0V4uwEJVxVIqp6J8H+XI9tu8O9vhT503XH+v";
     let place = place_of(&read(&text_of(target, public)));
     let file = world.place.path().join("key");
     fs::write(&file, key).unwrap();
     let access = Access::of_file(&Paths::below(Path::new("/")), &place, &file).unwrap();
-    let access = Access { clock: clock.unwrap_or(access.clock), ..access };
+    let access = Access { upload_note: world.place.path().join("upload"), ..access };
     Bucket::open(&place, "quorate-1", access).unwrap()
 }
 
@@ -110,7 +109,7 @@ fn a_bucket_takes_large_files_through_cuts_and_says_who_is_wrong() {
 
         // Two connections are cut in the middle of a part, and the upload goes on with that part.
         let left = cutting(7001, 2);
-        let bucket = open(&world, &through(7001), KEY, None);
+        let bucket = open(&world, &through(7001), KEY);
         bucket.put("20261122T200000Z-m2.age", &large).await.unwrap();
         assert_eq!(left.load(Ordering::Relaxed), 0, "no connection was cut");
         assert_eq!(bucket.names().await.unwrap(), ["20261122T200000Z-m2.age"]);
@@ -120,29 +119,25 @@ fn a_bucket_takes_large_files_through_cuts_and_says_who_is_wrong() {
 
         // One that is always cut off leaves nothing.
         cutting(7002, usize::MAX);
-        let cut = open(&world, &through(7002), KEY, None);
+        let cut = open(&world, &through(7002), KEY);
         let error = cut.put("20261122T210000Z-m2.age", &large).await.unwrap_err();
         assert!(error.to_string().ends_with("broke off") || error.to_string().ends_with("reached"), "{error}");
         assert_eq!(bucket.names().await.unwrap(), ["20261122T200000Z-m2.age"]);
-        bucket.sweep(&"m2".parse().unwrap()).await.unwrap();
+        assert!(!world.place.path().join("upload").exists(), "the upload was not aborted");
 
-        // A wrong secret, an unknown key, and a clock that is off.
+        // A wrong secret and an unknown key.
         let wrong = KEY.replace("hunter2", "hunter3");
         let unknown = KEY.replace("= backup", "= other");
         for (key, said) in [(&wrong, "SignatureDoesNotMatch"), (&unknown, "XAdminUserNotFound")] {
-            let error = open(&world, &target, key, None).names().await.unwrap_err();
+            let error = open(&world, &target, key).names().await.unwrap_err();
             assert!(error.to_string().contains(said) && error.remedy().contains("s3.credentials"), "{error}");
         }
-        let late = || Timestamp::now().checked_sub(SignedDuration::from_hours(1)).unwrap();
-        let error = open(&world, &target, KEY, Some(late)).names().await.unwrap_err();
-        assert!(error.to_string().contains("refuses this host's clock"), "{error}");
-        assert!(error.remedy().contains("timedatectl"), "{}", error.remedy());
 
         // A server that another CA vouches for.
         let other = World::new(world.etcd.clone());
         other.issue(&other.place.path().join("pki"), "s3", "127.0.0.1".parse().unwrap());
         let ca = fs::read_to_string(other.place.path().join("pki/ca.crt")).unwrap();
-        let error = open(&world, &server.0.target_at(SERVER, &ca), KEY, None).names().await.unwrap_err();
+        let error = open(&world, &server.0.target_at(SERVER, &ca), KEY).names().await.unwrap_err();
         assert!(error.to_string().ends_with("does not prove who it is"), "{error}");
     });
 }

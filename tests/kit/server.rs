@@ -22,6 +22,8 @@ pub enum Answer {
     Raw(Vec<u8>),
     /// One byte now and then, until the client goes away.
     Drip,
+    /// With these in turn; the last one repeats.
+    Series(Vec<Answer>),
 }
 
 impl Answer {
@@ -37,8 +39,10 @@ impl Answer {
     }
 }
 
-/// The pages of the server, by path.
+/// The pages of the server, by path; `*` stands for all others.
 pub type Pages = BTreeMap<String, Answer>;
+
+type Requests = Mutex<Vec<(String, Vec<u8>)>>;
 
 /// A server that ends with its owner.
 #[derive(Debug)]
@@ -51,6 +55,8 @@ pub struct Server {
     pub pages: Arc<Mutex<Pages>>,
     /// The number of connections that it took.
     pub asked: Arc<AtomicUsize>,
+    /// The head, in lower case, and the body of each request.
+    pub requests: Arc<Requests>,
     ended: Arc<AtomicBool>,
 }
 
@@ -73,17 +79,19 @@ impl Server {
         let (address, pages) = (listener.local_addr().unwrap(), Arc::new(Mutex::new(pages)));
         let (asked, ended) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
         let (served, count, end) = (Arc::clone(&pages), Arc::clone(&asked), Arc::clone(&ended));
+        let requests = Arc::<Requests>::default();
+        let log = Arc::clone(&requests);
         thread::spawn(move || {
             while let Ok((stream, _)) = listener.accept() {
                 if end.load(Ordering::Relaxed) {
                     break;
                 }
                 count.fetch_add(1, Ordering::Relaxed);
-                let (config, pages) = (Arc::clone(&config), Arc::clone(&served));
-                thread::spawn(move || serve(stream, config, &pages));
+                let (config, pages, log) = (Arc::clone(&config), Arc::clone(&served), Arc::clone(&log));
+                thread::spawn(move || serve(stream, config, &pages, &log));
             }
         });
-        Self { address, ca_pem: ca.pem(), ca_key, pages, asked, ended }
+        Self { address, ca_pem: ca.pem(), ca_key, pages, asked, requests, ended }
     }
 
     pub fn url(&self, path: &str) -> String {
@@ -129,7 +137,7 @@ impl Drop for Server {
 }
 
 /// A client that breaks off is what some tests want to see: every error only ends the connection.
-fn serve(stream: TcpStream, config: Arc<ServerConfig>, pages: &Mutex<Pages>) {
+fn serve(stream: TcpStream, config: Arc<ServerConfig>, pages: &Mutex<Pages>, log: &Requests) {
     let limited = stream.set_read_timeout(Some(PATIENCE)).is_ok() && stream.set_write_timeout(Some(PATIENCE)).is_ok();
     let Some(connection) = limited.then(|| ServerConnection::new(config).ok()).flatten() else { return };
     let mut stream = StreamOwned::new(connection, stream);
@@ -143,13 +151,26 @@ fn serve(stream: TcpStream, config: Arc<ServerConfig>, pages: &Mutex<Pages>) {
     }
     let request = String::from_utf8_lossy(&request).into_owned();
     let path = request.split(' ').nth(1).unwrap_or_default();
-    let answer = pages.lock().unwrap().get(path).cloned();
+    let head = request.to_ascii_lowercase();
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.unwrap_or(0)];
+    let Ok(()) = stream.read_exact(&mut body) else { return };
+    log.lock().unwrap().push((head, body));
+    let mut pages = pages.lock().unwrap();
+    let path = if pages.contains_key(path) { path } else { "*" };
+    let answer = pages.get_mut(path).map(|answer| match answer {
+        Answer::Series(series) if series.len() > 1 => series.remove(0),
+        Answer::Series(series) => series[0].clone(),
+        answer => answer.clone(),
+    });
+    drop(pages);
     match answer.unwrap_or_else(|| Answer::status("404 Not Found", "")) {
         Answer::Raw(bytes) => {
             let _sent = stream.write_all(&bytes);
             stream.conn.send_close_notify();
             let _sent = stream.flush();
         }
+        Answer::Series(_) => panic!("a series within a series"),
         Answer::Drip => {
             let head = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n");
             while head.is_ok() && stream.write_all(b"#").and_then(|()| stream.flush()).is_ok() {

@@ -3,7 +3,7 @@
 use crate::carrier::{Host, drop_files, must};
 use crate::world;
 use quorate::manifest::source::cmdline::Authority;
-use quorate::manifest::source::{fetch, tls};
+use quorate::manifest::source::fetch;
 use quorate::paths::Paths;
 use quorate_testkit::server::{Answer, Pages, Server};
 use std::fs;
@@ -177,10 +177,10 @@ fn a_server_that_answers_is_asked_once_however_much_time_there_is() {
     }
     // Whose machine refuses a connection has answered as well.
     let silent = std::net::TcpListener::bind((HERE, 0)).unwrap().local_addr().unwrap();
-    let tls = tls::client(&Authority::Key(server.ca_key), &Paths::below(host.root.path()), jiff::Timestamp::now());
+    let tls = fetch::tls(&Authority::Key(server.ca_key), &Paths::below(host.root.path()), jiff::Timestamp::now());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let url = format!("https://{silent}/m.yaml");
-    let error = runtime.block_on(fetch::fetch(&url, tls.unwrap(), fetch::DEADLINE)).unwrap_err();
+    let error = runtime.block_on(fetch::fetch(&url, tls.unwrap(), quorate::https::DEADLINE)).unwrap_err();
     assert!(error.passes() && !error.is_silence(), "{error:?}");
 }
 
@@ -280,7 +280,7 @@ fn without_a_usable_ca_nobody_is_asked() {
 fn a_slow_server_is_cut_off() {
     let (host, server) = serving(pages());
     let now = || jiff::Timestamp::now();
-    let tls = || tls::client(&Authority::Key(server.ca_key), &Paths::below(host.root.path()), now()).unwrap();
+    let tls = || fetch::tls(&Authority::Key(server.ca_key), &Paths::below(host.root.path()), now()).unwrap();
     let deadline = Duration::from_millis(500);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let silent = std::net::TcpListener::bind((HERE, 0)).unwrap();

@@ -182,6 +182,44 @@ fn half_a_download_goes_on_where_it_broke_off_and_a_server_may_be_away_false_or_
 }
 
 #[test]
+fn a_download_follows_redirects_to_trusted_https_servers_and_waits_for_a_busy_one() {
+    let pages = files().iter().map(|(name, bytes)| (format!("/{name}"), Answer::file(bytes))).collect();
+    let server = Server::start(HERE, "127.0.0.1", pages);
+    let mirror = Server::start(HERE, "127.0.0.1", Pages::from([("*".into(), Answer::file(&content(KERNEL)))]));
+    let mut master = Master::new();
+    master.asks("2", &server.url("/"), &content(LIST));
+    master.put("usr/lib/quorate/trust/https-ca.pem", server.ca_pem.as_bytes());
+    let (path, signed) = (format!("/{KERNEL}"), mirror.url("/blob?token=hush"));
+    let redirect = |to: &str| Answer::status("307 Temporary Redirect", &format!("Location: {to}\r\n"));
+    let busy = |seconds| Answer::status("429 Too Many Requests", &format!("Retry-After: {seconds}\r\n"));
+    let patient = [FETCH, &["--wait", "60s"]].concat();
+    for (answer, expected) in [
+        (redirect(&signed.replace("https", "http")), "not https://"),
+        (redirect(&path), "redirects too often"),
+        (redirect(&signed), "each server that it redirects to"),
+        (busy(3600), "429"),
+    ] {
+        server.answer(&path, answer);
+        let said = master.says(&patient);
+        assert!(said.contains(expected) && !said.contains("hush") && !said.contains("trying again"), "{said}");
+    }
+    master.put("usr/lib/quorate/trust/https-ca.pem", format!("{}{}", server.ca_pem, mirror.ca_pem).as_bytes());
+    server.answer(&path, Answer::Series(vec![busy(1), redirect(&signed)]));
+    assert!(master.says(&patient).contains("all of it is here"));
+}
+
+#[tokio::test]
+async fn a_server_that_sends_no_headers_is_given_up() {
+    use quorate::https::{Client, FetchError, Redirects, trust};
+    let silent = std::net::TcpListener::bind((HERE, 0)).unwrap();
+    let tls = trust::key(Digest::of(b""), jiff::Timestamp::now()).unwrap().with_no_client_auth();
+    let (client, url) =
+        (Client::new(tls, Redirects::Follow).unwrap(), format!("https://{}", silent.local_addr().unwrap()));
+    let sent = client.send(reqwest::Method::GET, &url, std::time::Duration::from_millis(50), |request| request).await;
+    assert!(matches!(sent, Err(FetchError::Slow(..))), "{sent:?}");
+}
+
+#[test]
 fn a_disk_without_room_takes_no_image_and_keeps_what_etcd_needs() {
     let (master, _) = directory();
     let place = master.host.root.path().join("var/lib/quorate/image");

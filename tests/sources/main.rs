@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 #![expect(clippy::disallowed_methods, reason = "mkfs, genisoimage and losetup are the peers of these tests")]
 
+mod bucket;
 mod carrier;
 mod command_line;
 mod image;

@@ -1,51 +1,48 @@
 //! A bucket of an S3 server as a store of backups: one request at a time, over TLS, with at most one part in memory.
 
-use super::answer::{self, Names, Refusal, Upload, Uploads};
 use super::credentials;
 use super::fault::{BucketError, Fault};
-use super::signature::{AccessKey, Request};
-use crate::http::{self, HttpError};
-use crate::ident::{Digest, NodeName};
+use super::transport::{ANSWERS_WITHIN, Transport};
+use crate::durable;
+use crate::https::{Client, Redirects, trust};
 use crate::manifest::Bucket as Place;
 use crate::manifest::source::{self, Origin};
 use crate::paths::Paths;
-use http_body_util::Full;
-use hyper::body::Bytes;
-use hyper::{HeaderMap, header};
 use jiff::Timestamp;
-use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, RootCertStore};
-use std::fmt;
+use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
+use object_store::multipart::MultipartStore as _;
+use object_store::path::Path as Object;
+use object_store::{BackoffConfig, ObjectStore as _, ObjectStoreExt as _, RetryConfig};
+use std::error::Error;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
-use tokio_rustls::TlsConnector;
+use tokio::time::timeout;
 
-/// Held in memory at once. S3 takes 5 MiB and more, and 10,000 parts: many times the largest database.
-pub const PART_BYTES: usize = 16 << 20;
-/// For one part each way, at 60 KB/s.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(300);
-const CONNECTS_WITHIN: Duration = Duration::from_secs(10);
-/// For faults that pass: of hundreds of parts one may be cut off.
-const ATTEMPTS: u32 = 3;
-const PAUSE: Duration = Duration::from_secs(1);
-/// A list has at most 1000 names of at most 1024 characters, and as much again around them.
-const MOST_LIST_BYTES: usize = 4 << 20;
-const PORT: u16 = 443;
+pub use super::transport::PART_BYTES;
+
+const RETRY: RetryConfig = RetryConfig {
+    backoff: BackoffConfig {
+        init_backoff: Duration::from_millis(500),
+        max_backoff: Duration::from_secs(15),
+        base: 3.0,
+    },
+    max_retries: 4,
+    retry_timeout: ANSWERS_WITHIN.saturating_mul(2),
+};
 
 /// The keys and certificates that a bucket is opened with.
 #[derive(Debug)]
 pub struct Access {
     /// The access key.
-    pub key: AccessKey,
+    pub key: AwsCredential,
     /// PEM of the CAs that may vouch for the server.
     pub authorities: Vec<u8>,
-    /// The clock that requests are dated by.
-    pub clock: fn() -> Timestamp,
+    /// The file that names the multipart upload under way. Listing uploads would need a right on the whole bucket.
+    pub upload_note: PathBuf,
 }
 
 impl Access {
@@ -90,66 +87,54 @@ impl Access {
                 failed(Fault::Authority(why))
             })?,
         };
-        Ok(Self { key, authorities, clock: now })
+        Ok(Self { key, authorities, upload_note: paths.backup_upload() })
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a driver: a request is dated when it is made")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }
 
 /// The backups of one cluster in a bucket.
+#[derive(Debug)]
 pub struct Bucket {
     place: Place,
     /// The beginning of the names of all its objects.
-    folder: String,
-    key: AccessKey,
-    clock: fn() -> Timestamp,
-    tls: TlsConnector,
-}
-
-impl fmt::Debug for Bucket {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Bucket").field("place", &self.place).field("key", &self.key).finish_non_exhaustive()
-    }
-}
-
-/// A request to the server, but for what is the same in all.
-#[derive(Default)]
-struct Ask<'a> {
-    method: &'static str,
-    /// The name of the object below the bucket; none for the bucket itself.
-    object: Option<&'a str>,
-    query: &'a [(&'a str, &'a str)],
-    range: Option<String>,
-    body: Bytes,
-    most_bytes: usize,
+    folder: Object,
+    upload_note: PathBuf,
+    s3: AmazonS3,
 }
 
 impl Bucket {
     /// Opens the bucket, without a request.
     ///
     /// # Errors
-    /// No CA vouches for the server.
+    /// No CA vouches for the server, or its address is no URL.
+    #[expect(clippy::disallowed_methods, reason = "a driver: certificates are checked as of now")]
     pub fn open(place: &Place, folder: &str, access: Access) -> Result<Self, BucketError> {
         let failed = |fault| BucketError { store: place.to_string(), fault };
-        let blocks = pem::parse_many(&access.authorities).unwrap_or_default();
-        let mut roots = RootCertStore::empty();
-        // Of the many public ones, some are of a kind that the library does not read.
-        let certificates = blocks.into_iter().filter(|block| block.tag() == "CERTIFICATE");
-        roots.add_parsable_certificates(certificates.map(|block| block.into_contents().into()));
-        if roots.is_empty() {
-            return Err(failed(Fault::Authority("no certificate is there".into())));
-        }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| failed(Fault::Authority(error.to_string())))?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        let (folder, tls) = (format!("{}{folder}/", place.prefix), TlsConnector::from(Arc::new(tls)));
-        Ok(Self { place: place.clone(), folder, key: access.key, clock: access.clock, tls })
+        let trust = trust::certificates(&access.authorities, Timestamp::now());
+        let tls =
+            trust.ok_or_else(|| failed(Fault::Authority("no certificate is there".into())))?.with_no_client_auth();
+        let client = Client::new(tls, Redirects::Refuse).map_err(|error| failed(error.into()))?;
+        let endpoint = match place.virtual_host {
+            true => place.endpoint.replacen("://", &format!("://{}.", place.bucket), 1),
+            false => place.endpoint.clone(),
+        };
+        // object_store would panic on it.
+        reqwest::Url::parse(&endpoint).map_err(|why| failed(Fault::other(format!("'{endpoint}' is no URL: {why}"))))?;
+        // new() reads no environment, and with a static key the builder sets up no provider that asks a metadata service.
+        let s3 = AmazonS3Builder::new()
+            .with_access_key_id(&access.key.key_id)
+            .with_secret_access_key(&access.key.secret_key)
+            .with_skip_signature(true)
+            .with_http_connector(Transport { client, key: Arc::new(access.key), region: place.region.clone() })
+            .with_endpoint(endpoint)
+            .with_bucket_name(&place.bucket)
+            .with_virtual_hosted_style_request(place.virtual_host)
+            // Not every server has it.
+            .with_disable_bulk_delete(true)
+            .with_retry(RETRY)
+            .build()
+            .map_err(|error| failed(Fault::other(error)))?;
+        let folder = Object::from(format!("{}{folder}", place.prefix));
+        Ok(Self { place: place.clone(), folder, upload_note: access.upload_note, s3 })
     }
 
     /// Returns the names of its files.
@@ -157,20 +142,12 @@ impl Bucket {
     /// # Errors
     /// They cannot be listed.
     pub async fn names(&self) -> Result<Vec<String>, BucketError> {
-        let mut names = Vec::new();
-        let mut next: Option<String> = None;
-        loop {
-            let mut query = vec![("list-type", "2"), ("prefix", self.folder.as_str())];
-            query.extend(next.as_deref().map(|next| ("continuation-token", next)));
-            let ask = Ask { method: "GET", query: &query, most_bytes: MOST_LIST_BYTES, ..Ask::default() };
-            let page: Names = self.document(&self.ask(&ask).await?.1)?;
-            let own = page.contents.iter().filter_map(|object| object.key.strip_prefix(&self.folder));
-            names.extend(own.filter(|name| !name.contains('/')).map(str::to_owned));
-            match page.next_continuation_token {
-                Some(token) if !page.contents.is_empty() => next = Some(token),
-                _ => return Ok(names),
-            }
-        }
+        // The limit also ends a list whose pages never end.
+        let listed = timeout(ANSWERS_WITHIN, self.s3.list_with_delimiter(Some(&self.folder))).await;
+        let listed = self.explained(listed.map_err(|_| self.failed(Fault::Slow(ANSWERS_WITHIN)))?)?;
+        let folder = format!("{}/", self.folder);
+        let names = listed.objects.iter().filter_map(|object| object.location.as_ref().strip_prefix(&folder));
+        Ok(names.map(str::to_owned).collect())
     }
 
     /// Returns a small file; none when it is gone, or larger.
@@ -178,11 +155,9 @@ impl Bucket {
     /// # Errors
     /// It cannot be read.
     pub async fn read(&self, name: &str, most_bytes: usize) -> Result<Option<Vec<u8>>, BucketError> {
-        let object = self.object(name);
-        let ask = Ask { method: "GET", object: Some(&object), most_bytes, ..Ask::default() };
-        match self.ask(&ask).await {
-            Ok((_, body)) => Ok(Some(body.into())),
-            Err(BucketError { fault: Fault::Missing(_) | Fault::BrokeOff(HttpError::TooLarge { .. }), .. }) => Ok(None),
+        match self.explained(async { self.s3.get(&self.object(name)).await?.bytes().await }.await) {
+            Ok(body) => Ok((body.len() <= most_bytes).then(|| body.into())),
+            Err(BucketError { fault: Fault::Missing(_) | Fault::TooLarge(_), .. }) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -192,58 +167,42 @@ impl Bucket {
     /// # Errors
     /// It cannot be kept.
     pub async fn write(&self, name: &str, content: Vec<u8>) -> Result<(), BucketError> {
-        let object = self.object(name);
-        let ask = Ask { method: "PUT", object: Some(&object), body: content.into(), ..Ask::default() };
-        self.ask(&ask).await.map(drop)
+        self.explained(self.s3.put(&self.object(name), content.into()).await).map(drop)
     }
 
-    /// Uploads a whole file: in parts, when it has more than one.
+    /// Uploads a whole file under a new name: in parts, when it has more than one.
     ///
     /// # Errors
-    /// It cannot be read or kept; nothing is there under `name` then.
+    /// It cannot be read or kept.
     pub async fn put(&self, name: &str, path: &Path) -> Result<(), BucketError> {
-        let local = |source| self.failed(Fault::File { path: path.to_owned(), source });
-        let file = File::open(path).map_err(local)?;
-        let bytes = file.metadata().map_err(local)?.len();
-        let object = self.object(name);
+        let file = File::open(path).map_err(self.local(path))?;
+        let bytes = file.metadata().map_err(self.local(path))?.len();
         if bytes <= PART_BYTES as u64 {
-            let body = part(&file, 0, bytes).map_err(local)?;
-            let ask = Ask { method: "PUT", object: Some(&object), body, ..Ask::default() };
-            return self.ask(&ask).await.map(drop);
+            return self.write(name, part(&file, 0, bytes).map_err(self.local(path))?).await;
         }
-        let query = &[("uploads", "")];
-        let ask = Ask { method: "POST", object: Some(&object), query, most_bytes: MOST_LIST_BYTES, ..Ask::default() };
-        let begun: Upload = self.document(&self.ask(&ask).await?.1)?;
-        let whole = self.parts(&object, &begun.upload_id, &file, path, bytes).await;
-        if whole.is_err() {
-            // What is left of it when this fails as well is found by 'sweep'.
-            let _gone = self.abort(&object, &begun.upload_id).await;
+        let object = self.object(name);
+        let id = self.explained(self.s3.create_multipart(&object).await)?;
+        let note = serde_json::json!([self.place.to_string(), name, id]).to_string();
+        let noted = durable::replace(&self.upload_note, note.as_bytes(), 0o600, None);
+        noted.map_err(io::Error::from).map_err(self.local(&self.upload_note))?;
+        let upload = async {
+            let mut parts = Vec::new();
+            for at in (0..bytes).step_by(PART_BYTES) {
+                let body = part(&file, at, bytes).map_err(self.local(path))?;
+                parts.push(self.explained(self.s3.put_part(&object, &id, parts.len(), body.into()).await)?);
+            }
+            self.explained(self.s3.complete_multipart(&object, &id, parts).await)
+        };
+        if let Err(error) = upload.await {
+            // If the answer to the completion was lost, the retry finds no upload, but the object is there.
+            let completed = matches!(error.fault, Fault::Missing(_)) && self.names().await?.iter().any(|it| it == name);
+            if !completed {
+                // If this fails too, the note stays for the next run.
+                let _aborted = self.sweep().await;
+                return Err(error);
+            }
         }
-        whole
-    }
-
-    async fn parts(&self, object: &str, id: &str, file: &File, path: &Path, bytes: u64) -> Result<(), BucketError> {
-        let mut tags = Vec::new();
-        for at in (0..bytes).step_by(PART_BYTES) {
-            let body =
-                part(file, at, bytes).map_err(|source| self.failed(Fault::File { path: path.to_owned(), source }))?;
-            let number = (tags.len() + 1).to_string();
-            let query = &[("partNumber", number.as_str()), ("uploadId", id)];
-            let (head, _) =
-                self.ask(&Ask { method: "PUT", object: Some(object), query, body, ..Ask::default() }).await?;
-            let tag = head.get(header::ETAG).and_then(|tag| tag.to_str().ok());
-            tags.push(tag.ok_or_else(|| self.failed(Fault::Refused("a part without a tag".into())))?.to_owned());
-        }
-        let (query, body) = (&[("uploadId", id)], answer::parts(&tags).into());
-        let ask =
-            Ask { method: "POST", object: Some(object), query, body, most_bytes: MOST_LIST_BYTES, ..Ask::default() };
-        let (head, said) = self.ask(&ask).await?;
-        answer::late_refusal(&said).map_or(Ok(()), |refusal| Err(self.refused(refusal, object, &head)))
-    }
-
-    async fn abort(&self, object: &str, id: &str) -> Result<(), BucketError> {
-        let query = &[("uploadId", id)];
-        self.ask(&Ask { method: "DELETE", object: Some(object), query, ..Ask::default() }).await.map(drop)
+        fs::remove_file(&self.upload_note).map_err(self.local(&self.upload_note))
     }
 
     /// Downloads the whole file `name` of `bytes` into the new file `path`.
@@ -251,21 +210,22 @@ impl Bucket {
     /// # Errors
     /// It cannot be read, or not be written here.
     pub async fn get(&self, name: &str, bytes: u64, path: &Path) -> Result<(), BucketError> {
-        let local = |source| self.failed(Fault::File { path: path.to_owned(), source });
         let options = File::options().write(true).create_new(true).mode(0o600).open(path);
-        let mut file = options.map_err(local)?;
-        let object = self.object(name);
+        let mut file = options.map_err(self.local(path))?;
         for at in (0..bytes).step_by(PART_BYTES) {
             let end = bytes.min(at + PART_BYTES as u64);
-            let range = Some(format!("bytes={at}-{}", end - 1));
-            let ask = Ask { method: "GET", object: Some(&object), range, most_bytes: PART_BYTES, ..Ask::default() };
-            let (_, body) = self.ask(&ask).await?;
+            let object = self.object(name);
+            // A server may answer a range over the whole file with status 200, which object_store refuses.
+            let body = self.explained(match end - at == bytes {
+                true => async { self.s3.get(&object).await?.bytes().await }.await,
+                false => self.s3.get_range(&object, at..end).await,
+            })?;
             if body.len() as u64 != end - at {
                 return Err(self.failed(Fault::Refused(format!("'{name}' is not as long as its record says"))));
             }
-            file.write_all(&body).map_err(local)?;
+            file.write_all(&body).map_err(self.local(path))?;
         }
-        file.sync_all().map_err(local)
+        file.sync_all().map_err(self.local(path))
     }
 
     /// Removes a file; it may be gone already.
@@ -273,113 +233,56 @@ impl Bucket {
     /// # Errors
     /// It cannot be removed.
     pub async fn remove(&self, name: &str) -> Result<(), BucketError> {
-        let object = self.object(name);
-        match self.ask(&Ask { method: "DELETE", object: Some(&object), ..Ask::default() }).await {
-            Err(BucketError { fault: Fault::Missing(_), .. }) => Ok(()),
-            done => done.map(drop),
-        }
+        self.gone(self.s3.delete(&self.object(name)).await)
     }
 
-    /// Ends what killed runs of the master `me` left unfinished: a server keeps the parts for as long, and has them
-    /// paid for.
+    /// Aborts the upload that this host left unfinished, whose parts the server would keep and charge for.
     ///
     /// # Errors
-    /// It cannot be ended.
-    pub async fn sweep(&self, me: &NodeName) -> Result<(), BucketError> {
-        let query = &[("uploads", ""), ("prefix", self.folder.as_str())];
-        let ask = Ask { method: "GET", query, most_bytes: MOST_LIST_BYTES, ..Ask::default() };
-        let uploads: Uploads = self.document(&self.ask(&ask).await?.1)?;
-        let end = format!("-{me}.age");
-        let own = |upload: &&Upload| upload.key.starts_with(&self.folder) && upload.key.ends_with(&end);
-        for upload in uploads.upload.iter().filter(own) {
-            self.abort(&upload.key, &upload.upload_id).await?;
+    /// It cannot be aborted.
+    pub async fn sweep(&self) -> Result<(), BucketError> {
+        let Ok(note) = fs::read(&self.upload_note) else { return Ok(()) };
+        if let Ok([store, name, id]) = serde_json::from_slice::<[String; 3]>(&note)
+            && store == self.place.to_string()
+        {
+            self.gone(self.s3.abort_multipart(&self.object(&name), &id).await)?;
         }
-        Ok(())
+        fs::remove_file(&self.upload_note).map_err(self.local(&self.upload_note))
     }
 
-    fn object(&self, name: &str) -> String {
-        format!("{}{name}", self.folder)
+    fn object(&self, name: &str) -> Object {
+        Object::from(format!("{}/{name}", self.folder))
     }
 
     fn failed(&self, fault: Fault) -> BucketError {
         BucketError { store: self.place.to_string(), fault }
     }
 
-    fn document<T: for<'a> serde::Deserialize<'a>>(&self, body: &[u8]) -> Result<T, BucketError> {
-        answer::read(body).map_err(|why| self.failed(Fault::Refused(format!("its answer is not that of S3: {why}"))))
+    fn local(&self, path: &Path) -> impl Fn(io::Error) -> BucketError {
+        move |source| self.failed(Fault::File { path: path.to_owned(), source: source.into() })
     }
 
-    fn refused(&self, refusal: Refusal, object: &str, head: &HeaderMap) -> BucketError {
-        let theirs = || head.get(header::DATE).and_then(|date| date.to_str().ok()).unwrap_or("unknown").to_owned();
-        self.failed(match refusal {
-            Refusal::Missing => Fault::Missing(object.to_owned()),
-            Refusal::Clocks => Fault::Clocks { ours: (self.clock)(), theirs: theirs() },
-            Refusal::Full => Fault::Full,
-            Refusal::Denied(said) => Fault::Denied { id: self.key.id.clone(), said },
-            Refusal::Unable(said) => Fault::Unable(said),
-            Refusal::Other(said) => Fault::Refused(said),
+    fn gone(&self, result: object_store::Result<()>) -> Result<(), BucketError> {
+        match self.explained(result) {
+            Err(BucketError { fault: Fault::Missing(_), .. }) => Ok(()),
+            done => done,
+        }
+    }
+
+    /// Finds the transport's fault among the causes of an error.
+    fn explained<T>(&self, result: object_store::Result<T>) -> Result<T, BucketError> {
+        result.map_err(|error| {
+            let mut causes = std::iter::successors(error.source(), |cause| (*cause).source());
+            let fault = causes.find_map(|cause| cause.downcast_ref::<Fault>()).cloned();
+            self.failed(fault.unwrap_or_else(|| Fault::other(error)))
         })
-    }
-
-    /// Asks, and asks again when that may help. Each request has the same effect when it is made twice, but for the one
-    /// that begins an upload: 'sweep' ends what is left of that.
-    async fn ask(&self, ask: &Ask<'_>) -> Result<(HeaderMap, Bytes), BucketError> {
-        let mut attempt = 1;
-        loop {
-            let answer = timeout(ANSWERS_WITHIN, self.once(ask)).await;
-            match answer.unwrap_or_else(|_| Err(self.failed(Fault::Slow(ANSWERS_WITHIN)))) {
-                Err(error) if error.fault.passes() && attempt < ATTEMPTS => {
-                    sleep(PAUSE * attempt).await;
-                    attempt += 1;
-                }
-                answer => return answer,
-            }
-        }
-    }
-
-    async fn once(&self, ask: &Ask<'_>) -> Result<(HeaderMap, Bytes), BucketError> {
-        let no_url = || self.failed(Fault::Refused("its address cannot be used".into()));
-        let host = self.place.endpoint.strip_prefix("https://").ok_or_else(no_url)?;
-        let path = format!("/{}{}", self.place.bucket, ask.object.map_or_else(String::new, |name| format!("/{name}")));
-        let headers: Vec<(&str, &str)> = ask.range.iter().map(|range| ("range", range.as_str())).collect();
-        let Ask { method, query, body, .. } = ask;
-        let digest = Digest::of(body);
-        let request = Request { method, host, path: &path, query, headers: &headers, body: digest };
-        let mut built = hyper::Request::builder().method(*method).uri(request.target());
-        for (name, value) in request.signed(&self.key, &self.place.region, (self.clock)()) {
-            built = built.header(name, value);
-        }
-        let built = built.header(header::CONNECTION, "close").body(Full::new(body.clone())).map_err(|_| no_url())?;
-        let uri: hyper::Uri = self.place.endpoint.parse().map_err(|_| no_url())?;
-        let bare = uri.host().ok_or_else(no_url)?.trim_start_matches('[').trim_end_matches(']');
-        let name = ServerName::try_from(bare.to_owned()).map_err(|_| no_url())?;
-
-        let stream = http::connect(bare, uri.port_u16().unwrap_or(PORT), CONNECTS_WITHIN).await;
-        let stream = stream.map_err(|source| self.failed(Fault::Unreachable(source)))?;
-        let stream = self.tls.connect(name, stream).await.map_err(|source| {
-            let judged = source.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
-            self.failed(if judged { Fault::Identity(source) } else { Fault::Unreachable(source) })
-        })?;
-        // The document of a refusal is read as well, whatever little was expected.
-        let most_bytes = ask.most_bytes.max(64 << 10);
-        let exchanged = http::exchange(stream, built, async |answer| {
-            let (head, body) = answer.into_parts();
-            let most_bytes = if head.status.is_success() { most_bytes } else { MOST_LIST_BYTES };
-            Ok::<_, HttpError>((head, http::whole(body, most_bytes).await?))
-        });
-        let (head, body) = exchanged.await.map_err(|error| self.failed(Fault::BrokeOff(error)))?;
-        if head.status.is_success() {
-            return Ok((head.headers, body));
-        }
-        let refusal = answer::refusal(head.status.as_u16(), &body);
-        Err(self.refused(refusal, ask.object.unwrap_or_default(), &head.headers))
     }
 }
 
 /// Returns the part of a file of `bytes` that begins at `at`.
-fn part(file: &File, at: u64, bytes: u64) -> io::Result<Bytes> {
+fn part(file: &File, at: u64, bytes: u64) -> io::Result<Vec<u8>> {
     let length = usize::try_from(bytes - at).map_or(PART_BYTES, |left| left.min(PART_BYTES));
     let mut part = vec![0; length];
     file.read_exact_at(&mut part, at)?;
-    Ok(part.into())
+    Ok(part)
 }

@@ -1,11 +1,12 @@
 //! The reasons why a bucket does not take or give a backup, and what an administrator does about each.
 
-use crate::http::HttpError;
+use crate::foreign;
 use jiff::Timestamp;
 use std::error::Error;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The reason why a bucket does not take or give a backup.
@@ -31,7 +32,7 @@ impl Error for BucketError {
 }
 
 /// The obstacle.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum Fault {
     /// This host has no key to it.
     #[error("needs a key: {0}")]
@@ -41,13 +42,19 @@ pub enum Fault {
     Authority(String),
     /// No connection.
     #[error("cannot be reached")]
-    Unreachable(#[source] io::Error),
+    Unreachable(#[source] Arc<io::Error>),
     /// It does not prove to be the server.
     #[error("does not prove who it is")]
-    Identity(#[source] io::Error),
+    Identity(#[source] Arc<io::Error>),
     /// The exchange broke off.
     #[error("broke off")]
-    BrokeOff(#[from] HttpError),
+    BrokeOff(#[source] Arc<io::Error>),
+    /// An answer exceeds the size limit.
+    #[error("sends an answer of more than {0} bytes")]
+    TooLarge(usize),
+    /// A request cannot be made, or its answer is not that of S3.
+    #[error("cannot be used: {0}")]
+    Other(String),
     /// Too slow.
     #[error("did not answer within {0:?}")]
     Slow(Duration),
@@ -86,14 +93,18 @@ pub enum Fault {
         path: PathBuf,
         /// The reason.
         #[source]
-        source: io::Error,
+        source: Arc<io::Error>,
     },
 }
 
 impl Fault {
     /// Returns whether trying again at once may be enough.
     pub(super) fn passes(&self) -> bool {
-        matches!(self, Fault::BrokeOff(_) | Fault::Unable(_) | Fault::Unreachable(_))
+        matches!(self, Fault::BrokeOff(_) | Fault::Unable(_) | Fault::Unreachable(_) | Fault::Slow(_))
+    }
+
+    pub(super) fn other(error: impl fmt::Display) -> Self {
+        Fault::Other(foreign::line(&error.to_string()))
     }
 }
 
@@ -102,9 +113,9 @@ impl BucketError {
     pub fn remedy(&self) -> String {
         match &self.fault {
             Fault::Key(_) | Fault::Denied { .. } => {
-                "drop an 's3.credentials' with a key that may list, read, write and \
-                                                     remove there, or pass it as the system credential 'quorate.s3'"
-                    .into()
+                "drop an 's3.credentials' whose profile [default] has a key with the policy of docs/backup.md, or pass it \
+                 as the system credential 'quorate.s3'; without [default], the first profile counts"
+.into()
             }
             Fault::Authority(_) | Fault::Identity(_) => {
                 "write the certificate of the server's CA under 'backup.to.s3.ca'".into()
@@ -117,7 +128,7 @@ impl BucketError {
             Fault::Unreachable(_) | Fault::BrokeOff(_) | Fault::Slow(_) | Fault::Unable(_) | Fault::Missing(_) => {
                 "the next look tries again; the log of the server says more".into()
             }
-            Fault::Refused(_) => "compare 'backup.to.s3' with what the server has: bucket, region, endpoint".into(),
+            Fault::Refused(_) | Fault::TooLarge(_) | Fault::Other(_) => "compare 'backup.to.s3' with what the server has: bucket, region, endpoint, virtualHost".into(),
         }
     }
 }

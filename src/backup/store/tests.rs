@@ -15,6 +15,7 @@ async fn written(store: &Store, record: &Record) {
     let (part, mut file) = store.begin(&record.stem(), Path::new("/none")).await.unwrap();
     file.write_all(b"object").unwrap();
     store.finish(&part, &file, record).await.unwrap();
+    store.record(record).await.unwrap();
 }
 
 #[tokio::test]

@@ -162,6 +162,7 @@ pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
         let wanted = args.name.as_ref().map_or("proven backup".to_owned(), |name| format!("backup '{name}'"));
         bail!(anyhow!("the store has no {wanted}; 'quorate backup list' shows what it has").context(Exit::Failed));
     };
+    fs::create_dir_all(&args.into).map_err(durable::failed("create", &args.into)).context(Exit::Failed)?;
     let to = args.into.join(record.object_name());
     // One that was fetched before is as good; anything else of that name is not ours to remove.
     if to.exists() {
@@ -293,6 +294,7 @@ pub(super) fn verify(args: &FileArgs, json: bool) -> Result<Exit> {
 
 pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
     let record = record_of(&args.from.file)?;
+    fs::create_dir_all(&args.into).map_err(durable::failed("create", &args.into)).context(Exit::Failed)?;
     let path = args.into.join(dropped::DATABASE);
     let file = create(&path)?;
     let opened = opened(&args.from, record.as_ref(), BufWriter::new(file));

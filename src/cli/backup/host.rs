@@ -1,5 +1,6 @@
 //! `quorate backup take`: what quorate-backup.service runs.
 
+use crate::backup::CLEANUP_REMEDY;
 use crate::backup::take::{Looked, Taker};
 use crate::cli::Exit;
 use crate::manifest::intake::{Mode, intake};
@@ -49,6 +50,9 @@ fn tell(looked: &Looked) {
     }
     for stem in &looked.removed {
         sayln!("removed: {stem}");
+    }
+    if let Some(why) = &looked.state.cleanup_error {
+        sayln!("warning: old backups are not removed: {why}; {CLEANUP_REMEDY}");
     }
     if let Some(trouble) = &looked.state.trouble {
         sayln!("no backup: {}; {}", trouble.what, trouble.remedy);

@@ -2,10 +2,14 @@
 
 use super::messages::RangeRequest;
 use super::rpc::{self, Connection};
-use super::{ClientError, Endpoint, READ_DEADLINE};
+use super::{ClientError, Endpoint};
 use crate::foreign;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::time::Duration;
+
+/// Counting walks the whole index, and a restored member runs at the lowest priority.
+const COUNT_DEADLINE: Duration = Duration::from_secs(60);
 
 impl Endpoint {
     /// Opens the member that listens at the socket `path`.
@@ -27,7 +31,7 @@ impl Endpoint {
     /// It has given that history up, or does not answer.
     pub async fn count_at(&self, revision: i64) -> Result<u64, ClientError> {
         let read = RangeRequest { count_only: true, revision, ..RangeRequest::below(b"").locally() };
-        let found = self.ask("count of keys", READ_DEADLINE, read).await?;
+        let found = self.ask("count of keys", COUNT_DEADLINE, read).await?;
         Ok(u64::try_from(found.count).unwrap_or_default())
     }
 }

@@ -188,6 +188,7 @@ fn number(version: &str) -> Option<Number> {
 /// Returns the version that etcd's upgrade guide requires between `from` and `to`, if `from` is older than that.
 pub fn required_before(from: &str, to: &str) -> Option<String> {
     let least @ (major, minor, patch) = match series(to)? {
+        // The guide names 3.5.32, for its tools for v2 data, which no member here has (spec/decisions/007).
         (3, 6) => (3, 5, 26),
         (3, 7) => (3, 6, 11),
         _ => return None,

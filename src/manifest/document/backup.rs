@@ -55,6 +55,8 @@ object! {
         "prefix" prefix: ObjectPrefix = default("none"),
         /// The region that requests are signed for.
         "region" region: Region = default("us-east-1"),
+        /// Put the bucket's name before the host of the endpoint, and not into the path.
+        "virtualHost" virtual_host: bool = default("false"),
         /// The certificate of the CA that vouches for the server, PEM.
         "ca" ca: CaBundle = default("the public CAs of the image, /etc/ssl/certs/ca-certificates.crt"),
     }

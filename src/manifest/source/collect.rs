@@ -6,12 +6,13 @@
 
 use super::cmdline::{self, CommandLineError, Location};
 use super::collected::{Collection, Kept, Lack, Slot, look};
-use super::fetch::{self, FetchError};
+use super::fetch;
 use super::pair::{self, PairError};
-use super::tls::{self, AuthorityError};
 use super::volume::{self, VolumeError, Wanted};
 use super::{DROPPED_MANIFEST, DROPPED_TRUST};
 use crate::durable::DurableError;
+use crate::https::trust::AuthorityError;
+use crate::https::{self, FetchError};
 use crate::journal::chain;
 use crate::manifest::{DROPPED_BUNDLE, MOST_BUNDLE_BYTES, parse};
 use crate::paths::Paths;
@@ -240,8 +241,8 @@ fn command_line_words(paths: &Paths) -> Vec<String> {
 async fn bring(location: &Location, paths: &Paths, clock: Clock) -> Result<Files, NamedError> {
     match location {
         Location::Url { url, authority } => {
-            let tls = tls::client(authority, paths, clock.now)?;
-            let (manifest, signature) = fetch::fetch(url, tls, fetch::DEADLINE).await?;
+            let tls = fetch::tls(authority, paths, clock.now)?;
+            let (manifest, signature) = fetch::fetch(url, tls, https::DEADLINE).await?;
             Ok(vec![(DROPPED_MANIFEST, manifest), (SIGNATURE, signature)])
         }
         Location::File(path) => {

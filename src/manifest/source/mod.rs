@@ -13,7 +13,6 @@ pub mod collect;
 pub mod collected;
 pub mod fetch;
 pub mod pair;
-pub mod tls;
 pub mod volume;
 
 use super::DROPPED_BUNDLE;

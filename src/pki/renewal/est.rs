@@ -3,23 +3,20 @@
 use super::{Question, Renewal, Tried, answer};
 use crate::durable::{self, DurableError};
 use crate::foreign;
-use crate::http::{self, HttpError};
+use crate::https::{self, Client, FetchError, Redirects, trust};
+use crate::ident::Digest;
 use crate::journal::chain;
-use crate::manifest::source::fetch::{self, FetchError};
 use crate::paths::Paths;
 use crate::pki::Desired;
-use crate::pki::bundle::{Fault, der};
+use crate::pki::bundle::{Fault, der, parsed};
 use base64ct::{Base64, Encoding as _};
-use http_body_util::Full;
-use hyper::body::{Bytes, Incoming};
-use hyper::{Request, Response, StatusCode, header};
 use jiff::Timestamp;
+use reqwest::{Method, RequestBuilder, StatusCode, header};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::{ClientConfig, RootCertStore};
-use std::sync::Arc;
-use tokio_rustls::TlsConnector;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// No answer with a certificate is longer.
 const MOST_BYTES: usize = 64 << 10;
@@ -32,12 +29,9 @@ enum EstError {
     /// It cannot be spoken to.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// The exchange broke off.
-    #[error("the exchange with it broke off")]
-    Http(#[from] HttpError),
     /// It wants to think about it.
     #[error("it has taken the request and not decided yet")]
-    Undecided,
+    Undecided(Option<Duration>),
     /// It refuses.
     #[error("it answers '{status}'{said}")]
     Refused {
@@ -45,6 +39,8 @@ enum EstError {
         status: StatusCode,
         /// Its words, if it has any.
         said: String,
+        /// The pause that it asks for.
+        retry_after: Option<Duration>,
     },
     /// A certificate or key: of this master, or in the answer.
     #[error(transparent)]
@@ -54,6 +50,25 @@ enum EstError {
     Unfit(#[from] rustls::Error),
 }
 
+/// The note that a failed attempt leaves.
+#[derive(Serialize, Deserialize)]
+struct Note {
+    #[serde(flatten)]
+    tried: Tried,
+    #[serde(default)]
+    requests: Vec<Asked>,
+}
+
+/// A request of an unfinished renewal. A deferred one is repeated unchanged (RFC 7030 §4.2.3). A granted one is not
+/// repeated, since each could need a new approval.
+#[derive(Serialize, Deserialize)]
+struct Asked {
+    /// The digest of its URL and of the certificate that it shows.
+    question: Digest,
+    request: Vec<u8>,
+    certificate: Option<Vec<u8>>,
+}
+
 /// Asks the service, and lays its answer where a dropped file is looked for. One that does not renew is noted for the
 /// next runs; the certificates in force go on.
 ///
@@ -61,40 +76,57 @@ enum EstError {
 /// The answer, or the note, cannot be kept.
 pub async fn renew(paths: &Paths, renewal: &Renewal, desired: &Desired, now: Timestamp) -> Result<(), DurableError> {
     durable::directory(&paths.enrolment(), 0o755)?;
-    match ask(renewal, desired, now).await {
+    let note = std::fs::read(paths.not_renewed()).ok().and_then(|text| serde_json::from_slice::<Note>(&text).ok());
+    let mut requests = note.map_or_else(Vec::new, |note| note.requests);
+    match ask(renewal, &mut requests, desired, now).await {
         Ok(renewed) => durable::replace(&paths.renewed(), renewed.as_bytes(), 0o644, None),
         Err(error) => {
             let why = format!("'{}' did not renew it: {}", renewal.service.url, chain(&error));
             tracing::warn!("this master's certificate: {why}");
-            let note = serde_json::to_vec(&Tried { at: now, why }).unwrap_or_default();
+            let pause = match error {
+                EstError::Undecided(pause) | EstError::Refused { retry_after: pause, .. } => pause,
+                _ => None,
+            };
+            let tried = Tried { at: now, why, retry_after_s: pause.and_then(|pause| pause.as_secs().try_into().ok()) };
+            let note = serde_json::to_vec(&Note { tried, requests }).unwrap_or_default();
             durable::replace(&paths.not_renewed(), &note, 0o644, None)
         }
     }
 }
 
-async fn ask(renewal: &Renewal, desired: &Desired, now: Timestamp) -> Result<String, EstError> {
-    let mut answers = Vec::new();
-    for question in renewal.questions()? {
-        let slow = |_| FetchError::Slow(question.url.clone(), fetch::DEADLINE);
-        let asked = tokio::time::timeout(fetch::DEADLINE, post(renewal, &question)).await;
-        answers.push(asked.map_err(slow)??);
+async fn ask(
+    renewal: &Renewal,
+    requests: &mut Vec<Asked>,
+    desired: &Desired,
+    now: Timestamp,
+) -> Result<String, EstError> {
+    for (at, mut question) in renewal.questions()?.into_iter().enumerate() {
+        let digest = Digest::of(format!("{} {}", question.url, question.shown[0]).as_bytes());
+        if requests.get(at).is_none_or(|asked| asked.question != digest) {
+            requests.truncate(at);
+            requests.push(Asked { question: digest, request: question.request.clone(), certificate: None });
+        }
+        let Some(asked) = requests.get_mut(at).filter(|asked| asked.certificate.is_none()) else { continue };
+        question.request.clone_from(&asked.request);
+        let answer = tokio::time::timeout(https::DEADLINE, post(renewal, &question, now)).await;
+        asked.certificate = Some(answer.map_err(|_| FetchError::Slow(question.url, https::DEADLINE))??);
     }
+    let answers: Vec<_> = requests.drain(..).filter_map(|asked| asked.certificate).collect();
     Ok(renewal.renewed(&answers, desired, now)?)
 }
 
 /// Returns the certificate that the service makes of a request.
-async fn post(renewal: &Renewal, question: &Question) -> Result<Vec<u8>, EstError> {
-    let tls = TlsConnector::from(Arc::new(client(renewal, question)?));
-    let (stream, uri) = fetch::reach(&question.url, &tls).await?;
-    let request = Request::post(uri.path())
-        .header(header::HOST, uri.authority().map_or("", |authority| authority.as_str()))
-        .header(header::USER_AGENT, concat!("quorate/", env!("CARGO_PKG_VERSION")))
-        .header(header::CONTENT_TYPE, "application/pkcs10")
-        .header("Content-Transfer-Encoding", "base64")
-        .header(header::CONNECTION, "close")
-        .body(Full::new(Bytes::from(Base64::encode_string(&question.request))))
-        .map_err(|_| FetchError::Url(question.url.clone()))?;
-    let body = http::exchange(stream, request, read).await?;
+async fn post(renewal: &Renewal, question: &Question, now: Timestamp) -> Result<Vec<u8>, EstError> {
+    // Lines of 64 characters: OpenSSL's decoder reads one long line as empty.
+    let lines: String = question.request.chunks(48).map(|line| Base64::encode_string(line) + "\n").collect();
+    let complete = |request: RequestBuilder| {
+        request
+            .header(header::CONTENT_TYPE, "application/pkcs10")
+            .header("Content-Transfer-Encoding", "base64")
+            .body(lines)
+    };
+    let client = client(renewal, question, now)?;
+    let body = read(client.send(Method::POST, &question.url, https::DEADLINE, complete).await?).await?;
     // The first is the one that was asked for (RFC 5272 §4.1 has them in any order; a CA is none for this key).
     let issued = answer::certificates(&body)?;
     let own = super::request::key_of(&question.request)?;
@@ -103,36 +135,43 @@ async fn post(renewal: &Renewal, question: &Question) -> Result<Vec<u8>, EstErro
 }
 
 /// Returns the body of an answer that holds certificates.
-async fn read(answer: Response<Incoming>) -> Result<Bytes, EstError> {
-    let status = answer.status();
+async fn read(answer: https::Answer) -> Result<Vec<u8>, EstError> {
+    let (status, retry_after) = (answer.status(), https::retry_after(answer.headers()));
     if status == StatusCode::ACCEPTED {
-        return Err(EstError::Undecided);
+        return Err(EstError::Undecided(retry_after));
     }
-    let body = http::whole(answer.into_body(), MOST_BYTES).await?;
+    let body = answer.whole(MOST_BYTES).await?;
     if status == StatusCode::OK {
         return Ok(body);
     }
     let said = String::from_utf8_lossy(body.get(..MOST_SAID).unwrap_or(&body)).trim().to_owned();
     let said = if said.is_empty() { said } else { format!(": {}", foreign::sentence(&said)) };
-    Err(EstError::Refused { status, said })
+    Err(EstError::Refused { status, said, retry_after })
 }
 
-fn client(renewal: &Renewal, question: &Question) -> Result<ClientConfig, EstError> {
-    let form = |error: rustls::pki_types::pem::Error| Fault::Form(error.to_string());
-    let mut roots = RootCertStore::empty();
-    match &renewal.service.ca {
-        Some(bundle) => {
-            for ca in CertificateDer::pem_slice_iter(bundle.as_bytes()) {
-                roots.add(ca.map_err(form)?)?;
-            }
-        }
-        None => renewal.bundle.authorities().try_for_each(|ca| Ok::<_, EstError>(roots.add(der(ca)?.into())?))?,
-    }
+fn client(renewal: &Renewal, question: &Question, now: Timestamp) -> Result<Client, EstError> {
+    let cluster: String = renewal.bundle.authorities().collect();
+    let service = renewal.service.ca.as_ref().unwrap_or(&cluster);
+    let trust = trust::certificates(service.as_bytes(), now);
+    let trust = trust.ok_or_else(|| rustls::Error::General("none of the CAs can be read".into()))?;
     let [certificate, key] = &question.shown;
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(form)?;
-    let client = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_client_auth_cert(vec![der(certificate)?.into()], key)?;
-    Ok(client)
+    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|error| Fault::Form(error.to_string()))?;
+    let tls = trust.with_client_auth_cert(with_issuers(certificate, &format!("{cluster}{service}"))?, key)?;
+    Ok(Client::new(tls, Redirects::Refuse)?)
+}
+
+/// Returns a certificate with its chain, as far as the PEM text `known` has it. A service may trust only the root.
+pub(super) fn with_issuers(certificate: &str, known: &str) -> Result<Vec<CertificateDer<'static>>, Fault> {
+    let signed = |ca: &[u8], certificate: &[u8]| match (parsed(ca), parsed(certificate)) {
+        (Ok(ca), Ok(certificate)) => certificate.verify_signature(Some(ca.public_key())).is_ok(),
+        _ => false,
+    };
+    let known: Vec<_> = CertificateDer::pem_slice_iter(known.as_bytes()).map_while(Result::ok).collect();
+    let mut chain = vec![CertificateDer::from(der(certificate)?)];
+    while let Some(issuer) =
+        chain.last().and_then(|last| known.iter().find(|ca| !chain.contains(ca) && signed(ca, last)))
+    {
+        chain.push(issuer.clone());
+    }
+    Ok(chain)
 }

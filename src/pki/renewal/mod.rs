@@ -19,6 +19,8 @@ use serde::{Deserialize, Serialize};
 
 /// After a service did not renew, a master waits for so long before it asks again: some ten times in a night.
 const PAUSE: SignedDuration = SignedDuration::from_hours(1);
+/// The least pause, whatever the service asks for: without one, a run would ask in every round.
+const LEAST_PAUSE_S: u32 = 30;
 
 /// The step that asks the service.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +39,9 @@ pub struct Tried {
     pub at: Timestamp,
     /// The reason.
     pub why: String,
+    /// The pause that the service asked for with `Retry-After`, in seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_after_s: Option<u32>,
 }
 
 /// One question to the service.
@@ -57,8 +62,11 @@ pub(super) fn due(desired: &Desired, observed: &Observed) -> Option<Renewal> {
     let Installed::Present(bundle) = &observed.installed else { return None };
     let is_whole =
         bundle.faults(&desired.expected(), observed.at).is_empty() && Keys::of(bundle).count() >= desired.keys;
-    let rests =
-        observed.enrolment.tried.as_ref().is_some_and(|tried| (tried.at..tried.at + PAUSE).contains(&observed.at));
+    let rests = observed.enrolment.tried.as_ref().is_some_and(|tried| {
+        let pause =
+            tried.retry_after_s.map_or(PAUSE, |asked| SignedDuration::from_secs(asked.max(LEAST_PAUSE_S).into()));
+        (tried.at..tried.at + pause).contains(&observed.at)
+    });
     (is_whole && !rests).then(|| Renewal { service, bundle: bundle.clone() })
 }
 

@@ -3,13 +3,11 @@
 
 use crate::pki::bundle::{Fault, der, parsed};
 use crate::pki::keys::PublicKey;
-use rcgen::string::{BmpString, Ia5String, PrintableString, TeletexString, UniversalString};
-use rcgen::{CertificateParams, CustomExtension, DistinguishedName, DnType, DnValue, KeyPair};
-use x509_parser::asn1_rs::Tag;
+use crate::pki::site_ca;
+use rcgen::{CertificateParams, CustomExtension, KeyPair};
 use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::oid_registry::OID_X509_EXT_SUBJECT_ALT_NAME;
 use x509_parser::prelude::FromDer;
-use x509_parser::x509::{AttributeTypeAndValue, X509Name};
 
 /// `id-ce-subjectAltName` (RFC 5280 §4.2.1.6).
 const SUBJECT_ALT_NAME: [u64; 4] = [2, 5, 29, 17];
@@ -24,13 +22,12 @@ pub fn like(certificate: &str, key: &str) -> Result<Vec<u8>, Fault> {
     let certificate = der(certificate)?;
     let certificate = parsed(&certificate)?;
     let mut params = CertificateParams::default();
-    params.distinguished_name = subject(certificate.subject()).ok_or_else(|| {
-        Fault::Form(format!("its subject '{}' cannot be written into a request", certificate.subject()))
-    })?;
     let names = certificate.extensions().iter().find(|extension| extension.oid == OID_X509_EXT_SUBJECT_ALT_NAME);
     let extension = |names: &[u8]| CustomExtension::from_oid_content(&SUBJECT_ALT_NAME, names.to_vec());
     params.custom_extensions = names.map(|names| extension(names.value)).into_iter().collect();
-    Ok(params.serialize_request(&key).map_err(unfit)?.der().to_vec())
+    let (draft, subject) = (params.serialize_request(&key).map_err(unfit)?, certificate.subject());
+    site_ca::with_name(draft.der(), site_ca::REQUEST_SUBJECT, subject.as_raw(), &key)
+        .ok_or_else(|| Fault::Form(format!("its subject '{subject}' cannot be written into a request")))
 }
 
 /// Returns the public key (SubjectPublicKeyInfo, DER) that a request is for.
@@ -46,33 +43,4 @@ pub fn key_of(request: &[u8]) -> Result<PublicKey, Fault> {
 /// Returns whether a certificate, DER, is for `key`.
 pub fn has_key(certificate: &[u8], key: &PublicKey) -> bool {
     parsed(certificate).is_ok_and(|certificate| PublicKey::new(certificate.public_key().raw) == *key)
-}
-
-/// Returns the same name, each part in its own alphabet; nothing where the library cannot write it.
-fn subject(name: &X509Name<'_>) -> Option<DistinguishedName> {
-    let mut written = DistinguishedName::new();
-    let mut parts = 0;
-    for part in name.iter() {
-        let mut attributes = part.iter();
-        let attribute = attributes.next().filter(|_| attributes.next().is_none())?;
-        let oid: Vec<u64> = attribute.attr_type().iter()?.collect();
-        written.push(DnType::from_oid(&oid), value(attribute)?);
-        parts += 1;
-    }
-    // Of two parts of one kind the library keeps the last.
-    (written.iter().count() == parts).then_some(written)
-}
-
-fn value(attribute: &AttributeTypeAndValue<'_>) -> Option<DnValue> {
-    let value = attribute.attr_value();
-    let text = || std::str::from_utf8(value.data).ok();
-    Some(match value.tag() {
-        Tag::Utf8String => DnValue::Utf8String(text()?.to_owned()),
-        Tag::PrintableString => DnValue::PrintableString(PrintableString::try_from(text()?).ok()?),
-        Tag::Ia5String => DnValue::Ia5String(Ia5String::try_from(text()?).ok()?),
-        Tag::T61String => DnValue::TeletexString(TeletexString::try_from(text()?).ok()?),
-        Tag::BmpString => DnValue::BmpString(BmpString::from_utf16be(value.data.to_vec()).ok()?),
-        Tag::UniversalString => DnValue::UniversalString(UniversalString::from_utf32be(value.data.to_vec()).ok()?),
-        _ => return None,
-    })
 }

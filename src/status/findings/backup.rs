@@ -1,7 +1,7 @@
 //! Backups that are late, or that this master cannot take.
 
 use super::{Finding, Verdict};
-use crate::backup::State;
+use crate::backup::{CLEANUP_REMEDY, State};
 use crate::plan::Part;
 use crate::status::{Status, elapsed};
 use jiff::Timestamp;
@@ -41,6 +41,9 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
             trouble.remedy.clone(),
         )),
         (None, false) => {}
+    }
+    if let Some(why) = &state.cleanup_error {
+        found.push(finding(Verdict::Fine, "old backups are not removed".into(), why.clone(), CLEANUP_REMEDY.into()));
     }
 }
 
@@ -88,8 +91,15 @@ mod tests {
         });
         let trouble =
             trouble.then(|| Trouble { what: "the store '/mnt/backup' is full".into(), remedy: "give it room".into() });
-        status.backup =
-            Some(State { at: at(0), since: at(0), store: "/mnt/backup".into(), every_s: 3600, newest, trouble });
+        status.backup = Some(State {
+            at: at(0),
+            since: at(0),
+            store: "/mnt/backup".into(),
+            every_s: 3600,
+            newest,
+            trouble,
+            cleanup_error: None,
+        });
         status
     }
 

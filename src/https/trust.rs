@@ -1,21 +1,16 @@
-//! The proof that a manifest's server has to give of itself: a CA of the image, of a file, or one known by the digest
-//! of its key.
-//!
-//! No public CA is trusted. The signature protects the manifest; this protects the question, so that no host in
-//! between learns which master asks for what, or withholds a newer generation for long without being noticed.
+//! The CAs that may vouch for an HTTPS server: those of a PEM file, or one known by the digest of its key.
 
-use super::cmdline::Authority;
 use crate::ident::Digest;
-use crate::paths::Paths;
 use crate::tls::{self, Presented, Rule};
+use crate::untrusted::{self, ReadError};
 use jiff::Timestamp;
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
+use rustls::client::{WantsClientCert, WebPkiServerVerifier};
 use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::time_provider::TimeProvider;
-use rustls::{ClientConfig, RootCertStore};
-use std::io;
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,43 +45,47 @@ pub enum AuthorityError {
     Unusable(#[source] rustls::Error),
 }
 
-/// Returns how to speak to a server that `authority` vouches for, as of `now`.
+/// TLS settings that lack only the choice of a client certificate.
+pub type Trust = ConfigBuilder<ClientConfig, WantsClientCert>;
+
+/// Trusts the root whose key has this digest, as of `now`.
 ///
 /// # Errors
-/// When there is no authority, or it is unusable.
-pub fn client(authority: &Authority, paths: &Paths, now: Timestamp) -> Result<ClientConfig, AuthorityError> {
-    let builder = ClientConfig::builder_with_details(Arc::new(ring::default_provider()), Arc::new(At(now)))
-        .with_safe_default_protocol_versions()
-        .map_err(AuthorityError::Unusable)?;
-    Ok(match authority {
-        Authority::Key(digest) => tls::judged_by(builder, PinnedKey(*digest)).with_no_client_auth(),
-        Authority::File(path) => match roots(path)? {
-            Some(roots) => builder.with_root_certificates(roots).with_no_client_auth(),
-            None => {
-                let source = io::ErrorKind::NotFound.into();
-                return Err(AuthorityError::Unreadable { path: path.clone(), source });
-            }
-        },
-        Authority::Image => match roots(&paths.https_ca())? {
-            Some(roots) => builder.with_root_certificates(roots).with_no_client_auth(),
-            None => return Err(AuthorityError::None(paths.https_ca())),
-        },
-    })
+/// rustls refuses the settings.
+pub fn key(digest: Digest, now: Timestamp) -> Result<Trust, AuthorityError> {
+    Ok(tls::judged_by(builder(now).map_err(AuthorityError::Unusable)?, PinnedKey(digest)))
 }
 
-fn roots(path: &Path) -> Result<Option<RootCertStore>, AuthorityError> {
+/// Trusts the certificates in a file, as of `now`; none if there is no such file.
+///
+/// # Errors
+/// It cannot be read, or holds no usable certificate.
+pub fn file(path: &Path, now: Timestamp) -> Result<Option<Trust>, AuthorityError> {
     let unreadable = |source| AuthorityError::Unreadable { path: path.to_owned(), source };
-    let text = match super::pair::file(path, MOST_BYTES) {
-        Ok(Some(text)) => text,
-        Ok(None) => return Ok(None),
-        Err(error) => return Err(unreadable(io::Error::other(error))),
+    let file = match untrusted::open_file(path) {
+        Err(ReadError::Absent(_)) => return Ok(None),
+        opened => opened.map_err(|error| unreadable(io::Error::other(error)))?,
     };
-    let blocks = pem::parse_many(text).map_err(|error| unreadable(io::Error::other(error)))?;
-    let mut roots = RootCertStore::empty();
-    for block in blocks.into_iter().filter(|block| block.tag() == "CERTIFICATE") {
-        roots.add(block.into_contents().into()).map_err(AuthorityError::Unusable)?;
+    let mut text = Vec::new();
+    if file.take(MOST_BYTES + 1).read_to_end(&mut text).map_err(unreadable)? as u64 > MOST_BYTES {
+        return Err(unreadable(io::Error::other(format!("it has more than {MOST_BYTES} bytes"))));
     }
-    if roots.is_empty() { Err(AuthorityError::Empty(path.to_owned())) } else { Ok(Some(roots)) }
+    certificates(&text, now).map(Some).ok_or_else(|| AuthorityError::Empty(path.to_owned()))
+}
+
+/// Trusts the certificates in PEM `text`, as of `now`; none if it holds no usable one.
+pub fn certificates(text: &[u8], now: Timestamp) -> Option<Trust> {
+    let blocks = pem::parse_many(text).ok()?.into_iter().filter(|block| block.tag() == "CERTIFICATE");
+    let mut roots = RootCertStore::empty();
+    // Lists of public CAs hold a few that rustls cannot read.
+    roots.add_parsable_certificates(blocks.map(|block| block.into_contents().into()));
+    let builder = builder(now).ok()?;
+    (!roots.is_empty()).then(|| builder.with_root_certificates(roots))
+}
+
+fn builder(now: Timestamp) -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, rustls::Error> {
+    ClientConfig::builder_with_details(Arc::new(ring::default_provider()), Arc::new(At(now)))
+        .with_safe_default_protocol_versions()
 }
 
 /// A clock that stands: a host whose own is at 1970 still knows that the image is younger.
