@@ -24,10 +24,11 @@ pub fn the_ansible_role_brings_three_blank_masters_to_a_manifest(lab: &mut Lab) 
     let roles = Path::new(env!("CARGO_MANIFEST_DIR")).join("dist/ansible");
     let play = "- { hosts: all, gather_facts: false, roles: [quorate] }\n";
     fs::write(place.path().join("site.yaml"), play)?;
-    let run = |within_s: u32| -> anyhow::Result<(bool, String)> {
+    let play = |within_s: u32, options: &[&str]| -> anyhow::Result<(bool, String)> {
         let output = Command::new("ansible-playbook")
             .args(["--inventory", "inventory", "site.yaml", "--extra-vars"])
             .arg(format!("quorate_manifest={} quorate_converges_within={within_s}", lab.desk.manifest().display()))
+            .args(options)
             .current_dir(place.path())
             .env("ANSIBLE_ROLES_PATH", &roles)
             .env("ANSIBLE_LOCAL_TEMP", place.path())
@@ -36,11 +37,17 @@ pub fn the_ansible_role_brings_three_blank_masters_to_a_manifest(lab: &mut Lab) 
         let text = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
         Ok((output.status.success(), text))
     };
+    let run = |within_s| play(within_s, &[]);
+    let (done, text) = play(10, &["--check"])?;
+    ensure!(done && text.matches("changed=1").count() == 3, "{text}");
     let (done, text) = run(150)?;
     ensure!(done && text.matches("changed=1").count() == 3, "{text}");
     lab.converged()?;
     let (done, text) = run(150)?;
     ensure!(done && text.matches("changed=0").count() == 3, "nothing is left to do:\n{text}");
+    let (done, text) = play(10, &["--check"])?;
+    ensure!(done && text.matches("changed=0").count() == 3, "{text}");
+    let first = fs::read_to_string(lab.desk.manifest())?;
 
     // What a master refuses, the play tells in the master's own words.
     lab.desk.revise(&[("generation: 1 ", "generation: 2 ")])?;
@@ -52,6 +59,15 @@ pub fn the_ansible_role_brings_three_blank_masters_to_a_manifest(lab: &mut Lab) 
     lab.desk.quorate(&["sign", "manifest.yaml", "--key", "admin"])?;
     let (done, text) = run(150)?;
     ensure!(done, "{text}");
+
+    // Well signed, and refused: an older generation, and other content under the generation in force.
+    let second = fs::read_to_string(lab.desk.manifest())?;
+    for (manifest, options) in [(first, &[][..]), (second + "# {{ edited }}\n", &["--check"])] {
+        lab.desk.put("manifest.yaml", manifest.as_bytes())?;
+        lab.desk.put("manifest.yaml.sig", &lab.desk.sign_unasked(manifest.as_bytes(), Signer::Admin)?)?;
+        let (done, text) = play(10, options)?;
+        ensure!(!done && text.matches("it refuses the manifest").count() >= 3, "{text}");
+    }
     lab.converged().map(drop)
 }
 

@@ -1,4 +1,19 @@
 # Nothing but 'raw': an image such as BareOS has no Python.
+- name: Ask this master whether it accepts the manifest
+  ansible.builtin.raw: |
+    set -e
+    # Older masters lack this verb; they judge the manifest once it is dropped.
+    if quorate receive --help >/dev/null 2>&1; then
+      echo {{ {'manifest': lookup('ansible.builtin.file', quorate_manifest, rstrip=false),
+               'signature': lookup('ansible.builtin.file', quorate_manifest ~ '.sig', rstrip=false)}
+              | to_json | b64encode }} | base64 -d | quorate receive --check
+    fi
+    quorate --version
+    quorate status --json || true
+  check_mode: false
+  register: quorate_before
+  changed_when: ansible_check_mode and quorate_in_force not in quorate_before.stdout
+
 - name: Drop the signed manifest
   ansible.builtin.raw: |
     set -e
@@ -11,18 +26,18 @@
     }
     echo {{ lookup('ansible.builtin.file', quorate_manifest ~ '.sig', rstrip=false) | b64encode }} | put manifest.yaml.sig
     echo {{ lookup('ansible.builtin.file', quorate_manifest, rstrip=false) | b64encode }} | put manifest.yaml
+  when: not ansible_check_mode
   register: quorate_dropped
   changed_when: "'new: ' in quorate_dropped.stdout"
 
 - name: Bring every master to the manifest
+  when: not ansible_check_mode
   block:
     - name: Wait until this master has converged to it
       ansible.builtin.raw: quorate status --json
       register: quorate_status
       changed_when: false
-      until: >-
-        quorate_status.rc == 0 and (quorate_status.stdout | from_json).manifest.generation
-        >= (lookup('ansible.builtin.file', quorate_manifest) | from_yaml).metadata.generation
+      until: quorate_status.rc == 0 and quorate_in_force in quorate_status.stdout
       delay: 5
       retries: "{{ (quorate_converges_within | int) // 5 }}"
   rescue:
