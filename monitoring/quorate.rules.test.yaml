@@ -333,6 +333,23 @@ tests:
     input_series:
       - series: 'quorate_certificate_not_after_timestamp_seconds{instance="m1",certificate="node"}'
         values: '1728600x60'
+      - series: 'quorate_certificate_renewal_timestamp_seconds{instance="m1",certificate="node"}'
+        values: '-863400x60'
+      # No alert for these: fresh for 30 days, fresh for one day, due this minute, and fresh on an older master.
+      - series: 'quorate_certificate_not_after_timestamp_seconds{instance="m3",certificate="node"}'
+        values: '2505600x60'
+      - series: 'quorate_certificate_renewal_timestamp_seconds{instance="m3",certificate="node"}'
+        values: '1641600x60'
+      - series: 'quorate_certificate_not_after_timestamp_seconds{instance="m4",certificate="node"}'
+        values: '86400x60'
+      - series: 'quorate_certificate_renewal_timestamp_seconds{instance="m4",certificate="node"}'
+        values: '57600x60'
+      - series: 'quorate_certificate_not_after_timestamp_seconds{instance="m5",certificate="node"}'
+        values: '864540x60'
+      - series: 'quorate_certificate_renewal_timestamp_seconds{instance="m5",certificate="node"}'
+        values: '540x60'
+      - series: 'quorate_certificate_not_after_timestamp_seconds{instance="m6",certificate="node"}'
+        values: '2505600x60'
       - series: 'quorate_certificate_not_after_timestamp_seconds{instance="m2",certificate="node"}'
         values: '173400x60'
       - series: 'quorate_certificate_not_after_timestamp_seconds{instance="m1",certificate="cluster-ca"}'
@@ -510,3 +527,22 @@ tests:
               summary: "t1 can take no backup"
               description: "The others may have taken it. 'quorate status' there says why, and what to do."
               runbook_url: "docs/alerts.md#quoratebackuptrouble"
+
+  - name: etcd has an alarm
+    interval: 1m
+    input_series:
+      - series: 'quorate_manifest_info{instance="m1",cluster="prod",cluster_id="c"}'
+        values: '1x60'
+      - series: 'quorate_etcd_alarm{instance="m1",alarm="CORRUPT"}'
+        values: '1x60'
+      - series: 'quorate_etcd_alarm{instance="m1",alarm="NOSPACE"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: QuorateEtcdAlarm
+        exp_alerts:
+          - exp_labels: { severity: page, cluster: prod, alarm: CORRUPT }
+            exp_annotations:
+              summary: "etcd of prod has the alarm CORRUPT"
+              description: "etcd refuses writes even if it has a quorum. 'quorate status' names the member and the remedy."
+              runbook_url: "docs/alerts.md#quorateetcdalarm"

@@ -41,6 +41,15 @@ groups:
           description: "No master reads with quorum, or none can tell. 'quorate status' on each names the cause; do not re-form the cluster."
           runbook_url: "docs/alerts.md#quoratenoquorum"
 
+      - alert: QuorateEtcdAlarm
+        expr: max by (cluster, alarm) (quorate_etcd_alarm * on (instance) group_left (cluster) quorate:manifest_info:fresh) == 1
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "etcd of {{ $labels.cluster }} has the alarm {{ $labels.alarm }}"
+          description: "etcd refuses writes even if it has a quorum. 'quorate status' names the member and the remedy."
+          runbook_url: "docs/alerts.md#quorateetcdalarm"
+
       - alert: QuorateVipNobodyActive
         expr: |
           max by (cluster) (quorate_manifest_info)
@@ -198,8 +207,18 @@ groups:
           description: "Another master is preferred for the VIP until it succeeds."
           runbook_url: "docs/alerts.md#quorateprobefailing"
 
+      # The time from a certificate's renewal to its end: a third of its lifetime, at most 30 days.
+      - record: quorate:certificate_margin_seconds
+        expr: quorate_certificate_not_after_timestamp_seconds - quorate_certificate_renewal_timestamp_seconds
+
+      # The factor leaves EST time to renew. Older masters export no renewal time; their limits suit 30-day certificates.
       - alert: QuorateCertificateExpiresSoon
-        expr: quorate_certificate_not_after_timestamp_seconds - time() < 30 * 86400
+        expr: |
+          quorate_certificate_not_after_timestamp_seconds - time() < (
+            quorate:certificate_margin_seconds * 0.98
+            or quorate_certificate_not_after_timestamp_seconds{certificate="cluster-ca"} * 0 + 30 * 86400
+            or quorate_certificate_not_after_timestamp_seconds * 0 + 9 * 86400
+          )
         labels: { severity: ticket }
         annotations:
           summary: "the {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
@@ -207,7 +226,10 @@ groups:
           runbook_url: "docs/alerts.md#quoratecertificateexpiressoon"
 
       - alert: QuorateCertificateExpiresNow
-        expr: quorate_certificate_not_after_timestamp_seconds - time() < 7 * 86400
+        expr: |
+          quorate_certificate_not_after_timestamp_seconds - time() < (
+            quorate:certificate_margin_seconds * 7 / 30 or quorate_certificate_not_after_timestamp_seconds * 0 + 7 * 86400
+          )
         labels: { severity: page }
         annotations:
           summary: "the {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"

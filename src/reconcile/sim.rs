@@ -264,6 +264,7 @@ impl SimHost {
             advice: Vec::new(),
             turn: None,
             released: None,
+            alarms: None,
             measured: None,
             notices: self.others.iter().map(told).collect(),
             api_servers: BTreeSet::new(),

@@ -128,6 +128,7 @@ pub fn compose(known: Known<'_>) -> Status {
             manifest.masters.iter().map(line).collect()
         }),
         etcd: etcd(seen.map(|seen| seen.etcd), hindrance.as_ref()),
+        alarms: seen.and_then(|seen| seen.etcd.alarms.clone()),
         measured: seen.and_then(|seen| seen.etcd.measured.clone()),
         turn: seen.and_then(|seen| seen.etcd.turn.as_ref()?.turn().cloned()),
         released: seen.and_then(|seen| seen.etcd.released.clone()),

@@ -8,7 +8,9 @@
 use super::findings::speaks_until;
 use super::room::{Room, room};
 use super::{Certificate, EtcdStatus, Health, Phase, Status, VrrpCounters, VrrpRole};
+use crate::etcd::cluster::alarm::Kind;
 use crate::etcd::measure::Measured;
+use crate::pki::serving::Seen;
 use crate::plan::{Hold, Part};
 use quorate_vrrp::packet::Discard;
 use std::fmt::{self, Write};
@@ -97,6 +99,12 @@ impl Page {
         self.gauge("etcd_state", "1 for the state of the etcd cluster as seen from here, 0 for the others.")?;
         for word in ETCD_STATES {
             self.sample("etcd_state", &[("state", word)], u8::from(word == state))?;
+        }
+        if let Some(alarms) = &status.alarms {
+            self.gauge("etcd_alarm", "1 while etcd has an alarm of this kind.")?;
+            for name in [Kind::NoSpace, Kind::Corrupt, Kind::Other(String::new())].map(|kind| kind.name()) {
+                self.sample("etcd_alarm", &[("alarm", name)], u8::from(alarms.contains(name)))?;
+            }
         }
         if let Some(measured) = &status.measured {
             self.measured(measured)?;
@@ -222,21 +230,41 @@ impl Page {
             self.sample("backup_every_seconds", &[], backup.every_s)?;
             self.gauge("backup_trouble", "1 when this master can take no backup.")?;
             self.sample("backup_trouble", &[], u8::from(backup.trouble.is_some()))?;
+            self.gauge("backup_cleanup_failed", "1 when this master could not remove old backups.")?;
+            self.sample("backup_cleanup_failed", &[], u8::from(backup.cleanup_error.is_some()))?;
         }
-        if !status.certificates.is_empty() {
-            self.gauge("certificate_not_after_timestamp_seconds", "End of a certificate's validity, in Unix time.")?;
-            for seen in &status.certificates {
-                let word = match seen.certificate {
-                    Certificate::Node => "node",
-                    Certificate::ClusterCa => "cluster-ca",
-                };
-                let labels = [("certificate", word)];
-                self.sample("certificate_not_after_timestamp_seconds", &labels, seen.not_after.as_second())?;
-            }
-            if let Some(ends) = status.api_ends() {
-                let labels = [("certificate", "api-server")];
-                self.sample("certificate_not_after_timestamp_seconds", &labels, ends.as_second())?;
-            }
+        self.certificates(status)
+    }
+
+    fn certificates(&mut self, status: &Status) -> fmt::Result {
+        if status.certificates.is_empty() {
+            return Ok(());
+        }
+        let word = |certificate| match certificate {
+            Certificate::Node => "node",
+            Certificate::ClusterCa => "cluster-ca",
+        };
+        let mut all: Vec<_> = status
+            .certificates
+            .iter()
+            .map(|seen| (word(seen.certificate), seen.not_after, seen.renewed_from))
+            .collect();
+        if let Some(Seen::Certificate { not_after, renewed_from, .. }) = status.api.as_ref().map(|api| &api.shown) {
+            all.push(("api-server", *not_after, *renewed_from));
+        }
+        self.gauge("certificate_not_after_timestamp_seconds", "End of a certificate's validity, in Unix time.")?;
+        for (word, not_after, _) in &all {
+            self.sample("certificate_not_after_timestamp_seconds", &[("certificate", word)], not_after.as_second())?;
+        }
+        let due: Vec<_> = all.into_iter().filter_map(|(word, _, from)| Some((word, from?))).collect();
+        if !due.is_empty() {
+            self.gauge(
+                "certificate_renewal_timestamp_seconds",
+                "When a certificate is due for renewal, in Unix time.",
+            )?;
+        }
+        for (word, from) in due {
+            self.sample("certificate_renewal_timestamp_seconds", &[("certificate", word)], from.as_second())?;
         }
         Ok(())
     }

@@ -35,6 +35,7 @@ use crate::plan::{Blocked, Part};
 use crate::systemd::UnitSeen;
 use crate::turn::{Released, Turn};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The version of the document's form.
@@ -63,6 +64,9 @@ pub struct Status {
     pub masters: Vec<MasterStatus>,
     /// The etcd cluster.
     pub etcd: EtcdStatus,
+    /// The kinds of etcd's alarms; none if no member answered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alarms: Option<BTreeSet<String>>,
     /// The figures of this host's disk and of its paths to the other masters, measured before its member began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measured: Option<Measured>,

@@ -43,6 +43,7 @@ fn fault_20_corrupt_data_is_named_with_its_member_and_is_no_lost_quorum() {
             let plan = hosts[0].plan_that("that names the alarm", corrupt).await;
             let why = &plan.blocked[0].why;
             assert!(plan.steps.is_empty() && why.contains(&format!("{third:x}")), "{why}");
+            assert_eq!(hosts[0].summary().await.alarms, Some(["CORRUPT".to_owned()].into()));
             etcd.alarm(AlarmAction::Deactivate, AlarmType::Corrupt, of(third)).await.unwrap();
             converge(&mut hosts).await;
         })

@@ -63,6 +63,7 @@ fn fault_20_a_full_database_is_given_room_by_one_master_and_nothing_is_restarted
                 |plan: &Plan<_>| plan.blocked.iter().any(|held| held.why.starts_with("NOSPACE: the database of"));
             let plan = hosts[1].plan_that("that names the alarm", named).await;
             assert!(plan.blocked[0].unblock.contains("m1 making room"), "{plan:?}");
+            assert_eq!(hosts[1].summary().await.alarms, Some(["NOSPACE".to_owned()].into()));
             converge(&mut hosts).await;
             let acted: Vec<bool> =
                 hosts.iter().map(|host| host.log.iter().any(|line| line.starts_with("compact etcd"))).collect();

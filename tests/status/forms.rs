@@ -55,6 +55,7 @@ fn each_case_has_its_verdict() {
         ("cable-out", Verdict::Degraded),
         ("certificate-expired", Verdict::Refused),
         ("converged", Verdict::Fine),
+        ("database-full", Verdict::Degraded),
         ("disk-full", Verdict::Failed),
         ("failed-step", Verdict::Failed),
         ("genesis-one-silent", Verdict::Converging),

@@ -113,6 +113,8 @@ fn alerts_fire_on_what_broken_masters_write_and_on_what_they_do_not_write() {
         ("converged", "QuorateNoQuorum", false, true),
         ("converged", "QuorateVipNobodyActive", true, false),
         ("converged", "QuorateNoQuorum", true, false),
+        ("database-full", "QuorateEtcdAlarm", true, true),
+        ("database-full", "QuorateEtcdAlarm", false, false),
         ("transition-storm", "QuorateVipFlapping", true, true),
         ("lab-fine", "QuorateNoQuorum", false, true),
         ("lab-fine", "QuorateVipNobodyActive", false, true),

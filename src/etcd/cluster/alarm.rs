@@ -24,6 +24,17 @@ pub enum Kind {
     Other(String),
 }
 
+impl Kind {
+    /// Returns its name in the status document and in metrics.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Kind::NoSpace => "NOSPACE",
+            Kind::Corrupt => "CORRUPT",
+            Kind::Other(_) => "other",
+        }
+    }
+}
+
 impl Alarm {
     /// Reads etcd's words.
     pub fn read(text: &str) -> Self {

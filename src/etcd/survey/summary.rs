@@ -71,6 +71,9 @@ pub struct Summary {
     pub members: Vec<MemberSummary>,
     /// The advice for an administrator, for some time soon.
     pub advice: Vec<Advice>,
+    /// The kinds of etcd's alarms; none if no member answered.
+    #[serde(skip)]
+    pub alarms: Option<BTreeSet<String>>,
     /// The figures of this host's disk and paths.
     #[serde(skip)]
     pub measured: Option<Measured>,
@@ -208,7 +211,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         });
     }
     let alarms = answers.given().flat_map(|(_, answer)| &answer.alarms).collect::<BTreeSet<_>>();
-    advice.extend(alarms.into_iter().map(|alarm| {
+    advice.extend(alarms.iter().map(|alarm| {
         let (what, remedy) = Alarm::read(alarm).in_words(seen.view.as_ref());
         Advice { what, remedy: remedy.into() }
     }));
@@ -227,6 +230,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         quorum,
         members,
         advice,
+        alarms: answers.given().next().map(|_| alarms.iter().map(|it| Alarm::read(it).kind.name().into()).collect()),
         measured: measured.cloned(),
         turn: seen.view.as_ref().map(|view| view.turn.clone()),
         released: answers.released.clone(),
@@ -286,6 +290,7 @@ mod tests {
             let summary = summarise(&desired(), &seen, &answers);
             let line = summary.members.iter().find(|member| member.name == name(1).as_str()).unwrap();
             assert_eq!(line.health == Condition::Healthy, healthy, "{member} {alarm}: {:?}", line.health);
+            assert_eq!(summary.alarms, Some([alarm.to_owned()].into()));
         }
     }
 

@@ -42,6 +42,7 @@ fn voters() -> Summary {
         advice: Vec::new(),
         turn: None,
         released: None,
+        alarms: None,
         measured: None,
         notices: BTreeMap::new(),
         api_servers: BTreeSet::new(),
