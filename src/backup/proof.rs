@@ -37,7 +37,7 @@ pub struct Restored {
 pub struct Held {
     /// The number of keys.
     pub keys: Option<u64>,
-    /// etcd's hash of them.
+    /// etcd's hash of them; also none for a large database.
     pub hash: Option<Hash>,
 }
 

@@ -131,10 +131,10 @@ impl Scratch {
         let endpoint = self.start(tools).await?;
         let revision = endpoint.revision().await?;
         let keys = endpoint.count_at(revision).await?;
-        let hash: Hash = match unless_compacted(endpoint.hash_at(revision).await)? {
+        let hash: Hash = match unless_compacted(endpoint.restored_hash_at(revision).await)? {
             Some(hash) => hash,
             // Older versions refuse the revision of the last compaction by its number; 0 means the newest.
-            None => endpoint.hash_at(0).await?,
+            None => endpoint.restored_hash_at(0).await?,
         };
         Ok((endpoint, proof::Restored { snapshot, revision, keys, hash }))
     }
@@ -195,10 +195,10 @@ impl Scratch {
 }
 
 /// Returns what an etcd holds at `revision`.
-pub(super) async fn held(endpoint: &Endpoint, revision: i64) -> Result<proof::Held, ClientError> {
+pub(super) async fn held(endpoint: &Endpoint, revision: i64, hashed: bool) -> Result<proof::Held, ClientError> {
     Ok(proof::Held {
         keys: unless_compacted(endpoint.count_at(revision).await)?,
-        hash: unless_compacted(endpoint.hash_at(revision).await)?,
+        hash: if hashed { unless_compacted(endpoint.hash_at(revision).await)? } else { None },
     })
 }
 

@@ -31,6 +31,8 @@ const STATE_MODE: u32 = 0o644;
 const NEXT_SECOND: Duration = Duration::from_secs(1);
 /// Left to etcd's neighbour on the disk while a backup is restored there.
 const SPARE_BYTES: u64 = 256 << 20;
+/// A member applies no writes while it hashes its database, so a larger one is compared by key count only.
+const MOST_HASHED_BYTES: u64 = 128 << 20;
 /// A few locked backups do not stop the clean-up, and a store that refuses every removal does not delay the backup.
 const MOST_FAILED_REMOVALS: usize = 10;
 
@@ -245,7 +247,7 @@ impl Taker<'_> {
         let scratch = Scratch::make(&self.paths.backup_scratch())?;
         self.room(status.database_bytes)?;
         let before = inspector.own.revision().await?;
-        let held = scratch::held(&inspector.own, before).await?;
+        let held = scratch::held(&inspector.own, before, status.database_bytes <= MOST_HASHED_BYTES).await?;
         let (mut record, part, file) = loop {
             let record = self.record(inspector, found);
             match store.begin(&record.stem(), &scratch.sealed()).await {
@@ -315,7 +317,8 @@ impl Taker<'_> {
         let read_back = read_back.ok_or_else(|| unproven("what was read back is no whole snapshot".into()))?;
         let tools = Tools { etcd: self.paths.etcd(), etcdutl: self.paths.etcdutl() };
         let (copy, restored) = scratch.restore(&tools, read_back.digest).await?;
-        let held = scratch::held(&copy, taken.revisions.0.min(restored.revision)).await.map_err(ScratchError::from)?;
+        let before = taken.revisions.0.min(restored.revision);
+        let held = scratch::held(&copy, before, taken.held.hash.is_some()).await.map_err(ScratchError::from)?;
         proof::judge(taken, &restored, &held, now()).map_err(unproven)
     }
 

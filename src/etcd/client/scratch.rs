@@ -1,8 +1,9 @@
 //! A member that runs on restored data alone, behind a socket that no other user reaches: what it holds.
 
-use super::messages::RangeRequest;
+use super::messages::{HashKvRequest, RangeRequest};
 use super::rpc::{self, Connection};
 use super::{ClientError, Endpoint};
+use crate::etcd::cluster::compare::Hash;
 use crate::foreign;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -10,6 +11,8 @@ use std::time::Duration;
 
 /// Counting walks the whole index, and a restored member runs at the lowest priority.
 const COUNT_DEADLINE: Duration = Duration::from_secs(60);
+/// Hashing reads the whole database.
+const HASH_DEADLINE: Duration = Duration::from_secs(900);
 
 impl Endpoint {
     /// Opens the member that listens at the socket `path`.
@@ -23,6 +26,15 @@ impl Endpoint {
         let connection = Connection::to_socket(path).await.map_err(|error| unreachable(rpc::cause(&error)))?;
         let name = "restored".parse().map_err(|_| unreachable("no name".into()))?;
         Ok(Self { name, address, connection })
+    }
+
+    /// Returns the same as [`Endpoint::hash_at`], and waits as long as a large restored member needs.
+    ///
+    /// # Errors
+    /// It has given that history up, or does not answer.
+    pub async fn restored_hash_at(&self, revision: i64) -> Result<Hash, ClientError> {
+        let found = self.ask("hash", HASH_DEADLINE, HashKvRequest { revision }).await?;
+        Ok(Hash { hash: found.hash, compacted: found.compact_revision })
     }
 
     /// Returns how many keys this member had at `revision`.
