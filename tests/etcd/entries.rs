@@ -12,7 +12,7 @@ use quorate::etcd::change::{Facts, Ruling, Wanted, rule};
 use quorate::etcd::cluster::Condition;
 use quorate::etcd::cluster::list::Listed;
 use quorate::etcd::{Action, EtcdError, Role, peer_url};
-use quorate::plan::{Hold, Plan};
+use quorate::plan::Plan;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -76,7 +76,7 @@ fn fault_06_a_learner_is_not_started_while_a_reachable_master_does_not_list_it()
 }
 
 #[test]
-fn fault_12_an_entry_whose_name_and_address_disagree_is_removed_by_nobody() {
+fn fault_12_an_entry_whose_name_and_address_disagree_is_removed_only_by_the_master_at_that_address() {
     with_etcd(NEWEST, |world| async move {
         let mut hosts = hosts(&world, &[1, 2, 3]);
         converge(&mut hosts).await;
@@ -95,12 +95,9 @@ fn fault_12_an_entry_whose_name_and_address_disagree_is_removed_by_nobody() {
             }
             hosts[2].wipe();
             hosts[2].by_hand.clear();
-            let Ended::Blocked(plan) = hosts[2].reconcile(WHILE).await else { panic!() };
-            assert_eq!(plan.blocked[0].hold, Hold::Refused);
-            assert!(plan.blocked[0].why.contains("listed at this master's address"), "{plan:?}");
-            // The others do not touch it either, not even on an earlier decision about the entry as it was.
+            // The others do not touch it.
             let named = |plan: &Plan<Action>| {
-                plan.blocked.first().is_some_and(|held| held.why.contains("calls itself 'intruder'"))
+                plan.blocked.first().is_some_and(|held| held.why.contains("keeps its vote until m3"))
             };
             let plan = hosts[0].plan_that("that names the intruder", named).await;
             assert!(plan.steps.is_empty(), "{plan:?}");
@@ -117,6 +114,8 @@ fn fault_12_an_entry_whose_name_and_address_disagree_is_removed_by_nobody() {
             let refused = hosts[2].execute(&stale, Instant::now() + PATIENCE).await;
             assert!(matches!(&refused, Err(EtcdError::Refused { why, .. }) if why.contains("changed")), "{refused:?}");
             assert_eq!(entry(&mut hosts[0], 3).await.name, "intruder");
+            converge(&mut hosts).await;
+            assert_eq!(entry(&mut hosts[0], 3).await.name, "m3");
         })
         .await;
     });

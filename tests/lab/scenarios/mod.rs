@@ -52,7 +52,7 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,
     servers::a_new_network_is_kept_and_an_interrupted_trial_is_not,
     servers::a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall,
-    servers::a_renumbered_site_continues_from_its_newest_data,
+    servers::new_seeds_renumber_a_site_in_one_generation,
     servers::a_wrong_gateway_vlan_or_mtu_is_reverted_and_writes_go_on,
 ];
 
@@ -105,6 +105,7 @@ pub const SCENARIOS: &[Named<Lab>] = scenarios![
     remedies::maintenance_allows_a_reboot_and_leaves_a_stopped_etcd_alone,
     remedies::unusable_data_and_marks_are_repaired_by_the_printed_commands,
     remedies::authentication_a_new_vip_and_a_new_name_cost_no_quorum,
+    remedies::a_renumbered_site_continues_from_its_newest_data,
     remedies::a_bootstrap_with_other_masters_is_reset_by_the_printed_command,
     kubeadm::data_in_var_lib_etcd_stays_until_it_is_moved_and_a_wipe_costs_no_key,
     kubeadm::kubeadm_makes_three_ready_nodes_that_outlast_reboots_a_power_cut_and_a_reset,

@@ -12,7 +12,7 @@ fn screen(master: &Master) -> anyhow::Result<String> {
 }
 
 /// Waits until status prints a quoted text that begins with `start`, and returns that text.
-pub(super) fn printed(master: &Master, start: &str) -> anyhow::Result<String> {
+fn printed(master: &Master, start: &str) -> anyhow::Result<String> {
     let mut found = String::new();
     master.must("systemctl", &["start", "--no-block", "quorate-reconcile"])?;
     eventually(start, || {
@@ -89,7 +89,7 @@ pub fn authentication_a_new_vip_and_a_new_name_cost_no_quorum(lab: &mut Lab) -> 
     ensure!(String::from_utf8(first.ask("quorate", &["etcd", "health"])?.stderr)?.contains("authentication"));
     first.must("sh", &["-c", &format!("ETCDCTL_PASSWORD=example {command}")])?;
     lab.await_converged()?;
-    lab.desk.revise(&[("generation: 1 ", "generation: 2 "), ("10.20.0.100", "10.20.0.100, 10.20.0.101")])?;
+    lab.desk.revise(&[("generation: 1 ", "generation: 2 "), ("10.20.0.100", "10.20.0.101")])?;
     lab.drop_everywhere()?;
     status_says(first, "lacks the VIP 10.20.0.101")?;
     lab.desk.revise(&[("generation: 2 ", "generation: 3 "), ("name: m3, addr", "name: m4, addr")])?;
@@ -99,9 +99,9 @@ pub fn authentication_a_new_vip_and_a_new_name_cost_no_quorum(lab: &mut Lab) -> 
             master.put_file(&format!("run/quorate/drop/{file}"), &bytes)?;
         }
     }
-    eventually("m4 and a certificate for both VIPs", || {
+    eventually("m4 and a certificate for the new VIP", || {
         ensure!(first.etcdctl(&["member", "list"])?.contains("m4") && !screen(first)?.contains("lacks the VIP"));
-        lab.converged()
+        lab.masters.iter().try_for_each(Master::plan_is_empty)
     })?;
     lab.wipe_all()?;
     lab.desk.prepare().map(drop)
@@ -124,4 +124,43 @@ pub fn a_bootstrap_with_other_masters_is_reset_by_the_printed_command(lab: &mut 
     lab.await_converged()?;
     lab.wipe_all()?;
     lab.desk.prepare().map(drop)
+}
+
+pub fn a_renumbered_site_continues_from_its_newest_data(lab: &mut Lab) -> anyhow::Result<()> {
+    lab.form_anew()?;
+    let outcome = renumber(lab);
+    lab.wipe_all()?;
+    lab.masters = (1..=3).map(|number| lab.new_master(number)).collect::<Result<_, _>>()?;
+    lab.desk.prepare().and(outcome)
+}
+
+fn renumber(lab: &mut Lab) -> anyhow::Result<()> {
+    let lost = super::recovery::cluster(lab, 0)?;
+    lab.masters[0].cut_power()?;
+    eventually("a write without m1", || lab.masters[1].etcdctl(&["put", "witness", "kept"]).map(drop))?;
+    lab.masters[2].etcdctl(&["get", "witness"])?;
+    // etcd stores what it has applied every 100 ms.
+    std::thread::sleep(Duration::from_secs(1));
+    lab.masters[1..].iter_mut().try_for_each(Master::cut_power)?;
+    for (master, host) in lab.masters.iter_mut().zip(21..) {
+        let network = master.var().with_file_name("lab.network");
+        fs::write(&network, fs::read_to_string(&network)?.replace("10.20.0.1", "10.20.0.2"))?;
+        master.address = [10, 20, 0, host].into();
+    }
+    lab.boot_all()?;
+    let expires = (jiff::Timestamp::now() + Duration::from_secs(3600)).strftime("%FT%TZ");
+    let order = format!("recovery: {{ lostClusterId: \"{lost}\", from: m1, expiresAt: {expires} }}");
+    lab.desk.revise(&[
+        ("generation: 1 ", "generation: 2 "),
+        ("address: 10.20.0.1", "address: 10.20.0.2"),
+        ("phase: genesis", &order),
+    ])?;
+    lab.desk.quorate(&["pki", "issue", "manifest.yaml"])?;
+    lab.drop_everywhere()?;
+    let newest = [printed(&lab.masters[0], "from: ")?, printed(&lab.masters[0], "insteadOf: ")?].join(", ");
+    lab.desk.revise(&[("generation: 2 ", "generation: 3 "), ("from: m1", &newest)])?;
+    lab.drop_everywhere()?;
+    lab.await_converged()?;
+    ensure!(lab.masters[0].etcdctl(&["get", "witness"])?.contains("kept"));
+    Ok(())
 }

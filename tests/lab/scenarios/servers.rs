@@ -1,6 +1,5 @@
 //! Masters that get their network and SSH keys from a seed, and are managed from the workstation.
 
-use super::remedies::printed;
 use super::safety::{eventually, status_says};
 use crate::harness::master::{Fittings, Master};
 use crate::harness::workstation::{SIGN, Workstation, blocks};
@@ -235,7 +234,7 @@ pub fn a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall(lab
     })
 }
 
-pub fn a_renumbered_site_continues_from_its_newest_data(lab: &mut Lab) -> anyhow::Result<()> {
+pub fn new_seeds_renumber_a_site_in_one_generation(lab: &mut Lab) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
         form(lab, desk)?;
         let lost = super::recovery::cluster(lab, 0)?;
@@ -243,16 +242,14 @@ pub fn a_renumbered_site_continues_from_its_newest_data(lab: &mut Lab) -> anyhow
         lab.masters[0].cut_power()?;
         eventually("a write without m1", || lab.masters[1].etcdctl(&["put", "witness", "kept"]).map(drop))?;
         let expires = desk.run("date -u -d +1hour +%FT%TZ")?;
-        let order = format!("recovery: {{ lostClusterId: \"{lost}\", from: m1, expiresAt: {} }}", expires.trim());
+        let order = format!("recovery: {{ lostClusterId: \"{lost}\", from: m3, expiresAt: {} }}", expires.trim());
         desk.edit(desk.run("grep -o 'formed: {[^}]*}' manifest.yaml")?.trim(), &order)?;
         for (master, host) in lab.masters.iter_mut().zip(21..) {
             let old = std::mem::replace(&mut master.address, [10, 20, 0, host].into());
             desk.edit(&old.to_string(), &master.address.to_string())?;
         }
         reseed(lab, desk)?;
-        let newest = [printed(&lab.masters[0], "from: ")?, printed(&lab.masters[0], "insteadOf: ")?].join(", ");
-        lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 90).map(drop))?;
-        desk.revise(&[("from: m1", &newest)])?;
+        lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 240).map(drop))?;
         seal(desk)?;
         ensure!(lab.masters[0].etcdctl(&["get", "witness"])?.contains("kept"));
         Ok(())
