@@ -1,37 +1,30 @@
 //! Looking at this host's member and, as far as needed, at the others. Changes nothing but its own memory of what stood
 //! still ([`super::change::watch`]).
-//!
-//! A converged member costs one connection to itself. Only when it does not read with quorum are the other masters
-//! asked, all at once, each with a deadline of about a second, so that dead peers do not add up.
 
-use super::care::{daily, defragment, rest};
+pub(crate) mod cluster;
+
+use super::care::{daily, rest};
 use super::change::watch::{Record, Watched};
-use super::client::{ClientError, Endpoint, poll, probe};
-use super::cluster::fit::{Fit, fit};
-use super::cluster::list::Listed;
-use super::cluster::{PeerSeen, View};
 use super::local::boot::boot_s;
 use super::local::{Vanished, highwater, programs, storage};
 use super::marker::{Stamp, store};
 use super::measure;
-use super::plan::{needs, replaced};
+use super::plan::replaced;
 use super::service::material::{CA, CERTIFICATE, KEY, Material};
 use super::service::revoked;
 use super::service::settings::RECORD;
 use super::service::step::Programs;
-use super::{DataDirectory, Desired, Local, Observed, Places, Recent, RecoverySeen, Role};
+use super::task::node::Node;
+use super::{DataDirectory, Desired, Local, Observed, Places, Recent};
 use crate::durable;
 use crate::foreign;
-use crate::ident::NodeName;
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::systemd::{UnitState, secrets};
 use crate::untrusted::{Place, ReadError};
-use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Looks at everything that [`super::plan::plan`] needs.
@@ -76,31 +69,9 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
     if seen.data == DataDirectory::HasWal && matches!(seen.unit, UnitState::Inactive | UnitState::Failed { .. }) {
         seen.past = highwater::mark::look(paths);
     }
-    if let Ok(material) = &seen.material {
-        let denial = Denial::default();
-        (seen.local, seen.view) = local(desired, material, &denial).await;
-        if needs::others(desired, &seen) {
-            (seen.peers, seen.view) = others(desired, material, &denial).await;
-        }
-        seen.denied = denial.0.into_inner().filter(|_| seen.view.is_none());
-        if needs::given_up(desired, &seen.held) {
-            seen.recovery = recovery(desired, material).await;
-        }
+    if let Ok(material) = seen.material.clone() {
         let noted = daily::noted(&seen.places);
-        if let Some(view) = seen.view.as_ref().filter(|_| needs::hashes(desired, &seen, noted.as_ref())) {
-            seen.hashes = Some(daily::again(&seen.places, view, material).await);
-        }
-        if let Some(view) = seen.view.as_ref().filter(|view| needs::members(desired, &seen, view)) {
-            let asked = poll::poll(view, material).await;
-            seen.conditions = asked.conditions;
-            seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
-            seen.serving = asked.serving;
-            let fragmented =
-                asked.answers.iter().filter(|(_, it)| defragment::is_worth(it, desired.settings.defragment));
-            seen.fragmented = fragmented.map(|(member, _)| *member).collect();
-            seen.watched.applied = asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect();
-            seen.watched.answering = answering(desired, view, material).await;
-        }
+        cluster::look(desired, &mut seen, paths, &material, noted.as_ref()).await;
     }
     seen.watched.still = remember(desired, paths, &seen);
     seen
@@ -120,7 +91,7 @@ fn vanished(paths: &Paths, data: &DataDirectory, unit: &UnitState) -> Option<Van
 
 fn measured(desired: &Desired, paths: &Paths) -> Option<(measure::Measured, Recent)> {
     let noted = measure::take::noted(paths)?;
-    let recent = if measure::counts(&noted, &desired.settings, now()) { Recent::Yes } else { Recent::No };
+    let recent = if measure::counts(&noted, &desired.settings, paths.now()) { Recent::Yes } else { Recent::No };
     Some((noted, recent))
 }
 
@@ -146,35 +117,6 @@ fn remember(desired: &Desired, paths: &Paths, seen: &Observed) -> BTreeMap<u64, 
         let _ignored = durable::replace(&place, &text, 0o644, None);
     }
     after.still(now_s)
-}
-
-/// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.
-async fn answering(desired: &Desired, view: &View, material: &Material) -> BTreeSet<NodeName> {
-    let Ok(tls) = material.client() else { return BTreeSet::new() };
-    let learners = view.members.iter().filter(|listed| listed.role == Role::Learner);
-    let owners = learners.filter_map(|listed| match fit(desired, listed) {
-        Fit::Master(name) if name != desired.me => desired.members.get(&name).map(|address| (name, *address)),
-        _ => None,
-    });
-    let asked = owners.map(|(name, address)| {
-        let tls = tls.clone();
-        async move {
-            let silent = matches!(probe::members(&tls, &name, address).await, PeerSeen::Silent { .. });
-            (!silent).then_some(name)
-        }
-    });
-    join_all(asked).await.into_iter().flatten().collect()
-}
-
-async fn recovery(desired: &Desired, material: &Material) -> Option<RecoverySeen> {
-    let tls = material.client().ok()?;
-    let own_port = probe::members(&tls, &desired.me, desired.address).await;
-    Some(RecoverySeen { now: now(), own_port })
-}
-
-#[expect(clippy::disallowed_methods, reason = "a driver: it dates what it observes")]
-fn now() -> jiff::Timestamp {
-    jiff::Timestamp::now()
 }
 
 /// Returns the paths that rendered files name.
@@ -238,71 +180,6 @@ const MOST_ENTRIES: usize = 10_000;
 fn stamp(data: &Path) -> Option<Stamp> {
     let found = std::fs::metadata(data).ok()?;
     Some(Stamp { device: found.dev(), inode: found.ino(), modified_s: found.mtime(), modified_ns: found.mtime_nsec() })
-}
-
-/// The first refusal by etcd's authentication during one look.
-#[derive(Default)]
-struct Denial(OnceLock<String>);
-
-impl Denial {
-    fn note<T>(&self, answer: Result<T, ClientError>) -> Result<T, ClientError> {
-        if let Some(error) = answer.as_ref().err().filter(|error| error.is_denial()) {
-            self.0.get_or_init(|| error.to_string());
-        }
-        answer
-    }
-}
-
-async fn local(desired: &Desired, material: &Material, denial: &Denial) -> (Local, Option<View>) {
-    let endpoint = match Endpoint::open(&desired.me, desired.address, material).await {
-        Ok(endpoint) => endpoint,
-        Err(error) => return (Local::Silent { why: error.to_string() }, None),
-    };
-    let status = match denial.note(endpoint.status().await) {
-        Ok(status) => status,
-        Err(error) => return (Local::Silent { why: error.to_string() }, None),
-    };
-    // A learner serves no linearizable read; the voters answer instead.
-    let view = if status.role == Role::Voter { denial.note(endpoint.view().await).ok() } else { None };
-    (Local::Answers(status), view)
-}
-
-async fn others(
-    desired: &Desired,
-    material: &Material,
-    denial: &Denial,
-) -> (BTreeMap<NodeName, PeerSeen>, Option<View>) {
-    let Ok(tls) = material.client() else { return (BTreeMap::new(), None) };
-    let asked = desired.peers().map(|(name, address)| async {
-        let port = probe::members(&tls, name, *address).await;
-        // Only a cluster that has run can read with quorum; one that is forming would cost the whole deadline.
-        let view = match &port {
-            PeerSeen::Members { members, .. } if members.iter().any(Listed::has_run) => {
-                denial.note(async { Endpoint::open(name, *address, material).await?.view().await }.await).ok()
-            }
-            _ => None,
-        };
-        (name.clone(), port, view)
-    });
-    let mut peers = BTreeMap::new();
-    let mut found: Option<View> = None;
-    for (name, port, view) in join_all(asked).await {
-        peers.insert(name, port);
-        found = found.or(view);
-    }
-    if found.is_none() {
-        found = former(desired, material).await;
-    }
-    (peers, found)
-}
-
-/// Asks the masters of earlier generations: they serve as members until others vote in their place.
-async fn former(desired: &Desired, material: &Material) -> Option<View> {
-    let asked = desired
-        .former
-        .iter()
-        .map(|(name, address)| async { Endpoint::open(name, *address, material).await?.view().await });
-    join_all(asked).await.into_iter().flatten().find(|view| desired.may_be(view.cluster))
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use crate::etcd::change::{Facts, successor};
 use crate::etcd::client::{ClientError, Endpoint, poll};
 use crate::etcd::cluster::claim::Claim;
 use crate::etcd::task::Task;
-use crate::etcd::task::patience::pause;
 use crate::etcd::{CareStep, EtcdError};
 
 impl Task<'_> {
@@ -14,43 +13,28 @@ impl Task<'_> {
     /// # Errors
     /// What it waits for, or that etcd did not answer in time.
     pub async fn attend(&self, action: &CareStep) -> Result<(), EtcdError> {
-        let mut said = String::new();
-        loop {
-            let done = match action {
-                CareStep::Take { claim } => self.take(claim).await,
-                CareStep::Give { claim } => self.give(claim).await,
-                CareStep::Defragment => self.defragment().await,
-                CareStep::MakeRoom { margin } => return self.make_room(*margin).await,
-            };
-            match done {
-                Ok(None) => return Ok(()),
+        match action {
+            CareStep::Take { claim } => match self.retry(async |own| self.take(own, claim).await).await? {
+                None => Ok(()),
                 // The plan decides on it again, with what is true by then; this driver does not wait for a claim.
-                Ok(Some(whom)) => return Err(EtcdError::Waiting { what: self.what.to_owned(), whom }),
-                Err(error) => pause(self.what, error.to_string(), &mut said, self.patience).await?,
-            }
+                Some(whom) => Err(EtcdError::Waiting { what: self.what.to_owned(), whom }),
+            },
+            CareStep::Give { claim } => self.retry(async |own| own.give_claim(claim).await).await,
+            CareStep::Defragment => self.retry(async |own| self.defragment(own).await).await,
+            CareStep::MakeRoom { margin } => self.make_room(*margin).await,
         }
     }
 
-    async fn own(&self) -> Result<Endpoint, ClientError> {
-        Endpoint::open(&self.desired.me, self.desired.address, self.material).await
-    }
-
-    async fn give(&self, claim: &Claim) -> Result<Option<String>, ClientError> {
-        self.own().await?.give_claim(claim).await.map(|()| None)
-    }
-
     /// Defragments, and remembers it whatever it came to: what fails is not tried every few seconds.
-    async fn defragment(&self) -> Result<Option<String>, ClientError> {
-        let endpoint = self.own().await?;
+    async fn defragment(&self, endpoint: &Endpoint) -> Result<(), ClientError> {
         rest::note(self.paths);
-        endpoint.defragment().await.map(|()| None)
+        endpoint.defragment().await
     }
 
     /// Returns what stands in the way, if anything.
-    async fn take(&self, claim: &Claim) -> Result<Option<String>, ClientError> {
-        let endpoint = self.own().await?;
+    async fn take(&self, endpoint: &Endpoint, claim: &Claim) -> Result<Option<String>, ClientError> {
         let lock = endpoint.lock_members().await?;
-        let taken = self.take_locked(&endpoint, claim, &lock).await;
+        let taken = self.take_locked(endpoint, claim, &lock).await;
         endpoint.unlock_members(lock).await;
         taken
     }
@@ -62,7 +46,7 @@ impl Task<'_> {
         lock: &crate::etcd::client::lock::MembersLock,
     ) -> Result<Option<String>, ClientError> {
         let view = endpoint.view().await?;
-        let asked = poll::poll(&view, self.material).await;
+        let asked = poll::poll(&view, self.network).await;
         let applied = asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect();
         let facts = Facts { desired: self.desired, view: &view, conditions: &asked.conditions, applied: &applied };
         if let Err((why, until)) = may_begin(facts) {

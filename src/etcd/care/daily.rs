@@ -3,11 +3,11 @@
 //! own check would raise an alarm at which all of etcd refuses everything.
 
 use crate::durable;
+use crate::etcd::client::network::Network;
 use crate::etcd::client::{Endpoint, poll};
 use crate::etcd::cluster::View;
 use crate::etcd::cluster::compare::{Comparison, Hash, compare, is_due};
 use crate::etcd::local::boot::boot_s;
-use crate::etcd::service::material::Material;
 use crate::etcd::{Desired, Observed, Places};
 use crate::ident::NodeName;
 use futures_util::future::join_all;
@@ -52,9 +52,9 @@ pub(in crate::etcd) fn noted(places: &Places) -> Option<Comparison> {
 
 /// Returns the members of the list, compared now, which counts as the comparison of the day. Those that cannot be asked
 /// count as members without a hash.
-pub(in crate::etcd) async fn again(places: &Places, view: &View, material: &Material) -> Comparison {
+pub(in crate::etcd) async fn again(places: &Places, view: &View, network: &dyn Network) -> Comparison {
     let opened = join_all(view.members.iter().filter_map(poll::endpoint_of).map(|(name, address)| async move {
-        let endpoint = Endpoint::open(&name, address, material).await.ok()?;
+        let endpoint = Endpoint::open(&name, address, network).await.ok()?;
         Some((name, endpoint))
     }));
     let opened: Vec<_> = opened.await.into_iter().flatten().collect();

@@ -5,8 +5,8 @@ use crate::etcd::client::{ClientError, Endpoint, poll};
 use crate::etcd::cluster::View;
 use crate::etcd::local::storage;
 use crate::etcd::service::settings::quota_bytes;
+use crate::etcd::task::PAUSE;
 use crate::etcd::task::Task;
-use crate::etcd::task::patience::PAUSE;
 use crate::etcd::{EtcdError, Role};
 use crate::foreign;
 use std::time::Duration;
@@ -20,7 +20,7 @@ impl Task<'_> {
     pub async fn make_room(&self, margin: i64) -> Result<(), EtcdError> {
         let failed = |source| EtcdError::Client { what: self.what.to_owned(), source };
         let told = |text: String| (self.patience.progress)(&format!("{}: {text}", self.what));
-        let own = Endpoint::open(&self.desired.me, self.desired.address, self.material).await.map_err(failed)?;
+        let own = Endpoint::open(&self.desired.me, self.desired.address, self.network).await.map_err(failed)?;
         let view = own.view().await.map_err(failed)?;
         if let Some(revision) = compacted_up_to(own.revision().await.map_err(failed)?, margin) {
             // What a compaction frees counts as free only once something else was written: that is the second one.
@@ -74,7 +74,7 @@ impl Task<'_> {
         let mut opened = Vec::new();
         for listed in order(view) {
             if let Some((name, address)) = poll::endpoint_of(listed) {
-                let endpoint = Endpoint::open(&name, address, self.material).await?;
+                let endpoint = Endpoint::open(&name, address, self.network).await?;
                 opened.push((listed.name.clone(), listed.id, endpoint));
             }
         }

@@ -10,7 +10,7 @@ use prost::Message;
 const OPEN: &[u8] = b"\0";
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct ResponseHeader {
+pub(crate) struct ResponseHeader {
     #[prost(uint64, tag = "1")]
     pub cluster_id: u64,
     #[prost(uint64, tag = "2")]
@@ -21,7 +21,7 @@ pub(super) struct ResponseHeader {
 
 /// One key as a member has it.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct KeyValue {
+pub(crate) struct KeyValue {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
     #[prost(int64, tag = "3")]
@@ -39,7 +39,7 @@ impl KeyValue {
 
 /// A read. With quorum, unless `serializable`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct RangeRequest {
+pub(crate) struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -92,7 +92,7 @@ fn behind(prefix: &[u8]) -> Vec<u8> {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct RangeResponse {
+pub(crate) struct RangeResponse {
     #[prost(message, repeated, tag = "2")]
     pub kvs: Vec<KeyValue>,
     #[prost(int64, tag = "4")]
@@ -100,7 +100,7 @@ pub(super) struct RangeResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct PutRequest {
+pub(crate) struct PutRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -111,26 +111,26 @@ pub(super) struct PutRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct DeleteRangeRequest {
+pub(crate) struct DeleteRangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
 }
 
 /// A condition of a transaction. Of the last three fields one is set: the one that `target` names.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Compare {
+pub(crate) struct Compare {
     #[prost(enumeration = "Is", tag = "1")]
-    result: i32,
+    pub result: i32,
     #[prost(enumeration = "Of", tag = "2")]
     target: i32,
     #[prost(bytes = "vec", tag = "3")]
-    key: Vec<u8>,
+    pub key: Vec<u8>,
     #[prost(int64, optional, tag = "5")]
-    create_revision: Option<i64>,
+    pub create_revision: Option<i64>,
     #[prost(int64, optional, tag = "6")]
-    mod_revision: Option<i64>,
+    pub mod_revision: Option<i64>,
     #[prost(bytes = "vec", optional, tag = "7")]
-    value: Option<Vec<u8>>,
+    pub value: Option<Vec<u8>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
@@ -175,11 +175,11 @@ impl Compare {
 
 /// One write of a transaction.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct RequestOp {
+pub(crate) struct RequestOp {
     #[prost(message, optional, tag = "2")]
-    put: Option<PutRequest>,
+    pub put: Option<PutRequest>,
     #[prost(message, optional, tag = "3")]
-    delete: Option<DeleteRangeRequest>,
+    pub delete: Option<DeleteRangeRequest>,
 }
 
 impl RequestOp {
@@ -195,7 +195,7 @@ impl RequestOp {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TxnRequest {
+pub(crate) struct TxnRequest {
     /// Conditions that all have to hold.
     #[prost(message, repeated, tag = "1")]
     pub when: Vec<Compare>,
@@ -205,13 +205,13 @@ pub(super) struct TxnRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TxnResponse {
+pub(crate) struct TxnResponse {
     #[prost(bool, tag = "2")]
     pub succeeded: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct CompactionRequest {
+pub(crate) struct CompactionRequest {
     #[prost(int64, tag = "1")]
     pub revision: i64,
     /// Answers once the history is off the disk.
@@ -220,26 +220,26 @@ pub(super) struct CompactionRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct LeaseGrantRequest {
+pub(crate) struct LeaseGrantRequest {
     /// In seconds.
     #[prost(int64, tag = "1")]
     pub ttl: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct LeaseGrantResponse {
+pub(crate) struct LeaseGrantResponse {
     #[prost(int64, tag = "2")]
     pub id: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct LeaseRevokeRequest {
+pub(crate) struct LeaseRevokeRequest {
     #[prost(int64, tag = "1")]
     pub id: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct LockRequest {
+pub(crate) struct LockRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub name: Vec<u8>,
     #[prost(int64, tag = "2")]
@@ -247,13 +247,13 @@ pub(super) struct LockRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct LockResponse {
+pub(crate) struct LockResponse {
     #[prost(bytes = "vec", tag = "2")]
     pub key: Vec<u8>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Member {
+pub(crate) struct Member {
     #[prost(uint64, tag = "1")]
     pub id: u64,
     #[prost(string, tag = "2")]
@@ -267,7 +267,7 @@ pub(super) struct Member {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct MemberAddRequest {
+pub(crate) struct MemberAddRequest {
     #[prost(string, repeated, tag = "1")]
     pub peer_urls: Vec<String>,
     #[prost(bool, tag = "2")]
@@ -275,28 +275,28 @@ pub(super) struct MemberAddRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct MemberRemoveRequest {
+pub(crate) struct MemberRemoveRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct MemberPromoteRequest {
+pub(crate) struct MemberPromoteRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct MoveLeaderRequest {
+pub(crate) struct MoveLeaderRequest {
     #[prost(uint64, tag = "1")]
     pub to: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct MemberListRequest {}
+pub(crate) struct MemberListRequest {}
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct MemberListResponse {
+pub(crate) struct MemberListResponse {
     #[prost(message, optional, tag = "1")]
     pub header: Option<ResponseHeader>,
     #[prost(message, repeated, tag = "2")]
@@ -304,10 +304,10 @@ pub(super) struct MemberListResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct StatusRequest {}
+pub(crate) struct StatusRequest {}
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct StatusResponse {
+pub(crate) struct StatusResponse {
     #[prost(message, optional, tag = "1")]
     pub header: Option<ResponseHeader>,
     #[prost(string, tag = "2")]
@@ -329,13 +329,13 @@ pub(super) struct StatusResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct HashKvRequest {
+pub(crate) struct HashKvRequest {
     #[prost(int64, tag = "1")]
     pub revision: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct HashKvResponse {
+pub(crate) struct HashKvResponse {
     #[prost(uint32, tag = "2")]
     pub hash: u32,
     #[prost(int64, tag = "3")]
@@ -343,7 +343,7 @@ pub(super) struct HashKvResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct AlarmRequest {
+pub(crate) struct AlarmRequest {
     #[prost(enumeration = "AlarmAction", tag = "1")]
     pub action: i32,
     #[prost(uint64, tag = "2")]
@@ -354,73 +354,35 @@ pub(super) struct AlarmRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub(super) enum AlarmAction {
+pub(crate) enum AlarmAction {
     Get = 0,
     Deactivate = 2,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub(super) enum Alarm {
+pub(crate) enum Alarm {
     None = 0,
     NoSpace = 1,
     Corrupt = 2,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct DefragmentRequest {}
+pub(crate) struct DefragmentRequest {}
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct SnapshotRequest {}
+pub(crate) struct SnapshotRequest {}
 
 /// One part of a snapshot.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct SnapshotResponse {
+pub(crate) struct SnapshotResponse {
     #[prost(bytes = "vec", tag = "3")]
     pub blob: Vec<u8>,
 }
 
 /// An answer of which only that it came is of interest.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Done {}
-
-/// A message that asks a member for something.
-pub(super) trait Question: Message + 'static {
-    /// The call that it belongs to.
-    const PATH: &'static str;
-    /// The message that answers it.
-    type Answer: Message + Default + 'static;
-}
-
-macro_rules! questions {
-    ($($question:ty => $answer:ty, $path:literal;)*) => {$(
-        impl Question for $question {
-            const PATH: &'static str = $path;
-            type Answer = $answer;
-        }
-    )*};
-}
-
-questions! {
-    RangeRequest => RangeResponse, "/etcdserverpb.KV/Range";
-    PutRequest => Done, "/etcdserverpb.KV/Put";
-    TxnRequest => TxnResponse, "/etcdserverpb.KV/Txn";
-    CompactionRequest => Done, "/etcdserverpb.KV/Compact";
-    LeaseGrantRequest => LeaseGrantResponse, "/etcdserverpb.Lease/LeaseGrant";
-    LeaseRevokeRequest => Done, "/etcdserverpb.Lease/LeaseRevoke";
-    LockRequest => LockResponse, "/v3lockpb.Lock/Lock";
-    MemberAddRequest => Done, "/etcdserverpb.Cluster/MemberAdd";
-    MemberRemoveRequest => Done, "/etcdserverpb.Cluster/MemberRemove";
-    MemberPromoteRequest => Done, "/etcdserverpb.Cluster/MemberPromote";
-    MemberListRequest => MemberListResponse, "/etcdserverpb.Cluster/MemberList";
-    StatusRequest => StatusResponse, "/etcdserverpb.Maintenance/Status";
-    AlarmRequest => Done, "/etcdserverpb.Maintenance/Alarm";
-    DefragmentRequest => Done, "/etcdserverpb.Maintenance/Defragment";
-    HashKvRequest => HashKvResponse, "/etcdserverpb.Maintenance/HashKV";
-    MoveLeaderRequest => Done, "/etcdserverpb.Maintenance/MoveLeader";
-    // Answered by a stream of such parts.
-    SnapshotRequest => SnapshotResponse, "/etcdserverpb.Maintenance/Snapshot";
-}
+pub(crate) struct Done {}
 
 #[cfg(test)]
 mod tests {

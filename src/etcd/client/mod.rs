@@ -11,13 +11,14 @@ mod kept;
 mod liveness;
 pub mod lock;
 mod memory;
-mod messages;
+pub(crate) mod messages;
+pub mod network;
 pub mod notices;
 pub mod poll;
 pub mod probe;
 pub mod record;
 mod rolled;
-mod rpc;
+pub(crate) mod rpc;
 mod scratch;
 mod signed;
 pub mod upkeep;
@@ -25,24 +26,20 @@ pub mod upkeep;
 use super::change::{Permit, Wanted};
 use super::cluster::View;
 use super::cluster::list::Listed;
-use super::service::material::Material;
-use super::{CLIENT_PORT, LocalStatus, Role, client_url};
+use super::{CLIENT_PORT, LocalStatus, Role};
 use crate::foreign;
 use crate::ident::NodeName;
 use messages::{
     Compare, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
-    Question, RequestOp, SnapshotRequest, SnapshotResponse, StatusRequest, TxnRequest,
+    RequestOp, SnapshotResponse, StatusRequest, TxnRequest,
 };
-use rpc::Connection;
-use std::error::Error;
+use network::Network;
+use rpc::{Failure, Question, Request, Response, Server};
 use std::net::{IpAddr, SocketAddr};
+use std::rc::Rc;
 use std::time::Duration;
-use tokio::net::TcpStream;
-use tokio::time::timeout;
-use tonic::{Status, Streaming};
+use tonic::Streaming;
 
-/// For a TCP connection to a member.
-const CONNECT_DEADLINE: Duration = Duration::from_millis(700);
 /// For a read. A healthy member answers in milliseconds, one without quorum not at all.
 const READ_DEADLINE: Duration = Duration::from_millis(1500);
 /// For a change: more than an election (1 s by default, twice when it splits) and a slow disk together.
@@ -92,7 +89,7 @@ pub enum ClientError {
 pub struct Endpoint {
     name: NodeName,
     address: SocketAddr,
-    connection: Connection,
+    server: Rc<dyn Server>,
 }
 
 impl std::fmt::Debug for Endpoint {
@@ -106,20 +103,14 @@ impl Endpoint {
     ///
     /// # Errors
     /// Nothing answers there.
-    pub async fn open(name: &NodeName, address: IpAddr, material: &Material) -> Result<Self, ClientError> {
-        let url = client_url(address);
+    pub async fn open(name: &NodeName, address: IpAddr, network: &dyn Network) -> Result<Self, ClientError> {
         let address = SocketAddr::new(address, CLIENT_PORT);
-        let unreachable = |why: String| ClientError::Unreachable { address, why: foreign::line(&why) };
-        // The connection itself is made at the first request, within that request's deadline. This says at once what is
-        // the matter with a dead member.
-        timeout(CONNECT_DEADLINE, TcpStream::connect(address))
-            .await
-            .map_err(|_| unreachable("no answer".into()))?
-            .map_err(|error| unreachable(error.to_string()))?;
-        let open = || Connection::to_member(url, name, material, CONNECT_DEADLINE);
-        let connection = kept::or_open(name, address, material, open);
-        let connection = connection.map_err(|error| unreachable(rpc::cause(&error)))?;
-        Ok(Self { name: name.clone(), address, connection })
+        let connected = network.connect(name, address).await;
+        connected.map_err(|why| ClientError::Unreachable { address, why: foreign::line(&why) })
+    }
+
+    pub(crate) fn new(name: &NodeName, address: SocketAddr, server: impl Server + 'static) -> Self {
+        Self { name: name.clone(), address, server: Rc::new(server) }
     }
 
     /// Returns its address.
@@ -236,8 +227,12 @@ impl Endpoint {
     /// # Errors
     /// See [`ClientError`].
     pub async fn snapshot(&self) -> Result<Snapshot, ClientError> {
-        let parts = self.in_time("snapshot", WRITE_DEADLINE, self.connection.ask_for_parts(SnapshotRequest {})).await?;
-        Ok(Snapshot { parts, address: self.address })
+        let (call, address) = ("snapshot", self.address);
+        match self.server.call(Request::Snapshot, WRITE_DEADLINE).await {
+            Ok(Response::Snapshot(parts)) => Ok(Snapshot { parts: *parts, address }),
+            Ok(_) => Err(ClientError::Incomplete { call, address }),
+            Err(failure) => Err(ClientError::of(call, address, failure)),
+        }
     }
 
     /// Makes these writes at once if all of `when` holds. Returns whether it held.
@@ -258,18 +253,9 @@ impl Endpoint {
         deadline: Duration,
         question: Q,
     ) -> Result<Q::Answer, ClientError> {
-        self.in_time(call, deadline, self.connection.ask(question)).await
-    }
-
-    async fn in_time<T>(
-        &self,
-        call: &'static str,
-        deadline: Duration,
-        answer: impl Future<Output = Result<T, Status>>,
-    ) -> Result<T, ClientError> {
-        let address = self.address;
-        let answer = timeout(deadline, answer).await.map_err(|_| ClientError::TimedOut { call, address })?;
-        answer.map_err(|status| ClientError::from_status(call, address, &status))
+        let response = self.server.call(question.request(), deadline).await;
+        let response = response.map_err(|failure| ClientError::of(call, self.address, failure))?;
+        Q::answer(response).ok_or(ClientError::Incomplete { call, address: self.address })
     }
 }
 
@@ -287,17 +273,17 @@ impl Snapshot {
     /// The stream broke off.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, ClientError> {
         let part = self.parts.message().await;
-        let part = part.map_err(|status| ClientError::from_status("snapshot", self.address, &status))?;
+        let part = part.map_err(|status| ClientError::of("snapshot", self.address, status.into()))?;
         Ok(part.map(|part| part.blob))
     }
 }
 
 impl ClientError {
-    /// Tells a connection that failed from a refusal of etcd: only the former has a cause on this side.
-    fn from_status(call: &'static str, address: SocketAddr, status: &Status) -> Self {
-        match status.source() {
-            Some(source) => Self::Unreachable { address, why: foreign::line(&rpc::cause(source)) },
-            None => Self::Refused { call, address, message: foreign::line(status.message()) },
+    fn of(call: &'static str, address: SocketAddr, failure: Failure) -> Self {
+        match failure {
+            Failure::TimedOut => Self::TimedOut { call, address },
+            Failure::Unreachable(why) => Self::Unreachable { address, why: foreign::line(&why) },
+            Failure::Refused(message) => Self::Refused { call, address, message: foreign::line(&message) },
         }
     }
 

@@ -1,10 +1,10 @@
 //! Asking the listed members how they are, each at its own endpoint, all at once. `condition` judges what they say.
 
 use super::{ClientError, Endpoint};
+use crate::etcd::client::network::Network;
 use crate::etcd::cluster::condition::{Answer, Read, judge, unhealthy};
 use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::{Condition, View};
-use crate::etcd::service::material::Material;
 use crate::etcd::{LocalStatus, Role};
 use crate::ident::NodeName;
 use futures_util::future::join_all;
@@ -23,8 +23,8 @@ pub struct Poll {
 }
 
 /// Asks every listed member at its own endpoint, all at once.
-pub async fn poll(view: &View, material: &Material) -> Poll {
-    let asked = view.members.iter().map(|listed| async move { (listed.id, ask(listed, material).await) });
+pub async fn poll(view: &View, network: &dyn Network) -> Poll {
+    let asked = view.members.iter().map(|listed| async move { (listed.id, ask(listed, network).await) });
     let mut poll = Poll::default();
     for (member, answer) in join_all(asked).await {
         let listed = view.member(member);
@@ -38,9 +38,9 @@ pub async fn poll(view: &View, material: &Material) -> Poll {
     poll
 }
 
-async fn ask(listed: &Listed, material: &Material) -> Result<Answer, String> {
+async fn ask(listed: &Listed, network: &dyn Network) -> Result<Answer, String> {
     let (name, address) = endpoint_of(listed).ok_or("it has never started")?;
-    let answer = ask_at(&name, address, material).await;
+    let answer = ask_at(&name, address, network).await;
     answer.map(|(_, answer)| answer).map_err(|error| error.to_string())
 }
 
@@ -48,9 +48,9 @@ async fn ask(listed: &Listed, material: &Material) -> Result<Answer, String> {
 pub(in crate::etcd) async fn ask_at(
     name: &NodeName,
     address: IpAddr,
-    material: &Material,
+    network: &dyn Network,
 ) -> Result<(Endpoint, Answer), ClientError> {
-    let endpoint = Endpoint::open(name, address, material).await?;
+    let endpoint = Endpoint::open(name, address, network).await?;
     let status = endpoint.status().await?;
     let reads = status.role == Role::Voter && status.leader.is_some();
     let read = if reads { endpoint.read_as(status.member).await } else { Read::NotAsked };

@@ -2,20 +2,103 @@
 //!
 //! [`tonic`] does all that gRPC asks for; the messages are in [`messages`](super::messages).
 
-use super::messages::Question;
+use super::messages::{self, SnapshotRequest, SnapshotResponse};
 use crate::etcd::service::material::Material;
 use crate::ident::NodeName;
+use async_trait::async_trait;
+use prost::Message;
 use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Status, Streaming};
 use tonic_prost::ProstCodec;
 
 /// For one answer. Below it fit the accepted manifests of five masters at 1 MiB each, the largest that quorate reads.
 const ANSWER_LIMIT_BYTES: usize = 16 << 20;
+
+/// One member of etcd: a real one behind a [`Connection`], or one of the simulator.
+#[async_trait(?Send)]
+pub(crate) trait Server {
+    /// Makes one call. After a time-out, a change may or may not have been made.
+    async fn call(&self, request: Request, deadline: Duration) -> Result<Response, Failure>;
+}
+
+/// The reason why a call has no answer.
+#[derive(Debug)]
+pub(crate) enum Failure {
+    TimedOut,
+    Unreachable(String),
+    Refused(String),
+}
+
+impl From<Status> for Failure {
+    /// Only a failed connection has a cause on this side.
+    fn from(status: Status) -> Self {
+        status.source().map_or_else(|| Self::Refused(status.message().into()), |it| Self::Unreachable(cause(it)))
+    }
+}
+
+/// A request, with the type of its answer.
+pub(super) trait Question {
+    type Answer;
+    fn request(self) -> Request;
+    fn answer(response: Response) -> Option<Self::Answer>;
+}
+
+macro_rules! calls {
+    ($($name:ident: $question:ident => $answer:ident, $path:literal;)*) => {
+        pub(crate) enum Request { $($name(messages::$question),)* Snapshot }
+        pub(crate) enum Response { $($name(messages::$answer),)* Snapshot(Box<Streaming<SnapshotResponse>>) }
+
+        $(impl Question for messages::$question {
+            type Answer = messages::$answer;
+            fn request(self) -> Request {
+                Request::$name(self)
+            }
+            fn answer(response: Response) -> Option<Self::Answer> {
+                if let Response::$name(answer) = response { Some(answer) } else { None }
+            }
+        })*
+
+        impl Connection {
+            async fn send(&self, request: Request) -> Result<Response, Status> {
+                match request {
+                    $(Request::$name(question) => self.ask($path, question).await.map(Response::$name),)*
+                    Request::Snapshot => self.snapshot().await,
+                }
+            }
+        }
+    };
+}
+
+calls! {
+    Range: RangeRequest => RangeResponse, "/etcdserverpb.KV/Range";
+    Put: PutRequest => Done, "/etcdserverpb.KV/Put";
+    Txn: TxnRequest => TxnResponse, "/etcdserverpb.KV/Txn";
+    Compaction: CompactionRequest => Done, "/etcdserverpb.KV/Compact";
+    LeaseGrant: LeaseGrantRequest => LeaseGrantResponse, "/etcdserverpb.Lease/LeaseGrant";
+    LeaseRevoke: LeaseRevokeRequest => Done, "/etcdserverpb.Lease/LeaseRevoke";
+    Lock: LockRequest => LockResponse, "/v3lockpb.Lock/Lock";
+    MemberAdd: MemberAddRequest => Done, "/etcdserverpb.Cluster/MemberAdd";
+    MemberRemove: MemberRemoveRequest => Done, "/etcdserverpb.Cluster/MemberRemove";
+    MemberPromote: MemberPromoteRequest => Done, "/etcdserverpb.Cluster/MemberPromote";
+    MemberList: MemberListRequest => MemberListResponse, "/etcdserverpb.Cluster/MemberList";
+    Status: StatusRequest => StatusResponse, "/etcdserverpb.Maintenance/Status";
+    Alarm: AlarmRequest => Done, "/etcdserverpb.Maintenance/Alarm";
+    Defragment: DefragmentRequest => Done, "/etcdserverpb.Maintenance/Defragment";
+    HashKv: HashKvRequest => HashKvResponse, "/etcdserverpb.Maintenance/HashKV";
+    MoveLeader: MoveLeaderRequest => Done, "/etcdserverpb.Maintenance/MoveLeader";
+}
+
+#[async_trait(?Send)]
+impl Server for Connection {
+    async fn call(&self, request: Request, deadline: Duration) -> Result<Response, Failure> {
+        Ok(tokio::time::timeout(deadline, self.send(request)).await.map_err(|_| Failure::TimedOut)??)
+    }
+}
 
 /// A connection, made at its first request and anew after it broke.
 #[derive(Debug, Clone)]
@@ -45,16 +128,19 @@ impl Connection {
         Ok(Self { channel: endpoint.connect().await? })
     }
 
-    /// Asks one question and returns its answer.
-    pub async fn ask<Q: Question>(&self, question: Q) -> Result<Q::Answer, Status> {
-        let (path, codec) = (PathAndQuery::from_static(Q::PATH), ProstCodec::default());
-        self.ready().await?.unary(Request::new(question), path, codec).await.map(Response::into_inner)
+    async fn ask<A: Message + Default + 'static>(
+        &self,
+        path: &'static str,
+        question: impl Message + 'static,
+    ) -> Result<A, Status> {
+        let (path, codec) = (PathAndQuery::from_static(path), ProstCodec::default());
+        Ok(self.ready().await?.unary(tonic::Request::new(question), path, codec).await?.into_inner())
     }
 
-    /// Asks one question that is answered part by part.
-    pub async fn ask_for_parts<Q: Question>(&self, question: Q) -> Result<Streaming<Q::Answer>, Status> {
-        let (path, codec) = (PathAndQuery::from_static(Q::PATH), ProstCodec::default());
-        self.ready().await?.server_streaming(Request::new(question), path, codec).await.map(Response::into_inner)
+    async fn snapshot(&self) -> Result<Response, Status> {
+        let (path, codec) = (PathAndQuery::from_static("/etcdserverpb.Maintenance/Snapshot"), ProstCodec::default());
+        let parts = self.ready().await?.server_streaming(tonic::Request::new(SnapshotRequest {}), path, codec).await?;
+        Ok(Response::Snapshot(Box::new(parts.into_inner())))
     }
 
     async fn ready(&self) -> Result<Grpc<Channel>, Status> {

@@ -25,7 +25,7 @@ impl Endpoint {
         let unreachable = |why: String| ClientError::Unreachable { address, why: foreign::line(&why) };
         let connection = Connection::to_socket(path).await.map_err(|error| unreachable(rpc::cause(&error)))?;
         let name = "restored".parse().map_err(|_| unreachable("no name".into()))?;
-        Ok(Self { name, address, connection })
+        Ok(Self::new(&name, address, connection))
     }
 
     /// Returns the same as [`Endpoint::hash_at`], and waits as long as a large restored member needs.

@@ -12,9 +12,7 @@ use crate::etcd::client::record::{ChangeRecord, Stage};
 use crate::etcd::client::{ClientError, Endpoint, poll};
 use crate::etcd::cluster::View;
 use crate::etcd::cluster::list::Listed;
-use crate::etcd::recovery::snapshot;
 use crate::etcd::task::Task;
-use crate::etcd::task::patience::pause;
 use crate::ident::NodeName;
 use crate::plan::{Blocked, Hold};
 use futures_util::future::join_all;
@@ -56,14 +54,14 @@ impl Task<'_> {
     pub async fn change_members(&self, intended: &Permit) -> Result<(), EtcdError> {
         let snapshot = OnceCell::new();
         self.until_done(intended.cluster(), async |endpoint, view| {
-            let asked = poll::poll(view, self.material).await;
+            let asked = poll::poll(view, self.network).await;
             let applied = asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect();
             let facts = Facts { desired: self.desired, view, conditions: &asked.conditions, applied: &applied };
             let permit = match change::next(intended, facts, snapshot.get().is_some()) {
                 Next::Done => return Ok(Attempt::Done),
                 Next::Await(blocked) => return Ok(blocked.into()),
                 Next::Snapshot => {
-                    let taken = snapshot::take(endpoint, &self.paths.markers(), view.cluster).await;
+                    let taken = self.node.save_snapshot(endpoint, view.cluster).await;
                     let path = taken.map_err(|error| Attempt::Wait(format!("a snapshot before it: {error}")))?;
                     (self.patience.progress)(&format!("{}: snapshot in '{}'", self.what, path.display()));
                     snapshot.get_or_init(|| path);
@@ -116,7 +114,7 @@ impl Task<'_> {
             match came_to {
                 Attempt::Done => return Ok(()),
                 Attempt::Refuse(why) => return Err(EtcdError::Refused { what: self.what.to_owned(), why }),
-                Attempt::Wait(whom) => pause(self.what, whom, &mut said, self.patience).await?,
+                Attempt::Wait(whom) => self.pause(whom, &mut said).await?,
             }
         }
     }
@@ -134,7 +132,7 @@ impl Task<'_> {
     /// Returns the endpoint of one of `masters` that reads with quorum, this one's own last.
     async fn reader(&self, masters: &BTreeMap<NodeName, IpAddr>, cluster: u64) -> Option<Endpoint> {
         let asked = masters.iter().map(|(name, address)| async move {
-            let endpoint = Endpoint::open(name, *address, self.material).await.ok()?;
+            let endpoint = Endpoint::open(name, *address, self.network).await.ok()?;
             (endpoint.view().await.ok()?.cluster == cluster).then_some((*name == self.desired.me, endpoint))
         });
         let mut found: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
@@ -146,7 +144,7 @@ impl Task<'_> {
     async fn hand_on(&self, leader: &Listed, to: u64) -> Result<(), Attempt> {
         let (name, address): (NodeName, _) =
             poll::endpoint_of(leader).ok_or_else(|| Attempt::Wait("the leader having an endpoint".into()))?;
-        Ok(Endpoint::open(&name, address, self.material).await?.move_leader(to).await?)
+        Ok(Endpoint::open(&name, address, self.network).await?.move_leader(to).await?)
     }
 
     async fn record(&self, endpoint: &Endpoint, stage: Stage) -> Result<(), ClientError> {

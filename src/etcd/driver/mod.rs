@@ -5,24 +5,23 @@
 //! its first use to the end of the run, so that slow masters hear of a commitment while etcd starts.
 
 mod membership;
+mod node;
 mod rescue;
+pub(crate) mod steps;
 
-use super::client::Endpoint;
-use super::client::record::GenesisRecord;
 use super::genesis::peer::Agent;
 use super::local::storage;
 use super::marker::{Marker, store};
 use super::recovery::restore::Restore;
 use super::service::material::Material;
 use super::task::Task;
-use super::task::patience::{PAUSE, Patience, pause};
+use super::task::patience::Patience;
 use super::{Action, Desired, EtcdError, Observed, observe};
 use crate::durable;
 use crate::file::{Owner, RenderedFile};
 use crate::paths::Paths;
 use crate::systemd::UnitState;
 use crate::untrusted::Place;
-use tokio::time::Instant;
 
 /// The account that owns the files rendered for the unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,74 +61,24 @@ impl Driver {
         desired: &Desired,
         patience: Patience<'_>,
     ) -> Result<(), EtcdError> {
-        let what = action.to_string();
+        let paths = &self.paths.clone();
+        // These need no key.
         match action {
-            Action::Unit(_) => Ok(()),
-            Action::WriteMarker { marker } => self.write_marker(marker, desired, patience).await,
-            Action::Render { file } => self.render(file),
-            Action::NoteFormers { masters } => Ok(store::note_formers(&self.paths, &desired.cluster, masters)?),
-            Action::Measure => {
-                let (paths, material) = (&self.paths, &self.material()?);
-                Task { desired, paths, material, what: &what, patience }.measure().await
-            }
-            Action::FormCluster { .. } => {
-                self.agent(desired, &what, patience).await?.converse(patience.until, patience.progress).await?;
-                Ok(())
-            }
-            Action::AwaitFormation => {
-                self.agent(desired, &what, patience).await?;
-                self.await_quorum(desired, &what, patience).await
-            }
-            Action::Members(permit) => {
-                let (paths, material) = (&self.paths, &self.material()?);
-                Task { desired, paths, material, what: &what, patience }.change_members(permit).await
-            }
-            Action::Care(step) => {
-                let (paths, material) = (&self.paths, &self.material()?);
-                Task { desired, paths, material, what: &what, patience }.attend(step).await
-            }
-            Action::Rescue { etcd, member } => {
-                let (paths, material) = (&self.paths, &self.material()?);
-                Task { desired, paths, material, what: &what, patience }.rescue(*etcd, *member).await
-            }
-            Action::ArchiveData { name } => self.archive(name),
-            Action::Recovery(step) => {
-                let (paths, material) = (&self.paths, &self.material()?);
-                let task = Task { desired, paths, material, what: &what, patience };
-                Restore { task, owner: self.owner(Owner::Etcd)? }.execute(step).await
-            }
-            Action::RecordFormed { etcd, member, round } => {
-                if let Some(round) = round {
-                    let record = GenesisRecord { etcd: format!("{etcd:x}"), round: round.clone() };
-                    self.record_genesis(&record, desired, &what, patience).await?;
-                }
-                let formed = Marker::Formed { cluster: desired.cluster.clone(), etcd: *etcd, member: *member };
-                store::write(&self.paths, &formed)?;
-                self.agent = None;
-                Ok(())
-            }
+            Action::Unit(_) => return Ok(()),
+            Action::Render { file } => return self.render(file),
+            Action::NoteFormers { masters } => return Ok(store::note_formers(paths, &desired.cluster, masters)?),
+            Action::ArchiveData { name } => return self.archive(name),
+            _ => {}
         }
-    }
-
-    /// Writes the marker. A start in genesis keeps the agent, so that a master that prepared and was away hears of the
-    /// commitment.
-    async fn write_marker(
-        &mut self,
-        marker: &Marker,
-        desired: &Desired,
-        patience: Patience<'_>,
-    ) -> Result<(), EtcdError> {
-        if matches!(marker, Marker::Executed { .. })
-            && let Err(error) =
-                self.agent(desired, "listening for stragglers", Patience { until: Instant::now(), ..patience }).await
-        {
-            // The record in etcd tells them later; the start does not depend on this.
-            (patience.progress)(&format!("{error}, ignoring"));
+        let task =
+            Task { desired, paths, node: paths, network: &self.material()?, what: &action.to_string(), patience };
+        match action {
+            Action::WriteMarker { marker: Marker::Executed { .. } | Marker::Joining { .. } } => storage::note(paths)?,
+            Action::Measure => task.measure().await?,
+            Action::Recovery(step) => Restore { task, owner: self.owner(Owner::Etcd)? }.execute(step)?,
+            _ => {}
         }
-        if matches!(marker, Marker::Executed { .. } | Marker::Joining { .. }) {
-            storage::note(&self.paths)?;
-        }
-        Ok(store::write(&self.paths, marker)?)
+        task.execute(action, self).await
     }
 
     /// Archives by one rename inside the data directory, so that it also works where that is a partition of its own.
@@ -167,62 +116,21 @@ impl Driver {
         Ok(durable::replace(&file.path, &file.content, file.mode, owner)?)
     }
 
-    /// Returns the agent for `desired`, listening.
-    async fn agent(&mut self, desired: &Desired, what: &str, patience: Patience<'_>) -> Result<&Agent, EtcdError> {
-        let agent = match self.agent.take().filter(|agent| agent.desired() == desired) {
-            Some(agent) => agent,
-            None => self.listen(desired, what, patience).await?,
-        };
-        Ok(self.agent.insert(agent))
-    }
-
-    /// Listens at this master's address, which may not be there yet on first boot: it tries until the deadline.
-    async fn listen(&self, desired: &Desired, what: &str, patience: Patience<'_>) -> Result<Agent, EtcdError> {
-        let material = self.material()?;
-        let mut said = String::new();
-        loop {
-            match Agent::listen(desired, &self.paths, &material).await {
-                Err(EtcdError::Listen { address, source }) if Instant::now() + PAUSE < patience.until => {
-                    pause(what, format!("the address {address} ({source})"), &mut said, patience).await?;
-                }
-                done => return done,
-            }
-        }
-    }
-
-    /// Records the genesis, once, by whoever is first. An election may be under way, so it tries until the deadline.
-    async fn record_genesis(
-        &self,
-        record: &GenesisRecord,
-        desired: &Desired,
-        what: &str,
-        patience: Patience<'_>,
-    ) -> Result<(), EtcdError> {
-        let material = self.material()?;
-        let mut said = String::new();
-        loop {
-            let write =
-                async { Endpoint::open(&desired.me, desired.address, &material).await?.record_genesis(record).await };
-            match write.await {
-                Ok(()) => return Ok(()),
-                Err(error) => pause(what, error.to_string(), &mut said, patience).await?,
-            }
-        }
-    }
-
-    async fn await_quorum(&self, desired: &Desired, what: &str, patience: Patience<'_>) -> Result<(), EtcdError> {
-        let material = self.material()?;
-        let mut said = String::new();
-        loop {
-            let read = async { Endpoint::open(&desired.me, desired.address, &material).await?.view().await };
-            match read.await {
-                Ok(_) => return Ok(()),
-                Err(error) => pause(what, error.to_string(), &mut said, patience).await?,
-            }
-        }
-    }
-
     fn material(&self) -> Result<Material, EtcdError> {
         observe::read_material(&self.paths).map_err(|why| EtcdError::Refused { what: "speaking to etcd".into(), why })
+    }
+}
+
+impl steps::Listener for Driver {
+    async fn listen(&mut self, desired: &Desired) -> Result<(), EtcdError> {
+        self.agent = Some(match self.agent.take().filter(|agent| agent.desired() == desired) {
+            Some(agent) => agent,
+            None => Agent::listen(desired, &self.paths, &self.material()?).await?,
+        });
+        Ok(())
+    }
+
+    fn close(&mut self) {
+        self.agent = None;
     }
 }

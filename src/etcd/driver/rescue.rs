@@ -11,7 +11,7 @@ impl Task<'_> {
     /// Does both at once: the report needs a quorum, and the snapshot cannot wait for one.
     pub(super) async fn rescue(&self, cluster: u64, member: u64) -> Result<(), EtcdError> {
         let failed = |source| EtcdError::Client { what: self.what.to_owned(), source };
-        let own = Endpoint::open(&self.desired.me, self.desired.address, self.material).await.map_err(failed)?;
+        let own = Endpoint::open(&self.desired.me, self.desired.address, self.network).await.map_err(failed)?;
         let (saved, reported) = tokio::join!(self.save(&own, cluster), own.report_vanished(member));
         saved.and(reported.map_err(failed))
     }
@@ -25,7 +25,7 @@ impl Task<'_> {
         // Older versions of etcd open the database by its name for a snapshot, which fails now.
         for (name, address) in self.desired.peers() {
             if taken.is_err()
-                && let Ok(peer) = Endpoint::open(name, *address, self.material).await
+                && let Ok(peer) = Endpoint::open(name, *address, self.network).await
                 && peer.status().await.is_ok_and(|status| status.cluster == cluster)
             {
                 taken = snapshot::take(&peer, &markers, cluster).await;

@@ -20,6 +20,7 @@
 pub mod admission;
 pub mod machine;
 pub mod peer;
+pub mod protocol;
 
 use super::DataDirectory;
 use super::marker::Held;

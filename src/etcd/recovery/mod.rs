@@ -6,6 +6,7 @@
 
 pub mod begin;
 pub mod dropped;
+pub mod loss;
 pub mod plan;
 pub mod restore;
 pub mod snapshot;

@@ -1,41 +1,25 @@
-//! Carrying out the steps of a recovery: affirming the loss, restoring the data, recording what came of it.
+//! Restoring the data in a recovery.
 //!
 //! Each step is finished by repeating it. The restored data is made beside the data directory's old place, synced, and
 //! moved in by one rename, so that what lies there is always whole.
 
-use super::begin::{is_newest, renumbered, running};
 use super::{dropped, snapshot};
-use crate::etcd::client::{Endpoint, probe};
-use crate::etcd::cluster::{PeerSeen, Recovered};
 use crate::etcd::local::highwater;
 use crate::etcd::local::storage;
-use crate::etcd::marker::round::Nonce;
-use crate::etcd::marker::{Begun, Marker, Stage, store};
+use crate::etcd::marker::Begun;
 use crate::etcd::task::Task;
-use crate::etcd::task::patience::pause;
 use crate::etcd::{EtcdError, RecoveryStep, peer_url};
 use crate::foreign;
-use crate::ident::{Digest, NodeName};
+use crate::ident::Digest;
 use crate::journal::chain;
 use crate::manifest::{DroppedBackup, EtcdPhase, Recovery};
-use crate::plan::Hold;
-use crate::quorum::quorum;
 use crate::untrusted::{Place, ReadError};
-use futures_util::future::join_all;
 use sha2::{Digest as _, Sha256};
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// The time that the loss has to be seen without a break: ten elections, each of which would bring a quorum that exists
-/// back.
-const AFFIRMED_AFTER: Duration = Duration::from_secs(10);
-/// Between two looks at all masters.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// By how much revisions jump, so that none is ever seen twice with different content. Kubernetes' guidance for
 /// restores; a cluster that writes a thousand times a second needs eleven days for as many.
 const REVISIONS: &str = "1000000000";
@@ -50,102 +34,20 @@ pub struct Restore<'a> {
 }
 
 impl Restore<'_> {
-    /// Carries out one step.
+    /// Does the part of a step that concerns files; it comes before the part in [`super::loss`].
     ///
     /// # Errors
-    /// The deadline, a refusal, or what failed.
-    pub async fn execute(&self, step: &RecoveryStep) -> Result<(), EtcdError> {
+    /// A refusal, or what failed.
+    pub fn execute(&self, step: &RecoveryStep) -> Result<(), EtcdError> {
         match step {
-            RecoveryStep::Affirm { lost, member, snapshot } => self.affirm(*lost, *member, *snapshot).await,
+            // Whatever can be known to fail is tried before the marker is written: from then on there is no way back.
+            RecoveryStep::Affirm { snapshot, .. } => {
+                self.able()?;
+                snapshot.map_or(Ok(()), |digest| self.find(digest).map(drop))
+            }
             RecoveryStep::Restore { begun } => self.restore(begun),
-            RecoveryStep::Record { etcd, member, begun } => self.record(*etcd, *member, begun).await,
+            RecoveryStep::Record { .. } => self.sweep(),
         }
-    }
-
-    /// Affirms the loss. Whatever can be known to fail is tried before the marker is written: from then on there is no
-    /// way back.
-    async fn affirm(&self, lost: u64, member: u64, snapshot: Option<Digest>) -> Result<(), EtcdError> {
-        self.able()?;
-        if let Some(digest) = snapshot {
-            self.find(digest)?;
-        }
-        let (mut since, mut said) = (Instant::now(), String::new());
-        while since.elapsed() < AFFIRMED_AFTER {
-            let ports = self.look(lost).await?;
-            let shows_it =
-                matches!(ports.get(&self.task.desired.me), Some(PeerSeen::Members { cluster, .. }) if *cluster == lost);
-            if snapshot.is_none() && !shows_it {
-                since = Instant::now();
-                pause(
-                    self.task.what,
-                    format!("etcd here as a member of cluster {lost:x}"),
-                    &mut said,
-                    self.task.patience,
-                )
-                .await?;
-                continue;
-            }
-            if Instant::now() + LOOK_AGAIN >= self.task.patience.until {
-                let whom = format!("{} s in which no member reads with quorum", AFFIRMED_AFTER.as_secs());
-                return Err(EtcdError::Waiting { what: self.task.what.to_owned(), whom });
-            }
-            sleep(LOOK_AGAIN).await;
-        }
-        if snapshot.is_none() {
-            self.compare(lost, &mut said).await?;
-        }
-        let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).map_err(|error| EtcdError::Random(error.to_string()))?;
-        let begun = Begun { lost, member, nonce: Nonce::of(bytes), snapshot, stage: Stage::Affirmed };
-        Ok(store::write(self.task.paths, &Marker::Recovering { cluster: self.task.desired.cluster.clone(), begun })?)
-    }
-
-    /// Makes sure that a renumbered site continues from its newest data.
-    async fn compare(&self, lost: u64, said: &mut String) -> Result<(), EtcdError> {
-        let desired = self.task.desired;
-        let tls = &self.task.material.client().map_err(|error| self.refused(error.to_string()))?;
-        let own_port = probe::members(tls, &desired.me, desired.address).await;
-        if !matches!(own_port, PeerSeen::Members { .. }) {
-            return Err(EtcdError::Waiting { what: self.task.what.to_owned(), whom: "etcd here answering".into() });
-        }
-        let Some(members) = renumbered(desired, &own_port) else { return Ok(()) };
-        loop {
-            let asked = desired.members.iter().map(|(name, address)| async move {
-                Some((name.clone(), probe::revision(tls, name, *address, lost).await?))
-            });
-            match is_newest(desired, members, &join_all(asked).await.into_iter().flatten().collect()) {
-                // A quorum may have returned during the wait.
-                Ok(()) => return self.look(lost).await.map(drop),
-                Err((Hold::Refused, why)) => return Err(self.refused(why)),
-                Err((Hold::Waiting, whom)) => pause(self.task.what, whom, said, self.task.patience).await?,
-            }
-            sleep(LOOK_AGAIN).await;
-        }
-    }
-
-    /// Takes one look at all masters: no member reads with quorum, no majority runs.
-    async fn look(&self, lost: u64) -> Result<BTreeMap<NodeName, PeerSeen>, EtcdError> {
-        let tls = self.task.material.client().map_err(|error| self.refused(error.to_string()))?;
-        let asked = self.task.desired.members.iter().map(|(name, address)| {
-            let tls = tls.clone();
-            async move {
-                let read = async { Endpoint::open(name, *address, self.task.material).await?.view().await };
-                let (read, port) = tokio::join!(read, probe::members(&tls, name, *address));
-                (name, read.ok(), port)
-            }
-        });
-        let mut ports = BTreeMap::new();
-        for (name, read, port) in join_all(asked).await {
-            if let Some(view) = read {
-                return Err(self.refused(format!("{name} reads etcd cluster {:x} with quorum", view.cluster)));
-            }
-            ports.insert(name.clone(), port);
-        }
-        let (up, voters) = running(self.task.desired, lost, ports.iter());
-        if up >= quorum(voters) {
-            return Err(self.refused(format!("{up} of {voters} voters of etcd cluster {lost:x} run")));
-        }
-        Ok(ports)
     }
 
     /// Checks that the tool is there and knows the options that are needed.
@@ -153,11 +55,11 @@ impl Restore<'_> {
     fn able(&self) -> Result<(), EtcdError> {
         let tool = self.task.paths.etcdutl();
         let help = Command::new(&tool).args(["snapshot", "restore", "--help"]).output();
-        let help = help.map_err(|error| self.refused(format!("'{}' cannot be run: {error}", tool.display())))?;
+        let help = help.map_err(|error| self.task.refused(format!("'{}' cannot be run: {error}", tool.display())))?;
         if String::from_utf8_lossy(&help.stdout).contains("--bump-revision") {
             return Ok(());
         }
-        Err(self.refused(format!("'{}' knows no '--bump-revision'; etcd 3.5.16 or later has it", tool.display())))
+        Err(self.task.refused(format!("'{}' knows no '--bump-revision'; etcd 3.5.16 or later has it", tool.display())))
     }
 
     /// Restores the data. Not to be interrupted: no await, so that no second tool is ever started beside a running one.
@@ -199,13 +101,17 @@ impl Restore<'_> {
         if !ran.status.success() {
             let said = String::from_utf8_lossy(&ran.stderr);
             let last = foreign::line(said.lines().last().unwrap_or("nothing"));
-            return Err(self.refused(format!("'{}' does not restore '{}': {last}", tool.display(), source.display())));
+            return Err(self.task.refused(format!(
+                "'{}' does not restore '{}': {last}",
+                tool.display(),
+                source.display()
+            )));
         }
         let restored = place.below(RESTORED)?;
         // etcd's user gets in only when all of it is given away, the directories last.
         restored.settle(self.owner)?;
         if !restored.hand_over("member", &data)? {
-            return Err(self.refused(format!("'{}' restored no data", tool.display())));
+            return Err(self.task.refused(format!("'{}' restored no data", tool.display())));
         }
         data.sync()?;
         place.remove_empty(RESTORED)?;
@@ -243,7 +149,7 @@ impl Restore<'_> {
                 return Ok(path);
             }
         }
-        Err(self.refused(format!("no file in '{}' has the SHA-256 {digest}", place.display())))
+        Err(self.task.refused(format!("no file in '{}' has the SHA-256 {digest}", place.display())))
     }
 
     /// Returns the dropped backup that the directive names; what is dropped in its place is refused with what it is.
@@ -267,7 +173,7 @@ impl Restore<'_> {
                 Err(why) => refusal = Some(format!("'{}' {why}", path.display())),
             }
         }
-        Err(self.refused(refusal.unwrap_or_else(|| {
+        Err(self.task.refused(refusal.unwrap_or_else(|| {
             format!(
                 "no '{}' is dropped here; 'quorate backup decrypt' on the workstation writes it, and it belongs beside the \
                  manifest, for example into '{}'",
@@ -275,40 +181,6 @@ impl Restore<'_> {
                 self.task.paths.var_drop().display()
             )
         })))
-    }
-
-    /// Records the recovery, in the cluster first: a run that is killed in between records the same once more.
-    async fn record(&self, etcd: u64, member: u64, begun: &Begun) -> Result<(), EtcdError> {
-        self.sweep()?;
-        let mut said = String::new();
-        loop {
-            let write = async {
-                let endpoint =
-                    Endpoint::open(&self.task.desired.me, self.task.desired.address, self.task.material).await?;
-                let before = endpoint.view().await?.recovered;
-                let mut given_up = before.map(|recovered| recovered.given_up).unwrap_or_default();
-                if !given_up.contains(&begun.lost) {
-                    given_up.push(begun.lost);
-                }
-                endpoint
-                    .record_recovery(&Recovered {
-                        nonce: begun.nonce,
-                        by: Some(self.task.desired.me.clone()),
-                        given_up,
-                    })
-                    .await
-            };
-            match write.await {
-                Ok(()) => break,
-                Err(error) => pause(self.task.what, error.to_string(), &mut said, self.task.patience).await?,
-            }
-        }
-        let formed = Marker::Formed { cluster: self.task.desired.cluster.clone(), etcd, member };
-        Ok(store::write(self.task.paths, &formed)?)
-    }
-
-    fn refused(&self, why: String) -> EtcdError {
-        EtcdError::Refused { what: self.task.what.to_owned(), why }
     }
 }
 

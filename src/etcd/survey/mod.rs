@@ -11,6 +11,7 @@ use super::local::highwater::Mark;
 use super::local::highwater::seal::Secret;
 use super::service::material::Material;
 use super::{Desired, LocalStatus, Observed};
+use crate::etcd::client::network::Network;
 use crate::ident::NodeName;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,11 +89,11 @@ async fn api_servers(endpoint: &Endpoint) -> BTreeSet<IpAddr> {
 /// Its member does not answer, or has no quorum.
 pub async fn publish(
     desired: &Desired,
-    material: &Material,
+    network: &dyn Network,
     secret: &Secret,
     text: Vec<u8>,
 ) -> Result<LocalStatus, super::client::ClientError> {
-    let endpoint = Endpoint::open(&desired.me, desired.address, material).await?;
+    let endpoint = Endpoint::open(&desired.me, desired.address, network).await?;
     let status = endpoint.status().await?;
     let mark = secret.seal(Mark::of(&status));
     tokio::try_join!(endpoint.put_mark(&desired.me, &mark), endpoint.put_notice(&desired.me, text))?;

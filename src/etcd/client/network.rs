@@ -1,0 +1,66 @@
+//! The one interface through which drivers reach other masters. A master's key material implements it with TLS, and the
+//! simulator with a model of etcd.
+
+use super::rpc::{self, Connection};
+use super::{Endpoint, kept, probe};
+use crate::etcd::cluster::PeerSeen;
+use crate::etcd::service::material::Material;
+use crate::etcd::{AGENT_PORT, client_url};
+use crate::foreign;
+use crate::ident::NodeName;
+use async_trait::async_trait;
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::{Request, Response};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// For a TCP connection to a member.
+const CONNECT_DEADLINE: Duration = Duration::from_millis(700);
+
+/// The ports of all masters, as one of them reaches them.
+#[async_trait(?Send)]
+pub trait Network: std::fmt::Debug {
+    /// Connects to etcd's client port, or says why it cannot.
+    async fn connect(&self, name: &NodeName, address: SocketAddr) -> Result<Endpoint, String>;
+    /// Reads the member list at etcd's peer port, which answers without a quorum.
+    async fn members(&self, name: &NodeName, address: IpAddr) -> PeerSeen;
+    /// Reads the revision of the member's data of `cluster` at the same port.
+    async fn revision(&self, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64>;
+    /// Sends a request to the bootstrap agent.
+    async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply;
+}
+
+/// An agent's response, or the reason why there is none.
+pub type Reply = Result<Response<Bytes>, String>;
+
+#[async_trait(?Send)]
+impl Network for Material {
+    async fn connect(&self, name: &NodeName, address: SocketAddr) -> Result<Endpoint, String> {
+        // The connection itself is made at the first request. This finds a dead member sooner.
+        let reached = timeout(CONNECT_DEADLINE, TcpStream::connect(address)).await.map_err(|_| "no answer")?;
+        reached.map_err(|error| error.to_string())?;
+        let open = || Connection::to_member(client_url(address.ip()), name, self, CONNECT_DEADLINE);
+        let connection = kept::or_open(name, address, self, open).map_err(|error| rpc::cause(&error))?;
+        Ok(Endpoint::new(name, address, connection))
+    }
+
+    async fn members(&self, name: &NodeName, address: IpAddr) -> PeerSeen {
+        match self.client() {
+            Ok(tls) => probe::members(&tls, name, address).await,
+            Err(error) => PeerSeen::Silent { why: error.to_string() },
+        }
+    }
+
+    async fn revision(&self, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64> {
+        probe::revision(&self.client().ok()?, name, address, cluster).await
+    }
+
+    async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply {
+        let tls = self.client().map_err(|error| error.to_string())?;
+        let reply = probe::exchange_from(from, &tls, name, SocketAddr::new(to, AGENT_PORT), request.map(Full::new));
+        reply.await.map_err(|error| foreign::line(&error.to_string()))
+    }
+}

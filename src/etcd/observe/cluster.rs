@@ -1,0 +1,130 @@
+//! The part of an observation that asks etcd. Production and the simulator both run it.
+//!
+//! A converged member costs one connection to itself. Only when it does not read with quorum are the other masters
+//! asked, all at once, each with a deadline of about a second, so that dead peers do not add up.
+
+use crate::etcd::care::{daily, defragment};
+use crate::etcd::client::network::Network;
+use crate::etcd::client::{ClientError, Endpoint, poll};
+use crate::etcd::cluster::compare::Comparison;
+use crate::etcd::cluster::fit::{Fit, fit};
+use crate::etcd::cluster::list::Listed;
+use crate::etcd::cluster::{PeerSeen, View};
+use crate::etcd::plan::needs;
+use crate::etcd::task::node::Node;
+use crate::etcd::{Desired, Local, Observed, RecoverySeen, Role};
+use crate::ident::NodeName;
+use futures_util::future::join_all;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+/// Adds to `seen` what the plan needs of the cluster. `noted` is the last daily comparison of the members' data.
+pub(crate) async fn look(
+    desired: &Desired,
+    seen: &mut Observed,
+    node: &dyn Node,
+    network: &dyn Network,
+    noted: Option<&Comparison>,
+) {
+    let denial = Denial::default();
+    (seen.local, seen.view) = local(desired, network, &denial).await;
+    if needs::others(desired, seen) {
+        (seen.peers, seen.view) = others(desired, network, &denial).await;
+    }
+    seen.denied = denial.0.into_inner().filter(|_| seen.view.is_none());
+    if needs::given_up(desired, &seen.held) {
+        let own_port = network.members(&desired.me, desired.address).await;
+        seen.recovery = Some(RecoverySeen { now: node.now(), own_port });
+    }
+    if let Some(view) = seen.view.as_ref().filter(|_| needs::hashes(desired, seen, noted)) {
+        seen.hashes = Some(daily::again(&seen.places, view, network).await);
+    }
+    if let Some(view) = seen.view.as_ref().filter(|view| needs::members(desired, seen, view)) {
+        let asked = poll::poll(view, network).await;
+        seen.conditions = asked.conditions;
+        seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
+        seen.serving = asked.serving;
+        let fragmented = asked.answers.iter().filter(|(_, it)| defragment::is_worth(it, desired.settings.defragment));
+        seen.fragmented = fragmented.map(|(member, _)| *member).collect();
+        seen.watched.applied = asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect();
+        seen.watched.answering = answering(desired, view, network).await;
+    }
+}
+
+/// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.
+async fn answering(desired: &Desired, view: &View, network: &dyn Network) -> BTreeSet<NodeName> {
+    let learners = view.members.iter().filter(|listed| listed.role == Role::Learner);
+    let owners = learners.filter_map(|listed| match fit(desired, listed) {
+        Fit::Master(name) if name != desired.me => desired.members.get(&name).map(|address| (name, *address)),
+        _ => None,
+    });
+    let asked = owners.map(|(name, address)| async move {
+        let silent = matches!(network.members(&name, address).await, PeerSeen::Silent { .. });
+        (!silent).then_some(name)
+    });
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// The first refusal by etcd's authentication during one look.
+#[derive(Default)]
+struct Denial(OnceLock<String>);
+
+impl Denial {
+    fn note<T>(&self, answer: Result<T, ClientError>) -> Result<T, ClientError> {
+        if let Some(error) = answer.as_ref().err().filter(|error| error.is_denial()) {
+            self.0.get_or_init(|| error.to_string());
+        }
+        answer
+    }
+}
+
+async fn local(desired: &Desired, network: &dyn Network, denial: &Denial) -> (Local, Option<View>) {
+    let endpoint = match Endpoint::open(&desired.me, desired.address, network).await {
+        Ok(endpoint) => endpoint,
+        Err(error) => return (Local::Silent { why: error.to_string() }, None),
+    };
+    let status = match denial.note(endpoint.status().await) {
+        Ok(status) => status,
+        Err(error) => return (Local::Silent { why: error.to_string() }, None),
+    };
+    // A learner serves no linearizable read; the voters answer instead.
+    let view = if status.role == Role::Voter { denial.note(endpoint.view().await).ok() } else { None };
+    (Local::Answers(status), view)
+}
+
+async fn others(
+    desired: &Desired,
+    network: &dyn Network,
+    denial: &Denial,
+) -> (BTreeMap<NodeName, PeerSeen>, Option<View>) {
+    let asked = desired.peers().map(|(name, address)| async {
+        let port = network.members(name, *address).await;
+        // Only a cluster that has run can read with quorum; one that is forming would cost the whole deadline.
+        let view = match &port {
+            PeerSeen::Members { members, .. } if members.iter().any(Listed::has_run) => {
+                denial.note(async { Endpoint::open(name, *address, network).await?.view().await }.await).ok()
+            }
+            _ => None,
+        };
+        (name.clone(), port, view)
+    });
+    let mut peers = BTreeMap::new();
+    let mut found: Option<View> = None;
+    for (name, port, view) in join_all(asked).await {
+        peers.insert(name, port);
+        found = found.or(view);
+    }
+    if found.is_none() {
+        found = former(desired, network).await;
+    }
+    (peers, found)
+}
+
+/// Asks the masters of earlier generations: they serve as members until others vote in their place.
+async fn former(desired: &Desired, network: &dyn Network) -> Option<View> {
+    let asked = desired
+        .former
+        .iter()
+        .map(|(name, address)| async { Endpoint::open(name, *address, network).await?.view().await });
+    join_all(asked).await.into_iter().flatten().find(|view| desired.may_be(view.cluster))
+}

@@ -1,0 +1,104 @@
+//! The steps of a recovery that talk to other masters: affirming the loss, and recording the new cluster.
+
+use super::begin::{is_newest, renumbered, running};
+use crate::etcd::EtcdError;
+use crate::etcd::client::Endpoint;
+use crate::etcd::cluster::{PeerSeen, Recovered};
+use crate::etcd::marker::{Begun, Marker, Stage};
+use crate::etcd::task::Task;
+use crate::ident::{Digest, NodeName};
+use crate::plan::Hold;
+use crate::quorum::quorum;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The time that the loss has to be seen without a break: ten elections, each of which would bring a quorum that exists
+/// back.
+const AFFIRMED_AFTER: Duration = Duration::from_secs(10);
+/// Between two looks at all masters.
+const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+impl Task<'_> {
+    /// Affirms the loss and writes the marker, after which there is no way back.
+    pub(crate) async fn affirm(&self, lost: u64, member: u64, snapshot: Option<Digest>) -> Result<(), EtcdError> {
+        let (mut since, mut said) = (Instant::now(), String::new());
+        while since.elapsed() < AFFIRMED_AFTER {
+            let ports = self.look(lost).await?;
+            let shows_it =
+                matches!(ports.get(&self.desired.me), Some(PeerSeen::Members { cluster, .. }) if *cluster == lost);
+            if snapshot.is_none() && !shows_it {
+                since = Instant::now();
+                self.pause(format!("etcd here as a member of cluster {lost:x}"), &mut said).await?;
+                continue;
+            }
+            if Instant::now() + LOOK_AGAIN >= self.patience.until {
+                let whom = format!("{} s in which no member reads with quorum", AFFIRMED_AFTER.as_secs());
+                return Err(EtcdError::Waiting { what: self.what.to_owned(), whom });
+            }
+            sleep(LOOK_AGAIN).await;
+        }
+        if snapshot.is_none() {
+            self.compare(lost, &mut said).await?;
+        }
+        let begun = Begun { lost, member, nonce: self.node.nonce()?, snapshot, stage: Stage::Affirmed };
+        self.node.write_marker(&Marker::Recovering { cluster: self.desired.cluster.clone(), begun })
+    }
+
+    /// Makes sure that a renumbered site continues from its newest data.
+    async fn compare(&self, lost: u64, said: &mut String) -> Result<(), EtcdError> {
+        let desired = self.desired;
+        let own_port = self.network.members(&desired.me, desired.address).await;
+        if !matches!(own_port, PeerSeen::Members { .. }) {
+            return Err(EtcdError::Waiting { what: self.what.to_owned(), whom: "etcd here answering".into() });
+        }
+        let Some(members) = renumbered(desired, &own_port) else { return Ok(()) };
+        loop {
+            let asked = desired.members.iter().map(|(name, address)| async move {
+                Some((name.clone(), self.network.revision(name, *address, lost).await?))
+            });
+            match is_newest(desired, members, &join_all(asked).await.into_iter().flatten().collect()) {
+                // A quorum may have returned during the wait.
+                Ok(()) => return self.look(lost).await.map(drop),
+                Err((Hold::Refused, why)) => return Err(self.refused(why)),
+                Err((Hold::Waiting, whom)) => self.pause(whom, said).await?,
+            }
+            sleep(LOOK_AGAIN).await;
+        }
+    }
+
+    /// Takes one look at all masters: no member reads with quorum, no majority runs.
+    async fn look(&self, lost: u64) -> Result<BTreeMap<NodeName, PeerSeen>, EtcdError> {
+        let asked = self.desired.members.iter().map(|(name, address)| async move {
+            let read = async { Endpoint::open(name, *address, self.network).await?.view().await };
+            let (read, port) = tokio::join!(read, self.network.members(name, *address));
+            (name, read.ok(), port)
+        });
+        let mut ports = BTreeMap::new();
+        for (name, read, port) in join_all(asked).await {
+            if let Some(view) = read {
+                return Err(self.refused(format!("{name} reads etcd cluster {:x} with quorum", view.cluster)));
+            }
+            ports.insert(name.clone(), port);
+        }
+        let (up, voters) = running(self.desired, lost, ports.iter());
+        if up >= quorum(voters) {
+            return Err(self.refused(format!("{up} of {voters} voters of etcd cluster {lost:x} run")));
+        }
+        Ok(ports)
+    }
+
+    /// Records the recovery, in the cluster first: a run that is killed in between records the same once more.
+    pub(crate) async fn record_recovery(&self, etcd: u64, member: u64, begun: &Begun) -> Result<(), EtcdError> {
+        let record = async |own: &Endpoint| {
+            let mut given_up = own.view().await?.recovered.map(|recovered| recovered.given_up).unwrap_or_default();
+            if !given_up.contains(&begun.lost) {
+                given_up.push(begun.lost);
+            }
+            own.record_recovery(&Recovered { nonce: begun.nonce, by: Some(self.desired.me.clone()), given_up }).await
+        };
+        self.retry(record).await?;
+        self.node.write_marker(&Marker::Formed { cluster: self.desired.cluster.clone(), etcd, member })
+    }
+}

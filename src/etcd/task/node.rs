@@ -1,0 +1,30 @@
+//! The part of this host that drivers use between two calls to etcd: marker, clock and random numbers.
+
+use crate::etcd::client::Endpoint;
+use crate::etcd::marker::formers::Formers;
+use crate::etcd::marker::round::Nonce;
+use crate::etcd::marker::{Held, Marker};
+use crate::etcd::{DataDirectory, EtcdError};
+use crate::ident::ClusterId;
+use async_trait::async_trait;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// This host: the files below its `Paths`, or a machine of the simulator.
+#[async_trait(?Send)]
+pub trait Node: std::fmt::Debug {
+    /// Reads the wall clock.
+    fn now(&self) -> jiff::Timestamp;
+    /// Draws a nonce.
+    fn nonce(&self) -> Result<Nonce, EtcdError>;
+    /// Reads the membership marker.
+    fn marker(&self) -> Held;
+    /// Makes `marker` durable.
+    fn write_marker(&self, marker: &Marker) -> Result<(), EtcdError>;
+    /// Returns the state of the data directory, and the masters that may form `cluster`.
+    fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, Formers);
+    /// Saves a snapshot from `endpoint`, and returns its path.
+    async fn save_snapshot(&self, endpoint: &Endpoint, cluster: u64) -> Result<PathBuf, EtcdError>;
+    /// Waits at least `pause` before another attempt.
+    async fn idle(&self, pause: Duration);
+}
