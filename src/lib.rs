@@ -41,6 +41,8 @@ pub mod https;
 #[cfg(target_os = "linux")]
 pub mod image;
 pub mod limited;
+#[cfg(target_os = "linux")]
+pub mod lock;
 pub mod manifest;
 #[cfg(target_os = "linux")]
 pub mod network;

@@ -27,14 +27,14 @@ const LAYERS: &[(Floor, &str)] = &[
     (Floor::Decisions, "*::plan *::machine *::change *::proof *::policy *::answer *::render *::redact *::admission"),
     (Floor::Decisions, "manifest::* quorum::* status::* turn::* virtual_router::* yaml::* etcd::cluster::*"),
     // Decisions that only drivers import, and that have none of those names.
-    (Floor::Decisions, "reconcile reconcile::host reconcile::away *::decided *::story *::trial reconcile::firewall"),
+    (Floor::Decisions, "reconcile reconcile::host *::facts *::decided *::story *::trial reconcile::firewall"),
     (Floor::Decisions, "backup::keep backup::turn *::sums *::messages *::error *::wal *::dropped *::cmdline *::choice"),
     (Floor::Decisions, "image::* pki::grant pki::issue pki::locked pki::site_ca remote *::progress report"),
     (Floor::Decisions, "vrrp vrrp::announce vrrp::client_list vrrp::departure vrrp::tickle"),
     (Floor::Drivers, "*::kernel *::bus *::driver durable::* untrusted::change manifest::source::* etcd::client"),
     (Floor::Drivers, "image::install::* reconcile::protection reconcile::cautions reconcile::storage"),
     (Floor::Shells, "reconcile::* reconcile::machine manifest::intake::* manifest::source::collect vrrp::driver::*"),
-    (Floor::Shells, "backup::take delivery::fetch delivery::install"),
+    (Floor::Shells, "turn::downtime::* backup::take delivery::fetch delivery::install"),
     (Floor::Faces, "cli::* main vrrp::main vrrp::arguments"),
 ];
 
@@ -48,6 +48,7 @@ const SERVICES: &[&str] = &[
     "https::trust",
     "journal",
     "limited",
+    "lock",
     "notify",
     "out",
     "tls",
@@ -61,7 +62,7 @@ const NEIGHBOURS: &[(&str, &[&str])] = &[
     ("yaml", &[]),
     ("trust", &["yaml"]),
     ("manifest", &["quorum", "trust", "turn", "yaml"]),
-    ("turn", &["quorum"]),
+    ("turn", &["delivery", "etcd", "host", "manifest", "quorum", "status", "systemd", "trust"]),
     ("pki", &["delivery", "manifest", "systemd", "trust"]),
     ("image", &["etcd", "trust"]),
     ("network", &["manifest"]),

@@ -6,12 +6,10 @@ mod rollback;
 use super::Exit;
 use super::narrate::Narrator;
 use crate::delivery::{fetch, install};
-use crate::manifest::intake::{Mode, intake_from};
-use crate::manifest::source::Where;
+use crate::manifest::intake::in_force;
 use crate::message::Message;
 use crate::paths::Paths;
 use crate::status::human::Tone;
-use crate::trust;
 use crate::turn::roll::delivery::{Delivery, Stage};
 use anyhow::{Context, Result};
 use quorate_base::sayln;
@@ -64,9 +62,8 @@ pub fn run(args: &ImageArgs) -> Result<Exit> {
         Act::Install => None,
     };
     let paths = Paths::below(&args.root);
-    // What is in force, and no drop: what a run of reconcile has not accepted yet is not acted on here.
-    let intake = intake_from(Where::Nowhere, &paths, trust::host::clock(&paths), Mode::DryRun).context(Exit::Failed)?;
-    let Some(image) = intake.in_force.as_ref().and_then(|in_force| in_force.manifest.get().image.as_ref()) else {
+    let in_force = in_force(&paths).context(Exit::Failed)?;
+    let Some(image) = in_force.as_ref().and_then(|in_force| in_force.manifest.get().image.as_ref()) else {
         sayln!("no manifest with 'image' is in force");
         return Ok(Exit::Fine);
     };

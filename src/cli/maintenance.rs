@@ -3,10 +3,11 @@
 use super::turn::{classed, exit_of, in_words};
 use super::{Exit, duration};
 use crate::paths::Paths;
-use crate::reconcile::absence::{Absence, Asked};
-use crate::reconcile::maintenance::end_maintenance;
+use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::turn::Purpose;
+use crate::turn::downtime::Asked;
+use crate::turn::downtime::host::end_maintenance;
 use anyhow::{Context, Result};
 use quorate_base::{sayln, warnln};
 use std::path::PathBuf;
@@ -57,7 +58,7 @@ pub fn run(args: &MaintenanceArgs) -> Result<Exit> {
 }
 
 async fn begin(paths: &Paths, wait: Duration, reason: &str) -> Result<Exit> {
-    let absence = Absence::open(paths).await.map_err(classed)?;
+    let absence = observe::absence(paths).await.map_err(classed)?;
     let mut tell = |what: &str| sayln!("{what}");
     match absence.ask(Purpose::Maintenance, reason, wait, &mut tell).await.map_err(classed)? {
         Asked::Ruled(ruling) => {
@@ -65,7 +66,7 @@ async fn begin(paths: &Paths, wait: Duration, reason: &str) -> Result<Exit> {
             Ok(exit_of(&ruling))
         }
         Asked::Taken(turn, lock) => {
-            absence.note_maintenance(&turn).map_err(classed)?;
+            absence.begin_maintenance(&turn).map_err(classed)?;
             match absence.hand_on().await {
                 Ok(Some(to)) => sayln!("{to} leads etcd now"),
                 Ok(None) => {}

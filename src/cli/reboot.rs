@@ -2,12 +2,11 @@
 
 use super::turn::{classed, exit_of, in_words};
 use super::{Exit, duration};
-use crate::journal::chain;
 use crate::paths::Paths;
-use crate::reconcile::absence::{Absence, Asked};
-use crate::reconcile::shutdown::{let_pass, reboot};
+use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::turn::Purpose;
+use crate::turn::downtime::Asked;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 use std::path::{Path, PathBuf};
@@ -52,7 +51,7 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
         if args.force {
             return force(args).await;
         }
-        let absence = Absence::open(&Paths::below(&args.root)).await.map_err(classed)?;
+        let absence = observe::absence(&Paths::below(&args.root)).await.map_err(classed)?;
         is_running(args)?;
         // Before the turn is taken: a host that cannot be rebooted does not keep the others.
         let bus = Bus::connect().await.context("cannot have this host rebooted").context(Exit::Failed)?;
@@ -64,16 +63,8 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
             }
             Asked::Taken(turn, _lock) => {
                 sayln!("{turn}; rebooting");
-                // What stood was judged before the turn was taken. What still stands then refuses it below, by its
-                // reason.
-                if let Err(error) = let_pass(&bus).await {
-                    warnln!("quorate: cannot ask what holds a shutdown back: {}", chain(&error));
-                }
-                let Err(error) = reboot(&bus).await else { return Ok(Exit::Fine) };
-                if let Err(error) = absence.call_off().await {
-                    warnln!("quorate: the turn is given back by the next runs: {error}");
-                }
-                Err(error).context("cannot have this host rebooted").context(Exit::Failed)
+                let rebooted = absence.reboot(&bus, |fault| warnln!("quorate: {fault}")).await;
+                rebooted.map(|()| Exit::Fine).context("cannot have this host rebooted").context(Exit::Failed)
             }
         }
     })

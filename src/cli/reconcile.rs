@@ -3,12 +3,12 @@
 use super::confirm::{self, Confirmation};
 use super::narrate::Narrator;
 use super::{Exit, at_boot};
+use crate::lock::LockError;
 use crate::manifest::intake::{Class, Intake, Refused};
 use crate::message::Message;
 use crate::out;
 use crate::paths::Paths;
 use crate::reconcile::attempt::{Ended, News, Try};
-use crate::reconcile::lock::LockError;
 use crate::reconcile::run::{self, Finished, Options, RunError, Told};
 use crate::reconcile::trial::Asked;
 use crate::status::human::Tone;

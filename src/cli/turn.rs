@@ -6,13 +6,14 @@ mod unit;
 use super::{Exit, status};
 use crate::ident::NodeName;
 use crate::journal::chain;
+use crate::lock::LockError;
 use crate::out;
 use crate::paths::Paths;
 use crate::quorum::membership::Safety;
-use crate::reconcile::absence::{Absence, AbsenceError, TurnAccount};
-use crate::reconcile::lock::LockError;
+use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::turn::Held;
+use crate::turn::downtime::{AbsenceError, TurnAccount};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::sayln;
 use std::path::PathBuf;
@@ -120,7 +121,7 @@ pub(super) async fn as_json(paths: &Paths) -> Result<serde_json::Value> {
 }
 
 async fn account(paths: &Paths) -> Result<TurnAccount> {
-    let absence = Absence::open(paths).await.map_err(classed)?;
+    let absence = observe::absence(paths).await.map_err(classed)?;
     let status = status::read(&paths.status()).ok();
     absence.account(status.as_ref(), is_stopping().await).await.map_err(classed)
 }
@@ -160,7 +161,7 @@ fn tell(account: &TurnAccount) {
 }
 
 async fn release(paths: &Paths, name: &NodeName) -> Result<Exit> {
-    let absence = Absence::open(paths).await.map_err(classed)?;
+    let absence = observe::absence(paths).await.map_err(classed)?;
     let turn = absence.release(name, is_stopping().await).await.map_err(classed)?;
     sayln!("the turn is taken away from {} ({}); the others may ask for it", turn.holder, turn.purpose);
     Ok(Exit::Fine)

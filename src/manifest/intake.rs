@@ -135,7 +135,15 @@ pub fn intake(paths: &Paths, clock: Clock, mode: Mode) -> Result<Intake, IntakeE
     intake_from(Where::Host, paths, clock, mode)
 }
 
-/// Returns the same for what lies in one place.
+/// Returns the manifest in force. A drop counts only once a run of reconcile has accepted it.
+///
+/// # Errors
+/// As [`intake`].
+pub fn in_force(paths: &Paths) -> Result<Option<InForce>, IntakeError> {
+    Ok(intake_from(Where::Nowhere, paths, host::clock(paths), Mode::DryRun)?.in_force)
+}
+
+/// Does what [`intake`] does for the files in one place.
 ///
 /// # Errors
 /// As [`intake`].

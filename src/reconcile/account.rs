@@ -1,7 +1,7 @@
 //! Keeps the status document and the metrics file up to date while a run goes on. Their only writer.
 
 use super::apply::{Ending, Event, Failure};
-use super::{Desired, Observed, roll};
+use super::{Desired, Observed};
 use crate::backup::take;
 use crate::durable::{self, DurableError};
 use crate::foreign;
@@ -11,6 +11,7 @@ use crate::plan::Blocked;
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::{Activity, FailedStep, Phase, RefusedDrop, Status, metrics};
 use crate::systemd::UnitState;
+use crate::turn::downtime::roll;
 use jiff::Timestamp;
 
 /// Readable by all users: it names hosts and reasons, and no secret.

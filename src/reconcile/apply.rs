@@ -4,8 +4,9 @@
 //! because the next plan no longer asks for it.
 
 use super::host::{Fault, Host, StepError};
-use super::{Action, Desired, Observed, away, plan};
+use super::{Action, Desired, Observed, plan};
 use crate::plan::{Blocked, Hold, Part, Plan, Step};
+use crate::turn::downtime::facts;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -110,7 +111,7 @@ pub async fn converge<H: Host>(
         // Maintenance lasts for hours, and a run that waits holds the lock and the boot.
         if now >= deadline
             || plan::is_in_maintenance(&observed)
-            || away::waits_for_who_waits(&desired.me().name, turn, &blocked)
+            || facts::waits_for_who_waits(&desired.me().name, turn, &blocked)
         {
             return Ending::Waiting(blocked);
         }

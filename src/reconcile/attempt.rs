@@ -13,6 +13,7 @@ use crate::durable::DurableError;
 use crate::ident::{Generation, NodeName};
 use crate::journal::chain;
 use crate::manifest::identity;
+use crate::manifest::intake::in_force;
 use crate::manifest::intake::{Change, Mode, Refused, intake_from};
 use crate::manifest::source::Where;
 use crate::paths::Paths;
@@ -96,7 +97,7 @@ pub(super) async fn attempt(
     let clock = || trust::host::clock(paths);
     let not_begun = |why: String| Ok(Ended::NotBegun { why });
     let file = asked_for.manifest.clone();
-    let Some(in_force) = intake_from(Where::Nowhere, paths, clock(), Mode::DryRun)?.in_force else {
+    let Some(in_force) = in_force(paths)? else {
         return not_begun(
             "no manifest is in force that a failure could go back to; a first manifest is dropped".into(),
         );

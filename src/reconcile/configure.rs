@@ -1,15 +1,14 @@
 //! Applies `spec.host`: the work of quorate-host.service, which has the rights that a run of reconcile lacks.
 
-use super::absence::Absence;
-use super::{lock, observe};
+use super::observe;
 use crate::etcd::marker::{self, Held, Marker};
 use crate::host::change::{self, Method, Path, Peers};
 use crate::host::{Record, Report, State, probe, render, store, system};
 use crate::journal::chain;
+use crate::lock;
 use crate::manifest::host::Network;
 use crate::manifest::identity;
-use crate::manifest::intake::{Mode, intake_from};
-use crate::manifest::source::Where;
+use crate::manifest::intake::{Mode, in_force, intake};
 use crate::manifest::{Manifest, Master};
 use crate::network::{self, Link};
 use crate::paths::Paths;
@@ -18,6 +17,8 @@ use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
 use crate::trust;
 use crate::turn::Purpose;
+use crate::turn::downtime::Absence;
+use crate::turn::downtime::host::maintenance;
 use std::io;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -41,11 +42,11 @@ pub async fn run(paths: &Paths, tell: &mut dyn FnMut(&Report)) -> io::Result<()>
     loop {
         // Before the manifest, which may be unreadable. This also ends a trial that was killed.
         let record = restore(paths).await;
-        let read = |place| intake_from(place, paths, trust::host::clock(paths), Mode::DryRun).map_err(io::Error::other);
-        let stored = read(Where::Nowhere)?.in_force;
+        let stored = in_force(paths).map_err(io::Error::other)?;
+        let seed = || intake(paths, trust::host::clock(paths), Mode::DryRun).map_err(io::Error::other);
         let accepted = stored.is_some();
         // A reinstalled host needs the seed's network to ask its peers for a newer manifest before it accepts any.
-        let Some(found) = (if accepted { stored } else { read(Where::Host)?.in_force }) else {
+        let Some(found) = (if accepted { stored } else { seed()?.in_force }) else {
             return record.map(drop);
         };
         let manifest = found.manifest.get();
@@ -219,7 +220,7 @@ impl Job<'_> {
 
 /// Takes the reboot lock and hands etcd's leadership on, or says why not.
 async fn take_turn(paths: &Paths) -> Result<Absence, String> {
-    let absence = Absence::open(paths).await.map_err(|error| error.to_string())?;
+    let absence = observe::absence(paths).await.map_err(|error| error.to_string())?;
     let mut ruling = change::may_try(&absence.facts().await);
     if ruling == Safety::Safe {
         // Before the judgement under the lock, which then sees the peers follow a leader that stays.
@@ -247,7 +248,7 @@ async fn resume(paths: &Paths, turn: Option<Absence>) -> io::Result<()> {
         sleep(PAUSE).await;
         // A reboot or maintenance that began on this host meanwhile relies on the same lock.
         let Ok(_no_verb_runs) = lock::take(&paths.lock(), PAUSE, |_| {}).await else { continue };
-        let in_use = bus.is_stopping().await.unwrap_or(true) || observe::maintenance(paths).is_some();
+        let in_use = bus.is_stopping().await.unwrap_or(true) || maintenance(paths).is_some();
         if in_use || absence.call_off().await.is_ok() {
             break;
         }

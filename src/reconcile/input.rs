@@ -23,7 +23,7 @@ impl Drops {
     /// Remembers what lies there now.
     pub fn seen(paths: &Paths) -> Self {
         let directories: Vec<PathBuf> = paths.drops().into_iter().chain([paths.collected()]).collect();
-        let files = [paths.maintenance(), super::lock::request(paths)];
+        let files = [paths.maintenance(), crate::lock::request(paths)];
         let seen = look(&directories, &files);
         Self { directories, files, seen }
     }

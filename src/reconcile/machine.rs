@@ -1,11 +1,9 @@
 //! The real host behind [`Host`]: kernel, systemd, files, etcd. Gathers and delegates; decides nothing.
 
-use super::absence::{self, AbsenceError, TurnAtEnd};
 use super::host::{Fault, Host, StepError};
 use super::input::Drops;
-use super::shutdown::{self, HoldBackError};
 use super::storage::Looks;
-use super::{Action, Desired, Observed, cautions, consult, observe, roll};
+use super::{Action, Desired, Observed, cautions, consult, observe};
 use crate::delivery::here;
 use crate::etcd::EtcdError;
 use crate::etcd::driver::{Account, Driver};
@@ -19,6 +17,10 @@ use crate::status::Status;
 use crate::status::notice::Notice;
 use crate::systemd::bus::{Bus, BusError};
 use crate::systemd::{Unit, UnitAction, UnitState, Verb};
+use crate::turn::downtime::host::maintenance;
+use crate::turn::downtime::roll;
+use crate::turn::downtime::shutdown::{self, HoldBackError};
+use crate::turn::downtime::{self, Absence, AbsenceError, TurnAtEnd};
 use crate::{etcd, network, pki, virtual_router};
 use std::cell::RefCell;
 use std::path::Path;
@@ -92,7 +94,10 @@ impl Machine {
     /// # Errors
     /// etcd does not answer; nothing depends on it.
     pub async fn end_turn(&self, desired: &Desired, status: &Status) -> Result<Option<TurnAtEnd>, AbsenceError> {
-        absence::at_the_end(desired, status, self.is_stopping().await).await
+        if !downtime::is_under_way(&desired.me().name, status, &self.paths) {
+            return Ok(None);
+        }
+        Absence::of(desired.etcd(), &self.paths)?.after_run(status, self.is_stopping().await).await
     }
 
     /// Goes on with the roll of an image, as far as this host is concerned. What came of it, when that is new.
@@ -101,9 +106,10 @@ impl Machine {
     /// etcd does not answer; nothing depends on it.
     pub async fn roll(&self, desired: &Desired, status: &Status) -> Result<Option<String>, AbsenceError> {
         let runs_here = self.paths.os_release() == Path::new("/etc/os-release");
+        let is_asked = desired.manifest().image.is_some() && !desired.is_leaving();
         match &self.bus {
-            Ok(bus) if runs_here && !desired.is_leaving() && !bus.is_stopping().await.unwrap_or(true) => {
-                roll::go_on(desired, status, bus).await
+            Ok(bus) if runs_here && is_asked && !bus.is_stopping().await.unwrap_or(true) => {
+                roll::go_on(&Absence::of(desired.etcd(), &self.paths)?, desired.manifest(), status, bus).await
             }
             Ok(_) | Err(_) => Ok(None),
         }
@@ -115,7 +121,9 @@ impl Machine {
     /// Why it stays as it is; nothing depends on it.
     pub async fn hold_back(&self, desired: Option<&Desired>) -> Result<(), HoldBackError> {
         match &self.bus {
-            Ok(bus) if !bus.is_stopping().await.unwrap_or(true) => shutdown::keep_in_step(desired, bus).await,
+            Ok(bus) if !bus.is_stopping().await.unwrap_or(true) => {
+                shutdown::keep_in_step(desired.map(Desired::etcd), &self.paths, bus).await
+            }
             Ok(_) | Err(_) => Ok(()),
         }
     }
@@ -248,7 +256,7 @@ impl Host for Machine {
             sources: observe::sources(desired),
             cluster,
             storage: self.storage.look(&self.paths),
-            maintenance: observe::maintenance(&self.paths),
+            maintenance: maintenance(&self.paths),
             etcd,
         }
     }

@@ -3,30 +3,23 @@
 //! The folder joins the subjects (pki, network, vrrp, etcd) without knowing what any of them decides. It owns the
 //! order, the lock, the deadline and the status document. It never carries out anything that is not in a plan.
 
-pub mod absence;
 pub mod account;
 pub mod apply;
 pub mod attempt;
-pub mod away;
 mod cautions;
 pub mod configure;
 mod consult;
 pub mod decided;
 pub mod firewall;
-pub mod fleetlock;
 pub mod host;
 pub mod input;
-pub mod lock;
 pub mod machine;
-pub mod maintenance;
 mod moves;
 pub mod observe;
 pub mod plan;
 pub mod protection;
 pub mod recording;
-pub mod roll;
 pub mod run;
-pub mod shutdown;
 #[cfg(test)]
 pub(crate) mod sim;
 pub mod storage;

@@ -16,7 +16,7 @@ use crate::pki::serving::Seen;
 use crate::pki::{SERVER_CA, handshake};
 use crate::systemd::UnitState;
 use crate::trust::Verified;
-use crate::turn::Maintenance;
+use crate::turn::downtime::{Absence, AbsenceError};
 use crate::untrusted::{self, ReadError};
 use crate::{etcd, virtual_router};
 use quorate_vrrp::state::ObservedState;
@@ -125,19 +125,17 @@ pub fn vrrp(paths: &Paths, unit: UnitState) -> virtual_router::Observed {
     }
 }
 
-/// Returns whether an administrator has this host in maintenance. A note that cannot be read ends nothing.
-pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
-    let unreadable = |why: String| Some(Maintenance { since: None, reason: why });
-    // A network trial keeps the VIP, the leadership and the reboot lock as maintenance does.
-    let trial = || Maintenance { since: None, reason: crate::host::ON_TRIAL.into() };
-    match fs::read(paths.maintenance()) {
-        Err(error) if error.kind() == ErrorKind::NotFound => paths.network_trial().exists().then(trial),
-        Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
-        Ok(bytes) => match foreign::json(&bytes) {
-            Ok(maintenance) => Some(maintenance),
-            Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
-        },
-    }
+/// Opens this master for planned downtime, by the manifest in force.
+///
+/// # Errors
+/// It is no master, or has no usable key.
+pub async fn absence(paths: &Paths) -> Result<Absence, AbsenceError> {
+    let none = |why: String| AbsenceError::NotAMaster { why };
+    let in_force = intake::in_force(paths).map_err(|error| none(chain(&error)))?;
+    let manifest = in_force.ok_or_else(|| none("no manifest is in force".into()))?.manifest;
+    let desired = desired(manifest, paths).await.map_err(|error| none(error.to_string()))?;
+    let desired = desired.filter(|desired| !desired.is_leaving());
+    Absence::of(desired.ok_or_else(|| none("the manifest in force does not name it".into()))?.etcd(), paths)
 }
 
 /// The daemon writes some hundred bytes per virtual router, of which a link has 255 at most.

@@ -1,20 +1,18 @@
 //! A whole run: lock, intake, converge, account. What `quorate reconcile` and its units execute.
 
-use super::absence::TurnAtEnd;
 use super::account::{Account, Follower, News};
 use super::apply::{self, Ending, Event, Failure};
 use super::attempt::{self, Ended, Try};
 use super::consult::{self, consult};
 use super::host::{Fault, Host};
-use super::lock::{self, LockError};
 use super::machine::Machine;
 use super::recording::Recorder;
-use super::shutdown::{self, HoldBackError};
 use super::{Desired, configure, moves, observe};
 use crate::durable::{self, DurableError};
 use crate::etcd::local::location;
 use crate::etcd::marker;
 use crate::journal::chain;
+use crate::lock::{self, LockError};
 use crate::manifest::identity::{self, IdentityError};
 use crate::manifest::intake::{Change, Class, Intake, IntakeError, Mode, Refused, intake, intake_from};
 use crate::manifest::source::{Origin, Where};
@@ -24,6 +22,8 @@ use crate::status::compose::Cluster;
 use crate::status::{EtcdStatus, FailedStep, Phase, RefusedDrop, Status};
 use crate::systemd::logind::LogindError;
 use crate::trust;
+use crate::turn::downtime::TurnAtEnd;
+use crate::turn::downtime::shutdown::{self, HoldBackError};
 use crate::turn::proof::is_looked_for;
 use jiff::Timestamp;
 use std::convert::Infallible;
@@ -280,7 +280,7 @@ async fn pass(
     };
     let ending = tokio::select! {
         ending = apply::converge(machine, &desired, deadline, &mut hear) => ending,
-        never = shutdown::keep_in_step_meanwhile(&desired) => match never {},
+        never = shutdown::keep_in_step_meanwhile(desired.etcd(), paths) => match never {},
         never = meanwhile(&desired) => match never {},
     };
     if let Some(error) = recorder.trouble() {

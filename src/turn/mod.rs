@@ -3,8 +3,10 @@
 //! A turn is no lease. A host that reboots renews nothing, and a turn that ended by time alone would let the second
 //! master go while the first one is broken. It ends by proof: its holder is back and in order ([`proof`]), or an
 //! administrator says by name that it is over. Whether a master may take it is [`permission`], what that means for a
-//! shutdown that comes from elsewhere is [`shutdown`]. All are pure; the key in etcd is `etcd/client/away`.
+//! shutdown that comes from elsewhere is [`shutdown`]. All are pure; `downtime` carries them out.
 
+#[cfg(target_os = "linux")]
+pub mod downtime;
 pub mod fleetlock;
 pub mod permission;
 pub mod proof;

@@ -5,17 +5,16 @@ use crate::genesis::{converge, hosts};
 use crate::host::{Host, PATIENCE};
 use crate::world::{NEWEST, World, name, with_etcd};
 use futures_util::future::join_all;
-use quorate::etcd::care::away::Voice;
 use quorate::etcd::cluster::Condition;
 use quorate::etcd::observe::read_material;
 use quorate::etcd::survey;
 use quorate::ident::Generation;
 use quorate::quorum::membership::Safety;
-use quorate::reconcile::absence::{Absence, AbsenceError, Asked};
-use quorate::reconcile::fleetlock::{pre_reboot, steady_state};
-use quorate::reconcile::maintenance::end_maintenance;
 use quorate::status::Status;
 use quorate::status::notice::Notice;
+use quorate::turn::downtime::fleetlock::{pre_reboot, steady_state};
+use quorate::turn::downtime::host::end_maintenance;
+use quorate::turn::downtime::{Absence, AbsenceError, Asked};
 use quorate::turn::fleetlock::{Answer, client};
 use quorate::turn::proof::Over;
 use quorate::turn::shutdown::{Inhibitor, inhibitor, may_go_in_passing};
@@ -60,9 +59,7 @@ async fn ask(host: &Host, boot: u8) -> Asked {
 }
 
 async fn held(host: &Host) -> Held {
-    let material = read_material(&host.paths).unwrap();
-    let voice = Voice::find(&host.desired, &material).await.unwrap();
-    voice.look(&material).await.unwrap().0.view.turn
+    absence(host, 0).look().await.unwrap().1.view.turn
 }
 
 async fn formed(world: &World) -> Vec<Host> {
@@ -73,11 +70,9 @@ async fn formed(world: &World) -> Vec<Host> {
 }
 
 async fn healthy(host: &Host) {
-    let material = read_material(&host.paths).unwrap();
     let until = Instant::now() + PATIENCE;
     loop {
-        let look = async { Voice::find(&host.desired, &material).await?.look(&material).await };
-        if let Ok((outlook, _)) = look.await
+        if let Ok((_, outlook, _)) = absence(host, 0).look().await
             && outlook.conditions.len() == 3
             && outlook.conditions.values().all(|condition| *condition == Condition::Healthy)
         {
@@ -223,7 +218,7 @@ fn maintenance_that_is_killed_before_its_note_is_over_and_after_it_is_not() {
         // It dies right after its note: the leadership may still be here, and the run keeps the turn and hands it on.
         tell(&hosts, |notice| notice).await;
         let turn = begin(&hosts[0]).await;
-        absence(&hosts[0], 1).note_maintenance(&turn).unwrap();
+        absence(&hosts[0], 1).begin_maintenance(&turn).unwrap();
         for boot in [1, 2] {
             let over = absence(&hosts[0], boot).prove(&account(&hosts[0]), false).await.unwrap();
             assert!(matches!(&over, Over::Kept { until } if until.contains("quorate maintenance end")), "{over:?}");
@@ -314,11 +309,9 @@ fn a_shutdown_that_is_under_way_waits_for_the_turn_and_takes_it_where_the_others
 
 /// Waits until the others have noticed that one is gone, and lead themselves.
 async fn healthy_but_one(host: &Host) {
-    let material = read_material(&host.paths).unwrap();
     let until = Instant::now() + PATIENCE;
     loop {
-        let look = async { Voice::find(&host.desired, &material).await?.look(&material).await };
-        if let Ok((outlook, _)) = look.await
+        if let Ok((_, outlook, _)) = absence(host, 0).look().await
             && outlook.conditions.values().filter(|condition| **condition == Condition::Healthy).count() == 2
         {
             return;

@@ -3,10 +3,9 @@
 use crate::backup::CLEANUP_REMEDY;
 use crate::backup::take::{Looked, Taker};
 use crate::cli::Exit;
-use crate::manifest::intake::{Mode, intake};
+use crate::manifest::intake::in_force;
 use crate::out;
 use crate::paths::Paths;
-use crate::trust;
 use anyhow::{Context, Result};
 use quorate_base::sayln;
 use serde_json::json;
@@ -22,8 +21,7 @@ pub struct TakeArgs {
 
 pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
     let paths = Paths::below(root);
-    let intake = intake(&paths, trust::host::clock(&paths), Mode::DryRun).context(Exit::Failed)?;
-    let manifest = intake.in_force.map(|in_force| in_force.manifest);
+    let manifest = in_force(&paths).context(Exit::Failed)?.map(|in_force| in_force.manifest);
     let Some((manifest, backup)) =
         manifest.as_ref().and_then(|manifest| Some((manifest.get(), manifest.get().backup.as_ref()?)))
     else {

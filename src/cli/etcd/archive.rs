@@ -6,13 +6,13 @@ use crate::etcd::driver::{Account, Driver};
 use crate::etcd::marker::{Held, store};
 use crate::etcd::plan::reset;
 use crate::etcd::{Desired, Observed};
-use crate::manifest::intake::{Mode, intake_from};
-use crate::manifest::source::Where;
+use crate::lock;
+use crate::manifest::intake::in_force;
 use crate::paths::Paths;
-use crate::reconcile::{lock, observe};
+use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
-use crate::{durable, out, trust};
+use crate::{durable, out};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::sayln;
 use std::path::PathBuf;
@@ -62,7 +62,7 @@ pub(super) async fn run(paths: &Paths, args: &ArchiveArgs, scope: Scope, json: b
 }
 
 async fn desired(paths: &Paths) -> Result<Desired> {
-    let in_force = intake_from(Where::Nowhere, paths, trust::host::clock(paths), Mode::DryRun)?.in_force;
+    let in_force = in_force(paths)?;
     let manifest = in_force.context("no manifest is in force here")?.manifest;
     Ok(observe::desired(manifest, paths).await?.context("the manifest does not name this host")?.etcd())
 }

@@ -5,13 +5,14 @@ use crate::cli::{Exit, duration};
 use crate::delivery::here;
 use crate::etcd::local::location::Move;
 use crate::etcd::local::storage;
+use crate::lock;
 use crate::out;
 use crate::paths::Paths;
-use crate::reconcile::absence::{Absence, Asked};
-use crate::reconcile::lock;
+use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
 use crate::turn::Purpose;
+use crate::turn::downtime::Asked;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 use std::path::Path;
@@ -67,7 +68,7 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
     let _lock = if args.force {
         lock::take_over(paths, args.wait).await.context(Exit::Waiting)?
     } else {
-        let absence = Absence::open(paths).await.map_err(classed)?;
+        let absence = observe::absence(paths).await.map_err(classed)?;
         let mut tell = |what: &str| warnln!("{what}");
         match absence.ask(Purpose::Maintenance, "moving etcd's data", args.wait, &mut tell).await.map_err(classed)? {
             Asked::Taken(_, lock) => lock,

@@ -3,10 +3,10 @@
 use super::{Exit, classed, status};
 use crate::journal::chain;
 use crate::paths::Paths;
-use crate::reconcile::absence::Absence;
-use crate::reconcile::fleetlock;
-use crate::reconcile::shutdown::{HoldBackError, hold_back, resign, take_leave};
+use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
+use crate::turn::downtime::fleetlock;
+use crate::turn::downtime::shutdown::{HoldBackError, hold_back, resign, take_leave};
 use crate::turn::fleetlock::Answer;
 use crate::turn::shutdown::Inhibitor;
 use anyhow::{Context, Result};
@@ -27,7 +27,7 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
         sayln!("this host is not going down: nothing is handed over");
         return Ok(Exit::Fine);
     }
-    let absence = Absence::open(paths).await;
+    let absence = observe::absence(paths).await;
     if let Ok(absence) = &absence {
         match take_leave(absence, &bus, &mut |what| sayln!("{what}")).await {
             Ok(turn) => sayln!("{turn}"),
@@ -63,7 +63,7 @@ pub(super) async fn await_shutdown() -> Result<Exit> {
 /// to reload would look like one that cannot hand over.
 pub(super) async fn bring_in_step(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
-    match hold_back(paths, &bus).await {
+    match hold_back(observe::absence(paths).await, &bus).await {
         Ok(Inhibitor::Needless) => sayln!("nothing holds a shutdown of this host back"),
         Ok(Inhibitor::Block { why }) => sayln!("a shutdown of this host is held back: {why}"),
         Err(error @ HoldBackError::Kept(_)) => return Err(error).context(Exit::Failed),
@@ -82,7 +82,7 @@ pub(super) async fn serve(paths: &Paths) -> Result<Exit> {
         let answer = match Bus::connect().await {
             Ok(bus) => {
                 let account = status::read(&paths.status()).ok();
-                fleetlock::answer(paths, &bus, account.as_ref(), ask, &client).await
+                fleetlock::answer(observe::absence(paths).await, &bus, account.as_ref(), ask, &client).await
             }
             Err(error) => Answer::no(503, "not_asked", chain(&error)),
         };

@@ -9,7 +9,6 @@
 //! Pure; `etcd/client/claim` is the key, [`attend`] takes and gives it.
 
 pub mod attend;
-pub mod away;
 pub mod daily;
 pub mod defragment;
 pub mod rest;

@@ -5,8 +5,9 @@
 //! systemd keeps the descriptor for quorate-handover.service, which is active as long as the host is up: `quorate turn
 //! hold-back` is what that unit runs when it is reloaded, and runs of reconcile reload it when something is due.
 
-use super::Desired;
-use super::absence::{Absence, AbsenceError};
+use super::{Absence, AbsenceError};
+use crate::etcd::Desired;
+use crate::journal::chain;
 use crate::paths::Paths;
 use crate::quorum::membership::Safety;
 use crate::systemd::bus::{Bus, BusError};
@@ -67,8 +68,8 @@ async fn look(absence: Option<&Absence>, bus: &Bus) -> Result<(Inhibitor, Due), 
 ///
 /// # Errors
 /// This host cannot be judged, or there is no logind; nothing is changed then.
-pub async fn hold_back(paths: &Paths, bus: &Bus) -> Result<Inhibitor, HoldBackError> {
-    let absence = match Absence::open(paths).await {
+pub async fn hold_back(absence: Result<Absence, AbsenceError>, bus: &Bus) -> Result<Inhibitor, HoldBackError> {
+    let absence = match absence {
         Ok(absence) => Some(absence),
         Err(AbsenceError::NotAMaster { .. }) => None,
         Err(error) => return Err(error.into()),
@@ -91,9 +92,9 @@ pub async fn hold_back(paths: &Paths, bus: &Bus) -> Result<Inhibitor, HoldBackEr
 ///
 /// # Errors
 /// As [`hold_back`].
-pub async fn keep_in_step(desired: Option<&Desired>, bus: &Bus) -> Result<(), HoldBackError> {
-    let absence = desired.filter(|desired| !desired.is_leaving()).map(Absence::of).transpose()?;
-    let (_, due) = look(absence.as_ref(), bus).await?;
+pub async fn keep_in_step(desired: Option<Desired>, paths: &Paths, bus: &Bus) -> Result<(), HoldBackError> {
+    let absence = desired.filter(|desired| !desired.is_leaving()).map(|desired| Absence::of(desired, paths));
+    let (_, due) = look(absence.transpose()?.as_ref(), bus).await?;
     if !due.is_nothing() {
         bus.queue_reload(HANDOVER).await?;
     }
@@ -101,12 +102,12 @@ pub async fn keep_in_step(desired: Option<&Desired>, bus: &Bus) -> Result<(), Ho
 }
 
 /// Does the same again and again, beside a run that waits.
-pub async fn keep_in_step_meanwhile(desired: &Desired) -> Infallible {
+pub async fn keep_in_step_meanwhile(desired: Desired, paths: &Paths) -> Infallible {
     loop {
         sleep(LOOK_AGAIN).await;
         if let Ok(bus) = Bus::connect().await {
             // The end of the run tells what is wrong.
-            let _kept = keep_in_step(Some(desired), &bus).await;
+            let _kept = keep_in_step(Some(desired.clone()), paths, &bus).await;
         }
     }
 }
@@ -145,7 +146,7 @@ pub async fn resign(bus: &Bus) -> String {
 ///
 /// # Errors
 /// The reboot is refused; the VRRP daemon is started again.
-pub async fn reboot(bus: &Bus) -> Result<(), BusError> {
+pub(super) async fn reboot(bus: &Bus) -> Result<(), BusError> {
     let ran = bus.state(Unit::Vrrpd).await == UnitState::Active;
     resign(bus).await;
     let asked = bus.reboot().await;
@@ -154,6 +155,24 @@ pub async fn reboot(bus: &Bus) -> Result<(), BusError> {
         let _queued = bus.queue(Unit::Vrrpd.name()).await;
     }
     asked
+}
+
+impl Absence {
+    /// Reboots with the turn that this master has taken. `warn` hears of faults that do not stop it.
+    ///
+    /// # Errors
+    /// The reboot is refused; the turn is given back.
+    pub async fn reboot(&self, bus: &Bus, warn: impl Fn(String)) -> Result<(), BusError> {
+        // An inhibitor that is still there refuses the reboot below, with its reason.
+        if let Err(error) = let_pass(bus).await {
+            warn(format!("cannot ask what holds a shutdown back: {}", chain(&error)));
+        }
+        let Err(refusal) = reboot(bus).await else { return Ok(()) };
+        if let Err(error) = self.call_off().await {
+            warn(format!("the turn is given back by the next runs: {error}"));
+        }
+        Err(refusal)
+    }
 }
 
 /// Returns how the shutdown that is under way came about. What cannot be asked is taken for the ordinary case.

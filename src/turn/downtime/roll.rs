@@ -1,12 +1,13 @@
 //! The roll of an image at the end of a run: this master goes when it is next, and one that came back with another
 //! image than it went for has the cluster remember that. The shell around `turn/roll`.
 
-use super::absence::{Absence, AbsenceError};
+use super::host::Host;
 use super::shutdown::{let_pass, reboot};
-use super::{Desired, away, observe};
+use super::{Absence, AbsenceError};
 use crate::delivery::{self, fetch, here};
 use crate::durable;
-use crate::etcd::care::away::Voice;
+use crate::etcd::client::Endpoint;
+use crate::etcd::task::node::Node;
 use crate::foreign;
 use crate::ident::Generation;
 use crate::journal::chain;
@@ -23,37 +24,37 @@ use crate::turn::roll::delivery::offer;
 use crate::turn::roll::rolled::Rolled;
 use crate::turn::roll::{Facts, Failure, Memory, Next, Returned, Whereabouts, next, returned, whereabouts};
 use crate::version::ImageVersion;
-use jiff::Timestamp;
 
 /// Goes, if this master is next, or notes why not. Returns what came of it, when that is new.
 ///
 /// # Errors
 /// etcd does not answer; the next run looks again.
-pub(super) async fn go_on(desired: &Desired, status: &Status, bus: &Bus) -> Result<Option<String>, AbsenceError> {
-    let Some(asked) = &desired.manifest().image else { return Ok(None) };
-    let absence = Absence::of(desired)?;
-    let (decided, masters) = step(desired, asked, status, &absence, bus).await?;
-    let last = async {
-        let (subject, material) = absence.asks();
-        Voice::find(subject, material).await?.rolled().await
-    };
+pub async fn go_on(
+    absence: &Absence,
+    manifest: &Manifest,
+    status: &Status,
+    bus: &Bus,
+) -> Result<Option<String>, AbsenceError> {
+    let Some(asked) = &manifest.image else { return Ok(None) };
+    let (decided, masters) = step(asked, status, absence, bus).await?;
+    let last = async { absence.endpoint().await?.rolled().await };
     let account = ImageStatus {
-        generation: desired.manifest().generation,
+        generation: absence.desired.generation,
         wanted: asked.version.clone(),
-        here: here::told(desired.paths(), &asked.version),
+        here: here::told(&absence.host, &asked.version),
         next: decided,
         masters,
         delivery: None,
         // Nothing depends on it: what cannot be read now is read by the next run.
         last: last.await.ok().flatten(),
     };
-    let before = written(desired.paths(), desired.manifest());
+    let before = written(&absence.host, manifest);
     if before.as_ref() == Some(&account) {
         return Ok(None);
     }
     let text = serde_json::to_vec(&account).unwrap_or_default();
     // Told once more after a run that cannot write there.
-    let _ignored = durable::replace(&desired.paths().roll(), &text, 0o644, None);
+    let _ignored = durable::replace(&absence.host.roll(), &text, 0o644, None);
     let news = before.is_none_or(|before| before.in_words() != account.in_words());
     Ok(news.then(|| account.in_words()))
 }
@@ -73,20 +74,19 @@ fn written(paths: &Paths, manifest: &Manifest) -> Option<ImageStatus> {
 }
 
 async fn step(
-    desired: &Desired,
     asked: &Image,
     status: &Status,
     absence: &Absence,
     bus: &Bus,
 ) -> Result<(Next, Vec<Whereabouts>), AbsenceError> {
-    let facts = facts(desired, asked, status, absence).await?;
+    let facts = facts(asked, status, absence).await?;
     let masters = whereabouts(&facts);
     let decided = match next(&facts) {
         Next::Failed { why } => {
-            note(absence, &asked.version, desired.manifest().generation, why).await?;
-            next(&self::facts(desired, asked, status, absence).await?)
+            note(absence, &asked.version, absence.desired.generation, why).await?;
+            next(&self::facts(asked, status, absence).await?)
         }
-        Next::Go => go(desired, asked, status, absence, bus).await?,
+        Next::Go => go(asked, status, absence, bus).await?,
         Next::Brings { source, trouble, again: None } => match bring(bus).await {
             Ok(()) => Next::Brings { source, trouble, again: None },
             Err(why) => Next::Waits { why, until: "the next run".into() },
@@ -98,13 +98,7 @@ async fn step(
 
 /// Takes the turn and restarts this host. A master that had the turn before may have found the image to fail: that it
 /// noted before it gave the turn back, so what is read from here on has it.
-async fn go(
-    desired: &Desired,
-    asked: &Image,
-    status: &Status,
-    absence: &Absence,
-    bus: &Bus,
-) -> Result<Next, AbsenceError> {
+async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Result<Next, AbsenceError> {
     match absence.take_for_image(&asked.version).await? {
         Ok(_turn) => {}
         Err(Safety::NotNow { why, until }) => return Ok(Next::Waits { why, until }),
@@ -114,7 +108,7 @@ async fn go(
             return Ok(Next::Waits { why, until: "the next run".into() });
         }
     }
-    let again = async { Ok::<_, AbsenceError>(next(&facts(desired, asked, status, absence).await?)) };
+    let again = async { Ok::<_, AbsenceError>(next(&facts(asked, status, absence).await?)) };
     let decided = match again.await {
         Ok(Next::Go) => match restart(bus).await {
             Ok(()) => return Ok(Next::Go),
@@ -144,31 +138,30 @@ async fn restart(bus: &Bus) -> Result<(), String> {
 }
 
 /// Reads the facts that decide.
-async fn facts(desired: &Desired, asked: &Image, status: &Status, absence: &Absence) -> Result<Facts, AbsenceError> {
-    let (subject, material) = absence.asks();
-    let voice = Voice::find(subject, material).await?;
-    let (outlook, _) = voice.look(material).await?;
-    let memory = voice.failed_image().await?.memory;
-    let places = away::places(subject, &outlook, status);
-    let paths = desired.paths();
+async fn facts(asked: &Image, status: &Status, absence: &Absence) -> Result<Facts, AbsenceError> {
+    let subject = &absence.desired;
+    let (endpoint, outlook, _) = absence.look().await?;
+    let memory = endpoint.failed_image().await?.memory;
+    let places = super::facts::places(subject, &outlook, status);
+    let paths = &absence.host;
     Ok(Facts {
         me: subject.me.clone(),
         generation: subject.generation,
         wanted: asked.version.clone(),
         canary: asked.canary.clone(),
-        closed_until: asked.closed_until(now()),
+        closed_until: asked.closed_until(absence.host.now()),
         here: here::told(paths, &asked.version),
         unready: unready(paths, status),
         place: places.own,
         peers: places.peers,
         memory,
-        offer: delivery::errand(asked).map(|errand| offer(&errand, fetch::account(paths).as_ref(), now())),
+        offer: delivery::errand(asked).map(|errand| offer(&errand, fetch::account(paths).as_ref(), absence.host.now())),
     })
 }
 
 /// Returns what this host itself lacks to go.
 fn unready(paths: &Paths, status: &Status) -> Option<String> {
-    if observe::maintenance(paths).is_some() {
+    if paths.in_maintenance().is_some() {
         return Some("'quorate maintenance end' on this host".into());
     }
     if status.phase != Phase::Converged {
@@ -179,21 +172,21 @@ fn unready(paths: &Paths, status: &Status) -> Option<String> {
 
 /// Has the cluster remember that `version` failed here, unless it does already.
 async fn note(
-    absence: &Absence,
+    absence: &Absence<impl Host>,
     version: &ImageVersion,
     generation: Generation,
     why: String,
 ) -> Result<(), AbsenceError> {
-    let (subject, material) = absence.asks();
-    let voice = Voice::find(subject, material).await?;
-    let read = voice.failed_image().await?;
+    let subject = &absence.desired;
+    let endpoint = absence.endpoint().await?;
+    let read = endpoint.failed_image().await?;
     let known = |failure: &Failure| failure.version == *version && failure.generation >= generation;
     if matches!(&read.memory, Memory::Failed(failure) if known(failure)) {
         return Ok(());
     }
     let (version, master) = (version.clone(), subject.me.clone());
-    let failure = Failure { version, generation, master, why: foreign::line(&why), at: now() };
-    if voice.note_failed_image(&failure, &read).await? {
+    let failure = Failure { version, generation, master, why: foreign::line(&why), at: absence.host.now() };
+    if endpoint.note_failed_image(&failure, &read).await? {
         return Ok(());
     }
     Err(AbsenceError::NotAsked { why: "what failed was noted by another master in the same moment".into() })
@@ -204,30 +197,29 @@ async fn note(
 ///
 /// # Errors
 /// etcd does not answer.
-pub(super) async fn rolled(absence: &Absence, voice: &Voice, held: &Held) -> Result<Option<Rolled>, AbsenceError> {
-    let runs = crate::trust::host::image_version(absence.paths()).ok().flatten();
+pub(super) async fn rolled(
+    absence: &Absence<impl Host>,
+    endpoint: &Endpoint,
+    held: &Held,
+) -> Result<Option<Rolled>, AbsenceError> {
+    let (runs, _) = absence.host.image();
     let went = held.turn().filter(|turn| turn.boot != *absence.boot() && turn.image.is_some() && turn.image == runs);
     let Some(turn) = went else { return Ok(None) };
-    Ok(Rolled::after(voice.rolled().await?, turn, now()))
+    Ok(Rolled::after(endpoint.rolled().await?, turn, absence.host.now()))
 }
 
 /// Returns what keeps this host from giving back the turn that it took for an image. Notes a failure before that.
 ///
 /// # Errors
 /// etcd does not answer; then the turn stays.
-pub(super) async fn keeps_the_turn(absence: &Absence, paths: &Paths) -> Result<Option<String>, AbsenceError> {
-    let (subject, material) = absence.asks();
-    let (outlook, _) = Voice::find(subject, material).await?.look(material).await?;
+pub(super) async fn keeps_the_turn(absence: &Absence<impl Host>) -> Result<Option<String>, AbsenceError> {
+    let subject = &absence.desired;
+    let (_, outlook, _) = absence.look().await?;
     let Some(turn) = outlook.view.turn.turn().filter(|turn| turn.holder == subject.me) else { return Ok(None) };
-    let runs = crate::trust::host::image_version(paths).ok().flatten();
-    match returned(turn, absence.boot(), runs.as_ref(), here::is_on_trial(paths)) {
+    let (runs, on_trial) = absence.host.image();
+    match returned(turn, absence.boot(), runs.as_ref(), on_trial) {
         Returned::NotAway | Returned::Runs => Ok(None),
         Returned::OnTrial { until } => Ok(Some(until)),
         Returned::Failed { version, why } => note(absence, &version, subject.generation, why).await.map(|()| None),
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a shell: it dates what it writes and opens the window")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }

@@ -81,7 +81,7 @@ pub async fn take(path: &Path, patience: Duration, mut waiting: impl FnMut(&str)
 }
 
 /// Returns the file that a command locks while it asks for the run lock.
-pub(super) fn request(paths: &Paths) -> PathBuf {
+pub(crate) fn request(paths: &Paths) -> PathBuf {
     paths.lock().with_extension("request")
 }
 

@@ -1,9 +1,8 @@
 //! One FleetLock request on one connection (`turn/fleetlock`): reads it within bounds, and answers for this host.
 
-use super::absence::{Absence, AbsenceError, Asked};
-use super::lock::LockError;
 use super::shutdown::let_pass;
-use crate::paths::Paths;
+use super::{Absence, AbsenceError, Asked};
+use crate::lock::LockError;
 use crate::status::Status;
 use crate::systemd::bus::Bus;
 use crate::turn::Purpose;
@@ -84,9 +83,15 @@ fn reply(answer: &Answer) -> Response<Full<Bytes>> {
     response
 }
 
-/// Answers for the master below `paths`; `account` is that of its last run.
-pub async fn answer(paths: &Paths, bus: &Bus, account: Option<&Status>, ask: Ask, client: &Client) -> Answer {
-    let absence = match Absence::open(paths).await {
+/// Answers for this master; `account` is that of its last run.
+pub async fn answer(
+    absence: Result<Absence, AbsenceError>,
+    bus: &Bus,
+    account: Option<&Status>,
+    ask: Ask,
+    client: &Client,
+) -> Answer {
+    let absence = match absence {
         Ok(absence) => absence,
         Err(error) => return failed(&error),
     };

@@ -1,0 +1,96 @@
+//! The state of this host that planned downtime depends on: maintenance, boot, image and the run lock.
+
+use super::AbsenceError;
+use crate::durable;
+use crate::etcd::task::node::Node;
+use crate::foreign;
+use crate::journal::chain;
+use crate::lock::{self, Lock, LockError};
+use crate::paths::Paths;
+use crate::turn::{BootId, Maintenance};
+use crate::version::ImageVersion;
+use std::fs;
+use std::io::ErrorKind;
+use std::time::Duration;
+
+/// This host: the files below its [`Paths`], or a machine of the simulator.
+pub trait Host: Node {
+    /// Keeps runs of reconcile out until it is dropped.
+    type Lock;
+    /// Takes the run lock.
+    fn lock_runs(&self, patience: Duration) -> impl Future<Output = Result<Self::Lock, LockError>>;
+    /// Returns the maintenance that this host is in.
+    fn in_maintenance(&self) -> Option<Maintenance>;
+    /// Notes durably that this host is in maintenance; its next run takes the VIP off.
+    fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError>;
+    /// Returns the version of the running image, and whether it is still on trial.
+    fn image(&self) -> (Option<ImageVersion>, bool);
+}
+
+impl Host for Paths {
+    type Lock = Lock;
+
+    async fn lock_runs(&self, patience: Duration) -> Result<Lock, LockError> {
+        lock::take_over(self, patience).await
+    }
+
+    fn in_maintenance(&self) -> Option<Maintenance> {
+        maintenance(self)
+    }
+
+    fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError> {
+        let text = serde_json::to_vec(note).unwrap_or_default();
+        durable::replace(&self.maintenance(), &text, 0o644, None)
+            .map_err(|error| AbsenceError::Note { why: chain(&error) })
+    }
+
+    fn image(&self) -> (Option<ImageVersion>, bool) {
+        (crate::trust::host::image_version(self).ok().flatten(), crate::delivery::here::is_on_trial(self))
+    }
+}
+
+/// The variable by which systemd gives a sandboxed unit the boot id (`%b`), since it does not see the kernel's own
+/// file.
+const BOOT_VARIABLE: &str = "QUORATE_BOOT";
+
+/// Reads the id of the running boot.
+pub(super) fn boot(paths: &Paths) -> Result<BootId, AbsenceError> {
+    let given = std::env::var(BOOT_VARIABLE).ok();
+    let read = || fs::read_to_string(paths.boot_id()).ok();
+    given.or_else(read).and_then(|text| BootId::read(&text)).ok_or_else(|| AbsenceError::NotAsked {
+        why: format!("'{}' gives no boot id, nor does {BOOT_VARIABLE}=", paths.boot_id().display()),
+    })
+}
+
+/// Returns whether an administrator has this host in maintenance. A note that cannot be read ends nothing.
+pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
+    let unreadable = |why: String| Some(Maintenance { since: None, reason: why });
+    // A network trial keeps the VIP, the leadership and the reboot lock as maintenance does.
+    let trial = || Maintenance { since: None, reason: crate::host::ON_TRIAL.into() };
+    match fs::read(paths.maintenance()) {
+        Err(error) if error.kind() == ErrorKind::NotFound => paths.network_trial().exists().then(trial),
+        Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
+        Ok(bytes) => match foreign::json(&bytes) {
+            Ok(maintenance) => Some(maintenance),
+            Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
+        },
+    }
+}
+
+/// Ends maintenance on this host, without etcd, so that it works while etcd does not. Returns whether there was any.
+///
+/// # Errors
+/// Names the file.
+pub fn end_maintenance(paths: &Paths) -> Result<bool, AbsenceError> {
+    let place = paths.maintenance();
+    let failed = |error: String| AbsenceError::Note { why: format!("'{}': {error}", place.display()) };
+    match fs::remove_file(&place) {
+        Ok(()) => {
+            let directory = place.parent().unwrap_or(&place);
+            durable::sync_directory(directory).map_err(|error| failed(chain(&error)))?;
+            Ok(true)
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(failed(error.to_string())),
+    }
+}
