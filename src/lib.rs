@@ -53,6 +53,8 @@ pub mod reconcile;
 pub mod remote;
 #[cfg(target_os = "linux")]
 pub mod report;
+#[cfg(test)]
+mod simulation;
 #[cfg(target_os = "linux")]
 pub mod status;
 #[cfg(target_os = "linux")]

@@ -211,14 +211,7 @@ impl Machine {
             }
         };
         tokio::select! {
-            ended = step => ended.map_err(|error| match error {
-                EtcdError::Waiting { whom, .. } => StepError::Held { hold: Hold::Waiting, why: whom },
-                EtcdError::Refused { why, .. } => StepError::Held { hold: Hold::Refused, why },
-                error => {
-                    let fault = if error.is_of_this_host() { Fault::here(&error) } else { Fault::Elsewhere };
-                    StepError::Failed { attempt: format!("could not {action}"), fault, source: error.into() }
-                }
-            }),
+            ended = step => ended.map_err(|error| step_error(action, error)),
             () = dropped => {
                 Err(StepError::Held { hold: Hold::Waiting, why: "something was dropped; the run begins again with it".into() })
             }
@@ -296,6 +289,18 @@ impl Host for Machine {
 
     fn new_input(&mut self) -> bool {
         self.readdressed || self.drops.changed()
+    }
+}
+
+/// Returns what the failure of `action` means for a run.
+pub(crate) fn step_error(action: &etcd::Action, error: EtcdError) -> StepError {
+    match error {
+        EtcdError::Waiting { whom, .. } => StepError::Held { hold: Hold::Waiting, why: whom },
+        EtcdError::Refused { why, .. } => StepError::Held { hold: Hold::Refused, why },
+        error => {
+            let fault = if error.is_of_this_host() { Fault::here(&error) } else { Fault::Elsewhere };
+            StepError::Failed { attempt: format!("could not {action}"), fault, source: error.into() }
+        }
     }
 }
 

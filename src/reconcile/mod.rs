@@ -25,8 +25,6 @@ pub(crate) mod sim;
 pub mod storage;
 pub mod story;
 pub mod trial;
-#[cfg(test)]
-mod world;
 
 use crate::file::{Owner, RenderedFile};
 use crate::ident::NodeName;

@@ -196,6 +196,8 @@ pub struct Etcd {
     pub cut: BTreeSet<(usize, usize)>,
     /// Hosts whose disk is slow: they get the log when a majority needs them, and a learner never.
     pub slow: BTreeSet<usize>,
+    /// Followers that hear heartbeats and receive no entries, as behind a wrong MTU.
+    pub stalled: BTreeSet<usize>,
     /// Since when the links are as they are.
     steady_since: u64,
 }

@@ -37,20 +37,63 @@ const fn vrrp(
 }
 
 pub const MUTANTS: &[Mutant] = &[
+    // In the shipped drivers, which the simulator runs
+    etcd(
+        "the member list is changed without the lock",
+        "src/etcd/driver/membership.rs",
+        "Ok(lock) => {",
+        "Ok(lock) => { endpoint.unlock_members(lock.clone()).await;",
+        "simulation::tests::planned",
+    ),
+    etcd(
+        "the member list is not read again under the lock",
+        "src/etcd/driver/membership.rs",
+        "match endpoint.view().await {",
+        "match async { endpoint.unlock_members(lock.clone()).await; let old = endpoint.view().await; endpoint.lock_members().await?; old }.await {",
+        "simulation::tests::planned",
+    ),
+    etcd(
+        "the marker is written only after the start",
+        "src/etcd/driver/steps.rs",
+        "self.node.write_marker(marker)",
+        "Ok(())",
+        "simulation::tests::planned",
+    ),
+    etcd(
+        "the turn is taken on a look from before the lock",
+        "src/turn/downtime/cluster.rs",
+        "let lock = endpoint.lock_members().await?;\n        let taken = async {\n            let (outlook, read) = self.look_at(&endpoint).await?;",
+        "let (outlook, read) = self.look_at(&endpoint).await?; let lock = endpoint.lock_members().await?; let taken = async {",
+        "simulation::tests::planned",
+    ),
+    etcd(
+        "the turn is given back without proof",
+        "src/turn/downtime/mod.rs",
+        "matches!(over, Over::GiveBack { .. })",
+        "over != Over::NotMine",
+        "simulation::tests::planned",
+    ),
+    etcd(
+        "the turn is given back before the image is blessed",
+        "src/turn/downtime/roll.rs",
+        "=> Ok(Some(until)),",
+        "=> Ok(Some(until).filter(String::is_empty)),",
+        "simulation::tests::planned",
+    ),
     // Found by the simulated world: the orders in which masters wait for each other
     etcd(
         "two of five that lost their disks wait for each other",
         "src/etcd/change/permit.rs",
         "let is_own_and_dead = whose != Fit::Foreign && !lives;",
         "let is_own_and_dead = whose == Fit::Foreign && !lives && lives;",
-        "reconcile::world",
+        "simulation",
     ),
     etcd(
         "a member restarts before the others follow another one",
         "src/etcd/care/restart.rs",
         "own.id == view.leader && successor",
         "own.id == 0 && successor",
-        "reconcile::world",
+        "simulation",
     ),
     // Found by looking at every order of events among few masters
     etcd(
@@ -72,7 +115,7 @@ pub const MUTANTS: &[Mutant] = &[
         "src/reconcile/away.rs",
         "let others_only = status.phase == Phase::Waiting",
         "let others_only = status.phase == Phase::Converged",
-        "reconcile::world",
+        "simulation",
     ),
     etcd(
         "a run with the turn waits for masters that wait for the turn",
@@ -86,7 +129,7 @@ pub const MUTANTS: &[Mutant] = &[
         "src/etcd/change/mod.rs",
         "Due::Blocked(Blocked { what: MEMBERS.into(), why: format!(\"{why}; {}\", held.why), ..held })",
         "Due::Blocked(Blocked { why: format!(\"{why}; {}\", held.why), ..held })",
-        "reconcile::world::tests::what_the_worlds",
+        "simulation::tests::what_the_worlds",
     ),
     etcd(
         "a master without a member asks only those that the manifest names",

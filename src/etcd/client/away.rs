@@ -11,7 +11,7 @@ use crate::turn::roll::rolled::Rolled;
 use crate::turn::{Held, Released, Turn};
 
 /// The key.
-const TURN_KEY: &str = "/quorate/away";
+pub(crate) const TURN_KEY: &str = "/quorate/away";
 /// The last turn that an administrator took away, for every master's journal.
 const RELEASED_KEY: &str = "/quorate/released";
 

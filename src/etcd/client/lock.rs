@@ -9,7 +9,7 @@ const LOCK_KEY: &str = "/quorate/turn";
 pub const LOCK_S: i64 = 20;
 
 /// The lock on the member list.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct MembersLock {
     lease: i64,
     /// Its own key in etcd, which is gone once the lock is lost.

@@ -72,7 +72,8 @@ impl Etcd {
         // hears what is committed by now.
         self.send(leader, true);
         self.send(leader, true);
-        Ok(leader)
+        let commit = |host| self.member(host).map(|(disk, _)| disk.commit);
+        if commit(host) < commit(leader) { Err(Error::TimedOut) } else { Ok(leader) }
     }
 
     /// Puts values, or removes them, where all conditions hold. Returns whether they did.

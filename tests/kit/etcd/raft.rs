@@ -132,6 +132,7 @@ impl Etcd {
     }
 
     fn crown(&mut self, host: usize, granted: &[usize]) {
+        self.stalled.remove(&host);
         let terms = granted.iter().filter_map(|voter| Some(self.hosts[*voter].disk.as_ref()?.term));
         let term = terms.max().unwrap_or_default() + 1;
         for voter in granted {
@@ -188,7 +189,7 @@ impl Etcd {
         let mut has = known.clone();
         for (id, learns) in members.iter().filter(|(id, _)| *id != disk.member) {
             let Some(follower) = self.at(leader, disk.cluster, *id) else { continue };
-            if self.slow.contains(&follower) && (*learns || !to_slow) {
+            if self.stalled.contains(&follower) || (self.slow.contains(&follower) && (*learns || !to_slow)) {
                 continue;
             }
             let known = known.get(id).copied().unwrap_or_default();
@@ -265,7 +266,8 @@ impl Etcd {
                 continue;
             }
             let asked = self.member(leader).and_then(|(_, led)| led.state.members.get(&id)?.client_url.clone());
-            if asked.as_ref() != Some(&client_url) {
+            let commits = self.member(leader).is_some_and(|(disk, _)| disk.commit == disk.log.len());
+            if commits && asked.as_ref() != Some(&client_url) {
                 self.append(leader, Change::Publish { id, name, client_url });
                 return true;
             }

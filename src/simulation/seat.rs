@@ -1,11 +1,17 @@
 //! One master as the loop of reconcile sees it.
 
-use super::super::host::{Fault, Host, StepError};
-use super::super::{Action, Desired, Observed};
-use super::{Shared, look, manifests, wire};
+use super::{Machine, Shared, manifests, node, wire};
+use crate::etcd::marker::formers::Formers;
+use crate::etcd::task::Task;
+use crate::etcd::task::patience::Patience;
+use crate::paths::Paths;
 use crate::plan::Hold;
+use crate::reconcile::host::{Fault, Host, StepError};
+use crate::reconcile::machine::step_error;
+use crate::reconcile::{Action, Desired, Observed};
 use crate::systemd::{UnitAction, Verb};
 use crate::{etcd, virtual_router};
+use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -13,17 +19,47 @@ use tokio::time::Instant;
 /// seen by then.
 const MOST_PAUSE: Duration = Duration::from_secs(600);
 
+#[derive(Clone)]
 pub(super) struct Seat {
     pub(super) world: Shared,
     pub(super) me: usize,
     /// The count of moves at the last look, and how many looks have found nothing new since.
     pub(super) seen: u64,
     pub(super) calm: u32,
+    /// The count of moves at the end of a driver's last wait.
+    pub(super) idled: Cell<u64>,
+}
+
+impl std::fmt::Debug for Seat {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "machine {}", self.me)
+    }
 }
 
 impl Seat {
     pub(super) fn new(world: Shared, me: usize) -> Self {
-        Self { world, me, seen: 0, calm: 0 }
+        Self { world, me, seen: 0, calm: 0, idled: Cell::new(u64::MAX) }
+    }
+
+    pub(super) fn with<T>(&self, act: impl FnOnce(&mut Machine) -> T) -> T {
+        self.world.with(|state| act(&mut state.machines[self.me]))
+    }
+
+    pub(super) fn change(&self, act: impl FnOnce(&mut Machine)) {
+        self.world.change(|state| act(&mut state.machines[self.me]));
+    }
+
+    /// Observes the member; `before` has the parts that never change here.
+    pub(super) async fn look(&self, desired: &etcd::Desired, before: etcd::Observed) -> etcd::Observed {
+        self.world.with(|state| state.laws.looked(self.me));
+        let mut seen = self.world.with(|state| node::local(state, self.me, state.etcd.now, before));
+        etcd::observe::cluster::look(desired, &mut seen, self, self, None).await;
+        let now_s = self.world.ms() / 1000;
+        self.with(|Machine { record, .. }| {
+            *record = std::mem::take(record).after(desired, seen.view.as_ref(), &seen.watched.applied, now_s);
+            seen.watched.still = record.still(now_s);
+        });
+        seen
     }
 
     /// A look at what has not moved would come to the same plan.
@@ -45,7 +81,8 @@ impl Host for Seat {
         self.world.pause(self.me, 1, 20).await;
         let mut host = self.world.with(|state| state.machines[self.me].host.clone());
         let mut seen = host.observe(desired).await;
-        seen.etcd = look::look(&self.world, self.me, &desired.etcd(), seen.etcd).await;
+        seen.etcd = self.look(&desired.etcd(), seen.etcd).await;
+        seen.maintenance = self.with(|machine| machine.kept.maintenance.clone());
         seen
     }
 
@@ -104,6 +141,41 @@ impl Seat {
             self.world.tell(who.as_str(), format_args!("did not {action}: {error}"));
         }
         done
+    }
+
+    /// Changes the simulated files and units, and leaves all else to the shipped driver.
+    async fn carry_out(&self, desired: &etcd::Desired, action: &etcd::Action, until: Instant) -> Result<(), StepError> {
+        let (world, me) = (&self.world, self.me);
+        match action {
+            etcd::Action::Unit(unit) => self.unit(*unit).await?,
+            etcd::Action::NoteFormers { masters } => {
+                self.change(|machine| machine.kept.formers = Formers::Of { masters: masters.clone() });
+            }
+            etcd::Action::Measure => {
+                world.pause(me, 200, 2000).await;
+                self.change(|machine| machine.kept.measured_ms = Some(world.ms()));
+            }
+            etcd::Action::Render { file } => self.change(|machine| {
+                machine.host.write(file);
+                if file.path.ends_with("environment") {
+                    machine.environment = Some(String::from_utf8_lossy(&file.content).into_owned());
+                }
+            }),
+            etcd::Action::ArchiveData { name } => world.change(|state| {
+                let kept = &mut state.machines[me].kept;
+                kept.archive.extend(state.etcd.hosts[me].disk.take().map(|disk| (name.clone(), disk)));
+                kept.touched += 1;
+            }),
+            etcd::Action::Recovery(etcd::RecoveryStep::Restore { begun }) => self.restore(desired, begun)?,
+            _ => {}
+        }
+        let (paths, patience) = (&Paths::below("/dev/null"), Patience { until, progress: &|_| {} });
+        let (task, mut agent) = (Task { desired, paths, node: self, network: self, what: "", patience }, self.clone());
+        tokio::select! {
+            biased;
+            done = task.execute(action, &mut agent) => done.map_err(|error| step_error(action, error)),
+            () = world.until(me, |machine| machine.news) => Err(held(Hold::Waiting, "new input")),
+        }
     }
 }
 

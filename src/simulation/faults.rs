@@ -1,11 +1,13 @@
 //! The faults that strike the masters, and the acts of their administrators. Each seed draws which kinds there are at
 //! all: a world with one kind goes deeper than one with all (swarm testing; Groce and others, 2012).
 
+use super::downtime::{Wish, request};
 use super::manifests::{self, Intent, MACHINES};
-use super::{Shared, absence, deeds, life, recovery};
+use super::{Shared, life, recovery, unit};
 use crate::etcd::marker::{Held, Marker};
 use crate::manifest::succession;
 use crate::trust::Verified;
+use jiff::SignedDuration;
 use quorate_testkit::chance::Chance;
 use quorate_testkit::etcd::Disk;
 use std::fmt;
@@ -35,6 +37,10 @@ const KINDS: &[(char, &str)] = &[
     ('G', "grown or shrunk"),
     ('S', "other settings"),
     ('B', "a reboot asked for"),
+    ('U', "an image update"),
+    ('M', "maintenance"),
+    ('n', "a voter that receives no entries"),
+    ('T', "a clock step"),
     ('Q', "the quorum lost for good"),
 ];
 
@@ -170,7 +176,18 @@ pub(super) fn strike(world: &Shared, event: Event) {
         }
         'F' | 'R' | 'G' | 'S' => sign(world, event),
         'Q' => recovery::lose_quorum(world, one, event.other.is_multiple_of(2), Duration::from_millis(event.for_ms)),
-        'B' if world.with(|state| state.machines[one].on) => drop(spawn_local(absence::reboot(world.clone(), one))),
+        'B' => drop(spawn_local(request(world.clone(), one, Wish::Reboot))),
+        'U' => drop(spawn_local(request(world.clone(), one, Wish::Image(event.for_ms.min(600_000))))),
+        'M' => drop(spawn_local(request(world.clone(), one, Wish::Maintenance(event.for_ms)))),
+        'n' if world.with(|state| state.votes(one) && state.leader() != Some(one)) => {
+            world.change(|state| state.etcd.stalled.insert(one));
+            later(Box::new(move |world| world.change(|state| state.etcd.stalled.retain(|host| *host != one))));
+        }
+        'T' => {
+            let minutes = [-600_000, -1440, -3, 3, 60, 2880, 600_000][event.other % 7];
+            world.change(|state| state.machines[one].skew = SignedDuration::from_mins(minutes));
+            later(Box::new(move |world| world.change(|state| state.machines[one].skew = SignedDuration::ZERO)));
+        }
         _ => {}
     }
 }
@@ -179,7 +196,7 @@ pub(super) fn strike(world: &Shared, event: Event) {
 fn restart(world: &Shared, one: usize) {
     world.change(|state| {
         if state.machines[one].on && state.machines[one].environment.is_some() && !state.laws.is_away(one) {
-            let _failed = deeds::start(state, one);
+            let _failed = unit::start(state, one);
         }
     });
 }

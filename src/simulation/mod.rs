@@ -1,4 +1,4 @@
-//! The deterministic world: some masters, each with the real loop ([`super::apply::converge`]) and the decisions that
+//! The deterministic world: some masters, each with the real loop ([`crate::reconcile::apply::converge`]) and the drivers that
 //! ship, over simulated disks, clocks, links and etcd ([`quorate_testkit::etcd`]). All chance comes from one seed, and
 //! time is tokio's paused clock: the same seed is the same world, byte for byte.
 //!
@@ -6,9 +6,10 @@
 //! |---|---|
 //! | [`manifests`] | what administrators sign |
 //! | [`life`] | power, boots, and the runs that systemd starts |
-//! | [`seat`] | one master behind [`super::host::Host`] |
-//! | [`look`], [`deeds`] | what it sees and does, in the order of `etcd/observe` and `etcd/driver` |
-//! | [`absence`] | reboots that take the turn |
+//! | [`seat`] | one master behind [`crate::reconcile::host::Host`] |
+//! | [`node`], [`unit`] | its disk and clock, and the unit of etcd |
+//! | [`network`] | etcd's ports, served by the model |
+//! | [`downtime`] | reboots, image updates and maintenance that administrators ask for |
 //! | [`recovery`] | a quorum that is lost for good, and what its administrators sign then |
 //! | [`faults`] | what happens to them; each seed draws which kinds there are |
 //! | [`laws`] | what must never be |
@@ -21,22 +22,21 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, clippy::disallowed_methods)]
 
-mod absence;
-mod deeds;
+mod downtime;
 mod explored;
 mod faults;
 mod laws;
 mod life;
-mod look;
 mod manifests;
+mod network;
+mod node;
 mod recovery;
 mod seat;
 mod story;
 mod tests;
+mod unit;
 mod wire;
 
-use super::Desired;
-use super::sim::{self, SimHost};
 use crate::etcd::change::watch::Record;
 use crate::etcd::local::highwater::Mark;
 use crate::etcd::local::highwater::seal::Secret;
@@ -47,8 +47,10 @@ use crate::ident::NodeName;
 use crate::manifest::earlier::{self, Earlier};
 use crate::manifest::{EtcdPhase, Identity, Manifest, Master, former, succession};
 use crate::paths::Paths;
+use crate::reconcile::Desired;
+use crate::reconcile::sim::{self, SimHost};
 use crate::trust::Verified;
-use crate::turn::BootId;
+use crate::turn::{BootId, Maintenance};
 use jiff::Timestamp;
 use laws::Laws;
 use manifests::Intent;
@@ -80,6 +82,9 @@ struct Kept {
     /// The number of changes to the data directory itself.
     touched: i64,
     measured_ms: Option<u64>,
+    maintenance: Option<Maintenance>,
+    /// The version of its image, and the time at which that is blessed.
+    image: (u32, u64),
 }
 
 impl Kept {
@@ -93,6 +98,8 @@ impl Kept {
             archive: BTreeMap::new(),
             touched: 0,
             measured_ms: None,
+            maintenance: None,
+            image: (1, 0),
         }
     }
 }
@@ -103,6 +110,8 @@ struct Machine {
     boot: u32,
     /// Until when nothing on it moves.
     frozen_ms: u64,
+    /// The error of its wall clock.
+    skew: jiff::SignedDuration,
     kept: Kept,
     /// Whatever is not etcd: keys, links, the daemon, rendered files.
     host: SimHost,
@@ -127,7 +136,7 @@ struct Machine {
     /// A copy of etcd's data from earlier, for whoever puts it back.
     copy: Option<Disk>,
     /// One run at a time, and none once the turn is taken.
-    lock: Rc<Mutex<()>>,
+    lock: std::sync::Arc<Mutex<()>>,
 }
 
 /// The world; one thread, so it is borrowed for moments only.
@@ -180,6 +189,7 @@ impl World {
             on: false,
             boot: 0,
             frozen_ms: 0,
+            skew: jiff::SignedDuration::ZERO,
             kept: Kept::nothing(),
             host: SimHost::of(manifests::BUNDLES[number].clone(), manifests::address(number)),
             environment: None,
@@ -193,7 +203,7 @@ impl World {
             converged: false,
             lacks: String::new(),
             copy: None,
-            lock: Rc::default(),
+            lock: Default::default(),
         };
         for number in 0..manifests::MACHINES {
             let address = manifests::address(number);
@@ -254,6 +264,13 @@ impl World {
         done
     }
 
+    /// Waits until `machine` is as `is` asks.
+    async fn until(&self, machine: usize, is: impl Fn(&Machine) -> bool) {
+        while !self.with(|state| is(&state.machines[machine])) {
+            self.news.notified().await;
+        }
+    }
+
     fn tell(&self, who: &str, what: impl std::fmt::Display) {
         let line = format!("{:>13.3} {who} {what}", Duration::from_millis(self.ms()).as_secs_f64());
         self.with(|state| state.told.push(line));
@@ -262,6 +279,11 @@ impl World {
     /// Waits a little, as for anything that `machine` asks of the network or of its disk; longer while it stands still.
     async fn pause(self: &Rc<Self>, machine: usize, least_ms: u64, most_ms: u64) {
         explored::comes_between(self, machine).await;
+        self.delay(machine, least_ms, most_ms).await;
+    }
+
+    /// Waits in the same way before a read, which the exhaustive search does not interrupt.
+    async fn delay(&self, machine: usize, least_ms: u64, most_ms: u64) {
         let ms = self.with(|state| state.chance.within(least_ms, most_ms));
         sleep(Duration::from_millis(ms)).await;
         loop {
@@ -344,6 +366,7 @@ impl State {
     /// Returns whether the member on `machine` serves, follows a leader, and has a vote.
     fn votes(&self, machine: usize) -> bool {
         self.etcd.status(machine).is_ok_and(|status| status.leader.is_some() && !status.learns)
+            && !self.etcd.stalled.contains(&machine)
     }
 
     /// Returns the machine whose member leads the cluster that serves most.

@@ -79,9 +79,11 @@ async fn heal(world: &Shared) {
     world.change(|state| {
         state.etcd.cut.clear();
         state.etcd.slow.clear();
+        state.etcd.stalled.clear();
         state.lossy = (0, 1);
         for machine in 0..state.machines.len() {
             state.machines[machine].frozen_ms = 0;
+            state.machines[machine].skew = jiff::SignedDuration::ZERO;
             if state.machines[machine].on {
                 state.etcd.silent.remove(&machine);
             }

@@ -1,27 +1,17 @@
-//! A quorum that is lost for good: the disks that go, what the administrators sign then, and the deeds of the master
-//! that they name, in the order of `etcd/recovery/restore`.
+//! A quorum that is lost for good: the disks that go, what the administrators sign then, and the restored data.
 
-use super::look::{RECOVERY, port, view};
 use super::manifests::{self, Order};
-use super::seat::{Seat, failed, held};
+use super::seat::{Seat, failed};
 use super::{Shared, faults, life};
-use crate::etcd::client::record::GENESIS_KEY;
-use crate::etcd::cluster::{PeerSeen, Recovered};
-use crate::etcd::marker::{Begun, Marker, Stage};
-use crate::etcd::recovery::begin::running;
-use crate::etcd::{Desired, RecoveryStep};
-use crate::plan::Hold;
+use crate::etcd::Desired;
+use crate::etcd::marker::Begun;
 use crate::quorum::quorum;
 use crate::reconcile::host::StepError;
-use quorate_testkit::etcd::{Id, Value};
-use std::collections::BTreeMap;
+use quorate_testkit::etcd::Id;
 use std::time::Duration;
 use tokio::task::spawn_local;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-/// As in `etcd/recovery/restore`.
-const AFFIRMED_AFTER: Duration = Duration::from_secs(10);
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// Between two looks of an administrator who waits for a recovery, and how often.
 const ADMINISTRATOR_LOOKS: Duration = Duration::from_secs(300);
 const LOOKS: usize = 200;
@@ -101,60 +91,7 @@ fn seal(world: &Shared, lost: Id) {
 }
 
 impl Seat {
-    pub(super) async fn recover(
-        &self,
-        desired: &Desired,
-        step: &RecoveryStep,
-        deadline: Instant,
-    ) -> Result<(), StepError> {
-        match step {
-            RecoveryStep::Affirm { lost, member, .. } => self.affirm(desired, *lost, *member, deadline).await,
-            RecoveryStep::Restore { begun } => self.restore(desired, begun),
-            RecoveryStep::Record { etcd, member, begun } => self.record_recovery(desired, *etcd, *member, begun).await,
-        }
-    }
-
-    async fn affirm(&self, desired: &Desired, lost: Id, member: Id, deadline: Instant) -> Result<(), StepError> {
-        let mut since = Instant::now();
-        while since.elapsed() < AFFIRMED_AFTER {
-            self.world.pause(self.me, 1, 20).await;
-            if !self.look_for_loss(desired, lost)? {
-                since = Instant::now();
-            }
-            if Instant::now() + LOOK_AGAIN >= deadline {
-                return Err(held(Hold::Waiting, "10 s in which no member reads with quorum"));
-            }
-            sleep(LOOK_AGAIN).await;
-        }
-        let nonce = self.world.with(|state| state.nonce(self.me));
-        let begun = Begun { lost, member, nonce, snapshot: None, stage: Stage::Affirmed };
-        self.mark(&Marker::Recovering { cluster: desired.cluster.clone(), begun });
-        Ok(())
-    }
-
-    /// Returns whether this master shows the lost cluster; refuses when that is not lost.
-    fn look_for_loss(&self, desired: &Desired, lost: Id) -> Result<bool, StepError> {
-        let ports = self.world.with(|state| {
-            let mut ports = BTreeMap::new();
-            for name in desired.members.keys() {
-                let at = state.machine_of(name).filter(|at| *at == self.me || state.etcd.reach(self.me, *at));
-                if at.is_some_and(|at| view(state, at).is_ok()) {
-                    return Err(held(Hold::Refused, format!("{name} reads with quorum")));
-                }
-                let shown =
-                    at.map_or_else(|| PeerSeen::Silent { why: "no answer".into() }, |at| port(state, self.me, at));
-                ports.insert(name.clone(), shown);
-            }
-            Ok(ports)
-        })?;
-        let (up, voters) = running(desired, lost, ports.iter());
-        if up >= quorum(voters) {
-            return Err(held(Hold::Refused, format!("{up} of {voters} voters run")));
-        }
-        Ok(matches!(ports.get(&desired.me), Some(PeerSeen::Members { cluster, .. }) if *cluster == lost))
-    }
-
-    fn restore(&self, desired: &Desired, begun: &Begun) -> Result<(), StepError> {
+    pub(super) fn restore(&self, desired: &Desired, begun: &Begun) -> Result<(), StepError> {
         self.world.change(|state| {
             let kept = &mut state.machines[self.me].kept;
             let Some(data) = kept.archive.get(&begun.archive()).cloned() else {
@@ -166,20 +103,5 @@ impl Seat {
             state.etcd.hosts[self.me].disk = Some(restored);
             Ok(())
         })
-    }
-
-    async fn record_recovery(&self, desired: &Desired, etcd: Id, member: Id, begun: &Begun) -> Result<(), StepError> {
-        let waits = |error| held(Hold::Waiting, format!("{error:?}"));
-        let before = self.world.with(|state| view(state, self.me)).map_err(waits)?.recovered;
-        let mut given_up = before.map(|recovered| recovered.given_up).unwrap_or_default();
-        if !given_up.contains(&begun.lost) {
-            given_up.push(begun.lost);
-        }
-        let recovered = Recovered { nonce: begun.nonce, by: Some(desired.me.clone()), given_up };
-        let value = Value { text: serde_json::to_string(&recovered).unwrap(), ends: None };
-        let then = vec![(RECOVERY.to_owned(), Some(value)), (GENESIS_KEY.to_owned(), None)];
-        self.write(Vec::new(), then).await.map_err(waits)?;
-        self.mark(&Marker::Formed { cluster: desired.cluster.clone(), etcd, member });
-        Ok(())
     }
 }

@@ -1,9 +1,9 @@
 //! The life of a machine: power, boots, and the runs of reconcile that systemd starts.
 
-use super::super::apply::{Ending, Event, converge};
 use super::seat::Seat;
-use super::{Shared, Watchman, absence, manifests};
+use super::{Shared, Watchman, downtime, manifests};
 use crate::plan::Blocked;
+use crate::reconcile::apply::{Ending, Event, converge};
 use std::time::Duration;
 use tokio::task::spawn_local;
 use tokio::time::Instant;
@@ -107,7 +107,7 @@ async fn runs(world: Shared, me: usize) {
         if news {
             world.tell(who.as_str(), if lacks.is_empty() { "is as its manifest says" } else { &lacks });
         }
-        absence::account(&world, me, &desired, &ending).await;
+        downtime::account(&world, me, &desired, &ending).await;
         if !matches!(ending, Ending::NewInput) {
             drop(_alone);
             rest = if news || seat.seen != world.moved.get() { TIMER } else { LONGEST.min(rest * 2) };

@@ -1,13 +1,15 @@
 //! The laws that no world may break, by name.
 
-use super::super::Desired;
-use super::super::apply::{Ending, Event};
-use super::super::decided::Decided;
 use super::State;
-use crate::etcd::change::Permit;
+use crate::etcd::client::away::TURN_KEY;
+use crate::etcd::client::record::MEMBERS_KEY;
+use crate::etcd::client::rpc::{Request, Response};
 use crate::ident::Generation;
+use crate::reconcile::Desired;
+use crate::reconcile::apply::{Ending, Event};
+use crate::reconcile::decided::Decided;
 use jiff::Timestamp;
-use quorate_testkit::etcd::{Disk, Error, Id};
+use quorate_testkit::etcd::{Disk, Id};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -18,6 +20,9 @@ pub(super) enum Law {
     NoWriteLost,
     EnoughVoters,
     OneAway,
+    LockedAndRead,
+    MarkedFirst,
+    KeptWhileAway,
     GenerationsGrow,
     PlansSettle,
     PlansRepeat,
@@ -33,6 +38,9 @@ impl fmt::Display for Law {
             Law::NoWriteLost => "no acknowledged write is lost while a majority of disks is intact",
             Law::EnoughVoters => "no step of quorate leaves fewer healthy voters than the quorum needs",
             Law::OneAway => "never two masters are away on purpose",
+            Law::LockedAndRead => "a master locks and reads the member list before it changes it or takes the turn",
+            Law::MarkedFirst => "a new member is on the marker before it starts",
+            Law::KeptWhileAway => "a master keeps the turn during maintenance and while its image is on trial",
             Law::GenerationsGrow => "a generation never goes back",
             Law::PlansSettle => "no plan undoes itself",
             Law::PlansRepeat => "what a host decided is decided again from what it wrote down",
@@ -52,6 +60,8 @@ pub(super) struct Laws {
     /// Counts what others than quorate did. A step is judged by what was true when it was decided.
     pub(super) faults: u64,
     looked: BTreeMap<usize, u64>,
+    /// The machines that have locked the member list, and whether they have read it since.
+    locked: BTreeMap<usize, bool>,
     away: BTreeSet<usize>,
     generations: BTreeMap<usize, Generation>,
     /// Machines whose disk lost something that they have not got back yet.
@@ -73,15 +83,6 @@ impl Laws {
     /// Takes note that `machine` asked how the members are.
     pub(super) fn looked(&mut self, machine: usize) {
         self.looked.insert(machine, self.faults);
-    }
-
-    /// Returns the last look of `machine`, to go by it later.
-    pub(super) fn look_of(&self, machine: usize) -> Option<u64> {
-        self.looked.get(&machine).copied()
-    }
-
-    pub(super) fn looks_back(&mut self, machine: usize, look: Option<u64>) {
-        self.looked.extend(look.map(|look| (machine, look)));
     }
 
     fn is_as_it_looked(&self, machine: usize) -> bool {
@@ -174,15 +175,44 @@ impl State {
         self.laws.away.insert(machine);
     }
 
-    /// Judges a change of the member list that `machine` has made.
-    pub(super) fn judge_change(&mut self, machine: usize, permit: &Permit, came_to: &Result<(), Error>) {
-        if came_to.is_err() || !self.laws.is_as_it_looked(machine) {
+    /// Judges a call that `machine` makes.
+    pub(super) fn judge_call(&mut self, machine: usize, request: &Request) {
+        let first = if let Request::Txn(txn) = request { txn.then.first() } else { None };
+        let takes = first.and_then(|op| op.put.as_ref()).is_some_and(|put| put.key == TURN_KEY.as_bytes());
+        let gives = first.and_then(|op| op.delete.as_ref()).is_some_and(|delete| delete.key == TURN_KEY.as_bytes());
+        let changes = matches!(request, Request::MemberAdd(_) | Request::MemberRemove(_) | Request::MemberPromote(_));
+        if (takes || changes) && self.laws.locked.get(&machine) != Some(&true) {
+            self.laws.break_it(Law::LockedAndRead, format!("machine {machine}"));
+        }
+        let kept = &self.machines[machine].kept;
+        if gives && (kept.maintenance.is_some() || self.etcd.now < kept.image.1) {
+            self.laws.break_it(Law::KeptWhileAway, format!("machine {machine}"));
+        }
+        match request {
+            Request::LeaseRevoke(_) => drop(self.laws.locked.remove(&machine)),
+            // Only `Endpoint::view` reads this key.
+            Request::Range(read) if read.key == MEMBERS_KEY.as_bytes() => {
+                self.laws.locked.entry(machine).and_modify(|read| *read = true);
+            }
+            _ => {}
+        }
+    }
+
+    /// Judges what a call of `machine` has done.
+    pub(super) fn judge_answer(&mut self, machine: usize, response: &Response) {
+        if matches!(response, Response::Lock(_)) {
+            self.laws.locked.insert(machine, false);
+            self.laws.looked(machine);
+        }
+        let changed =
+            matches!(response, Response::MemberAdd(_) | Response::MemberRemove(_) | Response::MemberPromote(_));
+        if !changed || !self.laws.is_as_it_looked(machine) {
             return;
         }
         self.etcd.settle();
         let (healthy, voters) = (self.healthy(), self.voters().len());
         if healthy < voters / 2 + 1 {
-            let how = format!("machine {machine}: {permit}, and {healthy} of {voters} voters are healthy");
+            let how = format!("machine {machine} changed the list, and {healthy} of {voters} voters are healthy");
             self.laws.break_it(Law::EnoughVoters, how);
         }
     }

@@ -1,12 +1,12 @@
 //! The manifests that the administrators of the world sign, and the masters that they may name.
 
-use super::super::sim;
 use crate::ident::NodeName;
 use crate::manifest::Manifest;
 use crate::manifest::parse::parse;
 use crate::pki::bundle::Bundle;
 use crate::pki::issue::Authority;
 use crate::pki::profile;
+use crate::reconcile::sim;
 use crate::trust::Verified;
 use jiff::{SignedDuration, Timestamp};
 use std::net::IpAddr;

@@ -1,7 +1,7 @@
 //! All that a few masters have come to, and one thing more that happens to them.
 
 use super::super::manifests::{self, Intent, MACHINES};
-use super::super::{Kept, Shared, World, faults, life, look};
+use super::super::{Kept, Shared, World, faults, life, unit};
 use super::{Between, Meanwhile, glance, round};
 use crate::etcd::marker::round::Nonce;
 use crate::etcd::marker::{Held, Marker};
@@ -12,7 +12,7 @@ use crate::pki::Installed;
 use crate::reconcile::Desired;
 use crate::reconcile::host::Host;
 use crate::reconcile::sim;
-use crate::reconcile::world::laws::{Law, Laws};
+use crate::simulation::laws::{Law, Laws};
 use crate::trust::Verified;
 use jiff::Timestamp;
 use quorate_testkit::chance::Chance;
@@ -282,7 +282,7 @@ impl Stage {
                 }
                 Event::Lead(me) => {
                     world.change(|state| {
-                        let (leader, member) = (state.leader().unwrap(), look::member(state, me).unwrap());
+                        let (leader, member) = (state.leader().unwrap(), unit::member(state, me).unwrap());
                         let _stays = state.etcd.move_leader(leader, member);
                     });
                     (false, true)

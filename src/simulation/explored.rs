@@ -13,7 +13,7 @@ mod search;
 mod tests;
 
 use super::seat::Seat;
-use super::{Shared, life, look, manifests};
+use super::{Shared, life, manifests};
 use crate::etcd;
 use std::future::{Future, pending};
 use std::pin::Pin;
@@ -71,7 +71,7 @@ async fn round(world: Shared, me: usize) -> bool {
     let Some(desired) = world.desired(me) else { return true };
     world.with(|state| state.machines[me].news = false);
     let mut seat = Seat::new(world.clone(), me);
-    let seen = look::look(&world, me, &desired.etcd(), before(&world, me)).await;
+    let seen = seat.look(&desired.etcd(), before(&world, me)).await;
     let plan = etcd::plan::plan(&desired.etcd(), &seen);
     let deadline = Instant::now() + PATIENCE;
     for step in &plan.steps {
@@ -91,7 +91,7 @@ async fn round(world: Shared, me: usize) -> bool {
 /// Looks once, so that the next look sees what has stood still since.
 async fn glance(world: &Shared, me: usize) {
     if let Some(desired) = world.desired(me) {
-        let _seen = look::look(world, me, &desired.etcd(), before(world, me)).await;
+        let _seen = Seat::new(world.clone(), me).look(&desired.etcd(), before(world, me)).await;
     }
 }
 

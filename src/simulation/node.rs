@@ -1,0 +1,149 @@
+//! The disk and clock of a simulated machine, behind the traits that the shipped drivers use.
+
+use super::State;
+use super::network::entries;
+use super::seat::Seat;
+use super::unit::unit;
+use crate::etcd::change::watch::Watched;
+use crate::etcd::client::Endpoint;
+use crate::etcd::driver::steps::Listener;
+use crate::etcd::local::highwater;
+use crate::etcd::local::wal::damage::Damage;
+use crate::etcd::local::wal::tail::Log;
+use crate::etcd::marker::formers::Formers;
+use crate::etcd::marker::round::Nonce;
+use crate::etcd::marker::{Held, Marker, Stamp};
+use crate::etcd::measure::Measured;
+use crate::etcd::task::node::Node;
+use crate::etcd::{DataDirectory, Desired, EtcdError, Local, Observed, Recent};
+use crate::ident::ClusterId;
+use crate::lock::LockError;
+use crate::systemd::UnitState;
+use crate::turn::Maintenance;
+use crate::turn::downtime::AbsenceError;
+use crate::turn::downtime::host::Host;
+use crate::version::ImageVersion;
+use async_trait::async_trait;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// A measurement counts for so long.
+const MEASURED_FOR_MS: u64 = 3_600_000;
+
+#[async_trait(?Send)]
+impl Node for Seat {
+    fn now(&self) -> jiff::Timestamp {
+        self.world.now() + self.with(|machine| machine.skew)
+    }
+
+    fn nonce(&self) -> Result<Nonce, EtcdError> {
+        Ok(self.world.with(|state| state.nonce(self.me)))
+    }
+
+    fn marker(&self) -> Held {
+        self.with(|machine| machine.kept.held.clone())
+    }
+
+    fn write_marker(&self, marker: &Marker) -> Result<(), EtcdError> {
+        self.change(|machine| machine.kept.held = Held::Marker(marker.clone()));
+        Ok(())
+    }
+
+    fn holdings(&self, _: &ClusterId) -> (DataDirectory, Formers) {
+        let has_data = self.world.with(|state| state.etcd.hosts[self.me].disk.is_some());
+        (if has_data { DataDirectory::HasWal } else { DataDirectory::Empty }, self.with(|it| it.kept.formers.clone()))
+    }
+
+    async fn save_snapshot(&self, _: &Endpoint, _: u64) -> Result<PathBuf, EtcdError> {
+        self.world.pause(self.me, 100, 30_000).await;
+        Ok("snapshot".into())
+    }
+
+    /// Skips the attempts that would find nothing new.
+    async fn idle(&self, pause: Duration) {
+        tokio::time::sleep(pause).await;
+        self.world.news(self.idled.get(), Duration::from_secs(60)).await;
+        self.world.pause(self.me, 1, 20).await;
+        self.idled.set(self.world.moved.get());
+    }
+}
+
+impl Listener for Seat {
+    async fn listen(&mut self, desired: &Desired) -> Result<(), EtcdError> {
+        self.change(|machine| machine.agent = Some(desired.clone()));
+        Ok(())
+    }
+
+    fn close(&mut self) {
+        self.with(|machine| machine.agent = None);
+    }
+}
+
+impl Host for Seat {
+    type Lock = tokio::sync::OwnedMutexGuard<()>;
+
+    async fn lock_runs(&self, _: Duration) -> Result<Self::Lock, LockError> {
+        // A run that waits steps aside.
+        self.change(|machine| machine.news = true);
+        Ok(self.with(|machine| machine.lock.clone()).lock_owned().await)
+    }
+
+    fn in_maintenance(&self) -> Option<Maintenance> {
+        self.with(|machine| machine.kept.maintenance.clone())
+    }
+
+    fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError> {
+        self.change(|machine| machine.kept.maintenance = Some(note.clone()));
+        Ok(())
+    }
+
+    fn image(&self) -> (Option<ImageVersion>, bool) {
+        let (version, blessed_ms) = self.with(|machine| machine.kept.image);
+        (version.to_string().try_into().ok(), self.world.ms() < blessed_ms)
+    }
+}
+
+/// Returns what the disk of a master shows.
+pub(super) fn local(state: &State, me: usize, now_ms: u64, before: Observed) -> Observed {
+    let kept = &state.machines[me].kept;
+    let disk = state.etcd.hosts[me].disk.as_ref();
+    let unit = unit(state, me);
+    let rests = matches!(unit, UnitState::Inactive | UnitState::Failed { .. });
+    let log = disk.filter(|disk| rests && !disk.damaged).map(|disk| Log {
+        cluster: disk.cluster,
+        member: disk.member,
+        term: disk.term,
+        commit: entries(disk.last()),
+        last: entries(disk.last()),
+    });
+    let damage = disk.filter(|disk| disk.damaged && matches!(unit, UnitState::Failed { .. })).map(|_| Damage {
+        segment: "0.wal".into(),
+        offset: 8,
+        why: "its checksum is another one".into(),
+    });
+    let measured = Measured { at: super::sim::now(), sync: None, free_mib: None, round_trip_us: BTreeMap::new() };
+    let counts = |since: u64| if now_ms < since + MEASURED_FOR_MS { Recent::Yes } else { Recent::No };
+    let past = if rests && disk.is_some() {
+        highwater::Seen { mark: kept.mark, secret: kept.secret.clone(), log, ..highwater::Seen::default() }
+    } else {
+        highwater::Seen::default()
+    };
+    Observed {
+        data: if disk.is_some() { DataDirectory::HasWal } else { DataDirectory::Empty },
+        stamp: Some(Stamp { device: 1, inode: 2, modified_s: 3, modified_ns: kept.touched }),
+        measured: kept.measured_ms.map(|since| (measured, counts(since))),
+        damage,
+        held: kept.held.clone(),
+        formers: kept.formers.clone(),
+        unit,
+        local: Local::Silent { why: "connection refused".into() },
+        peers: BTreeMap::new(),
+        view: None,
+        past,
+        versions: BTreeMap::new(),
+        watched: Watched::default(),
+        conditions: BTreeMap::new(),
+        ..before
+    }
+}
