@@ -24,6 +24,8 @@ pub fn a_master_without_a_manifest_boots_and_says_on_its_console_what_it_waits_f
     image.machine.await_on_console("/run/quorate/drop", 1)?;
     let failed = image.machine.must("systemctl --failed --no-legend --plain")?;
     ensure!(failed.is_empty(), "units failed: {failed}");
+    let console = String::from_utf8_lossy(&std::fs::read(image.machine.console())?).into_owned();
+    ensure!(!console.contains("Failed to start"), "{console}");
     let id = image.machine.must("cat /etc/machine-id")?;
     ensure!(id == image.machine.machine_id(), "the machine id is {id}, not that of the firmware");
     Ok(())
@@ -63,6 +65,7 @@ pub fn a_volume_plugged_into_the_waiting_master_makes_three_converge(image: &mut
 
 pub fn after_a_power_cut_of_the_site_it_converges_without_any_drop(image: &mut Image) -> anyhow::Result<()> {
     image.converge()?;
+    image.machine.must("journalctl --sync")?;
     image.machine.cut_power()?;
     image.peers.iter_mut().try_for_each(Master::cut_power)?;
     image.boot_peers()?;
@@ -70,7 +73,8 @@ pub fn after_a_power_cut_of_the_site_it_converges_without_any_drop(image: &mut I
     let places = "/run/quorate/drop /run/quorate/collected /var/lib/quorate/drop /run/credentials/@system";
     let (dropped, _) = image.machine.ask(&format!("find {places} -type f"))?;
     ensure!(!dropped.contains("manifest"), "there is a drop: {dropped}");
-    image.await_converged()
+    image.await_converged()?;
+    image.machine.must("journalctl --boot=-1 --unit='quorate-*' | grep -c 'generation 1'").map(drop)
 }
 
 pub fn a_reinstalled_master_takes_the_manifest_from_its_firmware_and_rejoins(image: &mut Image) -> anyhow::Result<()> {
