@@ -112,14 +112,14 @@ pub const MUTANTS: &[Mutant] = &[
     ),
     etcd(
         "the turn waits for a removal that waits for the turn",
-        "src/reconcile/away.rs",
+        "src/turn/downtime/facts.rs",
         "let others_only = status.phase == Phase::Waiting",
         "let others_only = status.phase == Phase::Converged",
         "simulation",
     ),
     etcd(
         "a run with the turn waits for masters that wait for the turn",
-        "src/reconcile/away.rs",
+        "src/turn/downtime/facts.rs",
         "has_turn && left.iter().all(is_for_others)",
         "has_turn && left.is_empty()",
         "reconcile::apply",
