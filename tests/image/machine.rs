@@ -156,13 +156,8 @@ impl Machine {
         }
         let mut qemu = self.tool(self.processor.emulator());
         qemu.args(self.processor.arguments())
-            // A second processor spins while the first one is not scheduled. kubeadm demands it.
-            .args([
-                "-accel",
-                "tcg",
-                "-smp",
-                if std::env::var("IMAGE_SUITE").is_ok_and(|suite| suite == "kubernetes") { "2" } else { "1" },
-            ])
+            // A second processor spins while the first one is not scheduled.
+            .args(["-accel", "tcg", "-smp", "1"])
             .args(["-display", "none", "-nodefaults", "-uuid", &uuid])
             .args(["-drive", &format!("if=pflash,format=raw,file={}", self.firmware().display())])
             .args(["-netdev", &format!("tap,id=lan,ifname={tap},script=no,downscript=no")])

@@ -143,13 +143,14 @@ pub fn kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut(site: &mut
     let node = site::kubernetes()?.context("the image has no Kubernetes")?;
     let desk = single(site, "--master m1,10.20.0.11,52:54:00:00:00:01 --kubernetes", "seeds/m1.iso")?;
     desk.accept_host_key(M1, BOOT)?;
-    // The lab has no registry, and no images of kube-proxy and CoreDNS.
+    // The lab has no registry, and no images of kube-proxy and CoreDNS. An emulated processor needs longer time-outs.
     desk.run(&format!(
         "quorate apply
          {SSH} ctr -n k8s.io images import - <{node}/images.tar
          quorate kubeadm manifest.yaml | sed \"/^kind: ClusterConfiguration/a kubernetesVersion: $(cat {node}/version)\" >kubeadm.yaml
+         sed -i '/^kind: InitConfiguration/a timeouts: {{ controlPlaneComponentHealthCheck: 12m, kubernetesAPICall: 5m }}' kubeadm.yaml
          scp kubeadm.yaml root@10.20.0.11:/var/tmp/
-         {SSH} kubeadm init --config /var/tmp/kubeadm.yaml --skip-phases=addon
+         {SSH} kubeadm init --config /var/tmp/kubeadm.yaml --skip-phases=addon --ignore-preflight-errors=NumCPU
          {SSH} sync
          scp root@10.20.0.11:/etc/kubernetes/admin.conf ."
     ))?;
