@@ -34,7 +34,7 @@ impl Shell {
             ensure!(start.elapsed() < limit, "no shell on the serial line within {limit:?}");
             self.listen(&mut heard)?;
         }
-        writeln!(self.line, "stty -echo; PS1= exec /bin/sh")?;
+        writeln!(self.line, "stty -echo; SYSTEMD_PAGER= PS1= exec /bin/sh")?;
         self.ask("true", limit).map(drop)
     }
 
