@@ -84,6 +84,14 @@ async fn an_upload_that_could_not_be_aborted_is_aborted_by_the_next_run() {
 }
 
 #[tokio::test]
+async fn a_server_may_omit_the_fields_that_quorate_does_not_use() {
+    let terse = xml(200, "ListBucketResult", "<Contents><Key>f/a</Key></Contents>");
+    let (bucket, _server, _place) = bucket(vec![Answer::file(b""), terse]);
+    bucket.write("a", Vec::new()).await.unwrap();
+    assert_eq!(bucket.names().await.unwrap(), ["a"]);
+}
+
+#[tokio::test]
 async fn a_list_goes_on_after_an_empty_page() {
     let empty = xml(200, "ListBucketResult", "<NextContinuationToken>t</NextContinuationToken>");
     let (bucket, _server, _place) = bucket(vec![empty, error(429, "TooManyRequests"), listed()]);

@@ -70,8 +70,7 @@ impl Transport {
         if !status.is_success() || method == Method::POST && answer::is_late_refusal(&body) {
             return Err(self.fault(answer::refusal(status.as_u16(), &body), request.uri().path(), &headers));
         }
-        // object_store needs the length, which a chunked response lacks.
-        headers.insert(header::CONTENT_LENGTH, body.len().into());
+        let body = completed(&request, &mut headers, body);
         let mut response = HttpResponse::new(body.into());
         (*response.status_mut(), *response.headers_mut()) = (status, headers);
         Ok(response)
@@ -89,6 +88,33 @@ impl Transport {
             Refusal::Other(said) => Fault::Refused(said),
         }
     }
+}
+
+/// Supplies the fields that object_store demands and quorate does not use, if the server or a proxy left them out.
+/// The digest of a backup is checked after each download.
+fn completed(request: &HttpRequest, headers: &mut HeaderMap, mut body: Vec<u8>) -> Vec<u8> {
+    if request.uri().query().is_some() {
+        let mut xml = String::from_utf8_lossy(&body).into_owned();
+        for (parent, field, value) in [
+            ("Contents", "Size", "0"),
+            ("Contents", "LastModified", "1970-01-01T00:00:00Z"),
+            ("CompleteMultipartUploadResult", "ETag", "none"),
+        ] {
+            if !xml.contains(&format!("<{field}")) {
+                let end = format!("</{parent}>");
+                xml = xml.replace(&format!("<{parent}/>"), &format!("<{parent}>{end}"));
+                xml = xml.replace(&end, &format!("<{field}>{value}</{field}>{end}"));
+            }
+        }
+        body = xml.into();
+    }
+    let range = request.headers().get(header::RANGE).and_then(|range| range.to_str().ok()?.strip_prefix("bytes="));
+    if let Some(range) = range.and_then(|range| format!("bytes {range}/{}", u64::MAX).parse().ok()) {
+        headers.entry(header::CONTENT_RANGE).or_insert(range);
+    }
+    headers.entry(header::ETAG).or_insert(header::HeaderValue::from_static("none"));
+    headers.insert(header::CONTENT_LENGTH, body.len().into());
+    body
 }
 
 impl From<FetchError> for Fault {
