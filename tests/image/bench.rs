@@ -33,7 +33,7 @@ use world::Image;
 const PROFILE: &str = "ship";
 
 /// Both programs together, in MB.
-const PROGRAMS_AT_MOST: f64 = 12.0;
+const PROGRAMS_AT_MOST: f64 = 20.0;
 
 /// The number of times that a master is powered on.
 const BOOTS: usize = 3;
