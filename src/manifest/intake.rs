@@ -143,6 +143,17 @@ pub fn in_force(paths: &Paths) -> Result<Option<InForce>, IntakeError> {
     Ok(intake_from(Where::Nowhere, paths, host::clock(paths), Mode::DryRun)?.in_force)
 }
 
+/// Returns the manifest in force or, before this host has accepted any, the drop that it would accept.
+///
+/// # Errors
+/// As [`intake`].
+pub fn in_force_or_first(paths: &Paths) -> Result<Option<InForce>, IntakeError> {
+    match in_force(paths)? {
+        None => Ok(intake(paths, host::clock(paths), Mode::DryRun)?.in_force),
+        stored => Ok(stored),
+    }
+}
+
 /// Does what [`intake`] does for the files in one place.
 ///
 /// # Errors

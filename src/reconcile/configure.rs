@@ -8,14 +8,13 @@ use crate::journal::chain;
 use crate::lock;
 use crate::manifest::host::Network;
 use crate::manifest::identity;
-use crate::manifest::intake::{Mode, in_force, intake};
+use crate::manifest::intake::{in_force, in_force_or_first};
 use crate::manifest::{Manifest, Master};
 use crate::network::{self, Link};
 use crate::paths::Paths;
 use crate::quorum::membership::Safety;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
-use crate::trust;
 use crate::turn::Purpose;
 use crate::turn::downtime::Absence;
 use crate::turn::downtime::host::maintenance;
@@ -42,11 +41,9 @@ pub async fn run(paths: &Paths, tell: &mut dyn FnMut(&Report)) -> io::Result<()>
     loop {
         // Before the manifest, which may be unreadable. This also ends a trial that was killed.
         let record = restore(paths).await;
-        let stored = in_force(paths).map_err(io::Error::other)?;
-        let seed = || intake(paths, trust::host::clock(paths), Mode::DryRun).map_err(io::Error::other);
-        let accepted = stored.is_some();
+        let accepted = in_force(paths).map_err(io::Error::other)?.is_some();
         // A reinstalled host needs the seed's network to ask its peers for a newer manifest before it accepts any.
-        let Some(found) = (if accepted { stored } else { seed()?.in_force }) else {
+        let Some(found) = in_force_or_first(paths).map_err(io::Error::other)? else {
             return record.map(drop);
         };
         let manifest = found.manifest.get();

@@ -3,7 +3,7 @@
 use crate::backup::CLEANUP_REMEDY;
 use crate::backup::take::{Looked, Taker};
 use crate::cli::Exit;
-use crate::manifest::intake::in_force;
+use crate::manifest::intake::in_force_or_first;
 use crate::out;
 use crate::paths::Paths;
 use anyhow::{Context, Result};
@@ -21,7 +21,7 @@ pub struct TakeArgs {
 
 pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
     let paths = Paths::below(root);
-    let manifest = in_force(&paths).context(Exit::Failed)?.map(|in_force| in_force.manifest);
+    let manifest = in_force_or_first(&paths).context(Exit::Failed)?.map(|in_force| in_force.manifest);
     let Some((manifest, backup)) =
         manifest.as_ref().and_then(|manifest| Some((manifest.get(), manifest.get().backup.as_ref()?)))
     else {
