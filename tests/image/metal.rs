@@ -148,7 +148,8 @@ pub fn kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut(site: &mut
         "quorate apply
          {SSH} ctr -n k8s.io images import - <{node}/images.tar
          quorate kubeadm manifest.yaml | sed \"/^kind: ClusterConfiguration/a kubernetesVersion: $(cat {node}/version)\" >kubeadm.yaml
-         sed -i '/^kind: InitConfiguration/a timeouts: {{ controlPlaneComponentHealthCheck: 12m, kubernetesAPICall: 5m }}' kubeadm.yaml
+         printf '%s\\n' --- 'apiVersion: kubeadm.k8s.io/v1beta4' 'kind: InitConfiguration' \
+             'timeouts: {{ controlPlaneComponentHealthCheck: 12m, kubernetesAPICall: 5m }}' >>kubeadm.yaml
          scp kubeadm.yaml root@10.20.0.11:/var/tmp/
          {SSH} kubeadm init --config /var/tmp/kubeadm.yaml --skip-phases=addon --ignore-preflight-errors=NumCPU
          {SSH} sync
