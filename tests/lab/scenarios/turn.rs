@@ -66,10 +66,8 @@ fn reboot(lab: &mut Lab, observer: &Observer, active: usize, other: usize) -> an
     ensure!(held.status.code() == Some(75) && said.contains("the lab"), "{}: {said}", held.status);
     ensure!(lab.holder()? != active, "the VIP did not move");
     observer.answered_since(moment).context("the VIP does not answer")?;
-    let console = lab.masters[active].console_tail();
-    let journal = lab.masters[active].var().join("log/journal");
-    println!("  journal kept: {}; console: {} lines", journal.exists(), console.lines().count());
-    Ok(())
+    // Only a run logs the turn, and the master may be back before the timer starts one.
+    run_on(&lab.masters[other..=other])
 }
 
 /// Makes a run on each master that is on.
