@@ -84,6 +84,7 @@ fn single(site: &mut Site, flags: &str, seed: &str) -> anyhow::Result<Workstatio
     let desk = site.workstation()?;
     desk.run(&format!(
         "quorate init --test --vip 10.20.0.100/24 --gateway 10.20.0.1 --ssh-key ~/.ssh/id_ed25519.pub {flags} >manifest.yaml
+         sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/' manifest.yaml
          quorate pki init; quorate pki issue; {SIGN}; quorate seed
          echo 'hostname: unsigned' >user-data; xorrisofs -quiet -J -R -V cidata -o cidata.iso user-data"
     ))?;
@@ -161,5 +162,6 @@ pub fn kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut(site: &mut
     desk.await_output(&pod, "Running", BOOT)?;
     site.start(Server::default())?;
     desk.await_output(&pod, "Running", BOOT)?;
+    desk.expect(&format!("{SSH} journalctl --boot=-1 --lines=1 _TRANSPORT=audit"), 0, "No entries")?;
     desk.await_output("quorate status --on m1", "livez healthy", BOOT)
 }
