@@ -26,16 +26,15 @@ pub mod upkeep;
 use super::change::{Permit, Wanted};
 use super::cluster::View;
 use super::cluster::list::Listed;
-use super::{CLIENT_PORT, LocalStatus, Role};
+use super::{LocalStatus, Role};
 use crate::foreign;
 use crate::ident::NodeName;
 use messages::{
     Compare, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
     RequestOp, SnapshotResponse, StatusRequest, TxnRequest,
 };
-use network::Network;
 use rpc::{Failure, Question, Request, Response, Server};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 use tonic::Streaming;
@@ -99,16 +98,6 @@ impl std::fmt::Debug for Endpoint {
 }
 
 impl Endpoint {
-    /// Opens the endpoint of the master `name`.
-    ///
-    /// # Errors
-    /// Nothing answers there.
-    pub async fn open(name: &NodeName, address: IpAddr, network: &dyn Network) -> Result<Self, ClientError> {
-        let address = SocketAddr::new(address, CLIENT_PORT);
-        let connected = network.connect(name, address).await;
-        connected.map_err(|why| ClientError::Unreachable { address, why: foreign::line(&why) })
-    }
-
     pub(crate) fn new(name: &NodeName, address: SocketAddr, server: impl Server + 'static) -> Self {
         Self { name: name.clone(), address, server: Rc::new(server) }
     }

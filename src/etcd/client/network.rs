@@ -2,10 +2,10 @@
 //! simulator with a model of etcd.
 
 use super::rpc::{self, Connection};
-use super::{Endpoint, kept, probe};
+use super::{ClientError, Endpoint, kept, probe};
 use crate::etcd::cluster::PeerSeen;
 use crate::etcd::service::material::Material;
-use crate::etcd::{AGENT_PORT, client_url};
+use crate::etcd::{AGENT_PORT, CLIENT_PORT, client_url};
 use crate::foreign;
 use crate::ident::NodeName;
 use async_trait::async_trait;
@@ -35,6 +35,18 @@ pub trait Network: std::fmt::Debug {
 
 /// An agent's response, or the reason why there is none.
 pub type Reply = Result<Response<Bytes>, String>;
+
+impl Endpoint {
+    /// Opens the endpoint of the master `name`.
+    ///
+    /// # Errors
+    /// Nothing answers there.
+    pub async fn open(name: &NodeName, address: IpAddr, network: &dyn Network) -> Result<Self, ClientError> {
+        let address = SocketAddr::new(address, CLIENT_PORT);
+        let connected = network.connect(name, address).await;
+        connected.map_err(|why| ClientError::Unreachable { address, why: foreign::line(&why) })
+    }
+}
 
 #[async_trait(?Send)]
 impl Network for Material {
