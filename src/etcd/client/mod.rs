@@ -43,6 +43,8 @@ use tonic::Streaming;
 const READ_DEADLINE: Duration = Duration::from_millis(1500);
 /// For a change: more than an election (1 s by default, twice when it splits) and a slow disk together.
 const WRITE_DEADLINE: Duration = Duration::from_secs(7);
+/// For the first part of a snapshot. etcd commits first, and a large database that is compacting or growing delays that.
+const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(120);
 
 /// The reason why a call to etcd gave no result.
 #[derive(Debug, thiserror::Error)]
@@ -217,7 +219,7 @@ impl Endpoint {
     /// See [`ClientError`].
     pub async fn snapshot(&self) -> Result<Snapshot, ClientError> {
         let (call, address) = ("snapshot", self.address);
-        match self.server.call(Request::Snapshot, WRITE_DEADLINE).await {
+        match self.server.call(Request::Snapshot, SNAPSHOT_DEADLINE).await {
             Ok(Response::Snapshot(parts)) => Ok(Snapshot { parts: *parts, address }),
             Ok(_) => Err(ClientError::Incomplete { call, address }),
             Err(failure) => Err(ClientError::of(call, address, failure)),
