@@ -28,7 +28,8 @@ impl Image {
         std::thread::sleep(LEISURE);
         let (plan, code) = self.machine.ask("quorate plan")?;
         ensure!(code == 0, "m1: quorate plan leaves with {code}: {plan}");
-        let mut holders = usize::from(self.machine.must("ip -4 -oneline address")?.contains(&format!(" {VIP}/")));
+        // On a terminal, ip puts colour codes around each address.
+        let mut holders = usize::from(self.machine.must("ip -color=never address")?.contains(&format!(" {VIP}/")));
         for peer in &self.peers {
             peer.plan_is_empty()?;
             holders += usize::from(peer.holds_vip()?);
