@@ -47,12 +47,12 @@ fn what_the_worlds_found_stays_mended() {
         (
             "the holder of the turn waited for a removal that waited for the turn",
             0,
-            "F0.0.100@990000,B2.0.0@1000000,G0.0.100@1020000",
+            "F0.0.100@700000,B2.0.0@1000000,G0.0.100@1020000",
         ),
         (
             "the holder of the turn waited for a newcomer that waited for the turn",
             0,
-            "F0.0.100@990000,B1.0.0@1000000,R2.0.100@1020000",
+            "F0.0.100@700000,B0.0.0@1000000,R2.0.100@1020000",
         ),
         (
             "the holder of the turn lost its data, and the list had no room for it until the others changed it",
@@ -88,6 +88,8 @@ fn what_the_worlds_found_stays_mended() {
     ] {
         let outcome = live(seed, Some(&events_of(events)));
         assert_eq!(outcome.broken, None, "{what}:\n{}", outcome.told.join("\n"));
+        let had_the_turn = outcome.told.iter().any(|line| line.contains("goes down with the turn"));
+        assert!(had_the_turn || !what.ends_with("waited for the turn"), "{what}: no master took the turn");
     }
 }
 
