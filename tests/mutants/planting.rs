@@ -2,7 +2,11 @@
 
 use super::table::{MUTANTS, Mutant};
 use anyhow::{Context, ensure};
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
@@ -12,8 +16,8 @@ const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The fate of one mutant.
 enum Fate {
-    /// These tests failed.
-    Found(Vec<String>),
+    /// This test failed first; `None` if the test program died.
+    Found(Option<String>),
     /// The tests did not end, or the process died: noticed, too.
     Hung,
     Survived,
@@ -44,7 +48,7 @@ pub fn prove(filter: &str) -> anyhow::Result<ExitCode> {
             ensure!(built.success(), "the unit tests of {package} do not build without any mutant");
         }
     }
-    let mut survivors = 0;
+    let (mut survivors, mut finders) = (0, BTreeSet::new());
     println!("| mutant | where | found by |\n|---|---|---|");
     for mutant in &chosen {
         misplaced(mutant)?;
@@ -54,11 +58,11 @@ pub fn prove(filter: &str) -> anyhow::Result<ExitCode> {
         let fate = fate(&tree, &place, mutant);
         fs::write(&file, sound)?;
         let by = match fate? {
-            Fate::Found(tests) => match tests.as_slice() {
-                [] => "a test program that died".to_owned(),
-                [one] => format!("`{one}`"),
-                [one, more @ ..] => format!("`{one}` and {} more", more.len()),
-            },
+            Fate::Found(Some(test)) => {
+                finders.insert((mutant.package, test.clone()));
+                format!("`{test}`")
+            }
+            Fate::Found(None) => "a test program that died".to_owned(),
             Fate::Hung => "tests that no longer end".to_owned(),
             Fate::Survived => {
                 survivors += 1;
@@ -66,6 +70,10 @@ pub fn prove(filter: &str) -> anyhow::Result<ExitCode> {
             }
         };
         println!("| {} | `{}` | {by} |", mutant.name, mutant.file);
+    }
+    for (package, test) in finders {
+        let passes = tests_of(&tree, &place, package, &[&test, "--", "--exact"]).output()?.status.success();
+        ensure!(passes, "{test} fails without any mutant, so it found none");
     }
     println!("\n{} mutants, {} found, {survivors} survived", chosen.len(), chosen.len() - survivors);
     Ok(if survivors == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -83,16 +91,19 @@ fn fate(tree: &Path, place: &Path, mutant: &Mutant) -> anyhow::Result<Fate> {
     let mut tests = tests_of(tree, place, mutant.package, &[mutant.tests, "--", "--format=pretty"])
         .stdout(fs::File::create(&log)?)
         .stderr(Stdio::null())
+        .process_group(0)
         .spawn()?;
     let end = Instant::now() + PATIENCE;
     let status = loop {
         if let Some(status) = tests.try_wait()? {
             break status;
         }
-        if Instant::now() >= end {
-            tests.kill()?;
+        let failed = first_failure(&fs::read_to_string(&log)?);
+        if failed.is_some() || Instant::now() >= end {
+            // The whole group, or the test program would outlive cargo.
+            killpg(Pid::from_raw(tests.id().try_into()?), Signal::SIGKILL)?;
             tests.wait()?;
-            return Ok(Fate::Hung);
+            return Ok(if failed.is_some() { Fate::Found(failed) } else { Fate::Hung });
         }
         std::thread::sleep(Duration::from_millis(100));
     };
@@ -102,8 +113,11 @@ fn fate(tree: &Path, place: &Path, mutant: &Mutant) -> anyhow::Result<Fate> {
     if status.success() {
         return Ok(Fate::Survived);
     }
-    let failed = log.lines().filter_map(|line| line.strip_prefix("test ")?.strip_suffix(" ... FAILED"));
-    Ok(Fate::Found(failed.map(str::to_owned).collect()))
+    Ok(Fate::Found(first_failure(&log)))
+}
+
+fn first_failure(log: &str) -> Option<String> {
+    log.lines().find_map(|line| line.strip_prefix("test ")?.strip_suffix(" ... FAILED")).map(str::to_owned)
 }
 
 fn tests_of(tree: &Path, place: &Path, package: &str, arguments: &[&str]) -> Command {
@@ -116,7 +130,8 @@ fn tests_of(tree: &Path, place: &Path, package: &str, arguments: &[&str]) -> Com
 /// Brings the copy up to date: what is under version control or about to be, with its times, so that cargo builds only
 /// what changed.
 fn copy(tree: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(tree)?;
+    // Some tests keep their files there.
+    fs::create_dir_all(tree.join("target"))?;
     let listed = Command::new("git")
         .current_dir(root())
         .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])

@@ -86,14 +86,14 @@ pub const MUTANTS: &[Mutant] = &[
         "src/etcd/change/permit.rs",
         "let is_own_and_dead = whose != Fit::Foreign && !lives;",
         "let is_own_and_dead = whose == Fit::Foreign && !lives && lives;",
-        "simulation",
+        "simulation::tests::what_the_worlds",
     ),
     etcd(
         "a member restarts before the others follow another one",
         "src/etcd/care/restart.rs",
         "own.id == view.leader && successor",
         "own.id == 0 && successor",
-        "simulation",
+        "simulation::tests::what_the_worlds",
     ),
     // Found by looking at every order of events among few masters
     etcd(
@@ -115,7 +115,7 @@ pub const MUTANTS: &[Mutant] = &[
         "src/turn/downtime/facts.rs",
         "let others_only = status.phase == Phase::Waiting",
         "let others_only = status.phase == Phase::Converged",
-        "simulation",
+        "simulation::tests::what_the_worlds",
     ),
     etcd(
         "a run with the turn waits for masters that wait for the turn",
