@@ -4,7 +4,7 @@
 //! What happens is drawn, not when each program meets it: the same seed is the same list of faults, and another run.
 
 use crate::harness::clients::ANSWER;
-use crate::harness::master::Master;
+use crate::harness::master::{DropPlace, Master};
 use crate::harness::network::{self, Cable, Loss};
 use crate::harness::observer::{Observer, Stamp};
 use crate::harness::registers::{Account, Registers};
@@ -137,7 +137,7 @@ fn trouble(lab: &mut Lab, seed: u64, lasts: Duration) -> anyhow::Result<()> {
             pause.as_secs_f64(),
             lab.leader().map_or("none", |leader| &lab.masters[leader].name),
             lab.holder().map_or_else(
-                |error| format!("{error:#}"),
+                |error| error.to_string().lines().next().unwrap_or_default().to_owned(),
                 |holder| format!("{} holds the VIP", lab.masters[holder].name)
             )
         );
@@ -205,7 +205,7 @@ fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Re
             sleep(pause);
             return master.free_disk();
         }
-        Fault::CableCut => master.set_cable(Cable::Cut)?,
+        Fault::CableCut => unless_down(master, |master| master.set_cable(Cable::Cut)).map(drop)?,
         Fault::EtcdKilled => kill(master, "quorate-etcd.service")?,
         Fault::VrrpdKilled => kill(master, "quorate-vrrpd.service")?,
         Fault::ReconcileKilled => kill(master, "quorate-reconcile.service")?,
@@ -220,7 +220,7 @@ fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Re
                 tear(master)?
             }
             lab.boot_all()?;
-            lab.drop_everywhere()?;
+            deliver(lab)?;
         }
         Fault::RebootsEverywhere => {
             // One that is held back says so and stays.
@@ -248,7 +248,7 @@ fn tear(master: &Master) -> anyhow::Result<()> {
 }
 
 /// Signs the next generation with another `snapshotCount`: every member is restarted for it, one at a time.
-fn settings(lab: &Lab) -> anyhow::Result<()> {
+fn settings(lab: &mut Lab) -> anyhow::Result<()> {
     let text = fs::read_to_string(lab.desk.manifest())?;
     let generation = text.split("generation: ").nth(1).and_then(|rest| rest.split_whitespace().next());
     let generation: u64 = generation.context("no generation")?.parse()?;
@@ -259,14 +259,33 @@ fn settings(lab: &Lab) -> anyhow::Result<()> {
         None => ("phase: genesis", format!("phase: genesis\n    {}", counts[0])),
     };
     lab.desk.revise(&[(&old, &new), (from, &to)])?;
-    lab.drop_everywhere()
+    deliver(lab)
+}
+
+/// Delivers the manifest to a place that outlasts a reboot.
+fn deliver(lab: &mut Lab) -> anyhow::Result<()> {
+    for at in 0..lab.masters.len() {
+        let files = lab.desk.drop_for(&lab.masters[at])?;
+        let files: Vec<_> = files.iter().map(|(name, bytes)| (*name, bytes.as_slice())).collect();
+        let put = |master: &Master| master.put_drop(DropPlace::Var, &files);
+        if !unless_down(&mut lab.masters[at], put)? {
+            lab.boot_all()?;
+            put(&lab.masters[at])?;
+        }
+    }
+    Ok(())
+}
+
+/// Acts on a master, which an earlier reboot may take down at any moment. Returns false if it did.
+fn unless_down(master: &mut Master, act: impl Fn(&Master) -> anyhow::Result<()>) -> anyhow::Result<bool> {
+    act(master).map(|()| true).or_else(|error| master.await_off(Duration::from_secs(60)).map(|()| false).context(error))
 }
 
 /// Plugs and boots everything.
 fn come_back(lab: &mut Lab) -> anyhow::Result<()> {
     for master in &mut lab.masters {
         if !master.has_gone_down()? {
-            master.set_cable(Cable::Plugged)?;
+            unless_down(master, |master| master.set_cable(Cable::Plugged))?;
         }
     }
     lab.boot_all()?;
