@@ -5,6 +5,7 @@ use super::{Exit, duration};
 use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
+use crate::systemd::{Unit, UnitAction, Verb};
 use crate::turn::Purpose;
 use crate::turn::downtime::Asked;
 use crate::turn::downtime::host::end_maintenance;
@@ -71,6 +72,13 @@ async fn begin(paths: &Paths, wait: Duration, reason: &str) -> Result<Exit> {
                 Ok(Some(to)) => sayln!("{to} leads etcd now"),
                 Ok(None) => {}
                 Err(why) => warnln!("quorate: the leadership stays here for now: {why}"),
+            }
+            // The administrator may pull a cable as soon as this command returns.
+            let stop = UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop };
+            if *paths == Paths::default()
+                && let Err(why) = async { Bus::connect().await?.execute(stop, Duration::from_secs(30)).await }.await
+            {
+                warnln!("quorate: the VIP may still be here: {why}");
             }
             drop(lock);
             queue_a_run().await;
