@@ -44,7 +44,7 @@ fn data_with_the_number_of_an_earlier_image_is_handed_over_as_a_whole() {
     let root = tempfile::tempdir().unwrap();
     fs::set_permissions(root.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let place = |path: &str| root.path().join(path);
-    for directory in ["etc", "usr/lib/sysusers.d", "usr/lib/tmpfiles.d", "var/lib/etcd/member/wal", "run"] {
+    for directory in ["etc", "usr/lib/sysusers.d", "usr/lib/tmpfiles.d", "var/lib/quorate-etcd/member/wal", "run"] {
         fs::create_dir_all(place(directory)).unwrap();
     }
     fs::write(place("etc/passwd"), "root:x:0:0:root:/root:/bin/sh\n").unwrap();
@@ -53,13 +53,19 @@ fn data_with_the_number_of_an_earlier_image_is_handed_over_as_a_whole() {
     // Another package whose file sorts earlier.
     fs::write(place("usr/lib/sysusers.d/another.conf"), "u another - \"another package\"\n").unwrap();
     fs::write(place("usr/lib/tmpfiles.d/quorate.conf"), TMPFILES).unwrap();
-    fs::write(place("var/lib/etcd/member/wal/0.wal"), "log").unwrap();
+    fs::write(place("var/lib/quorate-etcd/member/wal/0.wal"), "log").unwrap();
     const EARLIER: u32 = 991;
-    for path in ["var/lib/etcd/member/wal/0.wal", "var/lib/etcd/member/wal", "var/lib/etcd/member", "var/lib/etcd"] {
+    for path in [
+        "var/lib/quorate-etcd/member/wal/0.wal",
+        "var/lib/quorate-etcd/member/wal",
+        "var/lib/quorate-etcd/member",
+        "var/lib/quorate-etcd",
+    ] {
         let mode = if path.ends_with("0.wal") { 0o600 } else { 0o700 };
         fs::set_permissions(place(path), fs::Permissions::from_mode(mode)).unwrap();
         chown(place(path), Some(EARLIER), Some(EARLIER)).unwrap();
     }
+    fs::create_dir_all(place("var/lib/etcd/member")).unwrap();
     let run = |program: &str, arguments: &[&str]| {
         let root = format!("--root={}", root.path().display());
         let ran = Command::new(program).arg(root).args(arguments).output().unwrap();
@@ -80,5 +86,8 @@ fn data_with_the_number_of_an_earlier_image_is_handed_over_as_a_whole() {
             fs::read_dir(path).unwrap().for_each(|entry| walk(&entry.unwrap().path(), owner));
         }
     }
-    walk(&place("var/lib/etcd"), etcd);
+    walk(&place("var/lib/quorate-etcd"), etcd);
+    for foreign in ["var/lib/etcd", "var/lib/etcd/member"] {
+        assert_eq!(fs::metadata(place(foreign)).unwrap().uid(), 0, "{foreign} may be another etcd's");
+    }
 }
