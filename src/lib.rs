@@ -40,10 +40,13 @@ pub mod http;
 pub mod https;
 #[cfg(target_os = "linux")]
 pub mod image;
+pub mod import;
 pub mod limited;
 #[cfg(target_os = "linux")]
 pub mod lock;
 pub mod manifest;
+#[cfg(target_os = "linux")]
+pub mod migration;
 #[cfg(target_os = "linux")]
 pub mod network;
 pub mod pki;

@@ -27,14 +27,17 @@ const LAYERS: &[(Floor, &str)] = &[
     (Floor::Decisions, "*::plan *::machine *::change *::proof *::policy *::answer *::render *::redact *::admission"),
     (Floor::Decisions, "manifest::* quorum::* status::* turn::* virtual_router::* yaml::* etcd::cluster::*"),
     // Decisions that only drivers import, and that have none of those names.
-    (Floor::Decisions, "reconcile reconcile::host *::facts *::decided *::story *::trial reconcile::firewall"),
+    (Floor::Decisions, "reconcile reconcile::host *::facts *::decided *::story *::trial reconcile::firewall *::beside"),
     (Floor::Decisions, "backup::keep backup::turn *::sums *::messages *::error *::wal *::dropped *::cmdline *::choice"),
     (Floor::Decisions, "image::* pki::grant pki::issue pki::locked pki::site_ca remote *::progress report"),
-    (Floor::Decisions, "vrrp vrrp::announce vrrp::client_list vrrp::departure vrrp::tickle"),
+    (
+        Floor::Decisions,
+        "vrrp vrrp::announce vrrp::client_list vrrp::departure vrrp::tickle vrrp::conflict *::syntax *::keepalived *::pod",
+    ),
     (Floor::Drivers, "*::kernel *::bus *::driver durable::* untrusted::change manifest::source::* etcd::client"),
     (Floor::Drivers, "image::install::* reconcile::protection reconcile::cautions reconcile::storage"),
     (Floor::Shells, "reconcile::* reconcile::machine manifest::intake::* manifest::source::collect vrrp::driver::*"),
-    (Floor::Shells, "turn::downtime::* backup::take delivery::fetch delivery::install"),
+    (Floor::Shells, "turn::downtime::* backup::take delivery::fetch delivery::install migration::run migration::steps"),
     (Floor::Faces, "cli::* main vrrp::main vrrp::arguments"),
 ];
 
@@ -77,6 +80,8 @@ const NEIGHBOURS: &[(&str, &[&str])] = &[
     ("delivery", &["manifest", "trust", "turn"]),
     ("status", &["backup", "etcd", "host", "manifest", "network", "pki", "quorum", "systemd", "turn", "vrrp"]),
     ("report", &[]),
+    ("migration", &["etcd", "manifest", "network", "systemd", "turn", "virtual_router", "vrrp"]),
+    ("import", &["etcd", "manifest", "migration", "network"]),
     (
         "reconcile",
         &[
@@ -85,6 +90,7 @@ const NEIGHBOURS: &[(&str, &[&str])] = &[
             "etcd",
             "host",
             "manifest",
+            "migration",
             "network",
             "pki",
             "quorum",

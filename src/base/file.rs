@@ -15,6 +15,8 @@ pub enum Owner {
     Etcd,
     /// The user that `spec.api` names.
     ApiServer,
+    /// root, with the group of the VRRP daemon.
+    Vrrpd,
 }
 
 /// A file to be written as a whole.

@@ -205,6 +205,23 @@ impl From<Digest> for String {
     }
 }
 
+/// The password of VRRPv2 (RFC 2338 §5.3.6.2). It has no `Display`, and `Debug` hides it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Password(pub String);
+
+impl Password {
+    /// Returns the wire form. Like keepalived, this cuts a longer password and pads a shorter one with zeros.
+    pub fn octets(&self) -> [u8; 8] {
+        std::array::from_fn(|at| self.0.as_bytes().get(at).copied().unwrap_or(0))
+    }
+}
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Password(..)")
+    }
+}
+
 /// A MAC address, written in lower case with colons; read in either case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]

@@ -191,6 +191,10 @@ paths! {
     boot_id: "proc/sys/kernel/random/boot_id",
     /// That an administrator has this host in maintenance; it outlasts reboots.
     maintenance: "var/lib/quorate/maintenance.json",
+    /// The progress, snapshots and archived files of a migration. Purging the package leaves them.
+    migration: "var/lib/quorate-migration",
+    /// Present once another etcd was seen on this host before its first membership.
+    other_etcd: "var/lib/quorate/etcd/other-etcd",
     /// The last network that worked, which each boot starts with.
     host_record: "var/lib/quorate/network.json",
     /// The progress of `spec.host`; one writer, quorate-host.service.

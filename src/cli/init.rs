@@ -145,7 +145,7 @@ spec:
 }
 
 /// Returns a random UUID (RFC 9562 §5.4).
-fn random_uuid() -> Result<String> {
+pub(super) fn random_uuid() -> Result<String> {
     let mut bytes = [0_u8; 16];
     if let Err(error) = getrandom::fill(&mut bytes) {
         bail!("cannot draw a random cluster id: {error}");
@@ -157,7 +157,7 @@ fn random_uuid() -> Result<String> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "a starter manifest is issued now")]
-fn now() -> String {
+pub(super) fn now() -> String {
     let now = jiff::Timestamp::now();
     jiff::Timestamp::from_second(now.as_second()).unwrap_or(now).to_string()
 }

@@ -35,6 +35,7 @@ mod groups;
 pub mod help;
 #[cfg(target_os = "linux")]
 pub mod image;
+mod import;
 pub mod init;
 #[cfg(target_os = "linux")]
 pub mod install;
@@ -43,6 +44,8 @@ pub mod kubeadm;
 pub mod maintenance;
 #[cfg(target_os = "linux")]
 pub mod man;
+#[cfg(target_os = "linux")]
+mod migrate;
 #[cfg(target_os = "linux")]
 mod narrate;
 mod next;
@@ -99,6 +102,11 @@ pub struct Cli {
 pub enum Verb {
     /// Print the manifest of a new cluster
     Init(init::InitArgs),
+    /// Print the manifest of an existing cluster, or of its keepalived.conf; changes nothing
+    Import(import::ImportArgs),
+    #[cfg(target_os = "linux")]
+    /// Take the VIP and etcd over from the software that runs them, or give them back
+    Migrate(migrate::MigrateArgs),
     /// Check a manifest: format, meaning, quorum policy; offline
     Check(check::CheckArgs),
     /// Tell what a new manifest will do to the cluster, in which order, and what it risks
@@ -226,6 +234,9 @@ impl Cli {
     pub fn run(self) -> anyhow::Result<Exit> {
         match self.verb {
             Verb::Init(args) => init::run(&args),
+            Verb::Import(args) => import::run(&args),
+            #[cfg(target_os = "linux")]
+            Verb::Migrate(args) => migrate::run(&args),
             Verb::Check(args) => check::run(&args),
             Verb::Diff(args) => diff::run(&args),
             Verb::Seed(args) => seed::run(&args),

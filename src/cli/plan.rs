@@ -8,6 +8,7 @@ use super::wrap::fitted;
 use crate::foreign;
 use crate::manifest::intake::{Change, Mode, Refused, intake_from};
 use crate::manifest::source::Where;
+use crate::migration::plan::{Direction, outline};
 use crate::paths::Paths;
 use crate::plan::{Hold, Plan};
 use crate::reconcile::host::Host;
@@ -109,6 +110,7 @@ async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
             standing: Standing::InForce,
             turn: None,
             image: None,
+            migration: Vec::new(),
             refused,
             plan,
         });
@@ -123,12 +125,23 @@ async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
                 Change::Accepted { from, .. } => Standing::Acceptable { from },
                 Change::Nothing => Standing::InForce,
             };
-            return Ok(Story { host: None, manifest: Some(source), standing, turn: None, image: None, refused, plan });
+            return Ok(Story {
+                host: None,
+                manifest: Some(source),
+                standing,
+                turn: None,
+                image: None,
+                migration: Vec::new(),
+                refused,
+                plan,
+            });
         }
     };
     let observed = Machine::new(paths.clone()).await.observe(&desired).await;
     let turn = observed.etcd.view.as_ref().and_then(|view| view.turn.turn().cloned());
     let image = roll::kept(paths, desired.manifest());
+    let migration = desired.manifest().migration.as_ref().zip(observed.migration.as_ref().ok());
+    let migration = migration.map_or_else(Vec::new, |(from, progress)| outline(from, *progress, Direction::Forward));
     let mut plan = plan::plan(&desired, &observed);
     let standing = match (intake.change, place) {
         (Change::Accepted { from: Some(from), .. }, Where::Named(_)) => {
@@ -139,7 +152,16 @@ async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
         (Change::Accepted { from, .. }, _) => Standing::Acceptable { from },
         (Change::Nothing, _) => Standing::InForce,
     };
-    Ok(Story { host: Some(desired.me().name.clone()), manifest: Some(source), standing, turn, image, refused, plan })
+    Ok(Story {
+        host: Some(desired.me().name.clone()),
+        manifest: Some(source),
+        standing,
+        turn,
+        image,
+        migration,
+        refused,
+        plan,
+    })
 }
 
 /// Returns the exit code of the plan: a refusal counts more than steps that can be taken, and those count more than a

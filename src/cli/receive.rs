@@ -53,6 +53,11 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
             return Err(other).context(Exit::Refused);
         }
     }
+    let progress = crate::migration::store::progress(&paths)?;
+    if progress.is_midway() && accepted.manifest.get().migration.is_none() {
+        return Err(anyhow!("{progress}; run 'quorate migrate --all' before you remove 'spec.migration'"))
+            .context(Exit::Refused);
+    }
     let receipt = Receipt { at: super::status::now() };
     if !args.check {
         if let Some(bundle) = &delivery.bundle {

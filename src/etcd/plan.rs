@@ -157,7 +157,8 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
                 Hold::Refused,
                 START,
                 format!("the data directory holds data that quorate did not put there: {holds}"),
-                or_archive(OWN_DISK),
+                // Followed on all masters, archiving would leave an empty cluster.
+                if marker.is_none() && seen.view.is_none() { MIGRATE.into() } else { or_archive(OWN_DISK) },
             ));
             return plan;
         }
@@ -486,6 +487,9 @@ fn other_cluster(seen: &Observed, named: u64) -> String {
     if seen.view.as_ref().is_some_and(|view| view.cluster == named) { or_archive(&correct) } else { correct }
 }
 
+/// The remedy for an etcd that quorate did not start.
+pub const MIGRATE: &str =
+    "leave it as it is; 'quorate import' and docs/migration.md move an existing cluster onto quorate";
 const OWN_DISK: &str = "put this master's own disk back";
 /// The heading of a refusal that only another image ends. It fails the boot check.
 pub const UNFIT_IMAGE: &str = "this image's etcd cannot open the data";

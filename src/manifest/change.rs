@@ -35,6 +35,7 @@ pub fn effects(before: &Manifest, after: &Manifest) -> Vec<Effect> {
     paperwork(before, after, &mut effects);
     certificates(before, after, &mut effects);
     api(before, after, &mut effects);
+    migration(before, after, &mut effects);
     host::effects(before, after, &mut effects);
     router::effects(before, after, &mut effects);
     members::effects(before, after, &mut effects);
@@ -43,6 +44,22 @@ pub fn effects(before: &Manifest, after: &Manifest) -> Vec<Effect> {
     backup::effects(before, after, &mut effects);
     effects.0.sort_by_key(|effect| effect.part);
     effects.0
+}
+
+fn migration(before: &Manifest, after: &Manifest, effects: &mut Effects) {
+    match &after.migration {
+        same if *same == before.migration => {}
+        Some(from) => {
+            let what = format!("the cluster may be taken over from {}", from.etcd);
+            effects.add(Part::Etcd, what, "run 'quorate migrate --all'", None);
+        }
+        None => effects.add(
+            Part::Etcd,
+            "the migration ends".into(),
+            "quorate manages etcd's members from now on",
+            Some("'quorate migrate --back' no longer works"),
+        ),
+    }
 }
 
 fn api(before: &Manifest, after: &Manifest, effects: &mut Effects) {

@@ -12,10 +12,12 @@ mod backup;
 mod host;
 mod image;
 mod masters;
+mod migration;
 mod names;
 mod probe;
 mod recovery;
 mod router;
+mod routers;
 mod settings;
 
 use super::document::{Document, Spec};
@@ -56,6 +58,8 @@ pub(super) fn document(document: &Document, unread: &[Finding]) -> Vec<Finding> 
     router::vrrp(spec, &mut found);
     names::masters(spec, &mut found);
     probe::probes(spec, &mut found);
+    routers::routers(document, spec, &mut found);
+    migration::migration(spec, &mut found);
     api::serving(spec, &mut found);
     authority::trust(spec, &mut found);
     authority::renewal(spec, &mut found);

@@ -7,6 +7,7 @@
 
 mod backup;
 pub mod host;
+pub mod migration;
 
 pub use backup::{Backup, BackupTarget, Bucket, KeepBackups, KeepBounds};
 
@@ -17,7 +18,7 @@ use super::scalar::{
 };
 use super::serial::CertificateSerial;
 use super::{Environment, Transport, VrrpChecksum, VrrpVersion};
-use crate::ident::{ClusterId, ClusterName, Digest, LinkLabel, Mac, MachineId, NodeName};
+use crate::ident::{ClusterId, ClusterName, Digest, LinkLabel, Mac, MachineId, NodeName, Password};
 use crate::trust::rollback::GenerationBounds;
 use crate::version::ImageVersion;
 use crate::yaml::object::object;
@@ -77,6 +78,10 @@ object! {
         "vrrp" vrrp: Vrrp = default("the defaults of its fields"),
         /// Probes of this master's own services; a failing one lowers its claim to the VIP.
         "health" health: Vec<Written<Probe>> = default("no probes: a master that runs is healthy"),
+        /// Further virtual routers, such as one for ingress. Each moves by its own probes.
+        "routers" routers: Vec<Written<Router>> = default("none"),
+        /// The software that runs the cluster of 'etcd.formed' so far. 'quorate migrate' takes over from it.
+        "migration" migration: migration::Migration = default("quorate touches no other software"),
         /// The API server beside each master, where quorate gives it what it needs.
         "api" api: Api = default("nothing is done for an API server"),
         /// The phase of the etcd cluster, and the settings of its members.
@@ -100,11 +105,35 @@ object! {
 object! {
     /// The virtual IP of the cluster.
     Vip, "'vip'" {
-        /// One IPv4 address, one IPv6 address, or one of each.
+        /// IPv4 and IPv6 addresses that move together, at most 16.
         "addresses" addresses: Vec<Written<IpAddr>> = required("clients reach the API server by it"),
         /// The link that carries it on every master: kernel name, alternative name, MAC address, or 'auto' for the
         /// link with the master's own address.
         "interface" interface: LinkLabel = required("quorate never guesses a network interface"),
+        /// False where a router or switch answers ARP for unused addresses, so that the VIP always seems taken.
+        "detectConflicts" detect_conflicts: bool = default("true"),
+    }
+}
+
+object! {
+    /// A further virtual router.
+    Router, "a router" {
+        /// Its addresses and its link, which is the same on every master.
+        "vip" vip: Vip = required("a virtual router holds addresses"),
+        /// Its settings; 'routerId' is required.
+        "vrrp" vrrp: Vrrp = required("each virtual router needs its own 'routerId'"),
+        /// Probes that decide for this router only.
+        "health" health: Vec<Written<Probe>> = default("no probes: a master that runs is healthy"),
+    }
+}
+
+impl Spec {
+    /// Returns every virtual router with the path of its fields, the cluster's own first.
+    pub fn all_routers(&self) -> Vec<(String, Router)> {
+        let first = Router { vip: self.vip.clone(), vrrp: self.vrrp.clone(), health: self.health.clone() };
+        let further = self.routers.iter().flat_map(|routers| routers.value.iter().enumerate());
+        let further = further.map(|(at, router)| (format!("spec.routers[{at}]"), router.value.clone()));
+        [("spec".to_owned(), first)].into_iter().chain(further).collect()
     }
 }
 
@@ -166,6 +195,8 @@ object! {
         /// The coverage of the checksum in v3 over IPv4: pseudo-header while masters are migrated from keepalived or
         /// FRR.
         "checksum" checksum: VrrpChecksum = default("message-only"),
+        /// With v2: keepalived's 'auth_pass' for 'auth_type PASS'. The first 8 bytes count, and travel in clear text.
+        "password" password: Password = default("no authentication"),
     }
 }
 

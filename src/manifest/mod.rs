@@ -19,6 +19,7 @@ pub mod identity;
 pub mod image;
 #[cfg(target_os = "linux")]
 pub mod intake;
+pub mod migration;
 pub mod next;
 pub mod parse;
 pub mod refusal;
@@ -32,7 +33,7 @@ pub mod succession;
 
 pub use crate::quorum::Environment;
 
-use crate::ident::{ClusterId, ClusterName, Digest, Generation, LinkLabel, Mac, MachineId, NodeName, Vrid};
+use crate::ident::{ClusterId, ClusterName, Digest, Generation, LinkLabel, Mac, MachineId, NodeName, Password, Vrid};
 use crate::quorum::membership::Seat;
 use crate::quorum::policy::Acknowledgements;
 use crate::trust::rollback::HighWater;
@@ -94,6 +95,10 @@ pub struct Manifest {
     pub vrrp: Vrrp,
     /// `spec.health`; where it is not written and `spec.api` is, the probe of that API server.
     pub health: Vec<Probe>,
+    /// `spec.routers`.
+    pub routers: Vec<Router>,
+    /// `spec.migration`; its CAs are part of `trust`.
+    pub migration: Option<migration::Migration>,
     /// `spec.api`.
     pub api: Option<Api>,
     /// `spec.networks.pods`.
@@ -158,10 +163,23 @@ pub struct Renewal {
 /// The virtual IP of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Vip {
-    /// One IPv4, one IPv6, or one of each.
+    /// The addresses, which move together.
     pub addresses: Vec<IpAddr>,
     /// The link that carries it, unless a master overrides it.
     pub interface: LinkLabel,
+    /// `detectConflicts`.
+    pub detect_conflicts: bool,
+}
+
+/// A further virtual router.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Router {
+    /// `vip`.
+    pub vip: Vip,
+    /// `vrrp`.
+    pub vrrp: Vrrp,
+    /// `health`.
+    pub health: Vec<Probe>,
 }
 
 /// The networks that reach etcd's ports, beside the masters at their addresses.
@@ -218,6 +236,8 @@ pub struct Vrrp {
     pub version: VrrpVersion,
     /// `checksum`.
     pub checksum: VrrpChecksum,
+    /// `password`.
+    pub password: Option<Password>,
 }
 
 /// The version of VRRP.

@@ -177,6 +177,9 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         .networks
         .map_or([None, None], |written| [written.value.pods, written.value.services])
         .map(|ranges| ranges.into_iter().flat_map(|ranges| ranges.value).map(|range| range.value).collect());
+    let routers = spec.routers.into_iter().flat_map(|written| written.value);
+    let trust = [pki.as_ref().map(|pki| &pki.trust), spec.migration.as_ref().map(|written| &written.value.trust)];
+    let trust = trust.into_iter().flatten().flatten().flat_map(|list| &list.value).map(|ca| ca.value.clone()).collect();
     Some(Manifest {
         pod_ranges,
         service_ranges,
@@ -189,10 +192,9 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         stands_in_for: None,
         min_image_version: metadata.min_image_version.map(|written| written.value),
         environment: spec.environment.map_or(Environment::Production, |written| written.value),
-        vip: Vip {
-            addresses: vip.addresses?.value.into_iter().map(|written| written.value).collect(),
-            interface: vip.interface?.value,
-        },
+        vip: self::vip(vip)?,
+        routers: routers.map(|written| router(written.value, &cluster_id)).collect::<Option<_>>()?,
+        migration: spec.migration.and_then(|written| super::migration::Migration::of(written.value)),
         masters: masters?,
         host,
         peer_sync: spec.peer_sync.is_some_and(|written| written.value),
@@ -207,14 +209,29 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         backup,
         acknowledged: spec.acknowledge.map_or_else(Default::default, |written| acknowledgements(&written.value)),
         ca: pki.as_ref().and_then(|pki| pki.ca.as_ref()).map(|written| written.value.0),
-        trust: pki.as_ref().and_then(|pki| pki.trust.as_ref()).map_or_else(Vec::new, |written| {
-            written.value.iter().map(|certificate| certificate.value.clone()).collect()
-        }),
+        trust,
         renewal: match pki.and_then(|pki| pki.renewal) {
             Some(written) => Some(renewal(written.value)?),
             None => None,
         },
         cluster_id,
+    })
+}
+
+fn vip(written: document::Vip) -> Option<Vip> {
+    Some(Vip {
+        addresses: written.addresses?.value.into_iter().map(|written| written.value).collect(),
+        interface: written.interface?.value,
+        detect_conflicts: written.detect_conflicts.is_none_or(|written| written.value),
+    })
+}
+
+fn router(written: document::Router, cluster_id: &ClusterId) -> Option<super::Router> {
+    let probes = written.health.into_iter().flat_map(|written| written.value);
+    Some(super::Router {
+        vip: vip(written.vip?.value)?,
+        vrrp: vrrp(Some(written.vrrp?.value), cluster_id)?,
+        health: probes.map(|written| probe(written.value)).collect::<Option<_>>()?,
     })
 }
 
@@ -271,11 +288,12 @@ fn vrrp(written: Option<document::Vrrp>, cluster_id: &ClusterId) -> Option<Vrrp>
             .as_ref()
             .and_then(|vrrp| vrrp.checksum.as_ref())
             .map_or(VrrpChecksum::MessageOnly, |written| written.value),
+        password: written.and_then(|vrrp| vrrp.password).map(|written| written.value),
     })
 }
 
 /// Two clusters on one link collide in one case of 255 and not always, as they would with a fixed default.
-fn derived_router_id(cluster_id: &ClusterId) -> Vrid {
+pub(super) fn derived_router_id(cluster_id: &ClusterId) -> Vrid {
     let sum = cluster_id.as_str().bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(u32::from(byte)));
     let octet = u8::try_from(sum % 255 + 1).unwrap_or(1);
     // 1 to 255 by construction.

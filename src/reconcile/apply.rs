@@ -110,6 +110,7 @@ pub async fn converge<H: Host>(
         let now = Instant::now();
         // Maintenance lasts for hours, and a run that waits holds the lock and the boot.
         if now >= deadline
+            || desired.manifest().migration.is_some()
             || plan::is_in_maintenance(&observed)
             || facts::waits_for_who_waits(&desired.me().name, turn, &blocked)
         {

@@ -19,7 +19,9 @@ const FREE_THE_TPM: &str = "an owner password is the usual cause: remove it with
 
 /// Returns the risks that this host has.
 pub(super) fn look(paths: &Paths) -> impl Iterator<Item = Advice> {
-    [key(paths), counter(paths), shared_directory(paths), rescued(paths)].into_iter().flatten()
+    // Without a marker, the data is another etcd's.
+    let own_data = shared_directory(paths).filter(|_| crate::etcd::marker::store::path(paths).exists());
+    [key(paths), counter(paths), own_data, rescued(paths)].into_iter().flatten()
 }
 
 fn key(paths: &Paths) -> Option<Advice> {

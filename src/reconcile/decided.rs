@@ -42,7 +42,11 @@ impl Decided {
     /// decided about it.
     pub fn of(at: Timestamp, desired: &Desired, observed: &Observed, plan: &Plan<Action>) -> Option<Self> {
         // A replay would not know that steps were withheld.
-        if desired.manifest().stands_in_for.is_some() || plan::is_stopped_for_maintenance(observed) {
+        if desired.manifest().stands_in_for.is_some()
+            || plan::is_stopped_for_maintenance(observed)
+            || observed.stranger.is_some()
+            || super::beside::is_migrating(desired, observed)
+        {
             return None;
         }
         let leaves = desired.is_leaving();

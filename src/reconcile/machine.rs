@@ -21,7 +21,7 @@ use crate::turn::downtime::host::maintenance;
 use crate::turn::downtime::roll;
 use crate::turn::downtime::shutdown::{self, HoldBackError};
 use crate::turn::downtime::{self, Absence, AbsenceError, TurnAtEnd};
-use crate::{etcd, network, pki, virtual_router};
+use crate::{etcd, migration, network, pki, virtual_router};
 use std::cell::RefCell;
 use std::path::Path;
 use std::pin::Pin;
@@ -41,6 +41,7 @@ pub(super) const RUN_UNIT: &str = "quorate-reconcile.service";
 const TRIAL_TOLD_WITHIN: Duration = Duration::from_secs(2);
 /// The user that quorate-etcd.service runs as (units/sysusers.conf).
 const ETCD_USER: &str = "etcd";
+const VRRPD_GROUP: &str = "quorate-vrrpd";
 
 /// This host.
 #[derive(Debug)]
@@ -230,7 +231,11 @@ impl Host for Machine {
         let etcd = self.etcd.observe(&desired.etcd(), member).await;
         self.downgraded = etcd.programs.downgrade().is_some();
         self.readdressed = desired.kept.is_some() && observe::has_address(desired, &network);
-        let mut cluster = etcd::survey::survey(&desired.etcd(), &etcd).await;
+        let stranger = migration::ports::stranger(&self.paths, desired.me().address, &etcd.unit);
+        let mut cluster = match stranger.is_some() || (desired.manifest().migration.is_some() && etcd.view.is_none()) {
+            true => etcd::survey::unasked(&desired.etcd(), &etcd, "quorate does not manage etcd here yet"),
+            false => etcd::survey::survey(&desired.etcd(), &etcd).await,
+        };
         cluster.advice.extend(cautions::look(&self.paths));
         let certificate = etcd.material.as_ref().map(|material| material.certificate());
         cluster
@@ -250,6 +255,8 @@ impl Host for Machine {
             cluster,
             storage: self.storage.look(&self.paths),
             maintenance: maintenance(&self.paths),
+            stranger,
+            migration: migration::store::progress(&self.paths).map_err(|error| error.to_string()),
             etcd,
         }
     }
@@ -266,7 +273,23 @@ impl Host for Machine {
                 self.unit_action(*unit, progress).await
             }
             Action::Vrrp(virtual_router::Action::WriteConfig(file)) => {
-                crate::durable::replace(&file.path, &file.content, file.mode, None)
+                let owner = match file.owner {
+                    crate::file::Owner::Vrrpd => {
+                        let group =
+                            nix::unistd::Group::from_name(VRRPD_GROUP).and_then(|it| it.ok_or(nix::Error::ENOENT));
+                        Some((
+                            0,
+                            group
+                                .map_err(|error| {
+                                    StepError::here(format!("cannot find the group {VRRPD_GROUP}"), error)
+                                })?
+                                .gid
+                                .as_raw(),
+                        ))
+                    }
+                    _ => None,
+                };
+                crate::durable::replace(&file.path, &file.content, file.mode, owner)
                     .map_err(|error| StepError::here(format!("could not {action}"), error))
             }
             Action::Etcd(step) => self.etcd_action(desired, step, deadline, progress).await,

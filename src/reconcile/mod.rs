@@ -6,6 +6,7 @@
 pub mod account;
 pub mod apply;
 pub mod attempt;
+mod beside;
 mod cautions;
 pub mod configure;
 mod consult;
@@ -35,7 +36,8 @@ use crate::plan::Part;
 use crate::status::Volume;
 use crate::trust::Verified;
 use crate::turn::Maintenance;
-use crate::{etcd, network, pki, virtual_router};
+use crate::{etcd, migration, network, pki, virtual_router};
+use quorate_vrrp::config::Router;
 use quorate_vrrp::firewall::Firewall;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -105,10 +107,13 @@ impl Desired {
 
     /// Returns the part for the virtual router, on the link that was found for it, with whom the daemon lets to etcd's
     /// ports.
-    pub fn vrrp(&self, link: &str, firewall: Option<Firewall>) -> virtual_router::Desired {
-        let content = virtual_router::derive::config(self.manifest(), &self.me, link, firewall).render();
-        // Owned by root and readable by all: it holds no secret, and all users may run `quorate-vrrpd --check`.
-        let config = RenderedFile { path: self.paths.vrrpd_config(), mode: 0o644, owner: Owner::Root, content };
+    pub fn vrrp(&self, link: &str, firewall: Option<Firewall>, further: Vec<Router>) -> virtual_router::Desired {
+        let mut config = virtual_router::derive::config(self.manifest(), &self.me, link, firewall);
+        config.routers.extend(further);
+        // Without a password, all users may run `quorate-vrrpd --check`.
+        let is_secret = config.routers.iter().any(|router| router.password.is_some());
+        let (mode, owner) = if is_secret { (0o640, Owner::Vrrpd) } else { (0o644, Owner::Root) };
+        let config = RenderedFile { path: self.paths.vrrpd_config(), mode, owner, content: config.render() };
         virtual_router::Desired { config }
     }
 
@@ -151,6 +156,10 @@ pub struct Observed {
     pub cluster: etcd::survey::summary::Summary,
     /// That an administrator has this host in maintenance.
     pub maintenance: Option<Maintenance>,
+    /// Another program that uses etcd's ports, on a host that has no member of its own.
+    pub stranger: Option<migration::Stranger>,
+    /// The progress of `quorate migrate` on this host, or why it is unknown.
+    pub migration: Result<migration::Progress, String>,
     /// The file systems that are written to; no plan rests on them, status names one that is full.
     pub storage: Vec<Volume>,
 }

@@ -16,7 +16,7 @@ use quorate_vrrp::state::ObservedState;
 ///
 /// Network and VRRP never wait for etcd, nor etcd for them: the VIP must not depend on the cluster behind it.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
-    let mut plan = by_the_manifest(desired, observed);
+    let mut plan = super::beside::restrict(by_the_manifest(desired, observed), desired, observed);
     if let Some(newest) = desired.manifest().stands_in_for {
         // The CAs that are installed are those of the newer generation.
         plan.steps.retain(|step| !matches!(step.action, Action::Pki(pki::Action::Trust { .. })));
@@ -32,7 +32,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
 }
 
 /// Returns whether a step forms, joins, leaves or gives up a cluster.
-fn changes_membership(action: &etcd::Action) -> bool {
+pub(super) fn changes_membership(action: &etcd::Action) -> bool {
     use etcd::Action::{ArchiveData, FormCluster, Members, NoteFormers, Recovery, WriteMarker};
     matches!(
         action,
@@ -185,7 +185,7 @@ fn done_before(seen: &etcd::Observed) -> Option<String> {
 /// Returns whether this host holds the VIP, as its daemon says.
 pub(super) fn holds_vip(observed: &Observed) -> bool {
     match &observed.vrrp.state {
-        ObservedState::Present(state) => state.routers.iter().any(|router| router.state == State::Active),
+        ObservedState::Present(state) => state.routers.first().is_some_and(|router| router.state == State::Active),
         ObservedState::Absent | ObservedState::Unknown { .. } => false,
     }
 }
@@ -219,6 +219,28 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
     plan
 }
 
+/// Returns those of `spec.routers` whose link can carry them, and the obstacles of the others.
+fn further_routers(desired: &Desired, observed: &Observed) -> (Vec<quorate_vrrp::config::Router>, Vec<Blocked>) {
+    let (mut routers, mut obstacles) = (Vec::new(), Vec::new());
+    for router in &desired.manifest().routers {
+        let (label, vips) = (router.vip.interface.clone(), router.vip.addresses.clone());
+        match network::plan::carrier(&network::Desired { label, vips, ..desired.network() }, &observed.network) {
+            Ok(link) => {
+                routers.push(virtual_router::derive::further(desired.manifest(), desired.me(), &link.name, router))
+            }
+            Err(blocked) => obstacles.extend(blocked.into_iter().map(|blocked| Blocked {
+                what: format!("virtual router {}: {}", router.vrrp.router_id, blocked.what),
+                unblock: match blocked.hold {
+                    Hold::Refused => "correct its 'vip' in 'spec.routers'".into(),
+                    Hold::Waiting => blocked.unblock,
+                },
+                ..blocked
+            })),
+        }
+    }
+    (routers, obstacles)
+}
+
 /// Decides the virtual router, which rests on the link that was found for it.
 fn vip(desired: &Desired, observed: &Observed) -> Plan<Action> {
     if let Some(maintenance) = &observed.maintenance {
@@ -228,9 +250,11 @@ fn vip(desired: &Desired, observed: &Observed) -> Plan<Action> {
         Ok(link) => {
             let (firewall, held) = firewall::firewall(desired, observed);
             let not_in_force = |config| firewall::not_in_force(firewall.as_ref(), &config, &observed.vrrp.state);
-            let wanted = desired.vrrp(&link.name, firewall.clone());
+            let (further, obstacles) = further_routers(desired, observed);
+            let wanted = desired.vrrp(&link.name, firewall.clone(), further);
             let mut plan = virtual_router::plan::plan(&wanted, &observed.vrrp).map(Action::Vrrp);
             plan.blocked.extend(held.or_else(|| not_in_force(wanted.config.digest())));
+            plan.blocked.extend(obstacles);
             // The daemon does it, since the VIP has one writer.
             let elsewhere = network::plan::configured_elsewhere(&desired.network(), &observed.network);
             if let (Some(step), [(link, net), ..]) = (plan.steps.last_mut(), elsewhere.as_slice()) {

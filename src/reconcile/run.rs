@@ -269,6 +269,9 @@ async fn pass(
             return account.write(Phase::Refused, Some(cluster), news).map(Passed::early).map(Some);
         }
     };
+    if let Err(error) = crate::migration::ports::remember(paths, desired.me().address) {
+        tell(Told::Ignored(&format!("cannot note the other etcd on this host: {}", chain(&error))));
+    }
     let patience = deadline.saturating_duration_since(Instant::now());
     let until = now().checked_add(patience).unwrap_or(Timestamp::MAX);
     let mut follower = Follower::new(&account, &desired, until);

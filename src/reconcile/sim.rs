@@ -311,6 +311,9 @@ impl Host for SimHost {
                 firewall: None,
                 foreign: Vec::new(),
                 fence_refreshes: 0,
+                unhealthy_routers: Vec::new(),
+                conflicts: Vec::new(),
+                held_back: None,
                 unhealthy: Vec::new(),
                 routers: vec![self.router(desired)],
                 unassigned: Counted::default(),
@@ -401,6 +404,8 @@ impl Host for SimHost {
             cluster: self.summary(),
             storage: Vec::new(),
             maintenance: None,
+            stranger: None,
+            migration: Ok(Default::default()),
         }
     }
 

@@ -32,6 +32,8 @@ pub struct Story {
     pub image: Option<ImageStatus>,
     /// Everything that was found and is refused.
     pub refused: Vec<Refusal>,
+    /// The steps that `quorate migrate` has yet to take here.
+    pub migration: Vec<String>,
     /// The plan.
     pub plan: Plan<Action>,
 }
@@ -140,6 +142,9 @@ pub fn in_json(story: &Story, verdict: &str) -> Json {
     if let (Some(image), Some(members)) = (&story.image, document.as_object_mut()) {
         members.insert("image".into(), json!(image));
     }
+    if !story.migration.is_empty() {
+        document["migration"] = json!(story.migration);
+    }
     document
 }
 
@@ -181,6 +186,10 @@ fn tell(out: &mut String, story: &Story, paint: Paint) -> fmt::Result {
             told.push(part);
             chapter(out, story, part, paint)?;
         }
+    }
+    if !story.migration.is_empty() {
+        writeln!(out, "\n{}", paint.tone(Tone::Strong, "'quorate migrate' will"))?;
+        story.migration.iter().try_for_each(|step| writeln!(out, "  {step}"))?;
     }
     if !story.left_out().is_empty() {
         writeln!(out, "\n{}", paint.tone(Tone::Strong, "not tried"))?;

@@ -32,12 +32,16 @@ pub fn progress(status: &Value, manifest: &Manifest, delivered: Timestamp) -> (P
     if has_settings && text("/hostSettings/digest") != digest {
         return (Progress::Pending, "applying spec.host".into());
     }
+    let mut blocked = status["blocked"].as_array().into_iter().flatten();
+    let awaits_migrate = manifest.migration.is_some()
+        && blocked.all(|it| it["hold"] == "waiting" && (it["part"] == "vrrp" || it["part"] == "etcd"));
     let why = text("/hostSettings/why");
     match (text("/hostSettings/state"), text("/phase")) {
         ("pending", _) => (Progress::Pending, format!("network change: {why}")),
         ("reverted", _) => (Progress::Reverted, format!("network change reverted: {why}")),
         ("failed", _) => (Progress::Stuck, format!("spec.host is not applied: {why}")),
         (_, "converged") => (Progress::Converged, "converged".into()),
+        (_, "waiting") if awaits_migrate => (Progress::Converged, "ready for 'quorate migrate'".into()),
         (_, "refused" | "failed") => (Progress::Stuck, format!("{}; {}", finding(), text("/findings/0/remedy"))),
         _ => (Progress::Pending, finding()),
     }

@@ -287,7 +287,28 @@ pub(super) fn strangers(state: &ObservedState) -> Vec<Warning> {
         ),
         remedy: REMEDY_OF_DAMAGE.into(),
     });
-    foreign.chain(restored).chain(firewall).collect()
+    let conflicts = state.conflicts.iter().filter(|conflict| conflict.held).map(|conflict| Warning {
+        part: Part::Vrrp,
+        what: conflict.to_string(),
+        remedy: "take the address off that host; if it is a master, let IP protocol 112 pass between the masters"
+            .into(),
+    });
+    let probes = state.unhealthy_routers.iter().map(|complaint| Warning {
+        part: Part::Vrrp,
+        what: format!("a probe of 'spec.routers' fails: {complaint}"),
+        remedy: "fix that service; until then its virtual router prefers another master".into(),
+    });
+    let further = state.routers.iter().skip(1).map(|router| Warning {
+        part: Part::Vrrp,
+        what: format!(
+            "virtual router {} with {} is {:?} here",
+            router.vrid,
+            crate::manifest::host::joined(&router.addresses, ", "),
+            router.state
+        ),
+        remedy: "'journalctl -u quorate-vrrpd' lists its moves".into(),
+    });
+    conflicts.chain(foreign).chain(restored).chain(firewall).chain(probes).chain(further).collect()
 }
 
 const REMEDY_OF_DAMAGE: &str = "keep 'nft flush ruleset' out of what loads this host's firewall (let it delete its own tables), \

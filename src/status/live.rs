@@ -223,6 +223,9 @@ fn misplaced(status: &Status, network: &Observed, now: Timestamp) -> Option<Even
             let missing = vip.addresses.iter().find(|address| on(address).is_none())?;
             format!("the VIP {missing} is on no link, though this host is active")
         }
+        VrrpRole::Unknown if status.blocked.iter().any(|it| it.what == crate::manifest::migration::UNFINISHED) => {
+            return None;
+        }
         VrrpRole::Backup | VrrpRole::Initialize | VrrpRole::Unknown => {
             let (address, link) = vip.addresses.iter().find_map(|address| Some((address, on(address)?)))?;
             format!("the VIP {address} is on {}, though this host is not active", link.name)

@@ -21,11 +21,20 @@ const UNHEALTHY_BELOW: u8 = 16;
 /// Returns the configuration of `master`, whose interface label has been resolved to the kernel name `link`, and whose
 /// ports `firewall` guards.
 pub fn config(manifest: &Manifest, master: &Master, link: &str, firewall: Option<Firewall>) -> Config {
+    let router = router(manifest, master, link, &manifest.vip, &manifest.vrrp);
+    Config { routers: vec![router], probes: probes(&manifest.health), firewall }
+}
+
+/// Returns one of `spec.routers`, on `link`.
+pub fn further(manifest: &Manifest, master: &Master, link: &str, wanted: &manifest::Router) -> Router {
+    Router { probes: Some(probes(&wanted.health)), ..router(manifest, master, link, &wanted.vip, &wanted.vrrp) }
+}
+
+fn router(manifest: &Manifest, master: &Master, link: &str, vip: &manifest::Vip, wanted: &manifest::Vrrp) -> Router {
     let place = manifest.masters.iter().position(|other| other.name == master.name).unwrap_or(0);
     let masters = u8::try_from(manifest.masters.len()).unwrap_or(UNHEALTHY_BELOW).clamp(1, UNHEALTHY_BELOW);
     let priority = HIGHEST - u8::try_from(place).unwrap_or(UNHEALTHY_BELOW).min(masters - 1);
-    let wanted = &manifest.vrrp;
-    let router = Router {
+    Router {
         vrid: wanted.router_id,
         link: link.to_owned(),
         version: match wanted.version {
@@ -54,9 +63,16 @@ pub fn config(manifest: &Manifest, master: &Master, link: &str, firewall: Option
             VrrpChecksum::PseudoHeader => ChecksumForm::PseudoHeader,
         },
         ttl_min: TTL,
-        addresses: with_link_local(&manifest.vip.addresses, wanted.router_id.octet()),
-    };
-    let probes = manifest.health.iter().map(|probe| Probe {
+        addresses: with_link_local(&vip.addresses, wanted.router_id.octet()),
+        password: wanted.password.clone(),
+        probes: None,
+        ignore_conflicts: !vip.detect_conflicts,
+    }
+}
+
+/// Returns the manifest's probes in the daemon's terms.
+pub fn probes(health: &[manifest::Probe]) -> Vec<Probe> {
+    let probes = health.iter().map(|probe| Probe {
         target: match &probe.target {
             ProbeTarget::Tcp(address) => Target::Tcp(address.clone()),
             ProbeTarget::Http(url) => Target::Http(url.clone()),
@@ -67,7 +83,7 @@ pub fn config(manifest: &Manifest, master: &Master, link: &str, firewall: Option
         fall: probe.fall.max(1),
         rise: probe.rise.max(1),
     });
-    Config { routers: vec![router], probes: probes.collect(), firewall }
+    probes.collect()
 }
 
 /// IPv6 advertisements begin with the link-local address of the virtual router (RFC 9568 §5.2.9). A manifest that names

@@ -28,12 +28,19 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
         return plan;
     }
     match &observed.state {
-        ObservedState::Present(state) if state.config_digest != desired.config.digest() => {
+        ObservedState::Present(state)
+            if ![Some(state.config_digest), state.held_back].contains(&Some(desired.config.digest())) =>
+        {
             let reload = UnitAction { unit: Unit::Vrrpd, verb: Verb::Reload };
             plan.step(Action::Unit(reload), "the daemon runs another configuration");
         }
         ObservedState::Present(state) => {
             state.routers.iter().filter_map(waiting).for_each(|blocked| plan.block(blocked));
+            for conflict in state.conflicts.iter().filter(|conflict| !conflict.held) {
+                let unblock = "that host giving the address up, or a generation with a free one; if it is a router \
+                               with proxy ARP, one with 'detectConflicts: false' under 'vip'";
+                plan.block(blocked(&conflict.to_string(), unblock));
+            }
         }
         ObservedState::Absent => plan.block(blocked("it has not written its state yet", "its state document")),
         ObservedState::Unknown { why } => {

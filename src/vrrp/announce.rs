@@ -8,12 +8,12 @@ use super::packet::{fold, sum};
 use quorate_base::ident::Mac;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-const BROADCAST: Mac = Mac([0xff; 6]);
-const ETHERTYPE_ARP: [u8; 2] = [0x08, 0x06];
-const ETHERTYPE_IPV6: [u8; 2] = [0x86, 0xdd];
+pub(crate) const BROADCAST: Mac = Mac([0xff; 6]);
+pub(crate) const ETHERTYPE_ARP: [u8; 2] = [0x08, 0x06];
+pub(crate) const ETHERTYPE_IPV6: [u8; 2] = [0x86, 0xdd];
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 const ALL_NODES_MAC: Mac = Mac([0x33, 0x33, 0, 0, 0, 1]);
-const ICMPV6: u8 = 58;
+pub(crate) const ICMPV6: u8 = 58;
 
 /// ARP operations (RFC 826).
 const REQUEST: u8 = 1;

@@ -8,7 +8,7 @@ use super::health::target::{endpoint, own_service};
 use super::machine::{Preempt, Rules, lease, settling};
 use super::packet::{ChecksumForm, Family, OWNER, TTL, Version};
 use super::time::Interval;
-use quorate_base::ident::Vrid;
+use quorate_base::ident::{Password, Vrid};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -28,7 +28,7 @@ const LIFETIME_MIN: Duration = Duration::from_secs(2);
 pub struct Config {
     /// The virtual routers; none is allowed and holds nothing.
     pub routers: Vec<Router>,
-    /// Health probes; one that fails makes every router here unhealthy.
+    /// Health probes; one that fails makes every router unhealthy that has no probes of its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<Probe>,
     /// The clients that may connect to some ports of this host; without it the daemon restricts no one.
@@ -67,6 +67,15 @@ pub struct Router {
     pub ttl_min: u8,
     /// The virtual addresses, in the order of advertisement; IPv6 ones start with a link-local one.
     pub addresses: Vec<IpAddr>,
+    /// The VRRPv2 password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<Password>,
+    /// The probes of this router, in place of the common ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probes: Option<Vec<Probe>>,
+    /// True when it does not look for other hosts that answer for its addresses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignore_conflicts: bool,
 }
 
 fn ttl_default() -> u8 {
@@ -137,7 +146,8 @@ impl Config {
     pub fn parse(bytes: &[u8]) -> Result<Self, ConfigError> {
         let mut config: Config = serde_json::from_slice(bytes)?;
         let addresses: BTreeSet<IpAddr> = config.routers.iter().flat_map(|router| router.addresses.clone()).collect();
-        config.probes.iter_mut().for_each(|probe| own_service(&mut probe.target, &addresses));
+        let own = config.routers.iter_mut().flat_map(|router| router.probes.iter_mut().flatten());
+        config.probes.iter_mut().chain(own).for_each(|probe| own_service(&mut probe.target, &addresses));
         let mut problems = Vec::new();
         let (mut seen, mut holders) = (BTreeSet::new(), BTreeMap::new());
         for router in &config.routers {
@@ -157,7 +167,7 @@ impl Config {
                 }
             }
         }
-        for probe in &config.probes {
+        for probe in &config.all_probes() {
             if probe.interval_ms == 0 || probe.fall == 0 || probe.rise == 0 {
                 problems.push(format!("probe {}: interval, fall and rise must be at least 1", probe.target));
             }
@@ -170,6 +180,17 @@ impl Config {
             return Err(ConfigError::Problems(problems));
         }
         Ok(config)
+    }
+
+    /// Returns the common probes and those of all routers, each once.
+    pub fn all_probes(&self) -> Vec<Probe> {
+        let mut all = self.probes.clone();
+        for probe in self.routers.iter().flat_map(|router| router.probes.iter().flatten()) {
+            if !all.contains(probe) {
+                all.push(probe.clone());
+            }
+        }
+        all
     }
 
     /// Returns the document as it is rendered: for people too, and the same text for the same configuration.
@@ -283,6 +304,7 @@ impl Router {
             }
         }
         bad(!self.addresses.is_empty() && self.families().is_empty(), "no peer has the family of its addresses".into());
+        bad(self.password.is_some() && self.version != Version::V2, "only VRRPv2 has a password".into());
         if self.version == Version::V2 {
             bad(!v6.is_empty(), "VRRPv2 has no IPv6; write version v3 (RFC 3768 §5)".into());
             bad(
@@ -355,7 +377,7 @@ impl fmt::Display for Config {
                 writeln!(f, "  {from} to {}", ports.join(", "))?;
             }
         }
-        self.probes.iter().try_for_each(|probe| {
+        self.all_probes().iter().try_for_each(|probe| {
             writeln!(
                 f,
                 "probe {} every {} ms: unhealthy after {} failures, healthy after {} successes",

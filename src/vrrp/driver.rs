@@ -12,7 +12,7 @@ use super::fact::{EventQueue, Fact};
 use super::fence::Ground;
 use super::firewall::keeper;
 use super::guard;
-use super::health::{Health, prober::Prober};
+use super::health::prober::Prober;
 use super::lease::{self, Lease};
 use super::links::Links;
 use super::netlink::{NetlinkError, Route};
@@ -167,6 +167,9 @@ pub fn run(config_path: &Path, state_path: &Path, record: Option<&Path>) -> Resu
     spawn("firewall", move || keeper::run(&asked, &keeper_notes))?;
     let (guarded, guard_notes) = (config_path.to_owned(), notes.clone());
     spawn("guard", move || guard::keep(&guarded, &guard_notes))?;
+    let (searches, requests) = channel();
+    let (teller, search_notes) = (event_queue.clone(), notes.clone());
+    spawn("conflicts", move || super::conflict_worker::run(&requests, &teller, &search_notes))?;
     let watch = Watch::new().map_err(kernel("make an event descriptor"))?;
     let (watching, teller) = (watch.clone(), event_queue.clone());
     spawn("watch", move || {
@@ -218,7 +221,8 @@ pub fn run(config_path: &Path, state_path: &Path, record: Option<&Path>) -> Resu
         notes: notes.clone(),
         watch,
         prober: Prober::new(event_queue),
-        health: Health::Healthy,
+        probes: Vec::new(),
+        conflicts: event_loop::conflicts::Conflicts::new(searches),
         pulse,
         recording,
         rested: Time::default(),

@@ -2,8 +2,8 @@
 
 use super::address::{Found, Owner, Usability};
 use super::config::{Config, Fence};
-use super::health::Health;
-use super::state::Complaint;
+use super::conflict::Search;
+use super::health::ProbeTable;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use quorate_base::ident::{Digest, Mac, Vrid};
 use std::net::IpAddr;
@@ -87,12 +87,9 @@ pub enum Fact {
         digest: Digest,
     },
     /// The probes found a change.
-    Health {
-        /// Over all of them.
-        health: Health,
-        /// The complaints of the unhealthy ones.
-        complaints: Vec<Complaint>,
-    },
+    Health(ProbeTable),
+    /// The result of one search for other holders of virtual addresses.
+    Searched(Vec<Search>),
     /// The lease turned out to work, or not to and why.
     Fence {
         /// The version in force.

@@ -15,6 +15,7 @@
 //! | [`departure`], [`departures`], [`inet_diag`] | the clients of an address that is let go, and when they are reset |
 //! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor
 //! makes them find out |
+//! | [`conflict`], [`conflict_worker`] | other hosts that answer for a virtual address |
 //! | [`firewall`] | who may connect to the ports that the manifest guards |
 //! | [`health`] | whether this master is fit to hold the VIP |
 //! | [`socket`], [`netlink`], [`nft`], [`address`] | the kernel |
@@ -37,6 +38,8 @@ pub mod claim;
 pub mod client_list;
 pub mod client_worker;
 pub mod config;
+pub mod conflict;
+pub mod conflict_worker;
 pub mod counters;
 pub mod departure;
 pub mod departures;

@@ -22,7 +22,7 @@ pub use reasons::{Discard, Remark};
 
 use super::time::Interval;
 use checksum::pseudo_header;
-use quorate_base::ident::Vrid;
+use quorate_base::ident::{Password, Vrid};
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -45,6 +45,8 @@ pub const LONGEST: usize = HEADER + 255 * 16;
 const HEADER: usize = 8;
 /// VRRPv2 ends with this much authentication data (RFC 3768 §5.3.10).
 const V2_AUTHENTICATION: usize = 8;
+/// The authentication type of a password in clear text (RFC 2338 §5.3.6).
+const AUTH_PASSWORD: u8 = 1;
 const TYPE_ADVERTISEMENT: u8 = 1;
 const CENTISECONDS_IN_SECOND: u16 = 100;
 
@@ -207,6 +209,19 @@ impl Advert<'_> {
 /// # Errors
 /// The first check of RFC 9568 §7.1 that fails.
 pub fn decode<'a>(datagram: &Datagram<'a>, version: Version, ttl_min: u8) -> Result<Advert<'a>, Discard> {
+    decode_with(datagram, version, ttl_min, None)
+}
+
+/// Reads one message that must carry exactly this VRRPv2 password, or none.
+///
+/// # Errors
+/// As [`decode`].
+pub fn decode_with<'a>(
+    datagram: &Datagram<'a>,
+    version: Version,
+    ttl_min: u8,
+    password: Option<&Password>,
+) -> Result<Advert<'a>, Discard> {
     let message = datagram.message;
     if datagram.ttl < ttl_min {
         return Err(Discard::Ttl);
@@ -235,10 +250,11 @@ pub fn decode<'a>(datagram: &Datagram<'a>, version: Version, ttl_min: u8) -> Res
         return Err(Discard::Length);
     }
     let checksum = checksum_form(datagram, version).ok_or(Discard::Checksum)?;
+    let authentic = password.map_or(fifth == 0, |it| fifth == AUTH_PASSWORD && message.ends_with(&it.octets()));
     let centiseconds = match version {
         // The upper nibble is reserved and ignored (R10).
         Version::V3 => u16::from_be_bytes([fifth & 0x0f, sixth]),
-        Version::V2 if fifth != 0 => return Err(Discard::Authentication),
+        Version::V2 if !authentic => return Err(Discard::Authentication),
         Version::V2 => u16::from(sixth) * CENTISECONDS_IN_SECOND,
     };
     // A VRRPv2 interval can be longer than ours can say; no configured one is, so it could never match.
@@ -292,6 +308,11 @@ impl Outgoing<'_> {
     /// Writes the message into `buffer` and returns it. Encoded anew for each sending: a changed priority, interval or
     /// address is in the very next advertisement because there is no older one to send (T11).
     pub fn encode<'b>(&self, buffer: &'b mut [u8; LONGEST]) -> &'b [u8] {
+        self.encode_with(buffer, None)
+    }
+
+    /// Writes the message with a VRRPv2 password, if there is one.
+    pub fn encode_with<'b>(&self, buffer: &'b mut [u8; LONGEST], password: Option<&Password>) -> &'b [u8] {
         let mut length = HEADER;
         let mut count = 0_u8;
         for address in self.addresses {
@@ -307,14 +328,17 @@ impl Outgoing<'_> {
             count += 1;
         }
         if self.version == Version::V2 {
-            buffer[length..length + V2_AUTHENTICATION].fill(0);
+            buffer[length..length + V2_AUTHENTICATION]
+                .copy_from_slice(&password.map(Password::octets).unwrap_or_default());
             length += V2_AUTHENTICATION;
         }
         let centiseconds = self.interval.centiseconds();
         let [fifth, sixth] = match self.version {
             Version::V3 => centiseconds.to_be_bytes(),
             // At most 40 seconds, so the low octet has it all.
-            Version::V2 => (centiseconds / CENTISECONDS_IN_SECOND).to_be_bytes(),
+            Version::V2 => {
+                [password.map_or(0, |_| AUTH_PASSWORD), (centiseconds / CENTISECONDS_IN_SECOND).to_be_bytes()[1]]
+            }
         };
         let first = self.version.nibble() << 4 | TYPE_ADVERTISEMENT;
         buffer[..HEADER].copy_from_slice(&[first, self.vrid.octet(), self.priority, count, fifth, sixth, 0, 0]);

@@ -16,7 +16,7 @@ use super::counters::Counters;
 use super::fact::{EventQueue, Fact};
 use super::firewall::keeper::Report;
 use super::netlink::NetlinkError;
-use super::state::{Complaint, FirewallState, Foreign, Restored, State, Transition};
+use super::state::{Complaint, Conflict, FirewallState, Foreign, Restored, State, Transition};
 use limiter::{Limiter, more};
 use quorate_base::durable;
 use quorate_base::ident::Digest;
@@ -69,6 +69,9 @@ struct Draft {
     records: Vec<Record>,
     unassigned: Arc<Counters>,
     unhealthy: Vec<Complaint>,
+    unhealthy_routers: Vec<Complaint>,
+    conflicts: Vec<Conflict>,
+    held_back: Option<Digest>,
     fence: Option<(Fence, Option<String>)>,
     restored: Option<Restored>,
     foreign: Vec<Foreign>,
@@ -187,7 +190,21 @@ impl Reporter {
                     "cannot open a VRRP socket on '{link}', trying again every second: {error}{more}"
                 );
             }
-            Note::Unhealthy(complaints) => {
+            Note::Conflicts { found, held_back } => {
+                for conflict in &found {
+                    if let Some(more) = draft.limiter.admits("address conflicts", moment()) {
+                        tracing::warn!("{conflict}{more}");
+                    }
+                }
+                (draft.conflicts, draft.held_back, draft.changed) = (found, held_back, true);
+                if held_back.is_some() {
+                    // Ends the reload that systemd waits for.
+                    self.write(draft);
+                    notify(&[ForSystemd::Ready]);
+                }
+            }
+            Note::Unhealthy { common: complaints, own } => {
+                draft.unhealthy_routers = own;
                 // At the start there is nothing to tell: no probe, or none that failed yet.
                 let news = complaints != draft.unhealthy;
                 if news && let Some(more) = draft.limiter.admits("changes of health", moment()) {
@@ -317,6 +334,9 @@ impl Reporter {
             fence_restored: draft.restored.clone(),
             fence_refreshes: self.pulse.lease_extended.load(Ordering::Relaxed),
             unhealthy: draft.unhealthy.clone(),
+            unhealthy_routers: draft.unhealthy_routers.clone(),
+            conflicts: draft.conflicts.clone(),
+            held_back: draft.held_back,
             routers: draft.records.iter().map(|record| record.state(moment())).collect(),
             unassigned: draft.unassigned.read(),
         };

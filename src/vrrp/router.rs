@@ -13,6 +13,7 @@ use super::recording::{Entry, Recording, Track};
 use super::reporter::RouterReport;
 use super::source;
 use super::time::Time;
+use quorate_base::ident::Mac;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -42,6 +43,10 @@ pub struct Router {
     pub fenced: bool,
     /// Its counters.
     pub counters: Arc<Counters>,
+    /// True until its addresses are known to be free or in VRRP's hands. It does not claim them meanwhile.
+    pub unchecked: bool,
+    /// The MAC address of the last other router that advertised.
+    pub peer: Option<Mac>,
     families: Vec<Outlet>,
     /// The kernel refused the last advertisement, to all or to another Active: so many have to leave until it counts as
     /// able to send again.
@@ -95,6 +100,8 @@ impl Router {
             place: None,
             addresses: config.addresses.clone().into(),
             fenced: true,
+            unchecked: !config.ignore_conflicts && config.priority != OWNER,
+            peer: None,
             counters: Arc::default(),
             silenced: 0,
             rival: None,
@@ -145,6 +152,7 @@ impl Router {
         let changed =
             if self.config.addresses == config.addresses { AddressesChanged::No } else { AddressesChanged::Yes };
         self.config = config.clone();
+        self.unchecked &= !config.ignore_conflicts;
         self.addresses = config.addresses.clone().into();
         self.families = outlets(config);
         self.stood = None;
@@ -221,7 +229,8 @@ impl Router {
     /// # Errors
     /// The check that it failed; nothing has changed then (R13).
     pub fn handle_datagram(&mut self, datagram: &Datagram<'_>, at: Time, now: Time) -> Result<Accepted, Discard> {
-        let advert = packet::decode(datagram, self.config.version, self.config.ttl_min)?;
+        let advert =
+            packet::decode_with(datagram, self.config.version, self.config.ttl_min, self.config.password.as_ref())?;
         if let Transport::Unicast { peers, .. } = &self.config.transport
             && !peers.contains(&datagram.source)
         {
@@ -244,6 +253,8 @@ impl Router {
         let own = self.families.iter().find(|outlet| outlet.family == family);
         if !own.is_some_and(|own| own.addresses.iter().copied().eq(advert.addresses())) {
             accepted.remarks[1] = Some(Remark::Addresses);
+        } else {
+            self.unchecked = false;
         }
         let heard = Heard { source: datagram.source, priority: advert.priority, interval: advert.interval };
         self.rival = (advert.priority > WITNESS).then_some((datagram.source, now));
@@ -254,6 +265,11 @@ impl Router {
         }
         self.handle(Event::Heard(heard), moment);
         Ok(accepted)
+    }
+
+    /// Returns the next deadline of the machine; none while it may not claim the addresses.
+    pub fn next_timeout(&self) -> Option<Time> {
+        self.machine.next_timeout().filter(|_| !self.unchecked || self.machine.advert_due().is_some())
     }
 
     /// A deadline of the machine has passed.
@@ -320,7 +336,7 @@ impl Router {
             destination: to,
         };
         let mut buffer = [0; packet::LONGEST];
-        let result = port.send(message.encode(&mut buffer), source, to);
+        let result = port.send(message.encode_with(&mut buffer, self.config.password.as_ref()), source, to);
         self.counters.sent(&result);
         match result {
             Ok(()) => sent.left = true,

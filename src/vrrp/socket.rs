@@ -297,6 +297,28 @@ impl FrameSocket {
         Ok(Self(socket))
     }
 
+    /// Opens one that also receives ARP replies, or neighbour advertisements.
+    ///
+    /// # Errors
+    /// As [`FrameSocket::open`].
+    pub fn for_probes(index: u32, family: Family) -> io::Result<Self> {
+        let socket = Self::open(index)?;
+        match family {
+            // The low octet of the ARP operation, and the ICMPv6 type.
+            Family::V4 => ear::select(&socket.0, index, libc::ETH_P_ARP, (21, 2))?,
+            Family::V6 => {
+                ear::select(&socket.0, index, libc::ETH_P_IPV6, (54, super::conflict::NEIGHBOUR_ADVERTISEMENT))?
+            }
+        }
+        Ok(socket)
+    }
+
+    /// Returns the next frame that waits.
+    pub fn receive<'a>(&self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
+        let length = nix::sys::socket::recv(self.0.as_raw_fd(), buffer, MsgFlags::MSG_DONTWAIT).ok()?;
+        buffer.get(..length)
+    }
+
     /// Sends one frame.
     ///
     /// # Errors

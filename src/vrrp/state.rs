@@ -4,7 +4,7 @@ use super::config::{Fence, Target};
 use super::counters::Counted;
 use super::firewall::Firewall;
 use super::machine::{self, Obstacle, Reason};
-use quorate_base::ident::{Digest, Vrid};
+use quorate_base::ident::{Digest, Mac, Vrid};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::IpAddr;
@@ -36,10 +36,44 @@ pub struct State {
     pub fence_refreshes: u64,
     /// Probes that say this master is unhealthy.
     pub unhealthy: Vec<Complaint>,
+    /// Failing probes that belong to one router each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unhealthy_routers: Vec<Complaint>,
+    /// Other hosts that answer for virtual addresses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conflicts: Vec<Conflict>,
+    /// A configuration that is not run yet, because another host holds an address that it adds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back: Option<Digest>,
     /// The virtual routers, in the order of the configuration.
     pub routers: Vec<RouterState>,
     /// Datagrams that belong to none of them.
     pub unassigned: Counted,
+}
+
+/// Another host that answers for a virtual address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Conflict {
+    /// The address.
+    pub address: IpAddr,
+    /// The link on which it answers.
+    pub link: String,
+    /// The other host.
+    pub mac: Mac,
+    /// True when this host holds the address too; otherwise it waits.
+    pub held: bool,
+}
+
+impl Conflict {
+    /// The first words of its text.
+    pub const HEADING: &str = "address conflict";
+}
+
+impl fmt::Display for Conflict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { address, link, mac, .. } = self;
+        write!(f, "{}: the host with MAC {mac} answers for {address} on '{link}'", Self::HEADING)
+    }
 }
 
 /// The reason why a probe says that this master is unhealthy.

@@ -89,6 +89,27 @@ fn damaged_lists_of_signers_are_told() {
     fuzz("allowed_signers", allowed_signers, &corpus(&["tests/bad_input/signature"], "allowed_signers"));
 }
 
+/// Whatever is imported stays text: the result is YAML, whether or not it is a valid manifest.
+fn keepalived_conf(bytes: &[u8]) {
+    use quorate::import::{keepalived, render, syntax};
+    let text = String::from_utf8_lossy(bytes);
+    let itself = |file: &Path, _: &str| Ok(vec![(file.to_owned(), text.to_string())]);
+    if let Ok(draft) =
+        syntax::parse(Path::new("a"), &text, Some("m1"), &itself).and_then(|file| keepalived::draft(&[file]))
+    {
+        let manifest = render::manifest(&draft.for_new_hosts(), &"a".parse().unwrap(), "id", "now");
+        assert!(
+            quorate::migration::pod::parse(&manifest).is_ok_and(|read| read["spec"]["peerSync"] == true),
+            "{manifest}"
+        );
+    }
+}
+
+#[test]
+fn damaged_keepalived_configurations_are_refused_or_imported() {
+    fuzz("keepalived", keepalived_conf, &corpus(&["tests/migration/keepalived"], ".conf"));
+}
+
 #[test]
 fn damaged_policies_are_refused() {
     fuzz("policy", trust_policy, &[b"threshold: 2\nuserVerification: true\n".to_vec()]);

@@ -27,7 +27,7 @@ const TEXT: [&str; 12] = [
 ];
 
 /// Rules that look at more than one value, or at what a value means.
-const BETWEEN: [&str; 42] = [
+const BETWEEN: [&str; 44] = [
     "address-in-cluster-range",
     "advertise-interval",
     "api-services",
@@ -68,6 +68,8 @@ const BETWEEN: [&str; 42] = [
     "unicast-family",
     "unusable-address",
     "vip-family",
+    "routers",
+    "migration",
     "vip-is-master",
     "vrrp-version",
 ];

@@ -374,7 +374,8 @@ fn a_vip_on_which_other_addresses_hang_stays_silent() {
              ip addr add {0}/16 dev eth0",
             lab.hosts[1].wire.v4
         ));
-        lab.hosts[0].configure(&[router(254, &json!({}))]);
+        // The other host answers until its daemon runs, which would delay the first claim.
+        lab.hosts[0].configure(&[router(254, &json!({ "ignoreConflicts": true }))]);
         lab.hosts[0].start();
         lab.hosts[0].comes_to(State::Active);
         lab.hosts[1].configure(&[router(253, &json!({}))]);

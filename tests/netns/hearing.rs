@@ -60,7 +60,8 @@ fn an_active_that_may_not_send_to_another_one_leaves_it_the_address() {
             let peers: Vec<_> = (0..3).filter(|other| *other != at).map(|other| lab.hosts[other].address()).collect();
             let transport = json!({ "unicast": { "source": lab.hosts[at].address(), "peers": peers } });
             let priority = 254 - u8::try_from(at).unwrap();
-            lab.hosts[at].configure(&[router(priority, &json!({ "transport": transport }))]);
+            // With conflict detection, the master that hears nothing might never become the second Active.
+            lab.hosts[at].configure(&[router(priority, &json!({ "transport": transport, "ignoreConflicts": true }))]);
             lab.hosts[at].start();
         }
         let is = |host: &Host, state, obstacle| {

@@ -9,6 +9,7 @@
 use quorate_testkit::wire;
 
 mod clients;
+mod conflicts;
 mod contention;
 mod fence;
 mod fence_kept;

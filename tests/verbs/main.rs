@@ -12,6 +12,7 @@ mod desk;
 mod enrol;
 mod fleetlock;
 mod host;
+mod import;
 mod releases;
 mod schemas;
 mod varlink;

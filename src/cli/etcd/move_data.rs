@@ -64,6 +64,9 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
         ));
     }
     let checked = Move::check(paths, to).map_err(refused)?;
+    if !crate::etcd::marker::store::path(paths).exists() {
+        return Err(refused(format!("quorate did not put this data there; {}", crate::etcd::plan::MIGRATE)));
+    }
     let bus = Bus::connect().await.context(Exit::Failed)?;
     let _lock = if args.force {
         lock::take_over(paths, args.wait).await.context(Exit::Waiting)?

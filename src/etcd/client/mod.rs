@@ -12,6 +12,7 @@ mod liveness;
 pub mod lock;
 mod memory;
 pub(crate) mod messages;
+pub mod migration;
 pub mod network;
 pub mod notices;
 pub mod poll;

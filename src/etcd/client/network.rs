@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// For a TCP connection to a member.
-const CONNECT_DEADLINE: Duration = Duration::from_millis(700);
+pub(super) const CONNECT_DEADLINE: Duration = Duration::from_millis(700);
 
 /// The ports of all masters, as one of them reaches them.
 #[async_trait(?Send)]
@@ -54,7 +54,7 @@ impl Network for Material {
         // The connection itself is made at the first request. This finds a dead member sooner.
         let reached = timeout(CONNECT_DEADLINE, TcpStream::connect(address)).await.map_err(|_| "no answer")?;
         reached.map_err(|error| error.to_string())?;
-        let open = || Connection::to_member(client_url(address.ip()), name, self, CONNECT_DEADLINE);
+        let open = || Connection::to_member(client_url(address.ip()), name.as_str(), self, CONNECT_DEADLINE);
         let connection = kept::or_open(name, address, self, open).map_err(|error| rpc::cause(&error))?;
         Ok(Endpoint::new(name, address, connection))
     }

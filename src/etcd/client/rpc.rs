@@ -4,7 +4,6 @@
 
 use super::messages::{self, SnapshotRequest, SnapshotResponse};
 use crate::etcd::service::material::Material;
-use crate::ident::NodeName;
 use async_trait::async_trait;
 use prost::Message;
 use std::error::Error;
@@ -110,14 +109,14 @@ impl Connection {
     /// Prepares a connection to the member of the master `name` at `url`; it has to prove to be that one.
     pub fn to_member(
         url: String,
-        name: &NodeName,
+        name: &str,
         material: &Material,
         deadline: Duration,
     ) -> Result<Self, tonic::transport::Error> {
         let tls = ClientTlsConfig::new()
             .ca_certificate(Certificate::from_pem(material.ca()))
             .identity(Identity::from_pem(material.certificate(), material.key()))
-            .domain_name(name.as_str());
+            .domain_name(name);
         let endpoint = Endpoint::from_shared(url)?.connect_timeout(deadline).tls_config(tls)?;
         Ok(Self { channel: endpoint.connect_lazy() })
     }

@@ -98,7 +98,7 @@ impl Driver {
     /// Returns user and group of what belongs to `owner`, where that is not whoever runs this program.
     fn owner(&self, owner: Owner) -> Result<Option<(u32, u32)>, EtcdError> {
         Ok(match (&self.account, owner) {
-            (Account::Own, _) | (_, Owner::Root | Owner::ApiServer) => None,
+            (Account::Own, _) | (_, Owner::Root | Owner::ApiServer | Owner::Vrrpd) => None,
             (Account::Named(name), Owner::Etcd) => {
                 let user = nix::unistd::User::from_name(name).ok().flatten();
                 let user = user.ok_or_else(|| EtcdError::NoUser(name.clone()))?;

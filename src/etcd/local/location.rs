@@ -79,6 +79,11 @@ impl Move {
             fs::remove_file(&note).or_else(unless_absent).map_err(failed("remove", &note))?;
         }
         durable::sync_directory(&paths.markers())?;
+        // A migration leaves a link there, which keeps the old etcd from starting.
+        let guard = self.to.join("member");
+        if guard.is_symlink() {
+            fs::remove_file(&guard).map_err(failed("remove", &guard))?;
+        }
         for name in ENTRIES {
             let entry = self.from.join(name);
             fs::rename(&entry, self.to.join(name)).or_else(unless_absent).map_err(failed("move", &entry))?;

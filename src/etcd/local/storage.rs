@@ -187,7 +187,7 @@ fn locate(path: &Path, mountinfo: &str) -> Option<PathBuf> {
 
 /// Returns a path of mountinfo as it is: the kernel writes blank, tab, line break and backslash as a backslash and
 /// three octal digits (`mangle_path` of fs/seq_file.c).
-fn unescaped(field: &str) -> PathBuf {
+pub(crate) fn unescaped(field: &str) -> PathBuf {
     let (mut bytes, mut rest) = (Vec::with_capacity(field.len()), field.as_bytes());
     while let Some((first, more)) = rest.split_first() {
         let octal = more.get(..3).filter(|_| *first == b'\\').and_then(|digits| str::from_utf8(digits).ok());

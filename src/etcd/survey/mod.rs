@@ -35,6 +35,12 @@ pub async fn survey(desired: &Desired, seen: &Observed) -> Summary {
     summarise(desired, seen, &answers)
 }
 
+/// Returns the summary of a cluster whose members are not asked, for the reason `why`.
+pub fn unasked(desired: &Desired, seen: &Observed, why: &str) -> Summary {
+    let seen = Observed { peers: Default::default(), view: None, ..seen.clone() };
+    summarise(desired, &seen, &Answers { not_asked: Some(why.into()), ..Answers::default() })
+}
+
 async fn ask_all(desired: &Desired, seen: &Observed, material: &Material) -> Answers {
     let asked = desired
         .members

@@ -3,7 +3,7 @@
 use super::{Effects, both};
 use crate::ident::LinkLabel;
 use crate::manifest::scalar::Milliseconds;
-use crate::manifest::{Manifest, Master, Probe, ProbeTarget, Transport, VrrpChecksum, VrrpVersion};
+use crate::manifest::{Manifest, Master, Probe, ProbeTarget, Router, Transport, VrrpChecksum, VrrpVersion};
 use crate::plan::Part;
 use std::net::IpAddr;
 
@@ -75,6 +75,29 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         };
         let what = format!("the daemons speak {} instead of {}", word(is.version), word(was.version));
         add(what, "every daemon changes at its host's next run", Some(DEAF));
+    }
+    if was.password != is.password {
+        add("the VRRP password changes".into(), "every daemon changes at its host's next run", Some(DEAF));
+    }
+    if before.vip.detect_conflicts != after.vip.detect_conflicts {
+        let what =
+            format!("detection of address conflicts is {}", if after.vip.detect_conflicts { "on" } else { "off" });
+        add(what, "every daemon changes at its host's next run", None);
+    }
+    let same = |one: &Router, other: &Router| one.vrrp.router_id == other.vrrp.router_id;
+    let name =
+        |router: &Router| format!("virtual router {} with {}", router.vrrp.router_id, list(&router.vip.addresses));
+    for gone in before.routers.iter().filter(|was| !after.routers.iter().any(|is| same(was, is))) {
+        add(format!("{} is removed", name(gone)), "its holder gives the addresses up", Some("their clients lose them"));
+    }
+    for router in after.routers.iter().filter(|is| !before.routers.contains(is)) {
+        let was = before.routers.iter().find(|was| same(was, router));
+        let what = format!("{} {}", name(router), if was.is_some() { "changes" } else { "is added" });
+        add(
+            what,
+            "every daemon changes at its host's next run",
+            was.filter(|was| was.vrrp != router.vrrp).map(|_| DEAF),
+        );
     }
     if was.checksum != is.checksum {
         let what = match is.checksum {

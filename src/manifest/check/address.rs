@@ -6,6 +6,8 @@ use crate::yaml::read::Written;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
+const MOST_VIPS: usize = 16;
+
 /// Returns which kind of address cannot belong to one host, with the reason.
 pub(super) fn unusable(address: IpAddr) -> Option<&'static str> {
     let link_local = match address {
@@ -62,18 +64,16 @@ pub(super) fn vip(vip: &Vip, found: &mut Found<'_>) {
                 "write an unused address of the subnet that the masters share",
             );
         }
-        let same_family = |other: &&Written<IpAddr>| other.value.is_ipv4() == address.value.is_ipv4();
-        if let Some(first) = addresses.value.iter().take(at).find(same_family) {
-            let family = if address.value.is_ipv4() { "IPv4" } else { "IPv6" };
-            found.invalid(
+        let twice = addresses.value.iter().take(at).any(|other| other.value == address.value);
+        if twice || at == MOST_VIPS {
+            return found.invalid(
                 "vip-family",
                 &field(at),
                 &address.place,
-                format!("a second {family} virtual IP"),
-                "one virtual router carries one address of a family",
-                "keep one IPv4 address, one IPv6 address, or one of each",
+                if twice { format!("'{}' is listed twice", address.value) } else { "too many virtual IPs".into() },
+                &format!("one virtual router carries up to {MOST_VIPS} different addresses"),
+                "remove this one",
             );
-            found.see(&first.place, "the first");
         }
     }
 }

@@ -22,6 +22,19 @@ pub(super) fn vrrp(spec: &Spec, found: &mut Found<'_>) {
     }
     preempt_delay(vrrp, found);
     version_2(spec, vrrp, found);
+    if vrrp.password.is_some()
+        && vrrp.version.as_ref().is_none_or(|written| written.value != VrrpVersion::V2)
+        && let Some(written) = &spec.vrrp
+    {
+        found.invalid(
+            "vrrp-version",
+            "spec.vrrp.password",
+            &(written.place.start..written.place.start),
+            "VRRPv3 has no authentication".into(),
+            "keepalived ignores its 'authentication' block with version 3",
+            "write 'version: v2', or remove 'password'",
+        );
+    }
     let unicast = vrrp.transport.as_ref().filter(|written| written.value == Transport::Unicast);
     let vips = spec.vip.as_ref().and_then(|vip| vip.value.addresses.as_ref());
     let (Some(unicast), Some(vips), Some(masters)) = (unicast, vips, &spec.masters) else { return };

@@ -34,6 +34,7 @@ async fn told(host: &mut SimHost, desired: &Desired, standing: Standing) -> Stor
         standing,
         turn: None,
         image: None,
+        migration: Vec::new(),
         refused: Vec::new(),
         plan,
     }
@@ -83,6 +84,7 @@ async fn cases() -> Vec<(&'static str, &'static str, Story)> {
         standing: Standing::InForce,
         turn: None,
         image: None,
+        migration: Vec::new(),
         refused: Vec::new(),
         plan,
     };

@@ -61,6 +61,9 @@ fn active() -> State {
         fence_restored: None,
         foreign: Vec::new(),
         fence_refreshes: 0,
+        unhealthy_routers: Vec::new(),
+        conflicts: Vec::new(),
+        held_back: None,
         unhealthy: Vec::new(),
         routers: vec![RouterState {
             vrid: 51.try_into().unwrap(),

@@ -7,6 +7,7 @@ use crate::quorum;
 use crate::status::{EtcdStatus, Health, MemberRole, Status, VrrpRole, storm};
 use crate::systemd::Unit;
 use jiff::Timestamp;
+use quorate_vrrp::state::Conflict;
 
 pub(super) fn etcd(status: &Status) -> Option<Finding> {
     let finding = |verdict, what: &str, why: &str, remedy: String| {
@@ -60,6 +61,7 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
             "its link or its address is missing; another master may well be active",
         ),
         Some(VrrpRole::Active) if planned => return None,
+        Some(VrrpRole::Backup) if status.blocked.iter().any(|it| it.why.starts_with(Conflict::HEADING)) => return None,
         // IPv6 advertisements come from a link-local address, which names no master. A Backup hears them, or takes over.
         Some(VrrpRole::Backup) if vip.addresses.first().is_some_and(|vip| vip.is_ipv6()) => return None,
         // A master that waits for its new address advertises from its old one, which the manifest no longer has.

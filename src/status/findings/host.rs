@@ -6,6 +6,7 @@ use crate::status::hindrance::Hindrance;
 use crate::status::room::{Room, out_of_files, room};
 use crate::status::{Certificate, Phase, Status, Taken, Usage, Volume, elapsed};
 use jiff::Timestamp;
+use quorate_vrrp::state::Conflict;
 use std::path::Path;
 
 /// A document older than this was not renewed: three times what the timer and a run may take (a test reads
@@ -275,7 +276,7 @@ pub(super) fn no_manifest(status: &Status) -> Option<Finding> {
 
 pub(super) fn warnings(status: &Status, found: &mut Vec<Finding>) {
     found.extend(status.warnings.iter().map(|warning| Finding {
-        verdict: Verdict::Fine,
+        verdict: if warning.what.starts_with(Conflict::HEADING) { Verdict::Degraded } else { Verdict::Fine },
         part: Some(warning.part),
         what: warning.what.clone(),
         why: String::new(),

@@ -54,7 +54,7 @@ impl Host for Paths {
 const BOOT_VARIABLE: &str = "QUORATE_BOOT";
 
 /// Reads the id of the running boot.
-pub(super) fn boot(paths: &Paths) -> Result<BootId, AbsenceError> {
+pub(crate) fn boot(paths: &Paths) -> Result<BootId, AbsenceError> {
     let given = std::env::var(BOOT_VARIABLE).ok();
     let read = || fs::read_to_string(paths.boot_id()).ok();
     given.or_else(read).and_then(|text| BootId::read(&text)).ok_or_else(|| AbsenceError::NotAsked {

@@ -103,6 +103,7 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
         vip: manifest::Vip {
             addresses: vec!["10.9.0.100".parse().unwrap(), "2001:db8::100".parse().unwrap()],
             interface: "eth0".parse().unwrap(),
+            detect_conflicts: true,
         },
         masters: masters.collect(),
         vrrp: manifest::Vrrp {
@@ -113,8 +114,11 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
             preempt_delay: std::time::Duration::ZERO,
             version: VrrpVersion::V3,
             checksum: VrrpChecksum::MessageOnly,
+            password: None,
         },
         api: None,
+        routers: Vec::new(),
+        migration: None,
         pod_ranges: Vec::new(),
         service_ranges: Vec::new(),
         health: vec![manifest::Probe {

@@ -5,6 +5,7 @@
 //! datagrams first, since an advertisement that is waiting proves that the Active is alive; then facts and signals;
 //! then timers.
 
+pub(super) mod conflicts;
 mod perform;
 mod reload;
 
@@ -12,11 +13,11 @@ use super::{DriverError, kernel};
 use crate::address::{self, Found};
 use crate::address_worker::Work;
 use crate::client_worker::NewsQueue;
-use crate::config::Fence;
+use crate::config::{Fence, Probe};
 use crate::counters::Counters;
 use crate::fact::{Answer, Fact, LinkView};
 use crate::firewall::Firewall;
-use crate::health::{Health, prober::Prober};
+use crate::health::{ProbeTable, prober::Prober};
 use crate::lease::Claim;
 use crate::links::Links;
 use crate::machine::{AddressesChanged, Event, State};
@@ -86,7 +87,9 @@ pub(super) struct Loop {
     pub(super) notes: Notes,
     pub(super) watch: Watch,
     pub(super) prober: Prober,
-    pub(super) health: Health,
+    /// The probes of routers that have none of their own.
+    pub(super) probes: Vec<Probe>,
+    pub(super) conflicts: conflicts::Conflicts,
     pub(super) pulse: Arc<Pulse>,
     pub(super) recording: Option<Recording>,
     /// The time when the loop slept last.
@@ -129,8 +132,9 @@ impl Loop {
             }
             let now = socket::now().map_err(kernel("read the clock"))?;
             self.ask_again(now);
+            self.search_if_due(now);
             for at in 0..self.routers.len() {
-                if self.routers[at].machine.next_timeout().is_some_and(|deadline| deadline <= now) {
+                if self.routers[at].next_timeout().is_some_and(|deadline| deadline <= now) {
                     self.routers[at].handle_timeout(now);
                     self.perform(at);
                 }
@@ -167,7 +171,7 @@ impl Loop {
 
     /// Sets the timer to the earliest deadline.
     fn arm(&mut self) -> Result<(), DriverError> {
-        let earliest = self.routers.iter().filter_map(|router| router.machine.next_timeout()).min();
+        let earliest = self.routers.iter().filter_map(|router| router.next_timeout()).min();
         if earliest == self.armed {
             return Ok(());
         }
@@ -213,6 +217,7 @@ impl Loop {
             };
             match outcome {
                 Ok((at, Accepted { remarks })) => {
+                    self.routers[at].peer = received.sender;
                     for remark in remarks.into_iter().flatten() {
                         self.remark(at, remark, source, now);
                     }
@@ -288,20 +293,25 @@ impl Loop {
                         self.perform(at);
                     }
                 }
-                Fact::Config { config, digest } => self.take_over(config, digest, now),
-                Fact::Health { health, complaints } => {
-                    self.notes.tell(Note::Unhealthy(complaints));
-                    self.health = health;
-                    for at in 0..self.routers.len() {
-                        self.routers[at].handle(Event::Health(health), now);
-                        self.perform(at);
-                    }
-                }
+                Fact::Config { config, digest } => self.reload(config, digest, now),
+                Fact::Searched(searches) => self.searched(&searches, now),
+                Fact::Health(table) => self.health_changed(&table, now),
                 Fact::Fence { fence, problem } => self.fenced(fence, problem, now),
                 Fact::Blind(error) => return Err(DriverError::Blind(error)),
             }
         }
         Ok(())
+    }
+
+    fn health_changed(&mut self, table: &ProbeTable, now: Time) {
+        let own: Vec<Probe> = self.routers.iter().filter_map(|router| router.config.probes.clone()).flatten().collect();
+        self.notes
+            .tell(Note::Unhealthy { common: table.of(&self.probes).complaints(), own: table.of(&own).complaints() });
+        for at in 0..self.routers.len() {
+            let health = table.of(self.routers[at].config.probes.as_ref().unwrap_or(&self.probes)).health();
+            self.routers[at].handle(Event::Health(health), now);
+            self.perform(at);
+        }
     }
 
     /// Another fence is in force: addresses live longer behind a lease than without.

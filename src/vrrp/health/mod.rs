@@ -109,6 +109,14 @@ impl ProbeTable {
         }
     }
 
+    /// Returns the part of the table that has these probes.
+    #[must_use]
+    pub fn of(&self, probes: &[Probe]) -> Self {
+        let mut part = self.clone();
+        part.reconfigure(probes);
+        part
+    }
+
     /// Returns whether every probe is healthy.
     pub fn health(&self) -> Health {
         let healthy = self.counts.iter().all(|count| count.health == Health::Healthy);

@@ -20,6 +20,8 @@ const STATUS_LINE: usize = 64;
 pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
     match ask(target, expect, deadline) {
         Ok(()) => Attempt::Passed,
+        // A socket reports its own time-out as EAGAIN.
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Attempt::Failed("timed out".into()),
         Err(error) => Attempt::Failed(error.to_string()),
     }
 }

@@ -1,8 +1,8 @@
 //! The threads that probe, one per probe, so that a target that hangs delays no other. They tell the loop only when the
 //! health over all of them changes.
 
+use super::ProbeTable;
 use super::probe::attempt;
-use super::{Health, ProbeTable};
 use crate::config::Probe;
 use crate::fact::{EventQueue, Fact};
 use crate::process;
@@ -34,13 +34,13 @@ impl Prober {
     ///
     /// # Errors
     /// When a thread cannot be started; the probe then stays unhealthy.
-    pub fn follow(&self, probes: &[Probe]) -> (Health, io::Result<()>) {
+    pub fn follow(&self, probes: &[Probe]) -> (ProbeTable, io::Result<()>) {
         let generation = self.generation.fetch_add(1, Ordering::SeqCst) + 1;
         let health = {
             let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
             table.reconfigure(probes);
             self.tell(&table);
-            table.health()
+            table.clone()
         };
         let mut started = Ok(());
         for probe in probes {
@@ -73,6 +73,6 @@ impl Prober {
     }
 
     fn tell(&self, table: &ProbeTable) {
-        self.event_queue.tell(Fact::Health { health: table.health(), complaints: table.complaints() });
+        self.event_queue.tell(Fact::Health(table.clone()));
     }
 }

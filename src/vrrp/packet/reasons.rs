@@ -49,8 +49,8 @@ reasons! {
         /// R8.
         ZeroInterval: "its interval is zero (RFC 9568 erratum 8301)",
         /// R18.
-        Authentication: "it uses VRRPv2 authentication, which is not spoken (RFC 3768 §7.1); \
-                         remove the 'authentication' block from keepalived",
+        Authentication: "its VRRPv2 authentication differs from ours; 'spec.vrrp.password' must equal keepalived's \
+                         'auth_pass'",
         /// R5.
         Checksum: "its checksum is wrong in both accepted forms (RFC 9568 §5.2.8)",
         /// R9.

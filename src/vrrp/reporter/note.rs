@@ -7,7 +7,7 @@ use crate::firewall::keeper::Report;
 use crate::machine::{self, Obstacle, Reason};
 use crate::netlink::NetlinkError;
 use crate::packet::{Discard, Remark};
-use crate::state::Complaint;
+use crate::state::{Complaint, Conflict};
 use quorate_base::ident::{Digest, Vrid};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -111,7 +111,19 @@ pub enum Note {
     /// It was damaged, in these words, and is restored.
     FirewallRestored(String),
     /// The present complaints of the probes.
-    Unhealthy(Vec<Complaint>),
+    Unhealthy {
+        /// Of the common probes.
+        common: Vec<Complaint>,
+        /// Of probes that belong to one router.
+        own: Vec<Complaint>,
+    },
+    /// The other hosts that answer for virtual addresses now.
+    Conflicts {
+        /// One for each such address.
+        found: Vec<Conflict>,
+        /// The configuration that is not run because of them.
+        held_back: Option<Digest>,
+    },
     /// Another fence is in force.
     Fenced {
         /// The one that is meant.

@@ -22,16 +22,21 @@ const FOR_ANOTHER_HOST: u32 = 3;
 pub(super) fn listen(index: u32, family: Family) -> io::Result<OwnedFd> {
     // Protocol 0 hears nothing: the filter is there before the first frame.
     let socket = open(libc::AF_PACKET, libc::SOCK_DGRAM | libc::SOCK_NONBLOCK, 0)?;
-    let mut filter = vrrp_alone(index, family);
+    match family {
+        // Where the protocol stands in an IPv4 header, and the next header in an IPv6 one.
+        Family::V4 => select(&socket, index, libc::ETH_P_IP, (9, PROTOCOL))?,
+        Family::V6 => select(&socket, index, libc::ETH_P_IPV6, (6, PROTOCOL))?,
+    }
+    Ok(socket)
+}
+
+/// Makes a packet socket receive the packets of an Ethernet protocol that have one `octet`, given by offset and value.
+pub(super) fn select(socket: &OwnedFd, index: u32, protocol: c_int, octet: (u32, u8)) -> io::Result<()> {
+    let mut filter = filter(index, octet);
     let length = u16::try_from(filter.len()).map_err(io::Error::other)?;
     let program = libc::sock_fprog { len: length, filter: filter.as_mut_ptr() };
-    set(&socket, libc::SOL_SOCKET, libc::SO_ATTACH_FILTER, program)?;
-    let protocol = match family {
-        Family::V4 => libc::ETH_P_IP,
-        Family::V6 => libc::ETH_P_IPV6,
-    };
-    bind(&socket, index, u16::try_from(protocol).map_err(io::Error::other)?)?;
-    Ok(socket)
+    set(socket, libc::SOL_SOCKET, libc::SO_ATTACH_FILTER, program)?;
+    bind(socket, index, u16::try_from(protocol).map_err(io::Error::other)?)
 }
 
 /// Binds a packet socket to a link and an Ethernet protocol.
@@ -51,16 +56,14 @@ pub(super) fn bind(socket: &OwnedFd, index: u32, protocol: u16) -> io::Result<()
     if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
-/// Returns the program by which the kernel keeps everything but VRRP from waking us.
-fn vrrp_alone(index: u32, family: Family) -> Vec<libc::sock_filter> {
+/// Returns the program by which the kernel keeps all other packets from waking us.
+fn filter(index: u32, (offset, octet): (u32, u8)) -> Vec<libc::sock_filter> {
     const OCTET: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_ABS;
     const WORD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
     const EQUAL: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
-    // Where the protocol stands in an IPv4 header, and the next header in an IPv6 one.
-    let protocol_at = if family == Family::V4 { 9 } else { 6 };
     // What is loaded, and what it has to be or not to be; first what nearly no packet passes.
     let tests = [
-        (OCTET, protocol_at, u32::from(PROTOCOL), true),
+        (OCTET, offset, u32::from(octet), true),
         (OCTET, ADDRESSEE, FOR_ANOTHER_HOST, false),
         // A link gets a copy of what is for a VLAN on it.
         (WORD, LINK, index, true),

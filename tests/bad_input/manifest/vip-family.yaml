@@ -8,7 +8,7 @@ metadata:
 spec:
   environment: production
   vip:
-    addresses: [10.20.0.100, 10.20.0.101]
+    addresses: [10.20.0.100, 10.20.0.100]
     interface: eth0
   masters:
     - { name: m1, address: 10.20.0.11, identity: { machineId: 0b7e5ac0ffee40d1a1b2c3d4e5f60718 } }

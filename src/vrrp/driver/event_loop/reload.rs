@@ -15,8 +15,8 @@ impl Loop {
     /// Runs `config` from now on. Routers that stay keep their state and timers (B4); those that go resign; new ones
     /// start.
     pub(in crate::driver) fn take_over(&mut self, config: Config, digest: Digest, now: Time) {
-        let (health, probing) = self.prober.follow(&config.probes);
-        self.health = health;
+        let (table, probing) = self.prober.follow(&config.all_probes());
+        self.probes.clone_from(&config.probes);
         self.claim(Claim::Fence(Ground::of(&config)));
         // Its thread ends only with this one.
         let _ = self.firewall.send(config.firewall.clone());
@@ -28,6 +28,7 @@ impl Loop {
         self.links = Links::of(&config, old_links);
         for wanted in &config.routers {
             let Some(link) = self.links.find(&wanted.link) else { continue };
+            let health = table.of(wanted.probes.as_ref().unwrap_or(&config.probes)).health();
             let at = self.routers.len();
             self.links.assign(link, wanted.vrid, at);
             match old.iter().position(|router| router.is(wanted)) {

@@ -1,0 +1,77 @@
+//! `quorate import`: prints a manifest for what runs already, and on standard error what it could not carry over.
+
+use super::{Exit, init, report};
+use crate::foreign;
+use crate::ident::ClusterName;
+use crate::import::{Draft, files, render};
+use crate::manifest::parse::parse;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::{say, warnln};
+use std::path::PathBuf;
+
+/// Arguments of `quorate import`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Without a command, as root on a master, it reads keepalived or kube-vip, the static pods and etcd."
+)]
+pub struct ImportArgs {
+    #[command(subcommand)]
+    source: Option<Source>,
+    /// Name of the cluster
+    #[arg(long, default_value = "kubernetes", global = true)]
+    name: ClusterName,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Source {
+    /// Read only keepalived's configuration
+    Keepalived {
+        /// The keepalived.conf of one or more masters
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+    },
+}
+
+/// Runs the verb.
+///
+/// # Errors
+/// The input cannot be read.
+pub fn run(args: &ImportArgs) -> Result<Exit> {
+    let draft = match &args.source {
+        Some(Source::Keepalived { files }) => files::keepalived(files, None)
+            .map_err(|why| anyhow!(foreign::sentence(&why)))
+            .context(Exit::Usage)?
+            .for_new_hosts(),
+        None => this_master()?,
+    };
+    let text = render::manifest(&draft, &args.name, &init::random_uuid()?, &init::now());
+    say!("{text}");
+    draft.notes.iter().for_each(|note| warnln!("note: {}", foreign::sentence(note)));
+    Ok(parse("the printed manifest", text.as_bytes()).map_or_else(
+        |findings| {
+            // Without excerpts, which could show the password.
+            warnln!("correct this before you sign it:\n{findings}");
+            report::exit_of(&findings)
+        },
+        |_| Exit::Fine,
+    ))
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::main(flavor = "current_thread")]
+async fn this_master() -> Result<Draft> {
+    let mut draft = crate::import::master::read().await.map_err(super::migrate::classed)?;
+    let paths = crate::paths::Paths::default();
+    if paths.ratchet().exists() {
+        draft.follows = crate::manifest::intake::in_force(&paths)?.map(|found| found.manifest.get().clone());
+        draft
+            .notes
+            .push("this follows the manifest in force here; keep your 'pki' folder and skip 'quorate pki init'".into());
+    }
+    Ok(draft)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn this_master() -> Result<Draft> {
+    Err(anyhow!("run this on a master, or use 'quorate import keepalived FILE'")).context(Exit::Usage)
+}

@@ -1,0 +1,74 @@
+//! Reaches a cluster whose members are partly quorate's and partly not, and keeps each master's progress in it.
+
+use super::messages::{KeyValue, PutRequest, RangeRequest};
+use super::network::{CONNECT_DEADLINE, Network, Reply};
+use super::rpc::{self, Connection};
+use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
+use crate::etcd::cluster::PeerSeen;
+use crate::etcd::service::material::Material;
+use crate::ident::NodeName;
+use async_trait::async_trait;
+use hyper::Request;
+use hyper::body::Bytes;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+const PROGRESS_KEY: &str = "/quorate/migration/";
+
+/// A network in which members may use another client port, and their certificates prove an address and no name.
+#[derive(Debug)]
+pub struct Mixed {
+    /// The client's identity, and the CAs of both kinds of members.
+    pub material: Material,
+    /// The TLS client port of the old members.
+    pub old_port: u16,
+}
+
+#[async_trait(?Send)]
+impl Network for Mixed {
+    async fn connect(&self, name: &NodeName, usual: SocketAddr) -> Result<Endpoint, String> {
+        for at in [SocketAddr::new(usual.ip(), self.old_port), usual] {
+            if matches!(timeout(CONNECT_DEADLINE, TcpStream::connect(at)).await, Ok(Ok(_))) {
+                let (url, proves) = (format!("https://{at}"), at.ip().to_string());
+                let connection = Connection::to_member(url, &proves, &self.material, CONNECT_DEADLINE);
+                return Ok(Endpoint::new(name, at, connection.map_err(|error| rpc::cause(&error))?));
+            }
+        }
+        Err("no etcd answers there".into())
+    }
+
+    async fn members(&self, name: &NodeName, address: IpAddr) -> PeerSeen {
+        self.material.members(name, address).await
+    }
+
+    async fn revision(&self, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64> {
+        self.material.revision(name, address, cluster).await
+    }
+
+    async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply {
+        self.material.agent(from, name, to, request).await
+    }
+}
+
+impl Endpoint {
+    /// Publishes the progress of one master.
+    ///
+    /// # Errors
+    /// There is no quorum or no answer.
+    pub async fn put_migration(&self, of: &NodeName, value: Vec<u8>) -> Result<(), ClientError> {
+        let put = PutRequest { key: format!("{PROGRESS_KEY}{of}").into(), value, lease: 0 };
+        self.ask("migration", WRITE_DEADLINE, put).await.map(drop)
+    }
+
+    /// Reads the progress of all masters, with quorum.
+    ///
+    /// # Errors
+    /// There is no quorum or no answer.
+    pub async fn migration(&self) -> Result<BTreeMap<NodeName, Vec<u8>>, ClientError> {
+        let found = self.ask("migration", READ_DEADLINE, RangeRequest::below(PROGRESS_KEY.as_bytes())).await?;
+        let named = |pair: KeyValue| Some((pair.below(PROGRESS_KEY)?.parse().ok()?, pair.value));
+        Ok(found.kvs.into_iter().filter_map(named).collect())
+    }
+}

@@ -1,0 +1,37 @@
+//! Reads keepalived's configuration files and the files that they include.
+
+use super::syntax::{self, MOST_BYTES};
+use super::{Draft, keepalived};
+use std::path::{Path, PathBuf};
+
+const MOST_MATCHES: usize = 256;
+
+/// Returns the draft of these files, one for each master. `host` is the name that `@NAME` lines are compared with.
+///
+/// # Errors
+/// Names the file, the line and the fault.
+pub fn keepalived(files: &[PathBuf], host: Option<&str>) -> Result<Draft, String> {
+    let parsed = files.iter().map(|file| syntax::parse(file, &text(file)?, host, &included));
+    keepalived::draft(&parsed.collect::<Result<Vec<_>, _>>()?)
+}
+
+fn text(file: &Path) -> Result<String, String> {
+    let bytes = crate::limited::read(file, MOST_BYTES as u64);
+    let bytes = bytes.map_err(|error| format!("cannot read '{}': {error}", file.display()))?;
+    if bytes.contains(&0) {
+        return Err(format!("'{}' is binary or UTF-16; save it as UTF-8", file.display()));
+    }
+    // Comments may be in any encoding.
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+fn included(from: &Path, pattern: &str) -> Result<Vec<(PathBuf, String)>, String> {
+    let pattern = Path::new(&glob::Pattern::escape(&from.to_string_lossy())).with_file_name("").join(pattern);
+    // glob(3), which keepalived uses, has no recursion.
+    let found = glob::glob(&pattern.to_string_lossy().replace("**", "*")).map_err(|error| error.to_string())?;
+    let found: Vec<_> = found.take(MOST_MATCHES + 1).collect::<Result<_, _>>().map_err(|error| error.to_string())?;
+    if found.len() > MOST_MATCHES {
+        return Err(format!("more than {MOST_MATCHES} files match; narrow the pattern"));
+    }
+    found.into_iter().filter(|file| file.is_file()).map(|file| text(&file).map(|text| (file, text))).collect()
+}

@@ -1,0 +1,84 @@
+//! Drafts a manifest from the software that runs a cluster so far.
+
+pub mod files;
+pub mod keepalived;
+#[cfg(target_os = "linux")]
+pub mod master;
+pub mod render;
+pub mod syntax;
+
+use crate::ident::Password;
+use crate::manifest::migration::Migration;
+use std::net::IpAddr;
+
+/// The contents of an imported manifest.
+#[derive(Debug, Default)]
+pub struct Draft {
+    /// The virtual routers; the first carries the API.
+    routers: Vec<Router>,
+    /// True when quorate cannot take part in the old virtual routers, and so uses its own settings.
+    switched: bool,
+    masters: Vec<Master>,
+    /// Further lines of `spec`, and of `spec.etcd`.
+    spec: Vec<String>,
+    etcd: Vec<String>,
+    /// The old software, and the CAs of its etcd.
+    migration: Option<(Migration, Vec<String>)>,
+    /// The manifest that this master has accepted already. Hosts accept only its successors.
+    pub follows: Option<crate::manifest::Manifest>,
+    /// The settings that were not carried over, each with what replaces it.
+    pub notes: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Router {
+    id: Option<u8>,
+    interface: String,
+    addresses: Vec<IpAddr>,
+    unicast: bool,
+    v2: bool,
+    pseudo_header: bool,
+    interval_ms: u128,
+    password: Option<Password>,
+}
+
+#[derive(Debug)]
+struct Master {
+    name: String,
+    address: IpAddr,
+    /// A key of `identity`, and its value.
+    identity: (&'static str, String),
+}
+
+impl Master {
+    /// Returns a master that matches no host until it is edited.
+    fn example(number: usize, address: IpAddr) -> Self {
+        Self { name: format!("m{number}"), address, identity: ("hostname", format!("replace-me-{number}")) }
+    }
+}
+
+impl Draft {
+    fn note(&mut self, text: impl Into<String>) {
+        const MOST_NOTES: usize = 200;
+        let text = if self.notes.len() < MOST_NOTES { text.into() } else { "further notes are left out".into() };
+        if !self.notes.contains(&text) {
+            self.notes.push(text);
+        }
+    }
+
+    /// Fills in what keepalived's configuration does not say.
+    #[must_use]
+    pub fn for_new_hosts(mut self) -> Self {
+        let first = self.routers.first().and_then(|router| router.addresses.first());
+        let is_v6 = first.is_some_and(IpAddr::is_ipv6);
+        let what = if self.masters.len() < 3 { "host names and example addresses" } else { "host names" };
+        for number in (1..=3_u8).skip(self.masters.len()) {
+            let v6 = IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, u16::from(number)]);
+            self.masters.push(Master::example(number.into(), if is_v6 { v6 } else { [192, 0, 2, number].into() }));
+        }
+        self.note(format!("keepalived.conf does not identify the masters: replace the {what} in 'spec.masters'"));
+        self.etcd.push("phase: genesis".into());
+        self.note("'phase: genesis' makes a new etcd cluster; to keep a running one, run 'quorate import' on a master");
+        self
+    }
+}

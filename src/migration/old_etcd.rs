@@ -1,0 +1,73 @@
+//! Finds the etcd that other software runs on this host.
+
+use super::process::{self, Process};
+use super::{Error, OldEtcd, Result};
+use crate::durable::failed;
+use crate::etcd::PEER_PORT;
+use crate::etcd::client::migration::Mixed;
+use crate::etcd::service::material::Material;
+use std::fs;
+use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+/// Returns its process. A second etcd at other ports, as for events, is not it.
+pub fn running() -> Option<Process> {
+    let port = format!(":{PEER_PORT}");
+    process::named("etcd").find(|etcd| etcd.flags().get("listen-peer-urls").is_none_or(|urls| urls.contains(&port)))
+}
+
+/// Reads its layout from the running process.
+///
+/// # Errors
+/// None runs, or it cannot be taken over in place.
+pub fn discover() -> Result<(Process, OldEtcd)> {
+    let etcd = running().ok_or_else(|| {
+        Error::Refused(format!("no etcd with peer port {PEER_PORT} runs here; run this as root on a working master"))
+    })?;
+    let flags = etcd.flags();
+    let unfit = |why: String| {
+        Error::Refused(format!("{etcd} {why}; change that, or start from a snapshot (docs/migration.md)"))
+    };
+    if let Some(flag) =
+        ["config-file", "wal-dir", "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "force-new-cluster"]
+            .into_iter()
+            .find(|flag| flags.get(*flag).is_some_and(|value| value != "false"))
+    {
+        return Err(unfit(format!("runs with --{flag}")));
+    }
+    let flag = |name: &str| flags.get(name).ok_or_else(|| unfit(format!("runs without --{name}")));
+    let path =
+        |name: &str| etcd.on_host(flag(name)?).ok_or_else(|| unfit(format!("has a --{name} that is not on the host")));
+    let urls = flag("advertise-client-urls")?.split(',');
+    let client = urls
+        .filter_map(|url| url.strip_prefix("https://")?.parse::<SocketAddr>().ok())
+        .find(|at| !at.ip().is_loopback());
+    let client = client.ok_or_else(|| unfit("advertises no client URL like https://IP:PORT".into()))?;
+    let data = path("data-dir")?;
+    let member = fs::metadata(data.join("member")).map_err(failed("examine", &data))?;
+    let layout = OldEtcd {
+        address: client.ip(),
+        port: client.port(),
+        owner: (member.uid(), member.gid()),
+        data,
+        ca_files: [path("trusted-ca-file")?, path("peer-trusted-ca-file")?].into(),
+        certificate: path("peer-cert-file")?,
+        key: path("peer-key-file")?,
+    };
+    Ok((etcd, layout))
+}
+
+/// Returns a client with the old member's certificate, which trusts the old CAs and the PEM text `also`.
+///
+/// # Errors
+/// Names the file that cannot be read.
+pub fn client(old: &OldEtcd, also: &[u8]) -> Result<Mixed> {
+    let read = |path: &Path| fs::read(path).map_err(failed("read", path));
+    let mut authorities = also.to_vec();
+    for file in &old.ca_files {
+        authorities.push(b'\n');
+        authorities.extend(read(file)?);
+    }
+    Ok(Mixed { material: Material::new(read(&old.key)?, read(&old.certificate)?, authorities), old_port: old.port })
+}

@@ -1,0 +1,59 @@
+//! The limits of a plan on a host where other software runs the cluster.
+
+use super::plan::changes_membership;
+use super::{Action, Desired, Observed};
+use crate::etcd::marker::Held;
+use crate::etcd::{self, DataDirectory};
+use crate::manifest::migration::UNFINISHED;
+use crate::migration::Stage;
+use crate::plan::{Blocked, Hold, Part, Plan};
+
+/// Returns whether the manifest asks for a migration, or one was left half done.
+pub(super) fn is_migrating(desired: &Desired, observed: &Observed) -> bool {
+    desired.manifest().migration.is_some() || observed.migration.as_ref().is_ok_and(|progress| progress.is_midway())
+}
+
+/// Takes out of `plan` what would disturb that software, and says why.
+pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Observed) -> Plan<Action> {
+    let (is_asked, is_new) = (desired.manifest().migration.is_some(), observed.etcd.held == Held::Nothing);
+    let progress = observed.migration.clone().unwrap_or_default();
+    let is_done = progress.done == Some(Stage::LAST);
+    if !is_migrating(desired, observed) {
+        // That cluster's keepalived may hold the VIP here, and the daemon would take it off.
+        let has_other_data = is_new && observed.etcd.data == DataDirectory::HasWal && observed.etcd.view.is_none();
+        let is_etcd = observed.stranger.as_ref().is_some_and(|stranger| stranger.is_etcd);
+        if (has_other_data || is_etcd) && observed.vrrp.unit != crate::systemd::UnitState::Active {
+            withhold(&mut plan, Part::Vrrp, Hold::Refused, NO_VIP, "another cluster may use this host", "see 'etcd'");
+        }
+        if let Some(stranger) = &observed.stranger {
+            withhold(&mut plan, Part::Etcd, Hold::Refused, "etcd is not started", &stranger.what, &stranger.remedy());
+        }
+        return plan;
+    }
+    let until = match (is_asked, is_done) {
+        (true, true) => "a generation without 'spec.migration', once 'quorate migrate' has ended on all masters",
+        (true, false) => "'quorate migrate --all' on the workstation, or 'quorate migrate' on every master",
+        (false, _) => "a generation that has 'spec.migration' again, then 'quorate migrate'",
+    };
+    if !progress.owns_vip {
+        withhold(&mut plan, Part::Vrrp, Hold::Waiting, NO_VIP, "the VIP is not migrated yet", until);
+    }
+    // Old members may have other names and ports, so the usual rules would misjudge them.
+    let disturbs = |action: &Action| matches!(action, Action::Etcd(action) if changes_membership(action) || matches!(action, etcd::Action::Care(_)));
+    let why = observed.migration.as_ref().map_or_else(String::clone, ToString::to_string);
+    if is_new || plan.steps.iter().any(|step| disturbs(&step.action)) {
+        withhold(&mut plan, Part::Etcd, Hold::Waiting, UNFINISHED, &why, until);
+    } else {
+        plan.blocked.retain(|blocked| blocked.what != etcd::change::MEMBERS);
+        plan.block(etcd::blocked(Hold::Waiting, UNFINISHED, why, until));
+    }
+    plan
+}
+
+const NO_VIP: &str = "the VRRP daemon is not started";
+
+fn withhold(plan: &mut Plan<Action>, part: Part, hold: Hold, what: &str, why: &str, unblock: &str) {
+    plan.steps.retain(|step| step.action.part() != part);
+    plan.blocked.retain(|blocked| blocked.part != part);
+    plan.block(Blocked { part, hold, what: what.into(), why: why.into(), unblock: unblock.into() });
+}
