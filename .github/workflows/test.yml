@@ -17,7 +17,8 @@ jobs:
         # The long suites run at night and on request.
         target: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test"]' ||
-          '["test-etcd", "test-lab", "test-servers", "test-upgrade", "test-install", "test-metal", "test-kubernetes",
+          '["test-etcd", "test-lab", "test-servers", "test-migration",
+            "test-upgrade", "test-install", "test-metal", "test-kubernetes",
           "test-image-boot", "test-image-update", "test-image-roll"]') }}
     container:
       image: rust:bookworm

@@ -1,6 +1,6 @@
 """Assemble control-plane and pause images in the format of `docker save`.
 
-Usage: kubeadm config images list | images.py PROGRAM_DIRECTORY BUSYBOX OUTPUT
+Usage: kubeadm config images list | images.py PROGRAM_DIRECTORY BUSYBOX OUTPUT [NAME...]
 """
 
 import hashlib
@@ -46,11 +46,12 @@ def add_image(
 
 
 def main() -> None:
-    programs, busybox, output = map(Path, sys.argv[1:])
+    programs, busybox, output = map(Path, sys.argv[1:4])
+    names = sys.argv[4:] or ["kube-apiserver", "kube-controller-manager", "kube-scheduler"]
     tags = {tag.split("/")[-1].split(":")[0]: tag for tag in sys.stdin.read().split()}
     with tarfile.open(output, "w") as archive:
         images = [add_image(archive, tags["pause"], busybox, ["sleep", "3650d"])]
-        for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler"):
+        for name in names:
             images.append(add_image(archive, tags[name], programs / name, []))
         add(archive, "manifest.json", json.dumps(images).encode())
 

@@ -22,7 +22,9 @@ const UPGRADES: &[Named<Lab>] = scenarios![
 ];
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
-    harness::runner::main(if harness::packages::Packaged::asked().is_some() {
+    harness::runner::main(if std::env::var("LAB_SUITE").is_ok_and(|suite| suite == "migration") {
+        scenarios::MIGRATION
+    } else if harness::packages::Packaged::asked().is_some() {
         scenarios::PACKAGES
     } else if harness::releases::built().is_some() {
         UPGRADES

@@ -42,6 +42,8 @@ pub struct Fittings {
     pub command_line: Vec<String>,
     /// True for a server as it is delivered: a known MAC address, no host name, no network configuration.
     pub bare: bool,
+    /// A root file system of its own that keeps changes, in place of the volatile image.
+    pub root: Option<PathBuf>,
 }
 
 #[derive(Debug)]
@@ -158,9 +160,10 @@ impl Master {
         let mut nspawn = Command::new("sh")
             .arg("-c")
             .arg(format!("{}exec \"$@\"", join.collect::<String>()))
-            .args(["sh", "systemd-nspawn", "--quiet", "--boot", "--volatile=overlay", "--register=no", "--keep-unit"])
+            .args(["sh", "systemd-nspawn", "--quiet", "--boot", "--register=no", "--keep-unit"])
+            .args(self.fittings.root.is_none().then_some("--volatile=overlay"))
             .arg("--directory")
-            .arg(image)
+            .arg(self.fittings.root.as_deref().unwrap_or(image))
             .arg(format!("--machine={}", self.name))
             .arg(format!("--hostname={}", if bare { "localhost" } else { &self.name }))
             .arg(format!("--uuid={}", self.machine_id))
@@ -410,7 +413,8 @@ impl Master {
 fn enter(leader: Pid, program: &str, arguments: &[&str]) -> Command {
     let mut command = Command::new("nsenter");
     command
-        .args(["--target", &leader.to_string(), "--all", "--", program])
+        // A shutdown stops all processes before it kills them. A forking nsenter would stop with its child, for ever.
+        .args(["--target", &leader.to_string(), "--all", "--no-fork", "--", "timeout", "--foreground", "0", program])
         .args(arguments)
         .env_clear()
         .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")

@@ -123,6 +123,19 @@ impl Lab {
         Master::new(number, &self.work)
     }
 
+    /// Boots every master as a new Debian host that keeps all its files over a reboot. `name` tells these hosts from earlier ones.
+    pub fn boot_debian(&mut self, name: &str, fittings: &master::Fittings) -> anyhow::Result<()> {
+        let packaged = Packaged::asked().ok_or_else(|| anyhow::anyhow!("QUORATE_PACKAGES names no packages"))?;
+        self.wipe_all()?;
+        for master in &mut self.masters {
+            let root =
+                packaged.image(&self.programs.lab_directory(), &self.work, &format!("{name}-{}", master.name))?;
+            master.fill_var(&root.join("var"))?;
+            master.fit(master::Fittings { root: Some(root), ..fittings.clone() });
+        }
+        self.boot_all()
+    }
+
     /// Takes every master back to the moment before its first boot.
     pub fn wipe_all(&mut self) -> anyhow::Result<()> {
         self.masters.iter_mut().try_for_each(Master::wipe)
@@ -146,7 +159,7 @@ impl runner::World for Lab {
             (1..=masters()).map(|number| Master::new(number, &work)).collect::<anyhow::Result<_>>()?;
         let (image, installed) = match Packaged::asked() {
             Some(packaged) => {
-                let image = packaged.image(&programs.lab_directory(), &work)?;
+                let image = packaged.image(&programs.lab_directory(), &work, "image")?;
                 // What apt and dpkg know of the system lies in /var, which each master has for itself.
                 masters.iter().try_for_each(|master| master.fill_var(&image.join("var")))?;
                 (image, String::new())

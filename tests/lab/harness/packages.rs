@@ -30,7 +30,7 @@ impl Packaged {
 
     /// Returns the stock tree of that suite, built when it is not there yet.
     pub fn tree(&self, lab_directory: &Path) -> anyhow::Result<PathBuf> {
-        let tree = lab_directory.join(format!("stock-{}", self.suite));
+        let tree = lab_directory.join(format!("debian-{}", self.suite));
         if tree.exists() {
             return Ok(tree);
         }
@@ -57,7 +57,7 @@ impl Packaged {
         must(
             Command::new("mmdebstrap")
                 .args(["--quiet", "--variant=apt", "--aptopt=APT::Install-Recommends \"false\""])
-                .arg("--include=systemd,systemd-sysv,dbus,iproute2,procps,adduser")
+                .arg("--include=systemd,systemd-sysv,dbus,iproute2,procps,adduser,openssh-server,keepalived,haproxy")
                 .arg(format!("--setup-hook=mkdir -p \"$1/etc/apt/preferences.d\" && {newer}"))
                 .args([format!("--customize-hook={fetched}"), format!("--customize-hook={settled}")])
                 .arg(&self.suite)
@@ -69,8 +69,8 @@ impl Packaged {
     }
 
     /// Lays a writable layer over it, with the packages.
-    pub fn image(&self, lab_directory: &Path, work: &Path) -> anyhow::Result<PathBuf> {
-        let image = tree::lay(&self.tree(lab_directory)?, work, "image")?;
+    pub fn image(&self, lab_directory: &Path, work: &Path, name: &str) -> anyhow::Result<PathBuf> {
+        let image = tree::lay(&self.tree(lab_directory)?, work, name)?;
         let place = image.join(FOLDER.trim_start_matches('/'));
         for entry in fs::read_dir(&self.folder).with_context(|| format!("no packages in {}", self.folder.display()))? {
             let package = entry?.path();

@@ -13,6 +13,7 @@ mod faults;
 mod kubeadm;
 mod kubernetes;
 mod leave;
+mod migration;
 mod misconfigured;
 mod moment;
 mod oncall;
@@ -54,6 +55,13 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall,
     servers::new_seeds_renumber_a_site_in_one_generation,
     servers::a_wrong_gateway_vlan_or_mtu_is_reverted_and_writes_go_on,
+];
+
+/// Clusters that other software runs: `make test-migration`.
+pub const MIGRATION: &[Named<Lab>] = scenarios![
+    migration::the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_step,
+    migration::new_masters_start_from_a_plain_snapshot,
+    migration::a_kubeadm_cluster_migrates_goes_back_and_migrates_through_a_power_cut,
 ];
 
 /// All others, in the order in which they run.
@@ -107,6 +115,7 @@ pub const SCENARIOS: &[Named<Lab>] = scenarios![
     remedies::authentication_a_new_vip_and_a_new_name_cost_no_quorum,
     remedies::a_renumbered_site_continues_from_its_newest_data,
     remedies::a_bootstrap_with_other_masters_is_reset_by_the_printed_command,
+    vip::a_further_router_moves_by_its_own_probe_and_a_taken_address_is_named,
     kubeadm::data_in_var_lib_etcd_stays_until_it_is_moved_and_a_wipe_costs_no_key,
     kubeadm::kubeadm_makes_three_ready_nodes_that_outlast_reboots_a_power_cut_and_a_reset,
     leave::an_active_master_that_is_named_no_more_gives_the_vip_up_and_leaves,

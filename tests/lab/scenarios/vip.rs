@@ -222,3 +222,31 @@ impl<'a> Addresses<'a> {
 
 const MONITOR: &str = "addresses.service";
 const SAID: &str = "/run/addresses";
+
+pub fn a_further_router_moves_by_its_own_probe_and_a_taken_address_is_named(lab: &mut Lab) -> anyhow::Result<()> {
+    use super::safety::{eventually, status_says};
+    let bridge = |verb: &str| {
+        let arguments = ["address", verb, "10.20.0.81/32", "dev", crate::harness::network::BRIDGE];
+        crate::harness::must(std::process::Command::new("ip").args(arguments))
+    };
+    lab.form_anew()?;
+    let holder = lab.holder()?;
+    let ingress = &lab.masters[(holder + 1) % 3];
+    ingress.must("systemd-run", &["systemd-socket-activate", "--accept", "--listen=127.0.0.1:8080", "true"])?;
+    let router = "  routers:\n    - vip: { addresses: [10.20.0.80, 10.20.0.81], interface: eth0 }\n      \
+                  vrrp: { routerId: ID, advertiseInterval: 100ms }\n      health: [{ tcp: \"127.0.0.1:8080\" }]\n  etcd:";
+    let own =
+        quorate::manifest::parse::parse("", &lab.desk.file("manifest.yaml")?).map_err(|it| anyhow::anyhow!("{it}"))?;
+    lab.desk
+        .revise(&[("  etcd:", &router.replace("ID", &(own.manifest.vrrp.router_id.octet() % 255 + 1).to_string()))])?;
+    bridge("add")?;
+    let named = lab.drop_everywhere().and_then(|()| status_says(ingress, "answers for 10.20.0.81"));
+    bridge("delete")?;
+    named?;
+    eventually("the ingress VIP", || ingress.must("sh", &["-c", "ip address | grep 10.20.0.81/"]).map(drop))?;
+    lab.await_converged()?;
+    status_says(&lab.masters[holder], "a probe of 'spec.routers' fails")?;
+    anyhow::ensure!(lab.holder()? == holder, "the probe of the second router moved the first");
+    lab.wipe_all()?;
+    lab.desk.prepare().map(drop)
+}
