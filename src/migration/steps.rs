@@ -73,7 +73,7 @@ fn gone(process: Option<process::Process>) -> Result {
 pub(super) fn passes(target: &Target, expect: &[u16]) -> Result {
     match probe::attempt(target, expect, PROBE_LIMIT) {
         Attempt::Passed => Ok(()),
-        Attempt::Failed(why) => Err(Error::Waiting(format!("the probe of {target} fails: {why}"))),
+        Attempt::Failed(why) | Attempt::Dead(why) => Err(Error::Waiting(format!("the probe of {target} fails: {why}"))),
     }
 }
 

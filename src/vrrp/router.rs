@@ -6,8 +6,12 @@ use super::client_worker::{Key, Position};
 use super::config::{self, Fence, Transport};
 use super::counters::Counters;
 use super::fact::LinkView;
+use super::health::Health;
+use super::health::probation::Probation;
 use super::links::{Links, Sockets};
-use super::machine::{Action, AddressesChanged, Event, Heard, Machine, Obstacle, Sources, State, WITNESS};
+use super::machine::{
+    Action, AddressesChanged, Event, Heard, Machine, Obstacle, Preempt, Rules, Sources, State, WITNESS,
+};
 use super::packet::{self, ChecksumForm, Datagram, Discard, Family, OWNER, Outgoing, Remark, Version};
 use super::recording::{Entry, Recording, Track};
 use super::reporter::RouterReport;
@@ -59,6 +63,9 @@ pub struct Router {
     was_down: bool,
     /// The time when its link came back, while it runs with lowered priorities.
     returned: Option<Time>,
+    probation: Probation,
+    /// The rule for preemption that the machine has.
+    preempt: Preempt,
     told: Option<RouterReport>,
     /// The last news for the client worker.
     stood: Option<(State, Option<Place>, Sources)>,
@@ -110,6 +117,8 @@ impl Router {
             fence,
             was_down: false,
             returned: None,
+            probation: Probation::default(),
+            preempt: config.preempt,
             told: None,
             stood: None,
             track: None,
@@ -163,8 +172,23 @@ impl Router {
     /// Gives the machine the rules that apply now, behind this fence.
     pub fn apply_rules(&mut self, fence: Fence, changed: AddressesChanged, now: Time) {
         self.fence = fence;
-        let rules = self.config.rules(fence);
+        self.preempt = self.probation.preempt(self.config.preempt, now);
+        let rules = Rules { preempt: self.preempt, ..self.config.rules(fence) };
         self.handle(Event::Reconfigured(if self.returned.is_some() { rules.returning() } else { rules }, changed), now);
+    }
+
+    /// Hands the health of its probes to the machine.
+    pub fn handle_health(&mut self, health: Health, now: Time) {
+        self.probation.record(health, now);
+        self.handle(Event::Health(health), now);
+        self.attend_probation(now);
+    }
+
+    /// Delays preemption after a probe has failed, and ends that delay in time.
+    pub fn attend_probation(&mut self, now: Time) {
+        if self.probation.preempt(self.config.preempt, now) != self.preempt {
+            self.apply_rules(self.fence, AddressesChanged::No, now);
+        }
     }
 
     /// Repeats the MLD report after the link came back: a snooping switch has forgotten the group, and drops reports

@@ -54,6 +54,45 @@ fn an_unhealthy_active_is_relieved_and_all_unhealthy_keep_the_vip() {
 }
 
 #[test]
+fn a_dead_service_loses_the_vip_without_further_attempts_and_a_crash_loop_does_not_bring_it_back() {
+    on_wires(|| {
+        let mut lab = Lab::new(2);
+        let mut servers: Vec<_> = (0..2).map(|at| Some(serve(&lab, at))).collect();
+        for (at, priority) in [(0, 254), (1, 253)] {
+            lab.hosts[at].configure_whole(&json!({
+                "routers": [router(priority, &json!({ "healthyFrom": 253, "preempt": "atOnce" }))],
+                // So many failures would take over four minutes.
+                "probes": [{ "target": { "tcp": format!("127.0.0.1:{PORT}") }, "intervalMs": 1000, "fall": 255, "rise": 2 }]
+            }));
+            lab.hosts[at].start();
+        }
+        let priority_is = |at: usize, wanted: u8| {
+            until_true(&format!("priority {wanted}"), || {
+                lab.hosts[at].router().is_some_and(|it| it.priority == wanted)
+            });
+        };
+        priority_is(0, 254);
+        priority_is(1, 253);
+        lab.hosts[0].comes_to(State::Active);
+        let mut transitions = Vec::new();
+        for _ in 0..3 {
+            servers[0] = None;
+            priority_is(0, 238);
+            lab.hosts[1].comes_to(State::Active);
+            servers[0] = Some(serve(&lab, 0));
+            priority_is(0, 254);
+            // Longer than preemption takes.
+            std::thread::sleep(Duration::from_millis(700));
+            transitions.push(lab.hosts[1].router().unwrap().transitions);
+        }
+        assert_eq!(transitions, [transitions[0]; 3], "{}", lab.hosts[1].log());
+        // It still replaces an Active whose own service dies.
+        servers[1] = None;
+        lab.hosts[0].comes_to(State::Active);
+    });
+}
+
+#[test]
 fn a_probe_that_succeeds_on_no_master_leaves_the_vip_with_one_and_each_says_so() {
     on_wires(|| {
         let mut lab = Lab::new(2);

@@ -309,7 +309,7 @@ impl Loop {
             .tell(Note::Unhealthy { common: table.of(&self.probes).complaints(), own: table.of(&own).complaints() });
         for at in 0..self.routers.len() {
             let health = table.of(self.routers[at].config.probes.as_ref().unwrap_or(&self.probes)).health();
-            self.routers[at].handle(Event::Health(health), now);
+            self.routers[at].handle_health(health, now);
             self.perform(at);
         }
     }
@@ -366,6 +366,7 @@ impl Loop {
         }
         for at in 0..self.routers.len() {
             self.routers[at].ask_to_send(&self.links);
+            self.routers[at].attend_probation(now);
             self.routers[at].attend_return(&self.links, now);
             self.perform(at);
         }

@@ -5,11 +5,14 @@
 //! that has not succeeded yet counts as failing: health is shown, not assumed, and a master that has just started has
 //! shown nothing.
 //!
-//! This file counts; [`target`] reads what is to be asked, [`probe`] asks, [`prober`] paces it.
+//! This file counts; [`target`] reads what is to be asked, [`probe`] asks, [`prober`] paces it, and [`watch`]
+//! notices a death between two attempts.
 
+pub mod probation;
 pub mod probe;
 pub mod prober;
 pub mod target;
+pub mod watch;
 
 use super::config::Probe;
 use super::state::Complaint;
@@ -26,6 +29,8 @@ pub enum Attempt {
     Passed,
     /// It did not, and why.
     Failed(String),
+    /// The target's process is gone, and how that showed. This counts at once, whatever `fall` is.
+    Dead(String),
 }
 
 /// The health that a probe reports after its thresholds.
@@ -88,9 +93,10 @@ impl ProbeTable {
     /// Counts one attempt of `probe`; a probe that was configured away meanwhile counts for nothing.
     pub fn record(&mut self, probe: &Probe, attempt: Attempt) {
         let Some(count) = self.counts.iter_mut().find(|count| count.probe == *probe) else { return };
+        let is_proof = matches!(attempt, Attempt::Dead(_));
         let shown = match attempt {
             Attempt::Passed => Health::Healthy,
-            Attempt::Failed(why) => {
+            Attempt::Failed(why) | Attempt::Dead(why) => {
                 count.complaint = why;
                 Health::Unhealthy
             }
@@ -104,7 +110,7 @@ impl ProbeTable {
             Health::Healthy => count.probe.rise,
             Health::Unhealthy => count.probe.fall,
         };
-        if count.contradicting >= enough {
+        if is_proof || count.contradicting >= enough {
             (count.health, count.contradicting) = (shown, 0);
         }
     }
@@ -141,14 +147,18 @@ mod tests {
         Probe { target, expect: Vec::new(), interval_ms: 100, fall: 3, rise: 2 }
     }
 
-    /// Returns health after each of a string of attempts: `+` passed, `-` failed.
+    /// Returns health after each of a string of attempts: `+` passed, `-` failed, `x` dead.
     fn health_after(attempts: &str) -> String {
         let mut table = ProbeTable::default();
         table.reconfigure(&[probe(1)]);
         attempts
             .chars()
             .map(|attempt| {
-                let attempt = if attempt == '+' { Attempt::Passed } else { Attempt::Failed("refused".into()) };
+                let attempt = match attempt {
+                    '+' => Attempt::Passed,
+                    'x' => Attempt::Dead("refused".into()),
+                    _ => Attempt::Failed("refused".into()),
+                };
                 table.record(&probe(1), attempt);
                 if table.health() == Health::Healthy { 'H' } else { 'u' }
             })
@@ -161,6 +171,12 @@ mod tests {
         assert_eq!(health_after("+-++"), "uuuH");
         assert_eq!(health_after("++--+---"), "uHHHHHHu");
         assert_eq!(health_after("++---+-++"), "uHHHuuuuH");
+    }
+
+    #[test]
+    fn a_death_counts_at_once_and_recovery_takes_as_long_as_ever() {
+        assert_eq!(health_after("++x++"), "uHuuH");
+        assert_eq!(health_after("++x+x++"), "uHuuuuH");
     }
 
     #[test]

@@ -18,7 +18,11 @@ const STATUS_LINE: usize = 64;
 /// Asks `target` once and takes `deadline` for it at most; an HTTP answer has to have one of the status codes in
 /// `expect`, or 2xx where there are none.
 pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
-    match ask(target, expect, deadline) {
+    outcome(ask(target, expect, deadline).map(drop))
+}
+
+pub(super) fn outcome(answer: io::Result<()>) -> Attempt {
+    match answer {
         Ok(()) => Attempt::Passed,
         // A socket reports its own time-out as EAGAIN.
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => Attempt::Failed("timed out".into()),
@@ -26,8 +30,9 @@ pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
     }
 }
 
+/// Returns the connection, still open, if the target answered as it should.
 #[expect(clippy::disallowed_methods, reason = "a driver: one deadline over connecting, sending and reading")]
-fn ask(target: &Target, expect: &[u16], deadline: Duration) -> io::Result<()> {
+pub(super) fn ask(target: &Target, expect: &[u16], deadline: Duration) -> io::Result<TcpStream> {
     let start = Instant::now();
     let left = || {
         let left = deadline.saturating_sub(start.elapsed());
@@ -36,19 +41,19 @@ fn ask(target: &Target, expect: &[u16], deadline: Duration) -> io::Result<()> {
     };
     let Endpoint { address, request } = endpoint(target).map_err(io::Error::other)?;
     let stream = TcpStream::connect_timeout(&address, left()?)?;
-    let Some(Request { host, path }) = request else { return Ok(()) };
-    let request =
-        format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: quorate-vrrpd\r\nConnection: close\r\n\r\n");
+    let Some(Request { host, path }) = request else { return Ok(stream) };
+    let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: quorate-vrrpd\r\n\r\n");
     stream.set_write_timeout(Some(left()?))?;
     stream.set_read_timeout(Some(left()?))?;
     match target {
         Target::Https(_) => {
             let config = Arc::new(client()?);
             let connection = ClientConnection::new(config, ServerName::from(address.ip())).map_err(io::Error::other)?;
-            status(StreamOwned::new(connection, stream), &request, expect, left)
+            status(StreamOwned::new(connection, &stream), &request, expect, left)?;
         }
-        _ => status(stream, &request, expect, left),
+        _ => status(&stream, &request, expect, left)?,
     }
+    Ok(stream)
 }
 
 /// Sends the request and reads as far as the status, under the same deadline.
@@ -78,6 +83,7 @@ fn status(
             "it answers 401: a probe shows no certificate, so open its path to every client, or count the code ('expect')",
         )),
         Some(code) => Err(io::Error::other(format!("it answers {code}"))),
+        None if line.is_empty() => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "it closes without an answer")),
         None => Err(io::Error::other("it does not answer in HTTP")),
     }
 }

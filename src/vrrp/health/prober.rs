@@ -2,14 +2,14 @@
 //! health over all of them changes.
 
 use super::ProbeTable;
-use super::probe::attempt;
+use super::watch::Watch;
 use crate::config::Probe;
 use crate::fact::{EventQueue, Fact};
 use crate::process;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{Builder, sleep};
+use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 /// A TLS handshake needs more room than the other threads do.
@@ -56,10 +56,11 @@ impl Prober {
         // Refused only where real-time scheduling is not in force anyway.
         let _ = process::yield_to_the_loop();
         let interval = Duration::from_millis(u64::from(probe.interval_ms));
+        let mut watch = Watch::default();
         while self.generation.load(Ordering::SeqCst) == generation {
             let start = Instant::now();
             let patience = self.table.lock().unwrap_or_else(PoisonError::into_inner).patience(probe);
-            let attempt = attempt(&probe.target, &probe.expect, patience);
+            let attempt = watch.attempt(probe, patience);
             {
                 let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
                 let before = (table.health(), table.complaints());
@@ -68,7 +69,7 @@ impl Prober {
                     self.tell(&table);
                 }
             }
-            sleep(interval.saturating_sub(start.elapsed()));
+            watch.wait(start + interval);
         }
     }
 

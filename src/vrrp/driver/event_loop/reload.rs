@@ -36,7 +36,7 @@ impl Loop {
                     let mut router = old.swap_remove(same);
                     router.link = link;
                     let stale = router.reconfigure(wanted, self.fence, now);
-                    router.handle(Event::Health(health), now);
+                    router.handle_health(health, now);
                     // It may have to send from another address now, or speak another family.
                     router.handle_link(&self.links.view(link), self.links.sockets(link), now);
                     self.routers.push(router);
@@ -50,7 +50,7 @@ impl Loop {
                     if let Some(recording) = &mut self.recording {
                         router.record(recording, self.fence);
                     }
-                    router.handle(Event::Health(health), now);
+                    router.handle_health(health, now);
                     router.handle_link(&self.links.view(link), self.links.sockets(link), now);
                     self.routers.push(router);
                 }
