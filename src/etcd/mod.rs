@@ -172,6 +172,14 @@ pub fn client_url(address: IpAddr) -> String {
     format!("https://{}", SocketAddr::new(address, CLIENT_PORT))
 }
 
+/// Returns the URL for health probes of the member at `address`. They hold no certificate, so it is on loopback.
+pub fn metrics_url(address: IpAddr) -> String {
+    /// The port that kubeadm uses too.
+    const METRICS_PORT: u16 = 2381;
+    let own = if address.is_loopback() { address } else { IpAddr::from([127, 0, 0, 1]) };
+    format!("http://{}", SocketAddr::new(own, METRICS_PORT))
+}
+
 /// Returns the part's own spelling of a blocked item.
 pub(crate) fn blocked(
     hold: crate::plan::Hold,

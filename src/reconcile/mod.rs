@@ -109,6 +109,7 @@ impl Desired {
     /// ports.
     pub fn vrrp(&self, link: &str, firewall: Option<Firewall>, further: Vec<Router>) -> virtual_router::Desired {
         let mut config = virtual_router::derive::config(self.manifest(), &self.me, link, firewall);
+        config.probes.extend(virtual_router::derive::etcd_probe(self.manifest(), &etcd::metrics_url(self.me.address)));
         config.routers.extend(further);
         // Without a password, all users may run `quorate-vrrpd --check`.
         let is_secret = config.routers.iter().any(|router| router.password.is_some());

@@ -5,9 +5,11 @@
 //! the addresses, which a master never is. The unhealthy ones lie below all of the healthy ones, in the same order, so
 //! that the VIP stays somewhere when every master is unhealthy.
 
+use crate::manifest::parse::API_PORT;
 use crate::manifest::{self, Manifest, Master, ProbeTarget, VrrpChecksum, VrrpVersion};
 use quorate_vrrp::config::{Config, Probe, Router, Target, Transport};
 use quorate_vrrp::firewall::Firewall;
+use quorate_vrrp::health::target::endpoint;
 use quorate_vrrp::machine::Preempt;
 use quorate_vrrp::packet::{ChecksumForm, TTL, Version};
 use quorate_vrrp::time::Interval;
@@ -23,6 +25,23 @@ const UNHEALTHY_BELOW: u8 = 16;
 pub fn config(manifest: &Manifest, master: &Master, link: &str, firewall: Option<Firewall>) -> Config {
     let router = router(manifest, master, link, &manifest.vip, &manifest.vrrp);
     Config { routers: vec![router], probes: probes(&manifest.health), firewall }
+}
+
+/// Returns a probe of the etcd member at `metrics_url`, at the pace of the API server's probe if there is one. The API
+/// server caches its own check of etcd, and reports a dead member two seconds late.
+pub fn etcd_probe(manifest: &Manifest, metrics_url: &str) -> Option<Probe> {
+    // The old cluster's member may not listen there.
+    if manifest.migration.is_some() {
+        return None;
+    }
+    let port = manifest.api.as_ref().map_or(API_PORT, |api| api.port);
+    let asks_api = |probe: &Probe| {
+        matches!(probe.target, Target::Https(_)) && endpoint(&probe.target).is_ok_and(|at| at.address.port() == port)
+    };
+    // Any answer shows that the process runs; older versions lack the path. A slow disk or a lost leader must not fail
+    // this probe, since they strike all masters alike.
+    let target = Target::Http(format!("{metrics_url}/livez?exclude=serializable_read"));
+    probes(&manifest.health).into_iter().find(asks_api).map(|api| Probe { target, expect: vec![200, 404], ..api })
 }
 
 /// Returns one of `spec.routers`, on `link`.

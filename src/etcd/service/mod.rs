@@ -12,15 +12,12 @@ pub mod step;
 pub mod version;
 
 use super::marker::round::Round;
-use super::{Places, client_url, peer_url};
+use super::{Places, client_url, metrics_url, peer_url};
 use crate::file::{Owner, RenderedFile};
 use crate::ident::NodeName;
 use material::Material;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
-
-/// The port at which kubeadm has etcd answer health probes, too.
-const METRICS_PORT: u16 = 2381;
+use std::net::IpAddr;
 
 /// The way in which a member begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,14 +46,12 @@ pub fn environment(
         // What runs on this host reaches its own member without knowing the host's address.
         clients = format!("{clients},{}", client_url(IpAddr::from([127, 0, 0, 1])));
     }
-    // For health probes, which hold no certificate: /health and /metrics only, and on this host alone.
-    let own = if address.is_loopback() { address } else { IpAddr::from([127, 0, 0, 1]) };
     let mut variables = BTreeMap::from([
         ("ETCD_NAME", me.to_string()),
         ("ETCD_DATA_DIR", places.data.display().to_string()),
         ("ETCD_LISTEN_PEER_URLS", peer_url(address)),
         ("ETCD_LISTEN_CLIENT_URLS", clients),
-        ("ETCD_LISTEN_METRICS_URLS", format!("http://{}", SocketAddr::new(own, METRICS_PORT))),
+        ("ETCD_LISTEN_METRICS_URLS", metrics_url(address)),
         ("ETCD_ADVERTISE_CLIENT_URLS", client_url(address)),
         ("ETCD_INITIAL_ADVERTISE_PEER_URLS", peer_url(address)),
         ("ETCD_CERT_FILE", run("node.crt")),

@@ -42,6 +42,20 @@ fn a_probe_has_one_name_in_the_manifest_and_in_the_daemon() {
 }
 
 #[test]
+fn the_etcd_member_is_probed_at_the_pace_of_the_api_server_and_only_beside_one() {
+    let example = include_str!("../../../spec/examples/three-masters.yaml").replace("interval: 1s", "interval: 400ms");
+    let added = |text: &str| {
+        let manifest = manifest::parse::parse("manifest.yaml", text.as_bytes()).unwrap().manifest;
+        etcd_probe(&manifest, "http://127.0.0.1:2381").map(|probe| (probe.target.to_string(), probe.interval_ms))
+    };
+    let etcd = Some(("http://127.0.0.1:2381/livez?exclude=serializable_read".to_owned(), 400));
+    assert_eq!(added(&example), etcd);
+    let other_port = example.replace(":6443/", ":7443/");
+    assert_eq!(added(&other_port), None);
+    assert_eq!(added(&other_port.replace("\nspec:\n", "\nspec:\n  api: { port: 7443 }\n")), etcd);
+}
+
+#[test]
 fn what_a_migration_needs_is_taken_from_the_manifest() {
     let mut manifest = sample(&["10.9.0.11", "10.9.0.12"], manifest::Transport::Multicast);
     manifest.vrrp.checksum = VrrpChecksum::PseudoHeader;
