@@ -18,6 +18,12 @@ use quorate_base::say;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
+/// The probe of a new cluster's API servers. A frozen one loses the VIP within a second.
+const API_PROBE: &str = r#"{ https: "https://127.0.0.1:6443/livez", interval: 300ms, fall: 3, rise: 3 }"#;
+/// etcd's timing for a new cluster. The masters share one segment, and etcd's default allows for a continent.
+const HEARTBEAT: &str =
+    "heartbeat: 25ms            # a dead leader is replaced after ten of these; raise it for slow disks";
+
 /// Arguments of `quorate init`.
 #[derive(Debug, clap::Args)]
 pub struct InitArgs {
@@ -116,7 +122,7 @@ spec:
     let vrrp = "  vrrp:\n    advertiseInterval: 100ms   # the VIP moves within about three of these\n";
     if let Some(site) = site {
         return format!(
-            "{text}{site}{pin}{vrrp}  etcd:   # 'quorate next' writes the cluster's id here\n    phase: genesis\n"
+            "{text}{site}{pin}{vrrp}  etcd:   # 'quorate next' writes the cluster's id here\n    phase: genesis\n    {HEARTBEAT}\n"
         );
     }
     text.push_str(
@@ -134,14 +140,14 @@ spec:
         );
     }
     text.extend([&pin, vrrp]);
-    text.push_str(
+    text + &format!(
         "  health:                      # a master whose own API server fails gives way to a healthy one
-    - { https: \"https://127.0.0.1:6443/livez\", interval: 1s, fall: 3, rise: 2 }
+    - {API_PROBE}
   etcd:
-    phase: genesis             # once formed, sign what 'quorate status' shows: formed: { clusterId: … }
-",
-    );
-    text
+    phase: genesis             # once formed, sign what 'quorate status' shows: formed: {{ clusterId: … }}
+    {HEARTBEAT}
+"
+    )
 }
 
 /// Returns a random UUID (RFC 9562 §5.4).

@@ -44,8 +44,11 @@ impl Image {
     /// that it is named by its hardware address; and without KVM a tenth of a second is not much.
     pub fn sign_manifest(&self) -> anyhow::Result<()> {
         let (all, own) = ("address: 10.20.0.11,", "address: 10.20.0.11, interface: \"52:54:00:00:00:01\",");
-        let edit =
-            |starter: &str| starter.replace(all, own).replace("advertiseInterval: 100ms", "advertiseInterval: 1s");
+        let edit = |starter: &str| {
+            let slower =
+                starter.replace("heartbeat: 25ms", "heartbeat: 100ms").replace("interval: 300ms", "interval: 1s");
+            slower.replace(all, own).replace("advertiseInterval: 100ms", "advertiseInterval: 1s")
+        };
         self.desk.prepare_edited(edit).map(drop)
     }
 

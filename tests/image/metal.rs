@@ -84,7 +84,7 @@ fn single(site: &mut Site, flags: &str, seed: &str) -> anyhow::Result<Workstatio
     let desk = site.workstation()?;
     desk.run(&format!(
         "quorate init --test --vip 10.20.0.100/24 --gateway 10.20.0.1 --ssh-key ~/.ssh/id_ed25519.pub {flags} >manifest.yaml
-         sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/' manifest.yaml
+         sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/; s/interval: 300ms/interval: 1s/' manifest.yaml
          quorate pki init; quorate pki issue; {SIGN}; quorate seed
          echo 'hostname: unsigned' >user-data; xorrisofs -quiet -J -R -V cidata -o cidata.iso user-data"
     ))?;

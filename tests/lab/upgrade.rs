@@ -156,11 +156,15 @@ fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
     lab.masters.iter().try_for_each(Master::forget_boot_partition)?;
     let backup = format!("  backup: {{ to: {{ directory: /mnt }}, recipients: [\"{}\"] }}\n", lab.desk.public_key()?);
     let all = |commit| versions.iter().all(|version| version.name == commit);
-    lab.desk.prepare_edited(|starter| match (all(FIRST), all(LAST)) {
-        // Forms that the first release accepted and the second refused.
-        (true, _) => format!("%YAML 1.2\n---\n# \u{1f9d1}\u{200d}\u{1f692}\n{starter}"),
-        (_, true) => format!("{starter}{backup}"),
-        _ => starter.to_owned(),
+    lab.desk.prepare_edited(|starter| {
+        // The releases' own 'init' wrote no heartbeat, and the first one does not know the field.
+        let starter: String = starter.split_inclusive('\n').filter(|line| !line.contains("heartbeat:")).collect();
+        match (all(FIRST), all(LAST)) {
+            // Forms that the first release accepted and the second refused.
+            (true, _) => format!("%YAML 1.2\n---\n# \u{1f9d1}\u{200d}\u{1f692}\n{starter}"),
+            (_, true) => format!("{starter}{backup}"),
+            _ => starter,
+        }
     })?;
     versions.iter().enumerate().try_for_each(|(master, version)| lab.boot_with(master, version))?;
     lab.drop_everywhere()?;

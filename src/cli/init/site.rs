@@ -103,7 +103,10 @@ impl Site {
         lines.push("  sshKeys:".into());
         lines.extend(self.keys()?.iter().map(|key| format!("    - {}", json!(key))));
         lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
-        lines.extend(self.kubernetes.then(|| "api: { port: 6443 }   # the VIP follows a healthy API server".into()));
+        if self.kubernetes {
+            lines.push("api: { port: 6443 }".into());
+            lines.push(format!("health: [{}]", super::API_PROBE));
+        }
         Ok(Some(lines.iter().map(|line| format!("  {line}\n")).collect()))
     }
 

@@ -29,6 +29,8 @@ const WORST_US: u64 = 25_000;
 const FEWEST_TRIPS: u64 = 2;
 /// So many should (etcd's tuning page).
 const GOOD_TRIPS: u64 = 10;
+/// So many slow writes should fit into an election timeout: a leader sends no heartbeat while it waits for its disk.
+const GOOD_SYNCS: u64 = 5;
 /// The time for which a measurement that is good enough counts.
 const COUNTS_FOR: Duration = Duration::from_secs(3600);
 /// The time for which a refusal counts: a busy moment passes.
@@ -137,23 +139,32 @@ pub fn advice(measured: &Measured, settings: &EtcdSettings) -> Vec<Advice> {
     });
     let (heartbeat_us, election_us) = (micros(settings.heartbeat), micros(settings.election));
     let far = farthest(measured).filter(|(_, us)| *us > heartbeat_us || us * GOOD_TRIPS > election_us);
-    let far = far.map(|(name, trip_us)| {
-        let fits_ms = fitting_heartbeat_ms(trip_us);
-        Advice {
-            what: format!(
-                "a round trip to {name} takes {}, more than the heartbeat of {} or a tenth of the election timeout of {} \
+    let far = far.map(|(name, trip_us)| Advice {
+        what: format!(
+            "a round trip to {name} takes {}, more than the heartbeat of {} or a tenth of the election timeout of {} \
                  allows for",
-                words(trip_us),
-                words(heartbeat_us),
-                words(election_us)
-            ),
-            remedy: format!(
-                "write 'etcd: {{ heartbeat: {fits_ms}ms, election: {}ms }}' in the next generation",
-                fits_ms * GOOD_TRIPS
-            ),
-        }
+            words(trip_us),
+            words(heartbeat_us),
+            words(election_us)
+        ),
+        remedy: longer_timing(fitting_heartbeat_ms(trip_us)),
     });
-    slow.into_iter().chain(far).collect()
+    let tight = measured.sync.filter(|sync| sync.p99_us * GOOD_SYNCS > election_us).map(|sync| Advice {
+        what: format!(
+            "the disk under etcd's data took {} for a small write (99 of 100), which can cause elections at a timeout of {}",
+            words(sync.p99_us),
+            words(election_us)
+        ),
+        remedy: longer_timing(fitting_heartbeat_ms(sync.p99_us)),
+    });
+    slow.or(tight).into_iter().chain(far).collect()
+}
+
+fn longer_timing(heartbeat_ms: u64) -> String {
+    format!(
+        "write 'etcd: {{ heartbeat: {heartbeat_ms}ms, election: {}ms }}' in the next generation",
+        heartbeat_ms * GOOD_TRIPS
+    )
 }
 
 /// Returns the heartbeat that fits a round trip, in milliseconds: half as long again, on full fifties, never below
@@ -247,6 +258,15 @@ mod tests {
                 assert!(said[0].what.contains("to m3 takes") && said[0].remedy.contains(advised), "{said:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_disk_is_held_against_the_election_timeout() {
+        assert!(advice(&measured(50, 1, 1), &settings(25, 250)).is_empty());
+        let said = advice(&measured(51, 1, 1), &settings(25, 250));
+        assert!(said[0].what.contains("51 ms") && said[0].what.contains("250 ms"), "{said:?}");
+        assert!(said[0].remedy.contains("heartbeat: 100ms, election: 1000ms"), "{said:?}");
+        assert!(advice(&measured(51, 1, 1), &settings(100, 1000)).is_empty(), "the remedy ends the advice");
     }
 
     #[test]

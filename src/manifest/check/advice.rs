@@ -64,6 +64,7 @@ pub(super) fn document(document: &Document, found: &mut Found<'_>) {
     super::names::unlikely(&spec.value, found);
     super::probe::elsewhere(&spec.value, found);
     super::api::by_connection(&spec.value, found);
+    super::api::other_port(&spec.value, found);
 }
 
 /// Addresses that would be odd in the networks that the masters' addresses suggest. How large those really are only the

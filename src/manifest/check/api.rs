@@ -41,3 +41,24 @@ pub(super) fn by_connection(spec: &Spec, found: &mut Found<'_>) {
         }
     }
 }
+
+/// Warns when `spec.api.port` was changed and the probe was not.
+pub(super) fn other_port(spec: &Spec, found: &mut Found<'_>) {
+    let Some(port) = spec.api.as_ref().and_then(|api| api.value.port.as_ref()) else { return };
+    let probes = spec.health.iter().flat_map(|health| health.value.iter().enumerate());
+    let urls: Vec<_> = probes.filter_map(|(at, probe)| Some((at, probe.value.https.as_ref()?))).collect();
+    let (usual, own) = (format!(":{API_PORT}/"), format!(":{}/", port.value.number));
+    if urls.iter().any(|(_, url)| url.value.0.contains(&own)) {
+        return;
+    }
+    for (at, url) in urls.iter().filter(|(_, url)| url.value.0.contains(&usual)) {
+        found.warning(
+            "probe-other-port",
+            &format!("spec.health[{at}].https"),
+            &url.place,
+            format!("this probe asks port {API_PORT}, and the API server listens at {}", port.value.number),
+            "if nothing answers there, every master is unhealthy and the VIP follows no API server",
+            &format!("write https: \"{}\"", url.value.0.replacen(&usual, &own, 1)),
+        );
+    }
+}
