@@ -5,18 +5,19 @@ use super::{Action, Desired, Observed};
 use crate::etcd::marker::Held;
 use crate::etcd::{self, DataDirectory};
 use crate::manifest::migration::UNFINISHED;
-use crate::migration::Stage;
+use crate::migration::{Progress, Stage};
 use crate::plan::{Blocked, Hold, Part, Plan};
 
-/// Returns whether the manifest asks for a migration, or one was left half done.
+/// Returns whether the manifest asks for a migration, or one was or may have been left half done.
 pub(super) fn is_migrating(desired: &Desired, observed: &Observed) -> bool {
-    desired.manifest().migration.is_some() || observed.migration.as_ref().is_ok_and(|progress| progress.is_midway())
+    desired.manifest().migration.is_some() || observed.migration.as_ref().map_or(true, Progress::is_midway)
 }
 
 /// Takes out of `plan` what would disturb that software, and says why.
 pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Observed) -> Plan<Action> {
     let (is_asked, is_new) = (desired.manifest().migration.is_some(), observed.etcd.held == Held::Nothing);
-    let progress = observed.migration.clone().unwrap_or_default();
+    // The VIP is migrated before etcd, so a master with a member of quorate's owns it.
+    let progress = observed.migration.clone().unwrap_or(Progress { owns_vip: !is_new, ..Progress::default() });
     let is_done = progress.done == Some(Stage::LAST);
     if !is_migrating(desired, observed) {
         // That cluster's keepalived may hold the VIP here, and the daemon would take it off.
@@ -33,6 +34,9 @@ pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Obs
     let until = match (is_asked, is_done) {
         (true, true) => "a generation without 'spec.migration', once 'quorate migrate' has ended on all masters",
         (true, false) => "'quorate migrate --all' on the workstation, or 'quorate migrate' on every master",
+        (false, _) if observed.migration.is_err() => {
+            "a readable file; if the migration has ended, run 'cd /var/lib/quorate-migration && mv progress.json progress.old'"
+        }
         (false, _) => "a generation that has 'spec.migration' again, then 'quorate migrate'",
     };
     if !progress.owns_vip {
@@ -56,4 +60,28 @@ fn withhold(plan: &mut Plan<Action>, part: Part, hold: Hold, what: &str, why: &s
     plan.steps.retain(|step| step.action.part() != part);
     plan.blocked.retain(|blocked| blocked.part != part);
     plan.block(Blocked { part, hold, what: what.into(), why: why.into(), unblock: unblock.into() });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::apply::converge;
+    use super::super::host::Host as _;
+    use super::super::sim::{self, SimHost};
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn unreadable_progress_holds_back_a_new_master_and_leaves_a_member_its_vip() {
+        let desired = sim::desired(&[]);
+        let planned = async |host: &mut SimHost| {
+            let observed = Observed { migration: Err("cannot read it".into()), ..host.observe(&desired).await };
+            let plan = super::super::plan::plan(&desired, &observed);
+            assert!(plan.blocked.iter().any(|it| it.what == UNFINISHED && it.unblock.contains("mv progress.json")));
+            [Part::Vrrp, Part::Etcd].map(|part| plan.steps.iter().any(|step| step.action.part() == part))
+        };
+        let mut host = SimHost::new();
+        assert_eq!(planned(&mut host).await, [false, false]);
+        converge(&mut host, &desired, tokio::time::Instant::now(), &mut |_| {}).await;
+        host.boots();
+        assert_eq!(planned(&mut host).await, [true, true]);
+    }
 }
