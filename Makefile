@@ -64,6 +64,7 @@ kube:
 	@tests/kube/install --build
 
 bench: prepare
+	@tests/lab/prepare --bench
 	@cargo bench
 
 VERSION ?= 1

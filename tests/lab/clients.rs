@@ -1,5 +1,5 @@
-//! The trouble that clients of a real Kubernetes API server at the VIP have with each fault, beside keepalived with the
-//! usual check script on the same masters in the same run.
+//! When the open connections of a real Kubernetes API server at the VIP learn of each fault, beside keepalived on the
+//! same masters in the same run.
 //!
 //! `cargo bench --bench clients` boots three masters, starts an API server on each (`tests/kube/install`) and strikes
 //! them. It prints a table and adds the figures to `target/bench/clients.json`; `--publish` puts all that are there
@@ -11,8 +11,9 @@ mod beside;
 mod harness;
 
 use beside::fault::Fault;
+use beside::keeper::{self, Keeper};
 use beside::report::Figures;
-use beside::round::{self, Keeper};
+use beside::round;
 use clap::Parser;
 use harness::runner::World as _;
 use harness::{Lab, Programs, figures, kube};
@@ -65,16 +66,16 @@ fn main() -> anyhow::Result<ExitCode> {
         };
         println!("with Kubernetes {}", kube::version(&api_servers));
         let mut lab = Lab::furnish(inside, &programs)?;
-        round::prepare(&mut lab, &api_servers)?;
+        keeper::prepare(&mut lab, &api_servers)?;
         if options.objects > 0 {
             round::follow(&mut lab, options.objects)?;
         }
         for run in 0..options.runs {
             for (number, fault) in
-                Fault::ALL.into_iter().filter(|fault| figures::is_among(fault, &options.only)).enumerate()
+                Fault::OF_CLIENTS.into_iter().filter(|fault| figures::is_among(fault, &options.only)).enumerate()
             {
                 // In turns, and the one that had the last fault has the next one first: it stands already.
-                let first = [Keeper::Quorate, Keeper::Keepalived];
+                let first = [Keeper::Quorate, Keeper::Fastest];
                 let keepers = if (run + number) % 2 == 0 { first } else { [first[1], first[0]] };
                 for keeper in keepers.into_iter().filter(|keeper| !options.alone || *keeper == Keeper::Quorate) {
                     let seen = round::strike(&mut lab, keeper, fault, options.journal)?;

@@ -1,6 +1,6 @@
 //! The faults that strike the master that holds the VIP, and how each is mended.
 
-use super::round::Keeper;
+use super::keeper::Keeper;
 use crate::harness::Lab;
 use crate::harness::network::Cable;
 use std::fmt;
@@ -14,18 +14,20 @@ const DOWN_WITHIN: Duration = Duration::from_secs(120);
 pub enum Fault {
     OrderedReboot,
     PowerCut,
+    FollowerPowerCut,
     DaemonKilled,
     DaemonFrozen,
     ApiServerKilled,
     ApiServerFrozen,
     EtcdKilled,
+    LeaderKilled,
+    EtcdFrozen,
     LinkDown,
-    /// All three masters, each when the one before is ready again.
-    RollingReboot,
 }
 
 impl Fault {
-    pub const ALL: [Self; 9] = [
+    /// The faults that open connections have to learn of.
+    pub const OF_CLIENTS: [Self; 8] = [
         Self::OrderedReboot,
         Self::PowerCut,
         Self::DaemonKilled,
@@ -34,8 +36,15 @@ impl Fault {
         Self::ApiServerFrozen,
         Self::EtcdKilled,
         Self::LinkDown,
-        Self::RollingReboot,
     ];
+
+    /// Returns the master that holds the VIP, after giving it etcd's leadership or taking that away.
+    pub fn aim(self, lab: &Lab) -> anyhow::Result<usize> {
+        let holder = lab.holder()?;
+        let leads = matches!(self, Self::PowerCut | Self::LeaderKilled | Self::OrderedReboot);
+        lab.have_lead(if leads { holder } else { (holder + 1) % lab.masters.len() })?;
+        Ok(holder)
+    }
 
     /// Strikes master `at`.
     pub fn strike(self, lab: &mut Lab, keeper: Keeper, at: usize) -> anyhow::Result<()> {
@@ -46,17 +55,18 @@ impl Fault {
         };
         match self {
             // As 'systemctl reboot' does behind logind, whose inhibitors are quorate's and stand on either side.
-            Self::OrderedReboot | Self::RollingReboot => master
+            Self::OrderedReboot => master
                 .must("systemctl", &["start", "--no-block", "--job-mode=replace-irreversibly", "reboot.target"])
                 .map(drop),
-            Self::PowerCut => master.cut_power(),
+            Self::PowerCut | Self::FollowerPowerCut => master.cut_power(),
             // What dies is the process that speaks VRRP. keepalived's parent would stop its child in order, or start
             // another.
             Self::DaemonKilled => kill("KILL", if keeper == Keeper::Quorate { "main" } else { "all" }, keeper.unit()),
             Self::DaemonFrozen => kill("STOP", "all", keeper.unit()),
             Self::ApiServerKilled => kill("KILL", "main", "kube-apiserver.service"),
             Self::ApiServerFrozen => kill("STOP", "main", "kube-apiserver.service"),
-            Self::EtcdKilled => kill("KILL", "main", "quorate-etcd.service"),
+            Self::EtcdKilled | Self::LeaderKilled => kill("KILL", "main", "quorate-etcd.service"),
+            Self::EtcdFrozen => kill("STOP", "main", "quorate-etcd.service"),
             Self::LinkDown => master.set_cable(Cable::Cut),
         }
     }
@@ -66,12 +76,15 @@ impl Fault {
         let master = &mut lab.masters[at];
         let go_on = |unit: &str| master.must("systemctl", &["kill", "--signal=CONT", unit]).map(drop);
         match self {
-            Self::OrderedReboot | Self::RollingReboot => master.await_off(DOWN_WITHIN),
-            Self::PowerCut | Self::ApiServerKilled | Self::EtcdKilled => Ok(()),
+            Self::OrderedReboot => master.await_off(DOWN_WITHIN),
+            Self::PowerCut | Self::FollowerPowerCut | Self::ApiServerKilled | Self::EtcdKilled | Self::LeaderKilled => {
+                Ok(())
+            }
             // Debian's unit does not start it again.
             Self::DaemonKilled => master.must("systemctl", &["restart", keeper.unit()]).map(drop),
             Self::DaemonFrozen => go_on(keeper.unit()),
             Self::ApiServerFrozen => go_on("kube-apiserver.service"),
+            Self::EtcdFrozen => go_on("quorate-etcd.service"),
             Self::LinkDown => master.set_cable(Cable::Plugged),
         }
     }
@@ -80,15 +93,17 @@ impl Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Self::OrderedReboot => "ordered reboot",
-            Self::PowerCut => "power cut, of etcd's leader as well",
+            Self::OrderedReboot => "planned reboot",
+            Self::PowerCut => "power cut, etcd's leader",
+            Self::FollowerPowerCut => "power cut, etcd follower",
             Self::DaemonKilled => "VRRP daemon killed",
             Self::DaemonFrozen => "VRRP daemon frozen",
             Self::ApiServerKilled => "API server killed",
             Self::ApiServerFrozen => "API server frozen",
-            Self::EtcdKilled => "etcd killed",
+            Self::EtcdKilled => "etcd killed, follower",
+            Self::LeaderKilled => "etcd killed, leader",
+            Self::EtcdFrozen => "etcd frozen, follower",
             Self::LinkDown => "link down",
-            Self::RollingReboot => "rolling reboot of all three",
         })
     }
 }

@@ -1,11 +1,11 @@
 //! keepalived on a master, as kubeadm's guide to high availability has it: a check script that asks the API server of
-//! this host with curl, and a weight. Interval, fall and rise are those of quorate's probe.
+//! this host with curl, and a weight. It advertises as often as quorate does.
 //!
 //! The programs are those of this machine: carried into the master's disk with the libraries that they are linked with.
 
 use crate::harness::master::Master;
-use crate::harness::must;
 use crate::harness::network::VIP;
+use crate::harness::{kube, must};
 use anyhow::Context as _;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -19,36 +19,57 @@ const PLACE: &str = "/var/keepalived";
 /// The id of the virtual router; any that no quorate uses here, since a master that boots starts quorate's first.
 const VRID: u8 = 77;
 
-/// Carries the programs onto the disk of a master.
+/// The settings of the check script.
+#[derive(Debug, Clone, Copy)]
+pub struct Check {
+    /// The port on loopback that it asks.
+    pub port: u16,
+    /// Seconds between two runs, and seconds that curl waits.
+    interval: u8,
+    limit: u8,
+    fall: u8,
+}
+
+/// The settings in kubeadm's guide.
+pub const KUBEADM: Check = Check { port: kube::PORT, interval: 3, limit: 2, fall: 10 };
+/// keepalived 2.2 takes no interval below a second.
+pub const FASTEST: Check = Check { port: kube::PORT, interval: 1, limit: 1, fall: 1 };
+
+/// Carries keepalived, curl and the check script onto the disk of a master.
 pub fn carry(master: &Master) -> anyhow::Result<()> {
-    let place = master.var().join("keepalived");
-    fs::create_dir_all(&place)?;
-    for program in ["/usr/sbin/keepalived", "/usr/bin/curl"] {
-        let linked = must(Command::new("ldd").arg(program)).context("keepalived and curl: 'make prepare'")?;
-        for library in String::from_utf8_lossy(&linked.stdout).split_whitespace().filter(|word| word.starts_with('/')) {
-            let name = Path::new(library).file_name().context("a library has a name")?;
-            fs::copy(library, place.join(name)).with_context(|| format!("cannot copy '{library}'"))?;
-        }
-        let name = Path::new(program).file_name().context("a program has a name")?;
-        fs::copy(program, place.join(name)).with_context(|| format!("cannot copy '{program}'"))?;
-    }
-    let check =
-        format!("#!/bin/sh\nexec {} -sfk --max-time 1 https://127.0.0.1:6443/livez -o /dev/null\n", run("curl"));
-    let script = place.join("check_apiserver.sh");
+    carry_program(master, "/usr/sbin/keepalived")?;
+    carry_program(master, "/usr/bin/curl")?;
+    let check = format!("#!/bin/sh\nexec {} -sfk --max-time $1 https://127.0.0.1:$2/livez -o /dev/null\n", run("curl"));
+    let script = master.var().join("keepalived/check_apiserver.sh");
     fs::write(&script, check)?;
     Ok(fs::set_permissions(script, fs::Permissions::from_mode(0o755))?)
 }
 
-fn run(program: &str) -> String {
+/// Carries a program of this machine and its libraries onto the disk of a master.
+pub fn carry_program(master: &Master, program: &str) -> anyhow::Result<()> {
+    let place = master.var().join("keepalived");
+    fs::create_dir_all(&place)?;
+    let linked = must(Command::new("ldd").arg(program)).with_context(|| format!("install '{program}' first"))?;
+    let linked = String::from_utf8_lossy(&linked.stdout);
+    for file in linked.split_whitespace().filter(|word| word.starts_with('/')).chain([program]) {
+        let name = Path::new(file).file_name().context("a file has a name")?;
+        fs::copy(file, place.join(name)).with_context(|| format!("cannot copy '{file}'"))?;
+    }
+    Ok(())
+}
+
+/// Returns the command that runs a carried program.
+pub fn run(program: &str) -> String {
     format!("{PLACE}/ld-linux-x86-64.so.2 --library-path {PLACE} {PLACE}/{program}")
 }
 
-/// Starts it in place of quorate-vrrpd.
-pub fn start(master: &Master, priority: u8) -> anyhow::Result<()> {
+/// Starts it in place of quorate-vrrpd, with the priority that quorate gives the master at `place`.
+pub fn start(master: &Master, place: usize, check: Check) -> anyhow::Result<()> {
+    let (priority, Check { port, interval, limit, fall }) = (254 - place, check);
     let config = format!(
         "global_defs {{\n  script_user root\n}}\n\
-         vrrp_script check_apiserver {{\n  script \"{PLACE}/check_apiserver.sh\"\n  interval 1\n  fall 3\n  rise 2\n  \
-         weight -16\n}}\n\
+         vrrp_script check_apiserver {{\n  script \"{PLACE}/check_apiserver.sh {limit} {port}\"\n  \
+         interval {interval}\n  fall {fall}\n  rise 2\n  weight -16\n}}\n\
          vrrp_instance VI_1 {{\n  version 3\n  state BACKUP\n  interface eth0\n  virtual_router_id {VRID}\n  \
          priority {priority}\n  advert_int 0.1\n  virtual_ipaddress {{\n    {VIP}/32 dev eth0\n  }}\n  \
          track_script {{\n    check_apiserver\n  }}\n}}\n"
@@ -63,5 +84,5 @@ pub fn start(master: &Master, priority: u8) -> anyhow::Result<()> {
     master.put_file("/run/keepalived.conf", config.as_bytes())?;
     master.put_file(&format!("/run/systemd/system/{UNIT}"), unit.as_bytes())?;
     master.must("systemctl", &["daemon-reload"])?;
-    master.must("systemctl", &["start", UNIT]).map(drop)
+    master.must("systemctl", &["restart", UNIT]).map(drop)
 }

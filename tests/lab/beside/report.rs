@@ -1,8 +1,9 @@
 //! The figures of all runs, and the table of them.
 
 use super::fault::Fault;
-use super::round::{IDLE, Keeper, Seen, WATCHES};
-use crate::harness::figures::{count, median};
+use super::keeper::Keeper;
+use super::round::{IDLE, Seen, WATCHES};
+use crate::harness::figures::median;
 use serde::{Deserialize, Serialize};
 
 /// Everything that was seen, in the order of the runs.
@@ -29,33 +30,23 @@ impl Figures {
     /// Returns a table in Markdown: a line for each fault.
     pub fn table(&self) -> String {
         let mut text = String::from(
-            "| fault of the Active | the VIP moved after, ms: quorate / keepalived | new connections, longest time \
-             without an answer, ms | ratio | requests that failed, of a run | watches learned after, ms (p50 / p99 / \
-             max): quorate | keepalived | idle connections, last, ms | quorate: resets on the wire after the move, \
-             ms (p99 / max; must: p99 ≤ 100) | runs |\n|---|---|---|---|---|---|---|---|---|---|\n",
+            "| fault of the Active | the VIP moved after, ms: quorate / keepalived | watches learned after, ms (p50 / \
+             p99 / max): quorate | keepalived | idle connections, last, ms | quorate: resets on the wire after the \
+             move, ms (p99 / max; must: p99 ≤ 100) | runs |\n|---|---|---|---|---|---|---|\n",
         );
-        for fault in Fault::ALL {
-            let [ours, peer] = [Keeper::Quorate, Keeper::Keepalived].map(|keeper| self.of(fault, keeper));
+        for fault in Fault::OF_CLIENTS {
+            let [ours, peer] = [Keeper::Quorate, Keeper::Fastest].map(|keeper| self.of(fault, keeper));
             if ours.is_empty() || peer.is_empty() {
                 continue;
             }
-            // Nobody waits in silence while all three go.
-            let silent = |told: String| if fault == Fault::RollingReboot { "–".into() } else { told };
-            let gap = |seen: &[&Seen]| median(seen.iter().map(|seen| seen.gap).collect());
-            let failed = |seen: &[&Seen]| median(seen.iter().map(|seen| count(seen.failed)).collect());
             text += &format!(
-                "| {fault} | {} / {} | {:.0} / {:.0} | {:.2} | {:.0} / {:.0} | {} | {} | {} / {} | {} | {} |\n",
+                "| {fault} | {} / {} | {} | {} | {} / {} | {} | {} |\n",
                 moved(&ours),
                 moved(&peer),
-                gap(&ours),
-                gap(&peer),
-                gap(&ours) / gap(&peer),
-                failed(&ours),
-                failed(&peer),
-                silent(learned(&ours, |seen| &seen.watches, WATCHES)),
-                silent(learned(&peer, |seen| &seen.watches, WATCHES)),
-                silent(last(&ours)),
-                silent(last(&peer)),
+                learned(&ours, |seen| &seen.watches, WATCHES),
+                learned(&peer, |seen| &seen.watches, WATCHES),
+                last(&ours),
+                last(&peer),
                 resets_after_the_move(&ours),
                 ours.len().min(peer.len()),
             );

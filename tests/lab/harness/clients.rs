@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 /// The time that a client waits for one answer, and the time from one request to the next.
 pub const ANSWER: Duration = Duration::from_millis(500);
-pub const ASK_EVERY: Duration = Duration::from_millis(50);
+pub const ASK_EVERY: Duration = Duration::from_millis(40);
 /// Opens so many watches that wait in silence, for `limit` at most; each tells when the other side ended it.
 pub fn watches(count: usize, limit: Duration) -> anyhow::Result<mpsc::Receiver<Instant>> {
     watches_at(VIP.into(), count, limit)
@@ -104,11 +104,16 @@ impl std::fmt::Display for Asked {
 
 impl Asking {
     pub fn start(path: &'static str) -> Self {
+        Self::at_port(kube::PORT, path)
+    }
+
+    /// Starts one that asks at this port of the VIP.
+    pub fn at_port(port: u16, path: &'static str) -> Self {
         let done = Arc::new(AtomicBool::new(false));
         let end = Arc::clone(&done);
         let ask = move || {
             let begun = Instant::now();
-            let answered = kube::get(path, ANSWER).is_ok_and(|code| code == 200);
+            let answered = kube::get_through((VIP, port).into(), path, ANSWER).is_ok_and(|code| code == 200);
             Request { begun, ended: Instant::now(), answered }
         };
         let thread = spawn(move || {

@@ -13,6 +13,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+/// The target of the probe that `quorate init` writes, and the one that replaces it in a lab without API servers.
+pub const API_PROBE: &str = "https: \"https://127.0.0.1:6443/livez\"";
+pub const ETCD_PROBE: &str = "tcp: \"127.0.0.1:2379\"";
+
 /// A directory of the administrator, and the program.
 #[derive(Debug)]
 pub struct Desk {
@@ -71,8 +75,7 @@ impl Desk {
         let _none = fs::remove_file(self.directory.join("manifest.yaml.sig"));
         let masters = super::masters().to_string();
         let starter = self.quorate(&["init", "--masters", &masters, "--name", "lab"])?;
-        // The lab has no API server: the probe asks etcd's client port instead.
-        let manifest = edit(&starter.replace("https: \"https://127.0.0.1:6443/livez\"", "tcp: \"127.0.0.1:2379\""));
+        let manifest = edit(&starter.replace(API_PROBE, ETCD_PROBE));
         fs::write(self.directory.join("manifest.yaml"), &manifest)?;
         let mut told =
             vec![(format!("quorate init --masters {masters} >manifest.yaml   # then edited"), spec_of(&manifest))];

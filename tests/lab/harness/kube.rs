@@ -2,7 +2,7 @@
 
 use super::master::Master;
 use super::network::{VIP, VIP6};
-use super::{Lab, must};
+use super::{Lab, desk, must};
 use anyhow::{Context as _, ensure};
 use quorate_base::tls::{self, Presented, Rule};
 use rustls::pki_types::pem::PemObject as _;
@@ -15,7 +15,8 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-const PORT: u16 = 6443;
+/// The port of the API servers.
+pub const PORT: u16 = 6443;
 /// The user that 'spec.api' names: a user that every Debian has and that is not root.
 pub const USER: &str = "nobody";
 /// The directory in which reconcile puts what the API server shows to etcd.
@@ -42,11 +43,9 @@ pub fn version(programs: &Path) -> &str {
     programs.file_name().and_then(|name| name.to_str()?.strip_prefix("kube-")).unwrap_or("of unknown version")
 }
 
-/// Returns the starter manifest of the lab with an API server, whose probe comes of 'api' where the manifest writes
-/// none.
+/// Returns the starter manifest of the lab with an API server, and with the probe that `quorate init` wrote.
 pub fn with_api(starter: &str) -> String {
-    let probes = |line: &&str| line.trim_start().starts_with("health:") || line.contains("tcp: \"127.0.0.1:2379\"");
-    let rest: String = starter.lines().filter(|line| !probes(line)).map(|line| format!("{line}\n")).collect();
+    let rest = starter.replace(desk::ETCD_PROBE, desk::API_PROBE);
     let api = format!("  api: {{ user: {USER}, serving: true }}\n  networks: {{ services: [{SERVICES}] }}\n");
     rest.replace("\nspec:\n", &format!("\nspec:\n{api}"))
 }
@@ -125,8 +124,10 @@ impl Lab {
             }
         }
         for master in self.masters.iter().filter(|master| self.api_servers.is_some() && master.is_on()) {
-            master.put_file(UNIT, unit(master).as_bytes())?;
-            master.must("systemctl", &["daemon-reload"])?;
+            if std::fs::read_to_string(master.root()?.join(&UNIT[1..])).ok() != Some(unit(master)) {
+                master.put_file(UNIT, unit(master).as_bytes())?;
+                master.must("systemctl", &["daemon-reload"])?;
+            }
             master.must("systemctl", &["start", "kube-apiserver.service"])?;
         }
         Ok(())
@@ -163,8 +164,19 @@ pub fn get(path: &str, limit: Duration) -> anyhow::Result<u16> {
 
 /// Does the same at a master's own address.
 pub fn get_at(address: Ipv4Addr, path: &str, limit: Duration) -> anyhow::Result<u16> {
-    let request = format!("GET {path} HTTP/1.1");
-    status(&mut send(TcpStream::connect_timeout(&SocketAddr::from((address, PORT)), limit)?, &request, limit)?)
+    get_through(SocketAddr::from((address, PORT)), path, limit)
+}
+
+/// Does the same at any port, such as that of a load balancer.
+pub fn get_through(server: SocketAddr, path: &str, limit: Duration) -> anyhow::Result<u16> {
+    status(&mut send(TcpStream::connect_timeout(&server, limit)?, &format!("GET {path} HTTP/1.1"), limit)?)
+}
+
+/// Sends an object to the API server at the VIP, and returns the status.
+pub fn post(path: &str, object: &str, limit: Duration) -> anyhow::Result<u16> {
+    let mut stream = secured(connect(limit)?, limit)?;
+    write_request(&mut stream, &format!("POST {path} HTTP/1.1"), object)?;
+    status(&mut stream)
 }
 
 /// Opens a connection to the VIP and says nothing.

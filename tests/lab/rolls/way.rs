@@ -16,8 +16,6 @@ use std::time::{Duration, Instant};
 const WATCHED: Duration = Duration::from_secs(40);
 /// For a master to go, or to be back; only a fault reaches it.
 const LIMIT: Duration = Duration::from_secs(300);
-/// Priorities of the masters, as quorate gives them.
-const PRIORITIES: [u8; 3] = [254, 253, 252];
 
 /// A way to reboot the masters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,7 +123,7 @@ impl Way {
                 let master = &lab.masters[number];
                 keepalived::carry(master)?;
                 asks_etcd(master)?;
-                keepalived::start(master, PRIORITIES[number])?;
+                keepalived::start(master, number, keepalived::FASTEST)?;
             }
         }
         Ok(())

@@ -36,7 +36,6 @@ pub fn clients_of_the_api_server_follow_the_vip(lab: &mut Lab) -> anyhow::Result
         }
     };
     println!("with Kubernetes {}", kube::version(&programs));
-    // The probe of the API server comes of 'api', where the manifest writes none.
     lab.wipe_all()?;
     lab.desk.prepare_edited(kube::with_api_at_both)?;
     network::speak_ipv6()?;

@@ -1,0 +1,4 @@
+//! The parts of the outage benchmark.
+
+pub mod load;
+pub mod report;

@@ -1,0 +1,65 @@
+//! The runs of the outage benchmark, and their table.
+
+use crate::beside::fault::Fault;
+use crate::beside::keeper::Keeper;
+use crate::harness::clients::Asked;
+use crate::harness::figures::{count, median};
+use crate::{FAULTS, WATCHED};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Figures(Vec<Run>);
+
+/// One fault with one set-up.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Run {
+    fault: String,
+    keeper: Keeper,
+    /// etcd's timing.
+    timing: String,
+    gap_ms: f64,
+    failed: usize,
+}
+
+impl Run {
+    pub fn of(fault: Fault, keeper: Keeper, timing: String, asked: &Asked) -> Self {
+        let gap_ms = asked.longest.min(WATCHED).as_secs_f64() * 1e3;
+        Self { fault: fault.to_string(), keeper, timing, gap_ms, failed: asked.failed }
+    }
+}
+
+impl Figures {
+    pub fn add(&mut self, run: Run) {
+        self.0.push(run);
+    }
+
+    /// Returns a table in Markdown with a line for each fault.
+    pub fn table(&self) -> String {
+        let keepers = Keeper::ALL.map(|keeper| keeper.to_string()).join(" | ");
+        let mut text = format!("| fault of the Active | {keepers} | ratio | runs |\n|---|---|---|---|---|---|---|\n");
+        for fault in FAULTS {
+            let of =
+                |keeper| self.0.iter().filter(|run| run.fault == fault.to_string() && run.keeper == keeper).collect();
+            let runs: [Vec<&Run>; 4] = Keeper::ALL.map(of);
+            let best = runs[1..].iter().map(|runs| gap(runs)).fold(f64::NAN, f64::min);
+            let (ratio, fewest) = (gap(&runs[0]) / best, runs.iter().map(Vec::len).min().unwrap_or(0));
+            text += &format!("| {fault} | {} | {ratio:.2} | {fewest} |\n", runs.map(|runs| cell(&runs)).join(" | "));
+        }
+        let timings: Vec<_> =
+            self.0.iter().map(|run| run.timing.as_str()).collect::<BTreeSet<_>>().into_iter().collect();
+        text + &format!("\nIn every set-up, etcd has a {}.\n", timings.join(", or a "))
+    }
+}
+
+fn gap(runs: &[&Run]) -> f64 {
+    median(runs.iter().map(|run| run.gap_ms).collect())
+}
+
+/// Returns the median and the longest gap, and the median of the failed requests.
+fn cell(runs: &[&Run]) -> String {
+    let shown = |ms: f64| format!("{}{ms:.0}", if ms >= WATCHED.as_secs_f64() * 1e3 { "≥ " } else { "" });
+    let longest = runs.iter().map(|run| run.gap_ms).fold(f64::NAN, f64::max);
+    let failed = median(runs.iter().map(|run| count(run.failed)).collect());
+    format!("{} / {} ({failed:.0})", shown(gap(runs)), shown(longest))
+}
