@@ -115,7 +115,10 @@ impl<'a> Follower<'a> {
                     blocked: plan.blocked.clone(),
                     ..News::default()
                 };
-                self.write();
+                // An empty plan ends the pass, and its end writes the same observation.
+                if !plan.is_empty() {
+                    self.write();
+                }
             }
             Event::Begun(step) => {
                 let (step, since) = (step.action.to_string(), now());
