@@ -1,11 +1,14 @@
 //! `quorate status`: how this host and the cluster stand, from the document that reconcile writes.
 //!
-//! It asks no other host: it works while etcd hangs and while the network is away. What lies on this host it reads live
-//! (the VRRP daemon's document, the kernel's links, systemd's units, the room on the file systems). How it ends is the
-//! verdict, so that monitoring needs no parser (docs/status.md).
+//! What lies on this host it reads live (the VRRP daemon's document, the kernel's links, systemd's units, the room on
+//! the file systems). It asks etcd's members with a short deadline, so it works while etcd hangs and while the network
+//! is away. How it ends is the verdict, so that monitoring needs no parser (docs/status.md).
 
 use super::wrap::fitted;
 use super::{Exit, colour, watch};
+use crate::etcd::client::quick::Connections;
+use crate::etcd::cluster::sample::Sample;
+use crate::etcd::observe::read_material;
 use crate::foreign;
 use crate::journal::chain;
 use crate::network;
@@ -16,7 +19,7 @@ use crate::status::findings::{Account, Verdict, verdict};
 use crate::status::human::{self, Paint};
 use crate::status::live::{self, Live};
 use crate::status::protection::Protection;
-use crate::status::{Status, page};
+use crate::status::{Status, members, page};
 use crate::systemd::bus::Bus;
 use crate::systemd::{UnitSeen, UnitState};
 use anyhow::{Context, Result, bail};
@@ -75,7 +78,7 @@ pub fn run(args: &StatusArgs) -> Result<Exit> {
     if args.watch {
         return runtime.block_on(watch::run(&paths, args.console));
     }
-    let status = runtime.block_on(seen_now(&paths))?;
+    let status = runtime.block_on(seen(&paths, &mut Reader::this_user()))?;
     let now = now();
     if args.json {
         out::json(&json!(Account::new(&status, now)));
@@ -91,23 +94,40 @@ pub fn run(args: &StatusArgs) -> Result<Exit> {
 ///
 /// # Errors
 /// As [`read`].
-pub(super) async fn as_json(paths: &Paths) -> Result<Value> {
-    Ok(json!(Account::new(&seen_now(paths).await?, now())))
+pub(super) async fn as_json(paths: &Paths, mut reader: Reader) -> Result<Value> {
+    Ok(json!(Account::new(&seen(paths, &mut reader).await?, now())))
+}
+
+/// The reader of the status, which decides whether status asks systemd and etcd.
+pub(super) enum Reader {
+    /// Root, who may use this master's key to ask etcd's members.
+    Root(Connections),
+    /// Any other user.
+    User,
+    /// A console. It is drawn for ever, so it asks neither systemd nor etcd.
+    Console,
+}
+
+impl Reader {
+    pub(super) fn of(is_root: bool) -> Self {
+        if is_root { Self::Root(Connections::default()) } else { Self::User }
+    }
+
+    pub(super) fn this_user() -> Self {
+        Self::of(nix::unistd::geteuid().is_root())
+    }
 }
 
 /// Returns the document of `paths`, with what lies on this host as it is now.
 ///
 /// # Errors
 /// As [`read`].
-pub async fn seen_now(paths: &Paths) -> Result<Status> {
-    seen(paths, true).await
-}
-
-/// Returns the same, with or without the units. Asking for them keeps systemd busy, which a console would do for ever.
-pub(super) async fn seen(paths: &Paths, with_units: bool) -> Result<Status> {
+pub(super) async fn seen(paths: &Paths, reader: &mut Reader) -> Result<Status> {
     let mut status = read(&paths.status())?;
     status.host_settings = crate::host::store::report(paths).or(status.host_settings);
     let here = *paths == Paths::below(Path::new("/"));
+    // First, because a dead member takes a second, and the VIP may move meanwhile.
+    let members = if here { ask_members(paths, &status, reader).await } else { None };
     let vrrp = observe::state(&paths.vrrpd_state());
     // The system below another directory need not run: only a daemon that writes there is alive.
     if !here && vrrp == ObservedState::Absent {
@@ -118,14 +138,33 @@ pub(super) async fn seen(paths: &Paths, with_units: bool) -> Result<Status> {
     if !here {
         let network = unasked("not this host's root directory");
         let (units, storage, protection) = (Vec::new(), Vec::new(), Protection::default());
-        return Ok(live::overlay(status, &Live { vrrp, network, units, storage, protection }, now()));
+        return Ok(live::overlay(status, &Live { vrrp, network, units, storage, protection, members }, now()));
     }
+    let with_units = !matches!(reader, Reader::Console);
     let asked = tokio::time::timeout(KERNEL_ANSWERS_WITHIN, network::kernel::observe());
     let (network, units) = tokio::join!(asked, async { if with_units { units().await } else { Vec::new() } });
     let network = network.unwrap_or_else(|_| unasked("the kernel did not answer"));
     let storage = storage::storage(paths, None);
     let protection = protection::protection();
-    Ok(live::overlay(status, &Live { vrrp, network, units, storage, protection }, now()))
+    Ok(live::overlay(status, &Live { vrrp, network, units, storage, protection, members }, now()))
+}
+
+/// Returns what etcd's members answer now, or why `reader` cannot ask them.
+async fn ask_members(paths: &Paths, status: &Status, reader: &mut Reader) -> Option<Result<Sample, String>> {
+    let connections = match reader {
+        _ if !members::can_be_asked(status, now()) => return None,
+        Reader::Console => return None,
+        Reader::User => return Some(Err("only root may use this master's key to ask them".into())),
+        Reader::Root(connections) => connections,
+    };
+    let asked = async {
+        let (material, targets) = (read_material(paths)?, members::targets(status));
+        if !material.issued_to().is_some_and(|own| targets.contains(&own)) {
+            return Err("this master's certificate has another name or address than the manifest".into());
+        }
+        connections.sample(&targets, &material).await.map_err(|error| error.to_string())
+    };
+    Some(asked.await)
 }
 
 /// Returns the units of this host as systemd has them now.

@@ -1,8 +1,8 @@
 //! `quorate varlink`: status, plan and turn for other programs, over Varlink (quorate-varlink.socket).
 //!
 //! Each document is the one that the verb prints with `--json`. All users of this host may ask for the status, which
-//! lies readable in /run as well. Plan and turn take this master's key, so they are for root: the kernel says who is at
-//! the other end.
+//! lies readable in /run as well. Plan, turn and asking etcd's members take this master's key, so they are for root:
+//! the kernel says who is at the other end.
 
 #![expect(missing_docs, reason = "the macro of zlink writes public types")]
 
@@ -106,7 +106,9 @@ impl Host {
     /// Returns what 'quorate status --json' prints; its form is that of 'quorate schema status'.
     #[zlink(interface = "io.quorate.Status")]
     async fn get_status(&self) -> Result<Document, NoStatus> {
-        document(status::as_json(&self.paths)).await.map_err(|why| NoStatus::Unknown { why })
+        document(status::as_json(&self.paths, status::Reader::of(self.is_root)))
+            .await
+            .map_err(|why| NoStatus::Unknown { why })
     }
 
     /// Returns what 'quorate plan --json' prints; its form is that of 'quorate schema plan'.

@@ -1,10 +1,9 @@
 //! `quorate status --watch`: the screen, drawn again every second, with what changed since it was opened.
 //!
-//! It reads files, the kernel's links and systemd's units, and asks no other host, so it goes on when masters die, when
-//! etcd hangs, and when the file disappears and comes back. Without a terminal it prints the screen once and then one
-//! line per change, for a log.
+//! Every question has a short deadline, so it goes on when masters die, when etcd hangs, and when the file disappears
+//! and comes back. Without a terminal it prints the screen once and then one line per change, for a log.
 
-use super::status::{now, paint, seen};
+use super::status::{Reader, now, paint, seen};
 use super::terminal::{self, Terminal};
 use super::wrap::wrapped;
 use super::{Exit, colour};
@@ -49,11 +48,14 @@ pub async fn run(paths: &Paths, console: bool) -> Result<Exit> {
     let mut terminal = colour::drawable(&io::stdout()).then(Terminal::take).transpose()?;
     let mut keys = terminal.as_ref().filter(|terminal| terminal.hears_keys()).map(|_| terminal::keys());
     let mut view = View::default();
+    let mut reader = if console { Reader::Console } else { Reader::this_user() };
     loop {
+        // A dead member makes each frame last the whole period, so keys and signals come first.
         let next = tokio::select! {
-            _ = period.tick() => Next::Draw,
+            biased;
             next = signals.next() => next,
             key = pressed(&mut keys) => if matches!(key, b'q' | b'Q') { Next::End } else { continue },
+            _ = period.tick() => Next::Draw,
         };
         match next {
             Next::End => return Ok(Exit::Fine),
@@ -71,7 +73,7 @@ pub async fn run(paths: &Paths, console: bool) -> Result<Exit> {
         let news = if booting {
             Vec::new()
         } else {
-            view.see(seen(paths, !console).await.map_err(|error| format!("{error:#}")), now)
+            view.see(seen(paths, &mut reader).await.map_err(|error| format!("{error:#}")), now)
         };
         if console {
             let header = super::console::header(paths).await + if booting { "starting\n" } else { "" };

@@ -209,7 +209,7 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
     plan.block(Blocked {
         part: Part::Vrrp,
         hold: Hold::Waiting,
-        what: "this master does not take the VIP over".into(),
+        what: crate::status::NO_TAKEOVER.into(),
         why,
         unblock: match maintenance.reason.as_str() {
             crate::host::ON_TRIAL => "the end of that trial".into(),

@@ -123,7 +123,14 @@ pub fn compose(known: Known<'_>) -> Status {
         masters: manifest.map_or_else(Vec::new, |manifest| {
             let line = |master: &Master| {
                 let here = me.is_some_and(|me| me.name == master.name);
-                line(master, here, active, router, seen.map(|seen| seen.etcd), hindrance.as_ref())
+                line(
+                    (&master.name, master.address),
+                    here,
+                    active,
+                    router,
+                    seen.map(|seen| seen.etcd),
+                    hindrance.as_ref(),
+                )
             };
             manifest.masters.iter().map(line).collect()
         }),
@@ -135,6 +142,7 @@ pub fn compose(known: Known<'_>) -> Status {
         image: known.image,
         hindrance,
         since: None,
+        asked: None,
         units: Vec::new(),
         protection: None,
         activity: known.activity,
@@ -332,16 +340,16 @@ fn active<'a>(manifest: &'a Manifest, router: &RouterState) -> Option<&'a NodeNa
     manifest.masters.iter().find(|master| master.address == address).map(|master| &master.name)
 }
 
-fn line(
-    master: &Master,
+pub(super) fn line(
+    (name, address): (&NodeName, IpAddr),
     here: bool,
     active: Option<&NodeName>,
     router: Option<&RouterState>,
     etcd: Option<&Summary>,
     hindrance: Option<&Hindrance>,
 ) -> MasterStatus {
-    let member = etcd.and_then(|etcd| etcd.members.iter().find(|member| member.name == master.name.as_str()));
-    let told = etcd.and_then(|etcd| etcd.notices.get(&master.name));
+    let member = etcd.and_then(|etcd| etcd.members.iter().find(|member| member.name == name.as_str()));
+    let told = etcd.and_then(|etcd| etcd.notices.get(name));
     let notice: Option<Notice> = told.and_then(|text| serde_json::from_slice(text).ok());
     // A notice outlives its master by its lease: of one that does not answer it says nothing any more.
     let answers = member.is_some_and(|member| member.health == Condition::Healthy);
@@ -357,9 +365,9 @@ fn line(
     };
     let told_role = notice.as_ref().filter(|_| answers).map(|notice| notice.vrrp);
     MasterStatus {
-        name: master.name.clone(),
-        address: master.address,
-        vrrp: vrrp_role(master, here, active, router, told_role),
+        name: name.clone(),
+        address,
+        vrrp: vrrp_role(name, here, active, router, told_role),
         member: member_role(member, etcd),
         health,
         why,
@@ -385,7 +393,7 @@ fn health(member: Option<&MemberSummary>, hindrance: Option<&Hindrance>) -> (Hea
 }
 
 fn vrrp_role(
-    master: &Master,
+    name: &NodeName,
     here: bool,
     active: Option<&NodeName>,
     router: Option<&RouterState>,
@@ -393,7 +401,7 @@ fn vrrp_role(
 ) -> VrrpRole {
     match router.filter(|_| here).map(|router| router.state) {
         Some(state) => role(state),
-        None if active == Some(&master.name) => VrrpRole::Active,
+        None if active == Some(name) => VrrpRole::Active,
         // It told before another one took over.
         None if told == Some(VrrpRole::Active) && active.is_some() => VrrpRole::Backup,
         // A Backup is silent by protocol: without its notice a waiting one and a dead one look the same.
@@ -448,7 +456,7 @@ fn etcd(summary: Option<&Summary>, hindrance: Option<&Hindrance>) -> EtcdStatus 
     }
 }
 
-fn shown(summary: &Summary, quorum: Quorum, not_asked: Option<String>) -> EtcdStatus {
+pub(super) fn shown(summary: &Summary, quorum: Quorum, not_asked: Option<String>) -> EtcdStatus {
     match quorum {
         Quorum::Held => {
             let voters = summary.members.iter().filter(|member| member.role == Some(Role::Voter));

@@ -155,6 +155,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     found.extend(waits);
     found.extend(host::no_manifest(status));
     host::warnings(status, &mut found);
+    found.extend(host::not_asked(status, now));
     // Stable: the order above stays among equals.
     found.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
     first.extend(found);

@@ -1,14 +1,15 @@
 //! Status of this very host, as it is now and not as the last run of reconcile saw it. Pure.
 //!
-//! The daemon's own document and the kernel's links cost nothing to read. What only a run asks (etcd, the other
-//! masters) keeps the age of the document; when something happened here since, that is a finding, so that no old
-//! document is ever called fine.
+//! The daemon's own document and the kernel's links cost nothing to read, and root can ask etcd's members. The rest
+//! keeps the age of the document; when something happened here since, that is a finding, so that no old document is
+//! ever called fine.
 
 use super::compose::{counters, fence, probe, role, strangers, transitions};
 use super::findings::fallen;
 use super::hindrance::{Hindrance, link};
 use super::protection::Protection;
-use super::{EtcdStatus, Health, MemberRole, Status, Volume, VrrpRole, elapsed, room, storm};
+use super::{EtcdStatus, Health, MemberRole, NO_TAKEOVER, Status, Volume, VrrpRole, elapsed, members, room, storm};
+use crate::etcd::cluster::sample::Sample;
 use crate::network::Observed;
 use crate::plan::{Hold, Part};
 use crate::quorum;
@@ -34,6 +35,8 @@ pub struct Live {
     pub storage: Vec<Volume>,
     /// The protection of this host against strangers, but for its firewall; nothing when that was not looked at.
     pub protection: Protection,
+    /// The answers of etcd's members, or why this reader cannot ask them; none when that was not tried.
+    pub members: Option<Result<Sample, String>>,
 }
 
 /// The units that are looked at.
@@ -76,6 +79,12 @@ pub fn overlay(mut status: Status, live: &Live, now: Timestamp) -> Status {
                 events.push(Event { at: now, what: why, hold: Hold::Refused });
             }
         }
+    }
+    if let Some(sample) = &live.members {
+        members::overlay(&mut status, sample, now);
+    }
+    if is_in_maintenance(&status) {
+        active_by_notice(&mut status);
     }
     if stands(Unit::Etcd) {
         member_stopped(&mut status);
@@ -167,8 +176,10 @@ fn firewall(vrrp: &ObservedState, now: Timestamp) -> Option<bool> {
 
 /// Nothing is known of what only the daemon knows.
 fn silent(status: &mut Status) {
+    // In maintenance the run had no daemon either, and took the others' roles from their notices.
+    let was_heard = !is_in_maintenance(status);
     for master in &mut status.masters {
-        if Some(&master.name) == status.host.as_ref() || master.vrrp == VrrpRole::Active {
+        if Some(&master.name) == status.host.as_ref() || (was_heard && master.vrrp == VrrpRole::Active) {
             master.vrrp = VrrpRole::Unknown;
         }
     }
@@ -177,6 +188,18 @@ fn silent(status: &mut Status) {
     }
     for probe in &mut status.probes {
         (probe.health, probe.why) = (Health::Unknown, None);
+    }
+}
+
+fn is_in_maintenance(status: &Status) -> bool {
+    status.blocked.iter().any(|blocked| blocked.what == NO_TAKEOVER)
+}
+
+/// Names the one master that reports being active, for a host that hears no advertisements.
+fn active_by_notice(status: &mut Status) {
+    let mut claims = status.masters.iter().filter(|master| master.vrrp == VrrpRole::Active);
+    if let (Some(vip), Some(only), None) = (&mut status.vip, claims.next(), claims.next()) {
+        vip.active.get_or_insert_with(|| only.name.clone());
     }
 }
 

@@ -15,6 +15,7 @@ pub mod hindrance;
 pub mod human;
 pub mod image;
 pub mod live;
+pub mod members;
 pub mod metrics;
 pub mod notice;
 pub mod page;
@@ -85,6 +86,9 @@ pub struct Status {
     /// The event on this host after the document was written; only who reads it live knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<live::Event>,
+    /// The source of `etcd` and `masters` in this output; none in the file, and where no cluster is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub asked: Option<Asked>,
     /// The units of this host; only who reads it live knows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub units: Vec<UnitSeen>,
@@ -124,6 +128,25 @@ pub struct Status {
     /// Steps that failed in the last run.
     pub failed: Vec<FailedStep>,
 }
+
+/// The source of `etcd` and `masters` in what `quorate status` prints.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Asked {
+    /// The members themselves.
+    Yes {
+        /// The time of their answers.
+        at: jiff::Timestamp,
+    },
+    /// The last reconcile run.
+    No {
+        /// The reason why their answers are not shown.
+        why: String,
+    },
+}
+
+/// The blocked item of a master whose VRRP daemon is stopped for maintenance.
+pub const NO_TAKEOVER: &str = "this master does not take the VIP over";
 
 /// The phase of this host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

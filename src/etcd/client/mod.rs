@@ -17,6 +17,7 @@ pub mod network;
 pub mod notices;
 pub mod poll;
 pub mod probe;
+pub mod quick;
 pub mod record;
 mod rolled;
 pub(crate) mod rpc;

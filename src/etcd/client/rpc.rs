@@ -18,6 +18,9 @@ use tonic_prost::ProstCodec;
 /// For one answer. Below it fit the accepted manifests of five masters at 1 MiB each, the largest that quorate reads.
 const ANSWER_LIMIT_BYTES: usize = 16 << 20;
 
+/// The longest TLS handshake. Calls give up sooner; this closes the socket that a frozen member would keep open.
+const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
+
 /// One member of etcd: a real one behind a [`Connection`], or one of the simulator.
 #[async_trait(?Send)]
 pub(crate) trait Server {
@@ -116,7 +119,8 @@ impl Connection {
         let tls = ClientTlsConfig::new()
             .ca_certificate(Certificate::from_pem(material.ca()))
             .identity(Identity::from_pem(material.certificate(), material.key()))
-            .domain_name(name);
+            .domain_name(name)
+            .timeout(HANDSHAKE_LIMIT);
         let endpoint = Endpoint::from_shared(url)?.connect_timeout(deadline).tls_config(tls)?;
         Ok(Self { channel: endpoint.connect_lazy() })
     }

@@ -10,6 +10,7 @@ pub mod compare;
 pub(crate) mod condition;
 pub mod fit;
 pub mod list;
+pub mod sample;
 
 use super::local::highwater::seal::Sealed;
 use super::marker::round::Nonce;

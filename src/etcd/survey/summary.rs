@@ -5,7 +5,7 @@ use crate::etcd::cluster::alarm::Alarm;
 use crate::etcd::cluster::compare::Comparison;
 use crate::etcd::cluster::condition::{Answer, judge};
 use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, Evidence, evidence};
+use crate::etcd::cluster::{Condition, Evidence, View, evidence};
 use crate::etcd::marker::{Held, Marker};
 use crate::etcd::measure::{self, Measured};
 use crate::etcd::service::version;
@@ -47,6 +47,27 @@ pub struct MemberSummary {
     pub leader: Leading,
     /// Its version, when it answers.
     pub version: Option<String>,
+}
+
+impl MemberSummary {
+    /// Returns the line of a member that was asked. `entry` is its place in `view`.
+    pub(crate) fn judged(
+        name: String,
+        view: Option<&View>,
+        entry: Option<&Listed>,
+        answer: &Result<Answer, String>,
+    ) -> Self {
+        let said = answer.as_ref().ok().map(|answer| &answer.status);
+        let leads = view.zip(entry).is_some_and(|(view, entry)| entry.id == view.leader);
+        Self {
+            name,
+            id: entry.map(|entry| format!("{:x}", entry.id)),
+            role: entry.map(|entry| entry.role).or(said.map(|said| said.role)),
+            health: judge(view.zip(entry), answer),
+            leader: if leads { Leading::Leader } else { Leading::Follower },
+            version: said.map(|said| said.version.clone()),
+        }
+    }
 }
 
 /// The part of a member in leading the cluster.
@@ -151,25 +172,10 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         Evidence::Forming | Evidence::None => (None, Quorum::Unformed),
         Evidence::Unknown => (None, Quorum::Unknown),
     };
-    let leader = seen.view.as_ref().map(|view| view.leader);
     let line = |name: String, entry: Option<&Listed>, answer: Option<&Result<Answer, String>>| {
-        let said = answer.and_then(|answer| answer.as_ref().ok()).map(|answer| &answer.status);
         let why = answers.not_asked.as_deref().unwrap_or("quorate asks only masters of the manifest");
-        MemberSummary {
-            name,
-            id: entry.map(|entry| format!("{:x}", entry.id)),
-            role: entry.map(|entry| entry.role).or(said.map(|said| said.role)),
-            health: answer.map_or_else(
-                || Condition::NotAsked { why: why.to_owned() },
-                |answer| judge(seen.view.as_ref().zip(entry), answer),
-            ),
-            leader: if entry.is_some_and(|entry| Some(entry.id) == leader) {
-                Leading::Leader
-            } else {
-                Leading::Follower
-            },
-            version: said.map(|said| said.version.clone()),
-        }
+        let line = MemberSummary::judged(name, seen.view.as_ref(), entry, answer.unwrap_or(&Err(why.into())));
+        if answer.is_some() { line } else { MemberSummary { health: Condition::NotAsked { why: why.into() }, ..line } }
     };
     let listed = seen.view.as_ref().map_or(&[][..], |view| &view.members);
     let mut members: Vec<_> = desired

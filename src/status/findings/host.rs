@@ -4,7 +4,7 @@ use super::{Finding, Verdict};
 use crate::plan::{Hold, Part};
 use crate::status::hindrance::Hindrance;
 use crate::status::room::{Room, out_of_files, room};
-use crate::status::{Certificate, Phase, Status, Taken, Usage, Volume, elapsed};
+use crate::status::{Asked, Certificate, Phase, Status, Taken, Usage, Volume, elapsed};
 use jiff::Timestamp;
 use quorate_vrrp::state::Conflict;
 use std::path::Path;
@@ -47,7 +47,11 @@ pub(super) fn stale(status: &Status, now: Timestamp) -> Option<Finding> {
         verdict: Verdict::Unknown,
         part: None,
         what: format!("reconcile has not reported for {}", elapsed::words(age_s)),
-        why: "its timer comes at least once a minute; everything else on this screen is as old as that".into(),
+        why: match status.asked {
+            Some(Asked::Yes { .. }) => "its timer comes at least once a minute; etcd's members were asked just now",
+            _ => "its timer comes at least once a minute; everything else on this screen is as old as that",
+        }
+        .into(),
         remedy: "'systemctl status quorate-reconcile.timer quorate-reconcile.service', \
                  then 'journalctl -u quorate-reconcile -n 50'"
             .into(),
@@ -69,8 +73,24 @@ pub(super) fn since(status: &Status, now: Timestamp) -> Option<Finding> {
         verdict,
         part: Some(Part::Vrrp),
         what: event.what.clone(),
-        why: format!("{ago} ago; etcd and the other masters are shown as they were {age} ago"),
+        why: match status.asked {
+            Some(Asked::Yes { .. }) => format!("{ago} ago; the last reconcile run was {age} ago"),
+            _ => format!("{ago} ago; etcd and the other masters are shown as they were {age} ago"),
+        },
         remedy: remedy.into(),
+    })
+}
+
+/// Returns a note that the cluster is shown as the last run saw it.
+pub(super) fn not_asked(status: &Status, now: Timestamp) -> Option<Finding> {
+    let Some(Asked::No { why }) = &status.asked else { return None };
+    let age = elapsed::words(elapsed::seconds(status.at, now));
+    Some(Finding {
+        verdict: Verdict::Fine,
+        part: Some(Part::Etcd),
+        what: format!("etcd and the other masters are shown as they were {age} ago"),
+        why: why.clone(),
+        remedy: "'quorate etcd members' as root asks them now".into(),
     })
 }
 

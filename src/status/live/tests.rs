@@ -80,6 +80,7 @@ fn live() -> Live {
         units: Vec::new(),
         storage: Vec::new(),
         protection: Protection::default(),
+        members: None,
     }
 }
 
@@ -171,7 +172,11 @@ fn with_unit(name: &str, state: &UnitState, since: i64) -> Status {
         false => unit(unit_name, UnitState::Active, -300),
     };
     let units = UNITS.into_iter().map(seen).collect();
-    overlay(document, &Live { vrrp, network, units, storage: Vec::new(), protection: Protection::default() }, at(41))
+    overlay(
+        document,
+        &Live { vrrp, network, units, storage: Vec::new(), protection: Protection::default(), members: None },
+        at(41),
+    )
 }
 
 #[test]
@@ -241,7 +246,14 @@ fn a_disk_that_filled_since_is_seen_at_once() {
     let network = links(Carrier::Present, &[own(&document)]);
     let status = overlay(
         document,
-        &Live { vrrp, network, units: Vec::new(), storage: vec![volume], protection: Protection::default() },
+        &Live {
+            vrrp,
+            network,
+            units: Vec::new(),
+            storage: vec![volume],
+            protection: Protection::default(),
+            members: None,
+        },
         at(41),
     );
     assert_eq!(told(&status, at(41)), ["the file system at '/var' is full"]);

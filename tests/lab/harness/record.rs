@@ -8,9 +8,9 @@ use super::Lab;
 use super::master::Master;
 use anyhow::{Context as _, ensure};
 use jiff::{SignedDuration, Timestamp};
-use quorate::status::Status;
 use quorate::status::findings::{Verdict, findings, verdict};
 use quorate::status::room::{Room, room};
+use quorate::status::{Asked, Status};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -86,6 +86,9 @@ fn plain(mut status: Status, age: i64) -> anyhow::Result<Status> {
     status.masters.sort_by(|one, other| one.name.cmp(&other.name));
     if let Some(vip) = &mut status.vip {
         vip.transitions.iter_mut().for_each(|moved| moved.at = at(moved.at));
+    }
+    if let Some(Asked::Yes { at: asked }) = &mut status.asked {
+        *asked = now;
     }
     if let Some(since) = &mut status.since {
         since.at = at(since.at);

@@ -1,0 +1,101 @@
+//! Asks all members at once with a short deadline, for `quorate status` and for the service that notices changes.
+
+use super::network::Network;
+use super::{ClientError, Endpoint};
+use crate::etcd::cluster::condition::{Answer, Read};
+use crate::etcd::cluster::sample::Sample;
+use crate::etcd::{CLIENT_PORT, Role};
+use crate::ident::NodeName;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// The time that a member has to answer. A healthy one needs milliseconds, and a person waits for this.
+const DEADLINE: Duration = Duration::from_secs(1);
+/// The further time for questions to a member that has just answered.
+const FOLLOW_UP: Duration = Duration::from_millis(500);
+
+/// The name and address of a master.
+pub type Target = (NodeName, IpAddr);
+
+/// The connections to the members that answered last time. etcd logs each new connection, so callers that ask
+/// repeatedly keep this.
+#[derive(Debug, Default)]
+pub struct Connections {
+    open: BTreeMap<Target, Endpoint>,
+}
+
+impl Connections {
+    /// Returns the members that answer, each with the leader that it knows. Costs one request per member.
+    pub async fn leaders(&mut self, masters: &[Target], network: &dyn Network) -> BTreeMap<NodeName, Option<u64>> {
+        let answers = self.ask_all(masters, network, async |_, answer, _| Ok(answer)).await;
+        answers.into_iter().filter_map(|(name, answer)| Some((name, answer.ok()?.status.leader))).collect()
+    }
+
+    /// Returns the answer of every member, and the member list if one of them reads with quorum.
+    ///
+    /// # Errors
+    /// etcd's authentication refuses this master.
+    pub async fn sample(&mut self, masters: &[Target], network: &dyn Network) -> Result<Sample, ClientError> {
+        let mut sample = Sample::default();
+        for (name, answer) in self.ask_all(masters, network, with_read).await {
+            match answer {
+                Err(error) if error.is_denial() => return Err(error),
+                answer => sample.answers.insert(name, answer.map_err(|error| error.to_string())),
+            };
+        }
+        let has_read = |name: &NodeName| {
+            matches!(sample.answers.get(name), Some(Ok(Answer { read: Read::Current | Read::FilesGone, .. })))
+        };
+        if let Some((_, endpoint)) = self.open.iter().find(|((name, _), _)| has_read(name))
+            && let Ok((view, notices)) =
+                timeout(FOLLOW_UP, async { tokio::join!(endpoint.view(), endpoint.notices()) }).await
+        {
+            (sample.view, sample.notices) = (view.ok(), notices.unwrap_or_default());
+        }
+        Ok(sample)
+    }
+
+    /// Asks each member for its status and lets `more` complete the answer. Keeps the connections that worked.
+    async fn ask_all(
+        &mut self,
+        masters: &[Target],
+        network: &dyn Network,
+        more: impl AsyncFn(&Endpoint, Answer, Instant) -> Result<Answer, ClientError>,
+    ) -> Vec<(NodeName, Result<Answer, ClientError>)> {
+        let (open, deadline) = (std::mem::take(&mut self.open), Instant::now() + DEADLINE);
+        let ask = async |target: &Target| {
+            let late = |_| ClientError::TimedOut { call: "status", address: SocketAddr::new(target.1, CLIENT_PORT) };
+            let endpoint = match open.get(target) {
+                Some(endpoint) => endpoint.clone(),
+                None => timeout_at(deadline, Endpoint::open(&target.0, target.1, network)).await.map_err(late)??,
+            };
+            let status = timeout_at(deadline, endpoint.status()).await.map_err(late)??;
+            let answer = more(&endpoint, Answer { status, members: None, read: Read::NotAsked }, deadline);
+            let answer = timeout_at(deadline + FOLLOW_UP, answer).await.map_err(late)??;
+            Ok((endpoint, answer))
+        };
+        let asked = masters.iter().zip(join_all(masters.iter().map(ask)).await);
+        let keep = |(target, asked): (&Target, Result<(Endpoint, Answer), ClientError>)| {
+            let answer = asked.map(|(endpoint, answer)| {
+                self.open.insert(target.clone(), endpoint);
+                answer
+            });
+            (target.0.clone(), answer)
+        };
+        asked.map(keep).collect()
+    }
+}
+
+/// Adds a voter's linearizable read and member list to its answer.
+async fn with_read(endpoint: &Endpoint, answer: Answer, deadline: Instant) -> Result<Answer, ClientError> {
+    if answer.status.role != Role::Voter || answer.status.leader.is_none() {
+        return Ok(answer);
+    }
+    let read = timeout_at(deadline, endpoint.read_as(answer.status.member)).await.unwrap_or(Read::Behind);
+    // The read may have waited for an election, so the first status may name the old leader.
+    let (status, members) = tokio::try_join!(endpoint.status(), endpoint.members())?;
+    Ok(Answer { status, members: Some(members), read })
+}
