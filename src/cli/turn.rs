@@ -48,7 +48,8 @@ enum Act {
     },
     /// Take the turn and give VIP and leadership to others, on a host that goes down (quorate-handover.service)
     HandOver,
-    /// Give the VIP away as soon as logind announces a delayed shutdown (quorate-shutdown-watch.service)
+    /// Give the VIP away as soon as logind announces a delayed shutdown; until then, start a run when the cluster
+    /// changes (quorate-shutdown-watch.service)
     AwaitShutdown,
     /// Bring in step what holds a shutdown of this host back (reload of quorate-handover.service)
     HoldBack,
@@ -69,7 +70,7 @@ pub fn run(args: &TurnArgs) -> Result<Exit> {
             None => show(&paths, args.json).await,
             Some(Act::Release { name, .. }) => release(&paths, name).await,
             Some(Act::HandOver) => unit::hand_over(&paths).await,
-            Some(Act::AwaitShutdown) => unit::await_shutdown().await,
+            Some(Act::AwaitShutdown) => unit::await_shutdown(&paths).await,
             Some(Act::HoldBack) => unit::bring_in_step(&paths).await,
             Some(Act::FleetLock) => unit::serve(&paths).await,
         }

@@ -12,6 +12,7 @@ pub mod configure;
 mod consult;
 pub mod decided;
 pub mod firewall;
+pub mod follow;
 pub mod host;
 pub mod input;
 pub mod machine;

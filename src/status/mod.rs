@@ -23,6 +23,7 @@ mod picture;
 pub mod protection;
 pub mod room;
 pub mod storm;
+pub mod trigger;
 mod vip;
 mod volume;
 

@@ -3,6 +3,7 @@
 use super::{Exit, classed, status};
 use crate::journal::chain;
 use crate::paths::Paths;
+use crate::reconcile::follow::follow;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::turn::downtime::fleetlock;
@@ -47,7 +48,13 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
 
 /// Hands the VIP over when logind announces a shutdown that another program delays: kubelet ends the API server in that
 /// time, before any unit stops. Without a delay [`hand_over`] comes early enough, and serves while it waits for the turn.
-pub(super) async fn await_shutdown() -> Result<Exit> {
+///
+/// This is the only resident process that may start units, so it also starts a run when the cluster changes.
+pub(super) async fn await_shutdown(paths: &Paths) -> Result<Exit> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let paths = paths.clone();
+    // In a thread of its own: it reads files, and a stalled disk must not delay the handover.
+    std::thread::Builder::new().spawn(move || runtime.block_on(follow(&paths))).context("cannot start")?;
     let bus = Bus::connect().await.context("cannot ask systemd")?;
     let mut shutdowns = bus.shutdowns().await?;
     while let Some(begins) = shutdowns.next().await {

@@ -8,6 +8,7 @@ mod builders;
 mod care;
 mod chaos;
 mod converge;
+mod current;
 mod enrol;
 mod faults;
 mod kubeadm;
@@ -126,6 +127,7 @@ pub const SCENARIOS: &[Named<Lab>] = scenarios![
     trial::a_manifest_on_trial_is_kept_only_when_it_proves_good,
     trial::a_trial_that_nobody_confirms_or_that_is_killed_is_taken_back,
     oncall::status_names_a_dead_master,
+    current::status_and_metrics_follow_a_lost_and_a_returning_master_without_the_timer,
     recorded::the_recorded_cases_of_status_are_what_hosts_show,
     oncall::status_names_a_full_disk,
     oncall::status_names_an_expired_certificate,
