@@ -131,11 +131,10 @@ impl<W: Write> Write for Checked<W> {
     }
 }
 
-/// Two hashes on the way: of the database alone, and of the whole file.
+/// One pass over the bytes that gives two hashes: of the database alone, and of the whole file.
 #[derive(Debug, Default)]
 struct Check {
     database: Sha256,
-    whole: Sha256,
     bytes: u64,
     /// The newest bytes: in the end the hash.
     tail: Vec<u8>,
@@ -143,7 +142,6 @@ struct Check {
 
 impl Check {
     fn take(&mut self, part: &[u8]) {
-        self.whole.update(part);
         self.bytes += part.len() as u64;
         self.tail.extend_from_slice(part);
         let known = self.tail.len().saturating_sub(HASH_BYTES);
@@ -153,8 +151,9 @@ impl Check {
 
     /// Returns what was written, if it is what etcd sent.
     fn end(self) -> Option<Written> {
+        let file = self.database.clone().chain_update(&self.tail);
         let whole = self.tail.len() == HASH_BYTES && self.database.finalize().as_slice() == self.tail;
-        whole.then(|| Written { bytes: self.bytes, digest: Digest::computed(self.whole.finalize().into()) })
+        whole.then(|| Written { bytes: self.bytes, digest: Digest::computed(file.finalize().into()) })
     }
 }
 
