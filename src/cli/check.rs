@@ -90,7 +90,7 @@ pub fn run(args: &CheckArgs) -> Result<Exit> {
 
 fn judge(file: &Path, against: Option<&Path>) -> Result<Verdict> {
     let (bytes, parsed) = report::manifest(file)?;
-    let parsed = match parsed {
+    let mut parsed = match parsed {
         Ok(parsed) => parsed,
         Err(findings) => return Ok(Verdict::Wrong(findings)),
     };
@@ -99,11 +99,30 @@ fn judge(file: &Path, against: Option<&Path>) -> Result<Verdict> {
             Ok(before) => before.manifest,
             Err(findings) => return Ok(Verdict::Wrong(findings)),
         };
+        let text = String::from_utf8_lossy(&bytes).into_owned();
         if let Err(why) = succession::follows(&before, &parsed.manifest) {
-            return Ok(Verdict::MayNotFollow { why, text: String::from_utf8_lossy(&bytes).into_owned() });
+            return Ok(Verdict::MayNotFollow { why, text });
+        }
+        if let Err(why) = succession::judge_bootstrapped(&before, &parsed.manifest) {
+            let warning = Findings::new(&foreign::path(file), &text, vec![refused_after_bootstrap(why)]);
+            parsed.warnings = parsed.warnings.with(&warning);
         }
     }
     Ok(Verdict::Accepted(Box::new(parsed)))
+}
+
+/// Returns only a warning, because the workstation cannot know whether the masters have bootstrapped.
+fn refused_after_bootstrap(why: String) -> Finding {
+    Finding {
+        weight: Weight::Warning,
+        rule: "succession",
+        field: "spec.masters".into(),
+        place: 0..0,
+        what: "masters that have begun the bootstrap refuse this change".into(),
+        why,
+        instead: "sign it and run 'quorate apply --dry-run', which asks each master and delivers nothing".into(),
+        related: Vec::new(),
+    }
 }
 
 /// Tells people.

@@ -232,3 +232,33 @@ fn the_workstation_and_the_host_judge_a_change_alike() {
         }
     }
 }
+
+#[test]
+fn the_workstation_warns_of_a_change_that_only_bootstrapped_hosts_refuse() {
+    let old = fs::read_to_string(here("spec/examples/three-masters.yaml")).unwrap();
+    let one = old.replace("generation: 1", "generation: 2").replace("10.20.0.12,", "10.20.0.22,");
+    let two = one.replace("10.20.0.13,", "10.20.0.23,");
+    for (new, refused) in [(old.clone(), false), (one, false), (two, true)] {
+        let host = Host::empty();
+        host.drop_signed(old.as_bytes());
+        host.run("reconcile");
+        fs::create_dir_all(host.path("var/lib/quorate/etcd")).unwrap();
+        fs::write(host.path("var/lib/quorate/etcd/member.json"), "{}").unwrap();
+        host.drop_signed(new.as_bytes());
+        let reconcile = host.run("reconcile");
+        let in_force = fs::read_to_string(host.path("var/lib/quorate/manifests/current/manifest.yaml")).unwrap();
+        assert_eq!(in_force != new, refused, "{reconcile:?}");
+        let place = host.workstation.place.path();
+        fs::write(place.join("old.yaml"), &old).unwrap();
+        fs::write(place.join("new.yaml"), &new).unwrap();
+        let check = quorate(place, &["check", "new.yaml", "--against", "old.yaml", "--json"]);
+        assert_eq!(check.status.code(), Some(0), "{check:?}");
+        let said: serde_json::Value = serde_json::from_slice(&check.stdout).unwrap();
+        let warning = said["findings"].as_array().unwrap().iter().find(|finding| finding["rule"] == "succession");
+        assert_eq!(warning.is_some(), refused, "{said}");
+        if let Some(warning) = warning {
+            let told = String::from_utf8([reconcile.stdout, reconcile.stderr].concat()).unwrap();
+            assert!(told.contains(warning["why"].as_str().unwrap()), "{warning} is not in\n{told}");
+        }
+    }
+}
