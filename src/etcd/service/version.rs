@@ -185,12 +185,12 @@ fn number(version: &str) -> Option<Number> {
     Some((numbers.next()??, numbers.next()??, numbers.next()??))
 }
 
-/// Returns the version that etcd's upgrade guide requires between `from` and `to`, if `from` is older than that.
+/// Returns the version that etcd's upgrade guide requires between `from` and `to`, if the direct step is unsafe.
 pub fn required_before(from: &str, to: &str) -> Option<String> {
-    let least @ (major, minor, patch) = match series(to)? {
-        // The guide names 3.5.32, for its tools for v2 data, which no member here has (spec/decisions/007).
-        (3, 6) => (3, 5, 26),
-        (3, 7) => (3, 6, 11),
+    let (least, (major, minor, patch)) = match series(to)? {
+        // 3.5.26 has the last repair that the step needs; 3.5.32 only adds tools for v2 data (spec/decisions/007).
+        (3, 6) => ((3, 5, 26), (3, 5, 32)),
+        (3, 7) => ((3, 6, 11), (3, 6, 11)),
         _ => return None,
     };
     (number(from)? < least).then(|| format!("{major}.{minor}.{patch}"))
@@ -283,6 +283,12 @@ mod tests {
         for (major, minor, patch) in SOUND {
             assert_eq!(advice(&format!("{major}.{minor}.{patch}")), None);
         }
+    }
+
+    #[test]
+    fn a_refused_step_to_3_6_names_the_version_of_etcds_guide() {
+        assert_eq!(required_before("3.5.25", "3.6.16").as_deref(), Some("3.5.32"));
+        assert_eq!(required_before("3.5.26", "3.6.16"), None);
     }
 
     #[test]
