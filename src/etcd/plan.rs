@@ -501,9 +501,8 @@ const WENT_BACK: &str = "a majority of the others, beside whom it rejoins by its
                          and the same moment: remove 'reached.json' from /var/lib/quorate/etcd on each";
 const UNPROVEN: &str = "a majority of the others, who keep a copy. If this disk was never restored from an image: \
                         'mv /var/lib/quorate/etcd/reached.json /var/lib/quorate/etcd/reached.unreadable'";
-const DISABLE_AUTH: &str = "with the password of etcd's user root, run 'etcdctl --endpoints https://127.0.0.1:2379 --cacert \
-                            /run/quorate/etcd/ca.crt --cert /run/quorate/etcd/node.crt --key /run/quorate/etcd/node.key \
-                            --user root auth disable' on a master; no data is lost";
+const DISABLE_AUTH: &str =
+    "run 'quorate etcd disable-auth' on a master and enter the password of etcd's user root; no data is lost";
 const HEALTHY: &str = "the etcd member is not healthy";
 
 #[cfg(test)]

@@ -1,14 +1,17 @@
 //! A member whose data is not that of the others: found by its hash, replaced by its own master.
 
 use crate::genesis::{assert_one_cluster, converge, hosts};
-use crate::host::Host;
+use crate::host::{Host, PATIENCE};
 use crate::upkeep::ask;
-use crate::world::{NEWEST, World, with_etcd};
+use crate::world::{NEWEST, World, address, with_etcd};
 use crate::writer::{client, while_writing};
-use etcd_client::{AlarmAction, AlarmOptions, AlarmType};
+use etcd_client::{AlarmAction, AlarmOptions, AlarmType, CompactionOptions};
+use quorate::etcd::cluster::compare::{Comparison, MOST_HASHED_BYTES};
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 const VALUE: &[u8] = b"a value that stands in the database as it is";
 
@@ -54,6 +57,47 @@ fn a_member_whose_data_differs_is_replaced_by_its_own_master_under_writes() {
         assert!(ask(&world, &["hash"], 0).contains("3 members hold the same at revision"));
         let archived = hosts[2].paths.etcd_data().join("archive");
         assert_eq!(fs::read_dir(archived).unwrap().count(), 1, "the odd data is kept");
+    });
+}
+
+/// Returns one of a member's metrics.
+fn metric(master: u8, name: &str) -> f64 {
+    let mut connection = TcpStream::connect((address(master), 2381)).unwrap();
+    connection.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    let mut text = String::new();
+    connection.read_to_string(&mut text).unwrap();
+    text.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim().parse().unwrap()
+}
+
+#[test]
+fn large_members_are_compared_by_the_hash_of_their_last_compaction() {
+    with_etcd(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        let mut etcd = client(&world, 1).await;
+        let mut revision = 0;
+        for number in 0..=MOST_HASHED_BYTES >> 20 {
+            let put = etcd.put(format!("bulk/{number}"), vec![7; 1 << 20], None).await.unwrap();
+            revision = put.header().unwrap().revision();
+        }
+        let hashed = || [1, 2, 3].map(|master| metric(master, "etcd_mvcc_hash_rev_duration_seconds_count"));
+        let note = hosts[2].paths.run().join("etcd-hashes.json");
+        // A note that calls m3 odd makes that master compare at once.
+        let mut compare = async || {
+            let before = hashed();
+            fs::write(&note, r#"{"atS":0,"verdict":{"verdict":"differ","odd":["m3"],"agreed":true}}"#).unwrap();
+            let verdict = hosts[2].observe().await.hashes;
+            assert_eq!(verdict, Some(Comparison::Alike { members: 3 }));
+            hashed() != before
+        };
+        assert!(compare().await, "without a compaction the members compute a hash");
+        etcd.compact(revision - 3, Some(CompactionOptions::new().with_physical())).await.unwrap();
+        let until = Instant::now() + PATIENCE;
+        while [1, 2, 3].iter().any(|master| metric(*master, "etcd_debugging_mvcc_db_compaction_last") == 0.0) {
+            assert!(Instant::now() < until, "a member never finishes the compaction");
+            sleep(Duration::from_millis(100)).await;
+        }
+        assert!(!compare().await, "a member computed a hash");
     });
 }
 

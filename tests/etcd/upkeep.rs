@@ -277,3 +277,36 @@ fn on_call_asks_etcd_with_the_masters_own_certificate_and_without_etcdctl() {
         assert!(ask(&world, &["members"], 8).contains("does not answer"));
     });
 }
+
+#[test]
+fn authentication_is_turned_off_by_the_command_that_the_plan_names() {
+    with_etcd(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        let mut etcd = client(&world, 1).await;
+        etcd.user_add("root", "two words", None).await.unwrap();
+        etcd.user_grant_role("root", "root").await.unwrap();
+        etcd.auth_enable().await.unwrap();
+        let named =
+            |plan: &Plan<_>| plan.blocked.iter().any(|held| held.unblock.contains("'quorate etcd disable-auth'"));
+        hosts[0].plan_that("that names the command", named).await;
+        let disable = |input: &str| {
+            let script = r#"printf "$1" | "$0" etcd disable-auth --root "$2""#;
+            let mut shell = Command::new("sh");
+            shell.args(["-c", script, env!("CARGO_BIN_EXE_quorate"), input]).arg(world.place.path().join("m1"));
+            let output = shell.output().unwrap();
+            (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+        };
+        for (input, code, words) in [
+            ("", 2, "cannot read the password"),
+            ("wrong\n", 8, "invalid user ID or password"),
+            ("two words\n", 0, "is disabled"),
+            ("two words\n", 0, "is disabled"),
+        ] {
+            let (ended, said) = disable(input);
+            assert!(ended == code && said.contains(words), "{input:?}: {ended}: {said}");
+        }
+        converge(&mut hosts).await;
+        assert_one_cluster(&mut hosts).await;
+    });
+}

@@ -2,6 +2,7 @@
 //! certificate, beginning at its own member; the verbs in this file only read.
 
 mod archive;
+mod disable_auth;
 mod disarm;
 mod move_data;
 mod upkeep;
@@ -55,6 +56,8 @@ enum Verb {
     Defrag,
     /// End the CORRUPT alarm of a member whose data was put aside
     Disarm(disarm::DisarmArgs),
+    /// Turn off etcd's own authentication; reads the password of etcd's user root
+    DisableAuth,
     /// Write a snapshot of the database, checked, to a file on this host
     Snapshot(upkeep::SnapshotArgs),
     /// Move this master's data to /var/lib/quorate-etcd, out of reach of 'kubeadm reset'
@@ -85,6 +88,10 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
             Verb::Reset(how) => archive::run(&paths, how, archive::Scope::Bootstrap, args.json).await,
             Verb::Defrag => upkeep::defrag(&inspector().await?, args.json).await,
             Verb::Disarm(disarm) => disarm::run(&inspector().await?, disarm, args.json).await,
+            Verb::DisableAuth => {
+                let password = disable_auth::password()?;
+                disable_auth::run(&inspector().await?, &password, args.json).await
+            }
             Verb::Snapshot(snapshot) => upkeep::snapshot(&inspector().await?, snapshot, args.json).await,
         }
     })

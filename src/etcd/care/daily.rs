@@ -6,7 +6,7 @@ use crate::durable;
 use crate::etcd::client::network::Network;
 use crate::etcd::client::{Endpoint, poll};
 use crate::etcd::cluster::View;
-use crate::etcd::cluster::compare::{Comparison, Hash, compare, is_due};
+use crate::etcd::cluster::compare::{Comparison, Hash, MOST_HASHED_BYTES, compare, is_due};
 use crate::etcd::local::boot::boot_s;
 use crate::etcd::{Desired, Observed, Places};
 use crate::ident::NodeName;
@@ -79,15 +79,31 @@ fn remember(place: &Path, note: Note) {
     let _ignored = durable::replace(place, &text, 0o644, None);
 }
 
-/// Returns the members' hashes at a revision that all of them have. Those that were not reached count as members
-/// without a hash.
+/// Compares the members' hashes. Those that were not reached count as members without a hash.
+///
+/// etcd keeps the hash that it computed during its last compaction, and answers for that revision without a pause. Large
+/// members are asked for it first. The newest revision that all have remains for those that have no such hash.
 async fn ask(answered: &[(NodeName, Endpoint)], masters: usize) -> Comparison {
+    let statuses = join_all(answered.iter().map(|(_, endpoint)| endpoint.status())).await;
+    if statuses.iter().flatten().any(|status| status.database_bytes > MOST_HASHED_BYTES) {
+        let compactions = join_all(answered.iter().map(|(_, endpoint)| endpoint.compacted())).await;
+        if let Some(revision) = compactions.into_iter().flatten().flatten().min() {
+            let verdict = ask_at(answered, masters, revision).await;
+            if !matches!(verdict, Comparison::Unknown { .. }) {
+                return verdict;
+            }
+        }
+    }
     let revisions = join_all(answered.iter().map(|(_, endpoint)| endpoint.revision())).await;
-    let revision = revisions.iter().flatten().min().copied().unwrap_or_default();
-    let mut told: Vec<(String, Result<Hash, String>)> = join_all(answered.iter().map(|(name, endpoint)| async move {
-        (name.to_string(), endpoint.hash_at(revision).await.map_err(|error| error.to_string()))
-    }))
-    .await;
+    ask_at(answered, masters, revisions.into_iter().flatten().min().unwrap_or_default()).await
+}
+
+/// Asks one member after the other, so that at most one of them pauses.
+async fn ask_at(answered: &[(NodeName, Endpoint)], masters: usize, revision: i64) -> Comparison {
+    let mut told: Vec<(String, Result<Hash, String>)> = Vec::new();
+    for (name, endpoint) in answered {
+        told.push((name.to_string(), endpoint.hash_at(revision).await.map_err(|error| error.to_string())));
+    }
     told.resize_with(masters.max(told.len()), || (String::new(), Err("no answer".into())));
     compare(&told)
 }

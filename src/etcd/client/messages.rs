@@ -371,6 +371,23 @@ pub(crate) enum Alarm {
 pub(crate) struct DefragmentRequest {}
 
 #[derive(Clone, PartialEq, Message)]
+pub(crate) struct AuthenticateRequest {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(string, tag = "2")]
+    pub password: String,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct AuthenticateResponse {
+    #[prost(string, tag = "2")]
+    pub token: String,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct AuthDisableRequest {}
+
+#[derive(Clone, PartialEq, Message)]
 pub(crate) struct SnapshotRequest {}
 
 /// One part of a snapshot.

@@ -2,7 +2,7 @@
 //!
 //! [`tonic`] does all that gRPC asks for; the messages are in [`messages`](super::messages).
 
-use super::messages::{self, SnapshotRequest, SnapshotResponse};
+use super::messages::{self, AuthDisableRequest, Done, SnapshotRequest, SnapshotResponse};
 use crate::etcd::service::material::Material;
 use async_trait::async_trait;
 use prost::Message;
@@ -52,8 +52,8 @@ pub(super) trait Question {
 
 macro_rules! calls {
     ($($name:ident: $question:ident => $answer:ident, $path:literal;)*) => {
-        pub(crate) enum Request { $($name(messages::$question),)* Snapshot }
-        pub(crate) enum Response { $($name(messages::$answer),)* Snapshot(Box<Streaming<SnapshotResponse>>) }
+        pub(crate) enum Request { $($name(messages::$question),)* Snapshot, AuthDisable { token: String } }
+        pub(crate) enum Response { $($name(messages::$answer),)* Snapshot(Box<Streaming<SnapshotResponse>>), AuthDisable }
 
         $(impl Question for messages::$question {
             type Answer = messages::$answer;
@@ -70,6 +70,7 @@ macro_rules! calls {
                 match request {
                     $(Request::$name(question) => self.ask($path, question).await.map(Response::$name),)*
                     Request::Snapshot => self.snapshot().await,
+                    Request::AuthDisable { token } => self.disable_auth(&token).await,
                 }
             }
         }
@@ -93,6 +94,7 @@ calls! {
     Defragment: DefragmentRequest => Done, "/etcdserverpb.Maintenance/Defragment";
     HashKv: HashKvRequest => HashKvResponse, "/etcdserverpb.Maintenance/HashKV";
     MoveLeader: MoveLeaderRequest => Done, "/etcdserverpb.Maintenance/MoveLeader";
+    Authenticate: AuthenticateRequest => AuthenticateResponse, "/etcdserverpb.Auth/Authenticate";
 }
 
 #[async_trait(?Send)]
@@ -144,6 +146,14 @@ impl Connection {
         let (path, codec) = (PathAndQuery::from_static("/etcdserverpb.Maintenance/Snapshot"), ProstCodec::default());
         let parts = self.ready().await?.server_streaming(tonic::Request::new(SnapshotRequest {}), path, codec).await?;
         Ok(Response::Snapshot(Box::new(parts.into_inner())))
+    }
+
+    async fn disable_auth(&self, token: &str) -> Result<Response, Status> {
+        let (path, codec) = (PathAndQuery::from_static("/etcdserverpb.Auth/AuthDisable"), ProstCodec::default());
+        let mut request = tonic::Request::new(AuthDisableRequest {});
+        let token = token.parse().map_err(|_| Status::internal("the token is no header value"))?;
+        request.metadata_mut().insert("token", token);
+        self.ready().await?.unary::<_, Done, _>(request, path, codec).await.map(|_| Response::AuthDisable)
     }
 
     async fn ready(&self) -> Result<Grpc<Channel>, Status> {

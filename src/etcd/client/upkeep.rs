@@ -1,9 +1,10 @@
 //! The calls that looking after a member needs: hashes, keys without their values, defragmentation, compaction, alarms.
 
 use super::messages::{
-    Alarm, AlarmAction, AlarmRequest, CompactionRequest, DefragmentRequest, HashKvRequest, KeyValue, RangeRequest,
-    StatusRequest,
+    Alarm, AlarmAction, AlarmRequest, AuthenticateRequest, CompactionRequest, DefragmentRequest, HashKvRequest,
+    KeyValue, RangeRequest, StatusRequest,
 };
+use super::rpc::Request;
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
 use crate::etcd::cluster::compare::Hash;
 use crate::foreign;
@@ -43,6 +44,25 @@ impl Endpoint {
     pub async fn hash_at(&self, revision: i64) -> Result<Hash, ClientError> {
         let found = self.ask("hash", HASH_DEADLINE, HashKvRequest { revision }).await?;
         Ok(Hash { hash: found.hash, compacted: found.compact_revision })
+    }
+
+    /// Returns the revision of this member's last compaction, if it had one. etcd names it only to a watcher, so this
+    /// searches for the oldest revision that can be read.
+    ///
+    /// # Errors
+    /// No answer.
+    pub async fn compacted(&self) -> Result<Option<i64>, ClientError> {
+        let (mut gone, mut readable) = (0_i64, self.revision().await?);
+        while readable - gone > 1 {
+            let revision = gone.midpoint(readable);
+            let read = RangeRequest { revision, count_only: true, ..RangeRequest::key("/").locally() };
+            match self.ask("keys", READ_DEADLINE, read).await {
+                Ok(_) => readable = revision,
+                Err(error) if error.says("has been compacted") => gone = revision,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok((gone > 0).then_some(readable))
     }
 
     /// Returns the keys that begin with `prefix`, at most `most` of them, as this member has them.
@@ -105,6 +125,20 @@ impl Endpoint {
     /// There is no quorum or no answer.
     pub async fn disarm_corrupt(&self, member: u64) -> Result<(), ClientError> {
         self.disarm(member, Alarm::Corrupt).await
+    }
+
+    /// Turns off etcd's own authentication as its user root. It may be off already.
+    ///
+    /// # Errors
+    /// The password is wrong, or there is no quorum or no answer.
+    pub async fn disable_auth(&self, password: &str) -> Result<(), ClientError> {
+        let login = AuthenticateRequest { name: "root".into(), password: password.into() };
+        let token = match self.ask("login as root", WRITE_DEADLINE, login).await {
+            Err(error) if error.says("authentication is not enabled") => return Ok(()),
+            answer => answer?.token,
+        };
+        let disabled = self.server.call(Request::AuthDisable { token }, WRITE_DEADLINE).await;
+        disabled.map(drop).map_err(|failure| ClientError::of("auth disable", self.address, failure))
     }
 
     async fn disarm(&self, member: u64, alarm: Alarm) -> Result<(), ClientError> {

@@ -61,6 +61,9 @@ pub fn compare(told: &[(String, Result<Hash, String>)]) -> Comparison {
     Comparison::Differ { odd, agreed }
 }
 
+/// The largest database that is hashed unasked. A member applies no writes while it hashes: about 0.1 s at this size.
+pub const MOST_HASHED_BYTES: u64 = 128 << 20;
+
 /// Between two comparisons: each reads the whole of every database.
 const EVERY_S: u64 = 24 * 3600;
 /// The first master compares an hour after its boot, the next ones later: not all at once.

@@ -148,14 +148,15 @@ impl Inspector {
         }))
         .await;
         let revision = opened.iter().filter_map(|it| Some(it.as_ref().ok()?.1)).min().unwrap_or_default();
-        let told = join_all(look.members.iter().zip(opened).map(|(found, opened)| async move {
+        // One after the other: a member applies no writes while it hashes.
+        let mut told = Vec::new();
+        for (found, opened) in look.members.iter().zip(opened) {
             let hash = match opened {
                 Ok((endpoint, _)) => endpoint.hash_at(revision).await.map_err(|error| error.to_string()),
                 Err(why) => Err(why),
             };
-            (found.listed.name.clone(), hash)
-        }))
-        .await;
+            told.push((found.listed.name.clone(), hash));
+        }
         let verdict = compare::compare(&told);
         Ok(Hashes { revision, told, verdict })
     }

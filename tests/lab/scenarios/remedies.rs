@@ -83,11 +83,11 @@ pub fn authentication_a_new_vip_and_a_new_name_cost_no_quorum(lab: &mut Lab) -> 
     let first = &lab.masters[0];
     first.etcdctl(&["user", "add", "root:example"])?;
     first.etcdctl(&["auth", "enable"])?;
-    let command = printed(first, "etcdctl ")?;
+    let command = printed(first, "quorate etcd disable-auth")?;
     let shown = screen(first)?;
     ensure!(!shown.contains("no quorum") && !shown.contains("recovery"), "{shown}");
     ensure!(String::from_utf8(first.ask("quorate", &["etcd", "health"])?.stderr)?.contains("authentication"));
-    first.must("sh", &["-c", &format!("ETCDCTL_PASSWORD=example {command}")])?;
+    first.must("sh", &["-c", &format!("echo example | {command}")])?;
     lab.await_converged()?;
     lab.desk.revise(&[("generation: 1 ", "generation: 2 "), ("10.20.0.100", "10.20.0.101")])?;
     lab.drop_everywhere()?;
