@@ -5,6 +5,7 @@
 //! (`scratch`). Only what was restored counts. The store's own records are all that the masters share.
 
 pub mod keep;
+mod paced;
 pub mod proof;
 pub mod scratch;
 pub mod sealed;

@@ -3,7 +3,7 @@
 //! The restored member listens at sockets in a directory of mode 0700 and at no port. It ends with [`Scratch`], and its
 //! data with it.
 
-use super::proof;
+use super::{paced, proof};
 use crate::etcd::client::{ClientError, Endpoint};
 use crate::etcd::cluster::compare::Hash;
 use crate::foreign;
@@ -25,6 +25,7 @@ const NAME: &str = "restored";
 const CLIENT: &str = "localhost:1";
 const PEER_URL: &str = "unix://localhost:2";
 const DATA: &str = "data";
+const DATABASE: &str = "data/member/snap/db";
 const LOG: &str = "etcd.log";
 
 /// The programs that restore.
@@ -90,6 +91,9 @@ impl Drop for Scratch {
             let _gone = child.kill();
             let _reaped = child.wait();
         }
+        for large in [self.sealed(), self.snapshot(), self.place.join(DATABASE)] {
+            let _removed = paced::remove(&large);
+        }
         let _removed = fs::remove_dir_all(&self.place);
     }
 }
@@ -140,26 +144,37 @@ impl Scratch {
     }
 
     #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd's own tool")]
-    fn unpack(&self, tools: &Tools) -> Result<(), ScratchError> {
-        let ran = Command::new(&tools.etcdutl)
+    fn unpack(&mut self, tools: &Tools) -> Result<(), ScratchError> {
+        let child = Command::new(&tools.etcdutl)
             .args(["snapshot", "restore", "--name", NAME, "--data-dir", DATA])
             .args(["--initial-advertise-peer-urls", PEER_URL, "--initial-cluster", &format!("{NAME}={PEER_URL}")])
             .arg(self.snapshot())
             .current_dir(&self.place)
-            .output()
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(self.log()?)
+            .spawn()
             .map_err(|error| ScratchError::Program { program: tools.etcdutl.clone(), why: error.to_string() })?;
-        if ran.status.success() {
+        // etcdutl copies the whole snapshot and would then sync it at once.
+        let database = self.place.join(DATABASE);
+        if paced::wait(self.child.insert(child), &database).map_err(failed("write", &database))?.success() {
             return Ok(());
         }
-        let said = String::from_utf8_lossy(&ran.stderr);
-        let why = foreign::line(said.lines().last().unwrap_or("it says nothing"));
-        Err(ScratchError::Refused { program: tools.etcdutl.clone(), why })
+        Err(ScratchError::Refused { program: tools.etcdutl.clone(), why: self.last_logged() })
+    }
+
+    fn log(&self) -> Result<File, ScratchError> {
+        let log = self.place.join(LOG);
+        File::create(&log).map_err(failed("create", &log))
+    }
+
+    fn last_logged(&self) -> String {
+        let said = fs::read_to_string(self.place.join(LOG)).unwrap_or_default();
+        foreign::line(said.lines().last().unwrap_or("it says nothing"))
     }
 
     #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd on what was restored")]
     async fn start(&mut self, tools: &Tools) -> Result<Endpoint, ScratchError> {
-        let log = self.place.join(LOG);
-        let file = File::create(&log).map_err(failed("create", &log))?;
         let client = format!("unix://{CLIENT}");
         let child = Command::new(&tools.etcd)
             .args(["--name", NAME, "--data-dir", DATA, "--quota-backend-bytes", QUOTA_BYTES])
@@ -171,7 +186,7 @@ impl Scratch {
             .env_clear()
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(file)
+            .stderr(self.log()?)
             .spawn()
             .map_err(|error| ScratchError::Program { program: tools.etcd.clone(), why: error.to_string() })?;
         let child = self.child.insert(child);
@@ -185,9 +200,7 @@ impl Scratch {
             }
             let ended = child.try_wait().is_ok_and(|ended| ended.is_some());
             if ended || Instant::now() >= until {
-                let said = fs::read_to_string(&log).unwrap_or_default();
-                let why = foreign::line(said.lines().last().unwrap_or("it says nothing"));
-                return Err(ScratchError::Dead { why });
+                return Err(ScratchError::Dead { why: self.last_logged() });
             }
             sleep(LOOK_AGAIN).await;
         }

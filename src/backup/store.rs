@@ -8,7 +8,7 @@ pub mod directory;
 pub mod fault;
 mod transport;
 
-use super::Record;
+use super::{Record, paced};
 use crate::ident::{ClusterId, NodeName};
 use crate::manifest::Store as Place;
 use crate::paths::Paths;
@@ -17,7 +17,7 @@ use directory::{Directory, DirectoryError};
 use fault::BucketError;
 use jiff::Timestamp;
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
@@ -209,7 +209,7 @@ impl Store {
             Files::Directory(directory) => directory.finish(part, file, &name)?,
             Files::Bucket(bucket) => {
                 bucket.put(&name, part).await?;
-                fs::remove_file(part).map_err(|source| failed("remove", part, source))?;
+                paced::remove(part).map_err(|source| failed("remove", part, source))?;
             }
         }
         Ok(())

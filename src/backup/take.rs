@@ -1,5 +1,6 @@
 //! One look at the backups by one master: whether one is due here, and if so taken, proven, and the old ones removed.
 
+use super::paced::{self, Paced};
 use super::proof::{self, Taken};
 use super::scratch::{self, Scratch, ScratchError, Tools};
 use super::sealed::{self, Hashing, Key, SealError};
@@ -9,6 +10,7 @@ use super::{Newest, Proven, Record, SCHEMA, State, Trouble, keep};
 use crate::durable::{self, DurableError};
 use crate::etcd::client::ClientError;
 use crate::etcd::cluster::Condition;
+use crate::etcd::cluster::compare::MOST_HASHED_BYTES;
 use crate::etcd::recovery::snapshot::{self, Checked};
 use crate::etcd::survey::inspect::{InspectError, Inspector, Look};
 use crate::etcd::{EtcdError, Role};
@@ -31,8 +33,6 @@ const STATE_MODE: u32 = 0o644;
 const NEXT_SECOND: Duration = Duration::from_secs(1);
 /// Left to etcd's neighbour on the disk while a backup is restored there.
 const SPARE_BYTES: u64 = 256 << 20;
-/// A member applies no writes while it hashes its database, so a larger one is compared by key count only.
-const MOST_HASHED_BYTES: u64 = 128 << 20;
 /// A few locked backups do not stop the clean-up, and a store that refuses every removal does not delay the backup.
 const MOST_FAILED_REMOVALS: usize = 10;
 
@@ -283,7 +283,7 @@ impl Taker<'_> {
         record: &mut Record,
     ) -> Result<File, TakeError> {
         let store = |error| store.broken("write", part, error);
-        let hashing = Hashing::new(BufWriter::new(file));
+        let hashing = Hashing::new(BufWriter::new(Paced::new(file)));
         let mut writer = sealed::writer(&self.backup.recipients, own, hashing)?.map_err(store)?;
         let sent = snapshot::stream(&inspector.own, &mut writer, part).await.map_err(|error| match error {
             EtcdError::File { source, .. } => TakeError::Store(store(source)),
@@ -292,7 +292,7 @@ impl Taker<'_> {
         let (buffered, object, bytes) = writer.finish().map_err(store)?.end();
         (record.object, record.bytes) = (object, bytes);
         (record.snapshot, record.snapshot_bytes) = (sent.digest, sent.bytes);
-        buffered.into_inner().map_err(|error| TakeError::Store(store(error.into_error())))
+        buffered.into_inner().map(Paced::into_inner).map_err(|error| TakeError::Store(store(error.into_error())))
     }
 
     /// Reads the backup back, decrypts it by this master's own key, restores it, and compares.
@@ -307,12 +307,12 @@ impl Taker<'_> {
         let unproven = |why: String| TakeError::Unproven { object: record.object_name(), why };
         let path = scratch.snapshot();
         let file = |source| ScratchError::File { attempt: "write", path: path.clone(), source };
-        let mut checked = Checked::new(BufWriter::new(File::create(&path).map_err(file)?));
+        let mut checked = Checked::new(BufWriter::new(Paced::new(File::create(&path).map_err(file)?)));
         let sealed = store.at_hand(record, &scratch.sealed()).await?;
         sealed::open(&sealed, key, &mut checked)?;
         checked.flush().map_err(file)?;
         // What came out of a bucket is not needed any more, and its room is.
-        let _gone = fs::remove_file(scratch.sealed());
+        let _gone = paced::remove(&scratch.sealed());
         let (_, read_back) = checked.end();
         let read_back = read_back.ok_or_else(|| unproven("what was read back is no whole snapshot".into()))?;
         let tools = Tools { etcd: self.paths.etcd(), etcdutl: self.paths.etcdutl() };

@@ -3,6 +3,7 @@
 use super::credentials;
 use super::fault::{BucketError, Fault};
 use super::transport::{ANSWERS_WITHIN, Transport};
+use crate::backup::paced::Paced;
 use crate::durable;
 use crate::https::{Client, Redirects, trust};
 use crate::manifest::Bucket as Place;
@@ -211,7 +212,7 @@ impl Bucket {
     /// It cannot be read, or not be written here.
     pub async fn get(&self, name: &str, bytes: u64, path: &Path) -> Result<(), BucketError> {
         let options = File::options().write(true).create_new(true).mode(0o600).open(path);
-        let mut file = options.map_err(self.local(path))?;
+        let mut file = Paced::new(options.map_err(self.local(path))?);
         for at in (0..bytes).step_by(PART_BYTES) {
             let end = bytes.min(at + PART_BYTES as u64);
             let object = self.object(name);
@@ -225,7 +226,7 @@ impl Bucket {
             }
             file.write_all(&body).map_err(self.local(path))?;
         }
-        file.sync_all().map_err(self.local(path))
+        file.into_inner().sync_all().map_err(self.local(path))
     }
 
     /// Removes a file; it may be gone already.
