@@ -81,8 +81,8 @@ fn remember(place: &Path, note: Note) {
 
 /// Compares the members' hashes. Those that were not reached count as members without a hash.
 ///
-/// etcd keeps the hash that it computed during its last compaction, and answers for that revision without a pause. Large
-/// members are asked for it first. The newest revision that all have remains for those that have no such hash.
+/// etcd keeps the hash that it computed during its last compaction, and answers for that revision without a pause. For
+/// large members this tries that revision first, and falls back to the newest one that all members have.
 async fn ask(answered: &[(NodeName, Endpoint)], masters: usize) -> Comparison {
     let statuses = join_all(answered.iter().map(|(_, endpoint)| endpoint.status())).await;
     if statuses.iter().flatten().any(|status| status.database_bytes > MOST_HASHED_BYTES) {
