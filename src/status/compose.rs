@@ -179,11 +179,21 @@ pub(super) fn transitions(router: &RouterState) -> Vec<Transition> {
 
 /// Returns the state of each probe: the daemon names those that fail and is content with the others.
 fn probes(manifest: &Manifest, state: Option<&ObservedState>) -> Vec<ProbeStatus> {
-    manifest.health.iter().map(|declared| probe(declared.target.to_string(), state)).collect()
+    with_failing(manifest.health.iter().map(|declared| declared.target.to_string()).collect(), state)
+}
+
+/// Returns the state of these probes, and of any other that fails, such as that of the local etcd member.
+pub(super) fn with_failing(mut targets: Vec<String>, state: Option<&ObservedState>) -> Vec<ProbeStatus> {
+    if let Some(ObservedState::Present(state)) = state {
+        let failing = state.unhealthy.iter().map(|complaint| complaint.target.to_string());
+        let others: Vec<String> = failing.filter(|target| !targets.contains(target)).collect();
+        targets.extend(others);
+    }
+    targets.into_iter().map(|target| probe(target, state)).collect()
 }
 
 /// Returns one probe, as the daemon's document tells of it.
-pub(super) fn probe(target: String, state: Option<&ObservedState>) -> ProbeStatus {
+fn probe(target: String, state: Option<&ObservedState>) -> ProbeStatus {
     let failing = match state {
         Some(ObservedState::Present(state)) => Some(&state.unhealthy),
         Some(ObservedState::Absent | ObservedState::Unknown { .. }) | None => None,

@@ -4,7 +4,7 @@
 //! keeps the age of the document; when something happened here since, that is a finding, so that no old document is
 //! ever called fine.
 
-use super::compose::{counters, fence, probe, role, strangers, transitions};
+use super::compose::{counters, fence, role, strangers, transitions, with_failing};
 use super::findings::fallen;
 use super::hindrance::{Hindrance, link};
 use super::protection::Protection;
@@ -161,9 +161,7 @@ fn daemon(status: &mut Status, state: &ObservedState, part: Option<&RouterState>
         vip.lately = part.and_then(|part| part.lately);
         vip.counters = counters(state);
     }
-    for seen in &mut status.probes {
-        *seen = probe(std::mem::take(&mut seen.target), Some(state));
-    }
+    status.probes = with_failing(status.probes.drain(..).map(|seen| seen.target).collect(), Some(state));
     status.warnings.retain(|warning| warning.part != Part::Vrrp);
     status.warnings.extend(fence(state).into_iter().chain(strangers(state)));
 }

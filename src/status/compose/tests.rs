@@ -157,6 +157,16 @@ fn a_failing_probe_is_named_with_its_complaint_and_a_silent_daemon_says_nothing_
 }
 
 #[test]
+fn a_probe_that_the_manifest_does_not_name_is_listed_while_it_fails() {
+    let (mut state, etcd) = (active(), "http://127.0.0.1:2381/livez");
+    assert_eq!(composed(Phase::Converged, &present(state.clone()), &voters()).probes.len(), 1);
+    state.unhealthy = vec![Complaint { target: Target::Http(etcd.into()), why: "timed out".into() }];
+    let probes = composed(Phase::Converged, &present(state), &voters()).probes;
+    let listed: Vec<_> = probes.iter().map(|probe| (probe.target.as_str(), probe.health)).collect();
+    assert_eq!(listed, [("https://127.0.0.1:6443/livez", Health::Healthy), (etcd, Health::Unhealthy)]);
+}
+
+#[test]
 fn a_master_that_waits_for_the_first_formation_is_not_degraded() {
     let silent = |name| member(name, None, Leading::Follower, silent());
     let etcd = Summary {
