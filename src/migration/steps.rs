@@ -21,7 +21,7 @@ use crate::systemd::Unit;
 use crate::turn::Maintenance;
 use crate::turn::downtime::host::{self, Host};
 use quorate_vrrp::config::Target;
-use quorate_vrrp::health::{Attempt, probe};
+use quorate_vrrp::health::probe;
 use quorate_vrrp::{machine, state};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -71,10 +71,8 @@ fn gone(process: Option<process::Process>) -> Result {
 }
 
 pub(super) fn passes(target: &Target, expect: &[u16]) -> Result {
-    match probe::attempt(target, expect, PROBE_LIMIT) {
-        Attempt::Passed => Ok(()),
-        Attempt::Failed(why) | Attempt::Dead(why) => Err(Error::Waiting(format!("the probe of {target} fails: {why}"))),
-    }
+    let complaint = probe::attempt(target, expect, PROBE_LIMIT).complaint();
+    complaint.map_or(Ok(()), |why| Err(Error::Waiting(format!("the probe of {target} fails: {why}"))))
 }
 
 /// Runs reconcile once. Its result shows in what the step waits for.

@@ -22,6 +22,18 @@ use std::time::Duration;
 /// The time that the deciding attempt gets: a service that works again answers its own host within a few milliseconds.
 const LAST_WORD: Duration = Duration::from_millis(100);
 
+/// A target that has begun its TLS handshake runs, and may take this long in all, however short the probe's interval.
+const SLOW_ANSWER: Duration = Duration::from_secs(2);
+
+/// The time limits of one attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Patience {
+    /// The time for the whole attempt.
+    pub limit: Duration,
+    /// The further time for a target that has shown that it runs.
+    pub grace: Duration,
+}
+
 /// The result of one attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Attempt {
@@ -29,8 +41,21 @@ pub enum Attempt {
     Passed,
     /// It did not, and why.
     Failed(String),
+    /// It did not answer within its [`Patience`].
+    TimedOut,
     /// The target's process is gone, and how that showed. This counts at once, whatever `fall` is.
     Dead(String),
+}
+
+impl Attempt {
+    /// Returns why it failed, if it did.
+    pub fn complaint(self) -> Option<String> {
+        match self {
+            Self::Passed => None,
+            Self::TimedOut => Some("timed out".into()),
+            Self::Failed(why) | Self::Dead(why) => Some(why),
+        }
+    }
 }
 
 /// The health that a probe reports after its thresholds.
@@ -77,40 +102,44 @@ impl ProbeTable {
             .collect();
     }
 
-    /// Returns how long the next attempt of `probe` may take. It is an interval, but for the one that decides over a
-    /// healthy target: those before it have taken the `fall` intervals that a target has to answer in, if it hangs. So
-    /// one that hangs is given up as soon as one that refuses, and not an interval later; and so is one that was killed
-    /// and hangs while it starts again.
-    pub fn patience(&self, probe: &Probe) -> Duration {
+    /// Returns how long the next attempt of `probe` may take.
+    ///
+    /// A healthy target gets the time of all but its last `fall` attempts in one piece, so that a late answer counts.
+    /// The last attempt is brief: a target that hangs is given up as soon as one that refuses.
+    pub fn patience(&self, probe: &Probe) -> Patience {
         let interval = Duration::from_millis(u64::from(probe.interval_ms));
-        let decides = |count: &ProbeCount| {
-            count.health == Health::Healthy && count.contradicting > 0 && count.contradicting + 1 >= count.probe.fall
+        let healthy = self.counts.iter().find(|count| count.probe == *probe && count.health == Health::Healthy);
+        let limit = match healthy.map(|count| (count.contradicting, probe.fall.saturating_sub(count.contradicting))) {
+            Some((1.., ..=1)) => return Patience { limit: interval.min(LAST_WORD), grace: Duration::ZERO },
+            Some((_, left @ 2..)) => interval * u32::from(left - 1),
+            _ => interval,
         };
-        let count = self.counts.iter().find(|count| count.probe == *probe);
-        if count.is_some_and(decides) { interval.min(LAST_WORD) } else { interval }
+        Patience { limit, grace: SLOW_ANSWER.saturating_sub(limit) }
     }
 
     /// Counts one attempt of `probe`; a probe that was configured away meanwhile counts for nothing.
     pub fn record(&mut self, probe: &Probe, attempt: Attempt) {
         let Some(count) = self.counts.iter_mut().find(|count| count.probe == *probe) else { return };
-        let is_proof = matches!(attempt, Attempt::Dead(_));
-        let shown = match attempt {
-            Attempt::Passed => Health::Healthy,
-            Attempt::Failed(why) | Attempt::Dead(why) => {
-                count.complaint = why;
-                Health::Unhealthy
-            }
+        // The least number of failures in a row that the attempt stands for.
+        let (shown, at_least) = match attempt {
+            Attempt::Passed => (Health::Healthy, 0),
+            Attempt::Failed(_) => (Health::Unhealthy, 0),
+            Attempt::TimedOut => (Health::Unhealthy, probe.fall.saturating_sub(1)),
+            Attempt::Dead(_) => (Health::Unhealthy, probe.fall),
         };
+        if let Some(why) = attempt.complaint() {
+            count.complaint = why;
+        }
         if shown == count.health {
             count.contradicting = 0;
             return;
         }
-        count.contradicting = count.contradicting.saturating_add(1);
+        count.contradicting = count.contradicting.saturating_add(1).max(at_least);
         let enough = match shown {
             Health::Healthy => count.probe.rise,
             Health::Unhealthy => count.probe.fall,
         };
-        if is_proof || count.contradicting >= enough {
+        if count.contradicting >= enough {
             (count.health, count.contradicting) = (shown, 0);
         }
     }
@@ -187,17 +216,37 @@ mod tests {
             let probe = Probe { interval_ms: 1000, fall, ..probe(1) };
             let mut table = ProbeTable::default();
             table.reconfigure(std::slice::from_ref(&probe));
-            assert_eq!(table.patience(&probe), second, "one that has shown nothing yet is not hurried");
+            assert_eq!(table.patience(&probe).limit, second, "one that has shown nothing yet is not hurried");
             for _ in 0..2 {
                 table.record(&probe, Attempt::Passed);
             }
             let mut now = second;
             while table.health() == Health::Healthy {
-                now += table.patience(&probe);
-                table.record(&probe, Attempt::Failed("timed out".into()));
+                now += table.patience(&probe).limit;
+                table.record(&probe, Attempt::TimedOut);
             }
             assert_eq!(now, Duration::from_millis(expected), "fall {fall}");
-            assert_eq!(table.patience(&probe), second, "one that comes back is not hurried either");
+            assert_eq!(table.patience(&probe).limit, second, "one that comes back is not hurried either");
+        }
+    }
+
+    #[test]
+    fn a_slow_answer_gets_the_time_of_several_attempts_and_one_lost_answer_is_no_failure() {
+        let probe = Probe { interval_ms: 300, ..probe(1) };
+        let mut table = ProbeTable::default();
+        table.reconfigure(std::slice::from_ref(&probe));
+        for (attempt, health, limit_ms, grace_ms) in [
+            (Attempt::Passed, Health::Unhealthy, 300, 1700),
+            (Attempt::Passed, Health::Healthy, 600, 1400),
+            (Attempt::TimedOut, Health::Healthy, 100, 0),
+            (Attempt::Passed, Health::Healthy, 600, 1400),
+            (Attempt::Failed("500".into()), Health::Healthy, 300, 1700),
+            (Attempt::TimedOut, Health::Healthy, 100, 0),
+            (Attempt::TimedOut, Health::Unhealthy, 300, 1700),
+        ] {
+            table.record(&probe, attempt);
+            let Patience { limit, grace } = table.patience(&probe);
+            assert_eq!((table.health(), limit.as_millis(), grace.as_millis()), (health, limit_ms, grace_ms));
         }
     }
 

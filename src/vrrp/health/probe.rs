@@ -1,8 +1,8 @@
 //! One attempt of a probe: a TCP connection, or the status line of an HTTP answer. No process is spawned, no name
 //! resolved.
 
-use super::Attempt;
 use super::target::{Endpoint, Request, endpoint};
+use super::{Attempt, Patience};
 use crate::config::Target;
 use quorate_base::tls::{self, Presented, Rule};
 use rustls::pki_types::ServerName;
@@ -18,27 +18,28 @@ const STATUS_LINE: usize = 64;
 /// Asks `target` once and takes `deadline` for it at most; an HTTP answer has to have one of the status codes in
 /// `expect`, or 2xx where there are none.
 pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
-    outcome(ask(target, expect, deadline).map(drop))
+    outcome(ask(target, expect, Patience { limit: deadline, grace: Duration::ZERO }).map(drop))
 }
 
 pub(super) fn outcome(answer: io::Result<()>) -> Attempt {
     match answer {
         Ok(()) => Attempt::Passed,
         // A socket reports its own time-out as EAGAIN.
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Attempt::Failed("timed out".into()),
+        Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => Attempt::TimedOut,
         Err(error) => Attempt::Failed(error.to_string()),
     }
 }
 
 /// Returns the connection, still open, if the target answered as it should.
 #[expect(clippy::disallowed_methods, reason = "a driver: one deadline over connecting, sending and reading")]
-pub(super) fn ask(target: &Target, expect: &[u16], deadline: Duration) -> io::Result<TcpStream> {
+pub(super) fn ask(target: &Target, expect: &[u16], patience: Patience) -> io::Result<TcpStream> {
     let start = Instant::now();
-    let left = || {
+    let within = |deadline: Duration| {
         let left = deadline.saturating_sub(start.elapsed());
         // The socket takes zero for no limit at all.
         if left.is_zero() { Err(io::Error::from(io::ErrorKind::TimedOut)) } else { Ok(left) }
     };
+    let left = || within(patience.limit);
     let Endpoint { address, request } = endpoint(target).map_err(io::Error::other)?;
     let stream = TcpStream::connect_timeout(&address, left()?)?;
     let Some(Request { host, path }) = request else { return Ok(stream) };
@@ -48,7 +49,13 @@ pub(super) fn ask(target: &Target, expect: &[u16], deadline: Duration) -> io::Re
     match target {
         Target::Https(_) => {
             let config = Arc::new(client()?);
-            let connection = ClientConnection::new(config, ServerName::from(address.ip())).map_err(io::Error::other)?;
+            let mut connection =
+                ClientConnection::new(config, ServerName::from(address.ip())).map_err(io::Error::other)?;
+            // The first byte of the handshake shows that the server is not frozen.
+            connection.write_tls(&mut &stream)?;
+            stream.peek(&mut [0])?;
+            let left = || within(patience.limit + patience.grace);
+            stream.set_read_timeout(Some(left()?))?;
             status(StreamOwned::new(connection, &stream), &request, expect, left)?;
         }
         _ => status(&stream, &request, expect, left)?,
@@ -115,6 +122,7 @@ mod tests {
     use std::net::{SocketAddr, TcpListener};
 
     const DEADLINE: Duration = Duration::from_secs(5);
+    const LATE: Duration = Duration::from_secs(3);
 
     /// Returns a server that reads a request and gives this answer, once.
     fn answering(answer: &'static [u8]) -> SocketAddr {
@@ -169,11 +177,14 @@ mod tests {
     fn a_silent_server_fails_at_the_deadline() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let target = Target::Http(format!("http://{}/", listener.local_addr().unwrap()));
-        assert!(matches!(attempt(&target, &[], Duration::from_millis(50)), Attempt::Failed(_)));
+        assert_eq!(attempt(&target, &[], Duration::from_millis(50)), Attempt::TimedOut);
+        let target = Target::Https(format!("https://{}/", listener.local_addr().unwrap()));
+        let patience = Patience { limit: Duration::from_millis(50), grace: Duration::from_secs(3600) };
+        assert_eq!(outcome(ask(&target, &[], patience).map(drop)), Attempt::TimedOut, "silence gets no grace");
     }
 
     #[test]
-    fn https_on_loopback_is_asked_without_verifying_its_certificate() {
+    fn https_on_loopback_is_asked_without_verifying_its_certificate_and_may_answer_late() {
         let key = KeyPair::generate().unwrap();
         let certificate = CertificateParams::new(["another".into()]).unwrap().self_signed(&key).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -189,10 +200,12 @@ mod tests {
             let (stream, _) = listener.accept().unwrap();
             let mut stream = StreamOwned::new(ServerConnection::new(Arc::new(server)).unwrap(), stream);
             let _ = stream.read(&mut [0; 512]);
+            std::thread::sleep(LATE);
             let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n");
             let _ = stream.flush();
         });
         let target = Target::Https(format!("https://{address}/livez"));
-        assert_eq!(attempt(&target, &[], DEADLINE), Attempt::Passed);
+        let patience = Patience { limit: LATE - Duration::from_millis(200), grace: DEADLINE };
+        assert_eq!(outcome(ask(&target, &[], patience).map(drop)), Attempt::Passed);
     }
 }

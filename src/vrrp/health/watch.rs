@@ -3,8 +3,8 @@
 //! The kernel closes a dead process's sockets. A connection that closes, followed by a refused one, therefore proves
 //! the death, and needs no further attempts.
 
-use super::Attempt;
 use super::probe::{ask, outcome};
+use super::{Attempt, Patience};
 use crate::config::Probe;
 use std::io::{self, ErrorKind, Read};
 use std::net::TcpStream;
@@ -29,17 +29,17 @@ pub struct Watch {
 
 impl Watch {
     /// Makes one attempt over a new connection, and keeps that connection.
-    pub fn attempt(&mut self, probe: &Probe, deadline: Duration) -> Attempt {
+    pub fn attempt(&mut self, probe: &Probe, patience: Patience) -> Attempt {
         // First, because a server with one thread accepts nothing while a connection is open.
         self.held = None;
         let mut closed = std::mem::take(&mut self.closed);
-        let mut answer = ask(&probe.target, &probe.expect, deadline);
+        let mut answer = ask(&probe.target, &probe.expect, patience);
         for _ in 0..RECONNECTS {
             if !self.keeps_open || !answer.as_ref().is_err_and(is_cut) {
                 break;
             }
             closed = true;
-            answer = ask(&probe.target, &probe.expect, deadline);
+            answer = ask(&probe.target, &probe.expect, patience);
         }
         self.keeps_open &= !closed && answer.is_ok();
         match answer {
@@ -92,6 +92,7 @@ mod tests {
     const BRIEF: Duration = Duration::from_millis(50);
     /// Only a wait that misses the close reaches this.
     const NEVER: Duration = Duration::from_secs(600);
+    const PATIENT: Patience = Patience { limit: NEVER, grace: Duration::ZERO };
 
     /// Returns a server, and a watch that has held a connection to it for one interval and holds the next.
     fn watched() -> (TcpListener, Probe, Watch) {
@@ -99,10 +100,10 @@ mod tests {
         let target = Target::Tcp(listener.local_addr().unwrap().to_string());
         let probe = Probe { target, expect: Vec::new(), interval_ms: 1000, fall: 3, rise: 2 };
         let mut watch = Watch::default();
-        assert_eq!(watch.attempt(&probe, NEVER), Attempt::Passed);
+        assert_eq!(watch.attempt(&probe, PATIENT), Attempt::Passed);
         watch.wait(Instant::now() + BRIEF);
         drop(listener.accept().unwrap());
-        assert_eq!(watch.attempt(&probe, NEVER), Attempt::Passed);
+        assert_eq!(watch.attempt(&probe, PATIENT), Attempt::Passed);
         (listener, probe, watch)
     }
 
@@ -111,8 +112,8 @@ mod tests {
         let (listener, probe, mut watch) = watched();
         drop(listener);
         watch.wait(Instant::now() + NEVER);
-        assert!(matches!(watch.attempt(&probe, NEVER), Attempt::Dead(_)));
-        assert!(matches!(watch.attempt(&probe, NEVER), Attempt::Failed(_)));
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Dead(_)));
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Failed(_)));
     }
 
     #[test]
@@ -121,7 +122,7 @@ mod tests {
         let _served = listener.accept().unwrap();
         drop(listener);
         watch.wait(Instant::now() + BRIEF);
-        assert!(matches!(watch.attempt(&probe, NEVER), Attempt::Failed(_)));
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Failed(_)));
     }
 
     #[test]
@@ -130,7 +131,7 @@ mod tests {
         drop(listener.accept().unwrap());
         watch.wait(Instant::now() + NEVER);
         for _ in 0..3 {
-            assert_eq!(watch.attempt(&probe, NEVER), Attempt::Passed);
+            assert_eq!(watch.attempt(&probe, PATIENT), Attempt::Passed);
             drop(listener.accept().unwrap());
             let next = Instant::now() + BRIEF * 4;
             watch.wait(next);
