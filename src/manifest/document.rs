@@ -212,7 +212,7 @@ object! {
         /// Status codes that count as an answer, in the place of 2xx: [200, 401] for an API server with
         /// `--anonymous-auth=false`.
         "expect" expect: Vec<Written<Bounded<StatusBounds>>> = default("2xx"),
-        /// Time between two probes and the deadline of each, 100ms to 60s.
+        /// Time between two probes, 100ms to 60s.
         "interval" interval: Milliseconds = default("1s"),
         /// Failures in a row that make it unhealthy, 1 to 20.
         "fall" fall: Bounded<StreakBounds> = default("3"),

@@ -352,7 +352,7 @@ pub struct Probe {
     pub target: ProbeTarget,
     /// HTTP status codes that count as an answer; 2xx when there are none.
     pub expect: Vec<u16>,
-    /// Time between two probes; also the deadline of one.
+    /// Time between two probes.
     pub interval: Duration,
     /// Failures in a row that make it unhealthy.
     pub fall: u8,

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::backup::tests::record;
+use std::fs;
 use std::io::Write;
 
 /// Returns the store of the cluster that `record` is of.

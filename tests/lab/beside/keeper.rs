@@ -126,6 +126,8 @@ fn hand_over(lab: &Lab, place: usize, keeper: Keeper) -> anyhow::Result<()> {
         // The first run of a boot starts etcd. It does not end while keepalived holds the VIP.
         let started = || master.must("systemctl", &["is-active", "quorate-etcd.service"]);
         wait::until("etcd", READY_WITHIN, |_, _| {}, started)?;
+        // Reconcile first, or it would start the daemon again.
+        master.must("systemctl", &[&["stop"], &RECONCILE[..]].concat())?;
         // Stopped first: a masked unit has no steps that end it, and the fence would stay.
         of_all(&["stop"])?;
         of_all(&["mask", "--runtime"])?;
