@@ -140,7 +140,8 @@ impl Asked {
         // From the beginning to the end: a gap that has not ended counts as well.
         let mut moments: Vec<Instant> = answers.iter().map(|request| request.ended).collect();
         moments.extend(requests.first().map(|request| request.begun));
-        moments.extend(requests.iter().map(|request| request.ended).max());
+        // Not the end of the last request: no other is sent while that one waits for its time-out.
+        moments.extend(requests.last().map(|request| request.begun));
         moments.sort();
         let window = failures.first().zip(failures.last());
         Self {
