@@ -116,11 +116,12 @@ fn strike(lab: &mut Lab, keeper: Keeper, fault: Fault, before: Duration, journal
     sleep(before);
     let start = Instant::now();
     fault.strike(lab, keeper, holder)?;
+    let struck = Instant::now();
     // A reboot may wait for the reboot lock first.
     if fault == Fault::OrderedReboot {
         fault.mend(lab, keeper, holder)?;
     }
-    sleep(WATCHED.saturating_sub(start.elapsed()).max(WATCHED / 6));
+    sleep(WATCHED.saturating_sub(struck.elapsed()).max(WATCHED / 6));
     let asked = asking.end();
     if journal {
         round::tell(lab, keeper, start);

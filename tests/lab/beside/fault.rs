@@ -1,8 +1,8 @@
 //! The faults that strike the master that holds the VIP, and how each is mended.
 
-use super::keeper::Keeper;
-use crate::harness::Lab;
+use super::keeper::{Keeper, READY_WITHIN};
 use crate::harness::network::Cable;
+use crate::harness::{Lab, wait};
 use std::fmt;
 use std::time::Duration;
 
@@ -42,7 +42,9 @@ impl Fault {
     pub fn aim(self, lab: &Lab) -> anyhow::Result<usize> {
         let holder = lab.holder()?;
         let leads = matches!(self, Self::PowerCut | Self::LeaderKilled | Self::OrderedReboot);
-        lab.have_lead(if leads { holder } else { (holder + 1) % lab.masters.len() })?;
+        let leader = if leads { holder } else { (holder + 1) % lab.masters.len() };
+        // etcd abandons a transfer that takes longer than one election timeout.
+        wait::until("etcd's leadership", READY_WITHIN, |_, _| {}, || lab.have_lead(leader))?;
         Ok(holder)
     }
 

@@ -127,7 +127,7 @@ fn hand_over(lab: &Lab, place: usize, keeper: Keeper) -> anyhow::Result<()> {
         let started = || master.must("systemctl", &["is-active", "quorate-etcd.service"]);
         wait::until("etcd", READY_WITHIN, |_, _| {}, started)?;
         // Reconcile first, or it would start the daemon again.
-        master.must("systemctl", &[&["stop"], &RECONCILE[..]].concat())?;
+        master.must("systemctl", &[&["stop", "quorate-firstboot.service"], &RECONCILE[..]].concat())?;
         // Stopped first: a masked unit has no steps that end it, and the fence would stay.
         of_all(&["stop"])?;
         of_all(&["mask", "--runtime"])?;

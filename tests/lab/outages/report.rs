@@ -2,7 +2,7 @@
 
 use crate::beside::fault::Fault;
 use crate::beside::keeper::Keeper;
-use crate::harness::clients::Asked;
+use crate::harness::clients::{ASK_EVERY, Asked};
 use crate::harness::figures::{count, median};
 use crate::{FAULTS, WATCHED};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,9 @@ pub struct Run {
 
 impl Run {
     pub fn of(fault: Fault, keeper: Keeper, timing: String, asked: &Asked) -> Self {
-        let gap_ms = asked.longest.min(WATCHED).as_secs_f64() * 1e3;
+        // The client's last request leaves a little before the end.
+        let gap = if asked.longest + ASK_EVERY * 3 > WATCHED { WATCHED } else { asked.longest };
+        let gap_ms = gap.as_secs_f64() * 1e3;
         Self { fault: fault.to_string(), keeper, timing, gap_ms, failed: asked.failed }
     }
 }
