@@ -126,6 +126,6 @@ picture: prepare
 	@dist/picture spec/demo.svg '$$ make demo' $(MAKE) --silent demo
 
 site:
-	@dist/prepare
+	@dist/prepare --site
 	@cargo build --quiet --bins
 	@dist/site

@@ -1,5 +1,5 @@
-//! When the open connections of a real Kubernetes API server at the VIP learn of each fault, beside keepalived on the
-//! same masters in the same run.
+//! The time until open connections of a real Kubernetes API server at the VIP learn of each fault, beside keepalived on
+//! the same masters in the same run.
 //!
 //! `cargo bench --bench clients` boots three masters, starts an API server on each (`tests/kube/install`) and strikes
 //! them. It prints a table and adds the figures to `target/bench/clients.json`; `--publish` puts all that are there

@@ -235,10 +235,10 @@ pub fn a_further_router_moves_by_its_own_probe_and_a_taken_address_is_named(lab:
     ingress.must("systemd-run", &["systemd-socket-activate", "--accept", "--listen=127.0.0.1:8080", "true"])?;
     let router = "  routers:\n    - vip: { addresses: [10.20.0.80, 10.20.0.81], interface: eth0 }\n      \
                   vrrp: { routerId: ID, advertiseInterval: 100ms }\n      health: [{ tcp: \"127.0.0.1:8080\" }]\n  etcd:";
-    let own =
-        quorate::manifest::parse::parse("", &lab.desk.file("manifest.yaml")?).map_err(|it| anyhow::anyhow!("{it}"))?;
-    lab.desk
-        .revise(&[("  etcd:", &router.replace("ID", &(own.manifest.vrrp.router_id.octet() % 255 + 1).to_string()))])?;
+    let text = std::fs::read(lab.desk.manifest())?;
+    let own = quorate::manifest::parse::parse("", &text).map_err(|it| anyhow::anyhow!("{it}"))?;
+    let router = router.replace("ID", &(own.manifest.vrrp.router_id.octet() % 255 + 1).to_string());
+    lab.desk.revise(&[("generation: 1 ", "generation: 2 "), ("  etcd:", &router)])?;
     bridge("add")?;
     let named = lab.drop_everywhere().and_then(|()| status_says(ingress, "answers for 10.20.0.81"));
     bridge("delete")?;
