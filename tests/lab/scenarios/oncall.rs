@@ -61,6 +61,8 @@ pub fn status_names_a_dead_master(lab: &mut Lab) -> anyhow::Result<()> {
     let watching =
         lab.masters[watcher].command("sh", &["-c", &watch])?.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
     let mut watching = watching?;
+    // Status is live, so a watch that opens after the cut has no change to show.
+    super::safety::eventually("the first screen", || lab.masters[watcher].must("grep", &["q ends", log]).map(drop))?;
     lab.masters[dead].cut_power()?;
     let name = lab.masters[dead].name.clone();
     for master in lab.masters.iter().filter(|master| master.is_on()) {
