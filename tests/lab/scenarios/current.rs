@@ -18,7 +18,8 @@ const SLOW_TIMER: &str = "/run/systemd/system/quorate-reconcile.timer.d";
 const REST: Duration = Duration::from_secs(20);
 
 pub fn status_and_metrics_follow_a_lost_and_a_returning_master_without_the_timer(lab: &mut Lab) -> anyhow::Result<()> {
-    lab.converge()?;
+    // Maintenance needs the same generation on all masters.
+    lab.form_anew()?;
     for (fault, is_active) in [("power cut of the Active and leader", true), ("power cut of a Backup", false)] {
         let holder = lab.holder()?;
         let (victim, witness) = if is_active { (holder, (holder + 1) % 3) } else { ((holder + 1) % 3, holder) };
