@@ -33,6 +33,8 @@ pub mod delivery;
 #[cfg(target_os = "linux")]
 pub mod etcd;
 #[cfg(target_os = "linux")]
+pub mod hashing;
+#[cfg(target_os = "linux")]
 pub mod host;
 #[cfg(target_os = "linux")]
 pub mod http;

@@ -45,6 +45,7 @@ const LAYERS: &[(Floor, &str)] = &[
 const SERVICES: &[&str] = &[
     "durable",
     "durable::host",
+    "hashing",
     "http",
     "https",
     "https::fault",

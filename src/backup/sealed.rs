@@ -4,6 +4,7 @@
 //! as well: so it can read back and restore what it wrote. It opens no backup of another master.
 
 use crate::durable::{self, DurableError};
+use crate::hashing::Hasher;
 use crate::ident::Digest;
 use crate::journal::chain;
 use crate::paths::Paths;
@@ -13,7 +14,6 @@ use age::secrecy::{ExposeSecret, SecretString};
 use age::ssh;
 use age::x25519;
 use age::{Decryptor, Encryptor, Identity, Recipient};
-use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
@@ -210,19 +210,18 @@ pub fn open(path: &Path, key: &Key, to: &mut impl Write) -> Result<u64, SealErro
 #[derive(Debug)]
 pub struct Hashing<W> {
     to: W,
-    hash: Sha256,
-    bytes: u64,
+    hash: Hasher,
 }
 
 impl<W: Write> Hashing<W> {
     /// Before the first byte.
     pub fn new(to: W) -> Self {
-        Self { to, hash: Sha256::new(), bytes: 0 }
+        Self { to, hash: Hasher::default() }
     }
 
     /// Returns what was written to, the digest of all that was written, and how much it was.
     pub fn end(self) -> (W, Digest, u64) {
-        (self.to, Digest::computed(self.hash.finalize().into()), self.bytes)
+        (self.to, self.hash.digest(), self.hash.bytes())
     }
 }
 
@@ -230,7 +229,6 @@ impl<W: Write> Write for Hashing<W> {
     fn write(&mut self, part: &[u8]) -> io::Result<usize> {
         let written = self.to.write(part)?;
         self.hash.update(part.get(..written).unwrap_or_default());
-        self.bytes += written as u64;
         Ok(written)
     }
 
@@ -244,10 +242,8 @@ impl<W: Write> Write for Hashing<W> {
 /// # Errors
 /// It cannot be read.
 pub fn digest_of(path: &Path) -> io::Result<(Digest, u64)> {
-    let mut hashing = Hashing::new(io::sink());
-    io::copy(&mut File::open(path)?, &mut hashing)?;
-    let (_, digest, bytes) = hashing.end();
-    Ok((digest, bytes))
+    let hash = Hasher::of(File::open(path)?)?;
+    Ok((hash.digest(), hash.bytes()))
 }
 
 const MOST_KEY_BYTES: u64 = 256 << 10;

@@ -3,11 +3,11 @@
 
 use super::sums::Listed;
 use crate::durable::{self, DurableError, failed};
+use crate::hashing::Hasher;
 use crate::ident::Digest;
 use nix::sys::statvfs::statvfs;
-use sha2::{Digest as _, Sha256};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -15,7 +15,6 @@ use std::path::{Path, PathBuf};
 const SYNC_BYTES: u64 = 8 << 20;
 /// Left to etcd, whose place this usually is as well.
 const SPARE_BYTES: u64 = 256 << 20;
-const BUFFER_BYTES: usize = 256 << 10;
 const MODE: u32 = 0o600;
 
 /// The reason why nothing can be kept.
@@ -95,10 +94,8 @@ impl Staging {
         let path = self.path(&format!("{name}.part"));
         let options = || OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(MODE).open(&path);
         let file = options().map_err(failed("open", &path))?;
-        let mut part = Part { file, path, hash: Sha256::new(), bytes: 0, unsynced_bytes: 0 };
-        let (hash, bytes) = hashed(&mut part.file).map_err(failed("read", &part.path))?;
-        (part.hash, part.bytes) = (hash, bytes);
-        Ok(part)
+        let hash = Hasher::of(&file).map_err(failed("read", &path))?;
+        Ok(Part { file, path, hash, unsynced_bytes: 0 })
     }
 
     /// Puts a whole file under its name, if it is the one that is listed. One that is not goes; its digest is returned.
@@ -107,7 +104,7 @@ impl Staging {
     /// Names the operation and the file.
     pub fn keep(&self, part: Part, listed: &Listed) -> Result<Result<(), Digest>, DurableError> {
         let Part { file, path, hash, .. } = part;
-        let digest = Digest::computed(hash.finalize().into());
+        let digest = hash.digest();
         if digest != listed.digest {
             remove(&path)?;
             return Ok(Err(digest));
@@ -125,10 +122,7 @@ impl Staging {
     pub fn digest(&self, name: &str) -> Result<Option<Digest>, DurableError> {
         let path = self.path(name);
         match File::open(&path) {
-            Ok(mut file) => {
-                let (hash, _) = hashed(&mut file).map_err(failed("read", &path))?;
-                Ok(Some(Digest::computed(hash.finalize().into())))
-            }
+            Ok(file) => Ok(Some(Hasher::of(file).map_err(failed("read", &path))?.digest())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(failed("read", &path)(error)),
         }
@@ -156,15 +150,14 @@ impl Staging {
 pub struct Part {
     file: File,
     path: PathBuf,
-    hash: Sha256,
-    bytes: u64,
+    hash: Hasher,
     unsynced_bytes: u64,
 }
 
 impl Part {
     /// Returns how much of it is here.
     pub fn bytes(&self) -> u64 {
-        self.bytes
+        self.hash.bytes()
     }
 
     /// Begins it anew.
@@ -174,7 +167,7 @@ impl Part {
     pub fn restart(&mut self) -> Result<(), DurableError> {
         let emptied = self.file.set_len(0).and_then(|()| self.file.rewind());
         emptied.map_err(failed("empty", &self.path))?;
-        (self.hash, self.bytes, self.unsynced_bytes) = (Sha256::new(), 0, 0);
+        (self.hash, self.unsynced_bytes) = (Hasher::default(), 0);
         Ok(())
     }
 
@@ -200,7 +193,6 @@ impl Part {
     pub fn add(&mut self, bytes: &[u8]) -> Result<(), StagingError> {
         self.file.write_all(bytes).map_err(failed("write", &self.path))?;
         self.hash.update(bytes);
-        self.bytes += bytes.len() as u64;
         self.unsynced_bytes += bytes.len() as u64;
         if self.unsynced_bytes >= SYNC_BYTES {
             self.unsynced_bytes = 0;
@@ -208,19 +200,6 @@ impl Part {
             self.expect(0)?;
         }
         Ok(())
-    }
-}
-
-fn hashed(file: &mut File) -> io::Result<(Sha256, u64)> {
-    let (mut hash, mut bytes) = (Sha256::new(), 0);
-    let mut buffer = vec![0; BUFFER_BYTES];
-    loop {
-        let read = file.read(&mut buffer)?;
-        if read == 0 {
-            return Ok((hash, bytes));
-        }
-        hash.update(buffer.get(..read).unwrap_or_default());
-        bytes += read as u64;
     }
 }
 

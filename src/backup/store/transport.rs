@@ -58,9 +58,9 @@ impl Transport {
             let md5 = Base64::encode_string(&<md5::Md5 as md5::Digest>::digest(&body));
             request.headers_mut().insert("content-md5", md5.parse().map_err(Fault::other)?);
         }
-        let sha256 = <sha2::Sha256 as sha2::Digest>::digest(&body);
+        let sha256 = ring::digest::digest(&ring::digest::SHA256, &body);
         let signer = AwsAuthorizer::new(&self.key, "s3", &self.region);
-        signer.try_authorize(&mut request, Some(&sha256)).map_err(Fault::other)?;
+        signer.try_authorize(&mut request, Some(sha256.as_ref())).map_err(Fault::other)?;
 
         let within = if body.is_empty() { https::SILENCE } else { ANSWERS_WITHIN };
         let complete = |builder: RequestBuilder| builder.headers(request.headers().clone()).body(body);

@@ -10,11 +10,11 @@ use crate::etcd::marker::Begun;
 use crate::etcd::task::Task;
 use crate::etcd::{EtcdError, RecoveryStep, peer_url};
 use crate::foreign;
+use crate::hashing::Hasher;
 use crate::ident::Digest;
 use crate::journal::chain;
 use crate::manifest::{DroppedBackup, EtcdPhase, Recovery};
 use crate::untrusted::{Place, ReadError};
-use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -185,9 +185,7 @@ impl Restore<'_> {
 }
 
 fn digest_of(file: &mut File) -> io::Result<Digest> {
-    let mut hash = Sha256::new();
-    io::copy(file, &mut hash)?;
-    Ok(Digest::computed(hash.finalize().into()))
+    Ok(Hasher::of(file)?.digest())
 }
 
 fn failed(attempt: &'static str, path: &Path) -> impl Fn(io::Error) -> EtcdError {

@@ -3,8 +3,8 @@
 use crate::durable;
 use crate::etcd::EtcdError;
 use crate::etcd::client::{ClientError, Endpoint};
+use crate::hashing::Hasher;
 use crate::ident::Digest;
-use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -134,15 +134,13 @@ impl<W: Write> Write for Checked<W> {
 /// One pass over the bytes that gives two hashes: of the database alone, and of the whole file.
 #[derive(Debug, Default)]
 struct Check {
-    database: Sha256,
-    bytes: u64,
+    database: Hasher,
     /// The newest bytes: in the end the hash.
     tail: Vec<u8>,
 }
 
 impl Check {
     fn take(&mut self, part: &[u8]) {
-        self.bytes += part.len() as u64;
         self.tail.extend_from_slice(part);
         let known = self.tail.len().saturating_sub(HASH_BYTES);
         self.database.update(&self.tail[..known]);
@@ -151,9 +149,10 @@ impl Check {
 
     /// Returns what was written, if it is what etcd sent.
     fn end(self) -> Option<Written> {
-        let file = self.database.clone().chain_update(&self.tail);
-        let whole = self.tail.len() == HASH_BYTES && self.database.finalize().as_slice() == self.tail;
-        whole.then(|| Written { bytes: self.bytes, digest: Digest::computed(file.finalize().into()) })
+        let whole = self.database.digest().bytes().as_slice() == self.tail;
+        let mut file = self.database;
+        file.update(&self.tail);
+        whole.then(|| Written { bytes: file.bytes(), digest: file.digest() })
     }
 }
 
@@ -179,7 +178,7 @@ mod tests {
     #[test]
     fn what_arrived_is_the_snapshot_only_with_the_hash_that_etcd_sends_behind_it() {
         let database = b"a database".repeat(1000);
-        let sent = [database.as_slice(), Sha256::digest(&database).as_slice()].concat();
+        let sent = [database.as_slice(), Digest::of(&database).bytes().as_slice()].concat();
         let end = |bytes: &[u8], step: usize| {
             let mut check = Check::default();
             bytes.chunks(step).for_each(|part| check.take(part));
