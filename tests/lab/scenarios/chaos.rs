@@ -169,7 +169,9 @@ fn trouble(lab: &mut Lab, seed: u64, lasts: Duration) -> anyhow::Result<()> {
 }
 
 fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Result<()> {
-    let kill = |master: &Master, unit: &str| master.ask("systemctl", &["kill", "--signal=KILL", unit]).map(drop);
+    let systemctl =
+        |master: &mut Master, words: &[&str]| unless_down(master, |it| it.ask("systemctl", words).map(drop));
+    let kill = |master: &mut Master, unit: &str| systemctl(master, &["kill", "--signal=KILL", unit]).map(drop);
     let all = lab.masters.len();
     let master = &mut lab.masters[at];
     let loss = match fault {
@@ -185,23 +187,16 @@ fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Re
     }
     match fault {
         Fault::PowerCut => master.cut_power()?,
-        Fault::Frozen => {
-            master.freeze()?;
-            sleep(pause);
-            return master.thaw();
-        }
+        Fault::Frozen => return freeze(master, pause).map(drop),
         Fault::Slow => {
             let until = Instant::now() + pause;
-            while Instant::now() < until {
-                master.freeze()?;
-                sleep(STILL);
-                master.thaw()?;
+            while Instant::now() < until && freeze(master, STILL)? {
                 sleep(STILL / 4);
             }
             return Ok(());
         }
         Fault::FullDisk => {
-            master.fill_disk()?;
+            unless_down(master, Master::fill_disk)?;
             sleep(pause);
             return master.free_disk();
         }
@@ -224,13 +219,22 @@ fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Re
         }
         Fault::RebootsEverywhere => {
             // One that is held back says so and stays.
-            lab.masters.iter().try_for_each(|master| master.ask("systemctl", &["reboot"]).map(drop))?;
+            lab.masters.iter_mut().try_for_each(|master| systemctl(master, &["reboot"]).map(drop))?;
         }
         Fault::OtherSettings => settings(lab)?,
         _ => {}
     }
     sleep(pause);
     Ok(())
+}
+
+/// Freezes a master for `time`. Returns false if it went down instead.
+fn freeze(master: &mut Master, time: Duration) -> anyhow::Result<bool> {
+    unless_down(master, |master| {
+        master.freeze()?;
+        sleep(time);
+        master.thaw()
+    })
 }
 
 /// Takes the last bytes off the log of a master that is off.
