@@ -22,15 +22,15 @@ const UPGRADES: &[Named<Lab>] = scenarios![
 ];
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
-    harness::runner::main(if std::env::var("LAB_SUITE").is_ok_and(|suite| suite == "migration") {
-        scenarios::MIGRATION
-    } else if harness::packages::Packaged::asked().is_some() {
-        scenarios::PACKAGES
-    } else if harness::releases::built().is_some() {
-        UPGRADES
-    } else if std::env::var("LAB_SUITE").is_ok_and(|suite| suite == "servers") {
-        scenarios::SERVERS
-    } else {
-        scenarios::SCENARIOS
+    let both = [scenarios::CORE, scenarios::OPERATIONS].concat();
+    harness::runner::main(match std::env::var("LAB_SUITE").unwrap_or_default().as_str() {
+        "migration" => scenarios::MIGRATION,
+        _ if harness::packages::Packaged::asked().is_some() => scenarios::PACKAGES,
+        _ if harness::releases::built().is_some() => UPGRADES,
+        "servers" => scenarios::SERVERS,
+        "core" => scenarios::CORE,
+        "operations" => scenarios::OPERATIONS,
+        "" => &both,
+        other => anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers migration"),
     })
 }

@@ -65,8 +65,8 @@ pub const MIGRATION: &[Named<Lab>] = scenarios![
     migration::a_kubeadm_cluster_migrates_goes_back_and_migrates_through_a_power_cut,
 ];
 
-/// All others, in the order in which they run.
-pub const SCENARIOS: &[Named<Lab>] = scenarios![
+/// Boot, certificates, bootstrap, the VIP, reboots and image rolls: `make test-lab-core`.
+pub const CORE: &[Named<Lab>] = scenarios![
     builders::a_directory_is_installed_into_once_and_then_unchanged,
     builders::the_lines_of_the_container_file_install_and_pass_their_gate,
     boot::masters_boot_with_their_own_address_and_no_failed_unit,
@@ -108,6 +108,10 @@ pub const SCENARIOS: &[Named<Lab>] = scenarios![
     roll::an_image_rolls_over_all_masters_the_active_last_and_one_that_fails_stops_at_the_first,
     roll::a_version_comes_into_the_other_slot_of_each_master_by_one_drop_and_a_false_one_into_none,
     turn::maintenance_keeps_vip_and_leadership_away_until_it_is_ended,
+];
+
+/// Remedies, kubeadm, recovery, backups and status: `make test-lab-operations`.
+pub const OPERATIONS: &[Named<Lab>] = scenarios![
     safety::no_master_reboots_beside_a_voter_that_receives_no_entries,
     safety::a_master_keeps_its_vote_until_its_new_address_exists,
     safety::an_image_whose_etcd_cannot_open_the_data_fails_the_boot_check,
