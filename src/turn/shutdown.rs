@@ -105,6 +105,15 @@ pub fn may_go_in_passing(facts: &Facts) -> Safety {
     quorum_without(list).map_or(Safety::Safe, |why| not_now(why, "more voters being healthy".into()))
 }
 
+/// Decides the same for a master that was told to wait and whose member still runs. A missing quorum does not release
+/// it: the others need its vote to regain one, and all waiting masters would go at once.
+pub fn may_go_after_waiting(facts: &Facts) -> Safety {
+    match &facts.cluster {
+        Cluster::NotRead { why } => not_now(format!("etcd gave no read with quorum: {why}"), "the quorum".into()),
+        _ => may_go_in_passing(facts),
+    }
+}
+
 fn not_now(why: String, until: String) -> Safety {
     Safety::NotNow { why, until }
 }

@@ -288,22 +288,23 @@ fn a_shutdown_that_is_under_way_waits_for_the_turn_and_takes_it_where_the_others
         // one.
         tell(&hosts[1..], |notice| Notice { phase: quorate::status::Phase::Failed, ..notice }).await;
         let (one, two) = (absence(&hosts[0], 1), absence(&hosts[1], 1));
-        let (one, two) = tokio::join!(one.take_in_passing("x"), two.take_in_passing("x"));
+        let (one, two) =
+            tokio::join!(one.take_in_passing("x", may_go_in_passing), two.take_in_passing("x", may_go_in_passing));
         let (one, two) = (one.unwrap(), two.unwrap());
         let (goes, other) = if one.is_ok() { (0, 1) } else { (1, 0) };
         assert!(one.is_ok() != two.is_ok(), "{one:?} {two:?}");
         let lost = if goes == 0 { two } else { one };
         assert!(matches!(&lost, Err(Safety::NotNow { .. })), "{lost:?}");
-        assert!(absence(&hosts[goes], 1).take_in_passing("x").await.unwrap().is_ok(), "its own");
+        assert!(absence(&hosts[goes], 1).take_in_passing("x", may_go_in_passing).await.unwrap().is_ok(), "its own");
         hosts[goes].crash();
         // Taken away by name while it is down: the second one still waits, now for the quorum.
         healthy_but_one(&hosts[other]).await;
         absence(&hosts[other], 1).release(&hosts[goes].desired.me.clone(), false).await.unwrap();
-        let ruled = absence(&hosts[other], 1).take_in_passing("x").await.unwrap();
+        let ruled = absence(&hosts[other], 1).take_in_passing("x", may_go_in_passing).await.unwrap();
         assert!(matches!(&ruled, Err(Safety::NotNow { why, .. }) if why.contains("1 of 3 voters")), "{ruled:?}");
         hosts[goes].reconcile(PATIENCE).await;
         healthy(&hosts[other]).await;
-        assert!(absence(&hosts[other], 1).take_in_passing("x").await.unwrap().is_ok());
+        assert!(absence(&hosts[other], 1).take_in_passing("x", may_go_in_passing).await.unwrap().is_ok());
     });
 }
 

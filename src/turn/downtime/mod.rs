@@ -19,7 +19,6 @@ use crate::quorum::membership::Safety;
 use crate::status::Status;
 use crate::turn::permission::{Facts, may_go, may_go_as_follower, may_release};
 use crate::turn::proof::{Over, is_over};
-use crate::turn::shutdown::may_go_in_passing;
 use crate::turn::{BootId, Held, Maintenance, Purpose, Released, Turn};
 use crate::version::ImageVersion;
 use facts::Own;
@@ -297,17 +296,21 @@ impl<H: Host> Absence<H> {
         }
     }
 
-    /// Takes the turn once, without waiting, for a host whose shutdown is under way.
+    /// Takes the turn once, without waiting, for a host whose shutdown is under way, if `judge` allows it.
     ///
     /// # Errors
     /// etcd does not answer.
-    pub async fn take_in_passing(&self, reason: &str) -> Result<Result<Turn, Safety>, AbsenceError> {
+    pub async fn take_in_passing(
+        &self,
+        reason: &str,
+        judge: fn(&Facts) -> Safety,
+    ) -> Result<Result<Turn, Safety>, AbsenceError> {
         let (_, outlook, _) = self.look().await?;
         // Whatever the others are by now: it is this master's, and it goes.
         if let Some(own) = outlook.view.turn.turn().filter(|turn| turn.holder == self.desired.me) {
             return Ok(Ok(own.clone()));
         }
-        Ok(self.take(Purpose::Reboot, reason, may_go_in_passing).await?)
+        Ok(self.take(Purpose::Reboot, reason, judge).await?)
     }
 
     /// Begins maintenance with the `turn` that this master has taken.

@@ -14,7 +14,10 @@ use crate::systemd::bus::{Bus, BusError};
 use crate::systemd::logind::LogindError;
 use crate::systemd::{HANDOVER, SWITCHED_OFF_BY, Unit, UnitState};
 use crate::turn::Turn;
-use crate::turn::shutdown::{ANSWERS_WITHIN_S, Due, Inhibitor, Shutdown, binds_root, due, inhibitor, name, patience_s};
+use crate::turn::shutdown::{
+    ANSWERS_WITHIN_S, Due, Inhibitor, Shutdown, binds_root, due, inhibitor, may_go_after_waiting, may_go_in_passing,
+    name, patience_s,
+};
 use quorate_base::notify;
 use std::convert::Infallible;
 use std::os::fd::AsFd;
@@ -191,17 +194,23 @@ pub async fn take_leave(absence: &Absence, bus: &Bus, tell: &mut dyn FnMut(&str)
     let shutdown = shutdown(bus).await;
     let began = Instant::now();
     let ended = |limit_s: u64| began.elapsed() >= Duration::from_secs(limit_s);
-    let mut said = String::new();
+    let (mut said, mut is_needed) = (String::new(), false);
     loop {
-        let (why, limit_s) = match timeout(ANSWERED_WITHIN, absence.take_in_passing("an ordered shutdown")).await {
+        // systemd restarts no unit during a shutdown, so only the reboot brings a dead member back.
+        is_needed = is_needed && !matches!(bus.state(Unit::Etcd).await, UnitState::Inactive | UnitState::Failed { .. });
+        let judge = if is_needed { may_go_after_waiting } else { may_go_in_passing };
+        let unanswered_s = if is_needed { patience_s(shutdown) } else { ANSWERS_WITHIN_S };
+        let (why, limit_s) = match timeout(ANSWERED_WITHIN, absence.take_in_passing("an ordered shutdown", judge)).await
+        {
             Ok(Ok(Ok(turn))) => return Ok(turn),
             Ok(Ok(Err(Safety::NotNow { why, until }))) => {
+                is_needed = true;
                 (format!("{why}; this waits for {until}"), patience_s(shutdown))
             }
             Ok(Ok(Err(Safety::Never { why, .. }))) => return Err(why),
-            Ok(Ok(Err(Safety::Safe))) => ("the answer was lost".into(), ANSWERS_WITHIN_S),
-            Ok(Err(error)) => (error.to_string(), ANSWERS_WITHIN_S),
-            Err(_) => ("etcd does not answer".into(), ANSWERS_WITHIN_S),
+            Ok(Ok(Err(Safety::Safe))) => ("the answer was lost".into(), unanswered_s),
+            Ok(Err(error)) => (error.to_string(), unanswered_s),
+            Err(_) => ("etcd does not answer".into(), unanswered_s),
         };
         if ended(limit_s) {
             return Err(why);

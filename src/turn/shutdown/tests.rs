@@ -122,6 +122,13 @@ fn a_shutdown_under_way_takes_the_turn_unless_it_would_cost_the_quorum_or_anothe
 }
 
 #[test]
+fn a_shutdown_that_has_waited_is_not_released_by_a_missing_quorum() {
+    let unread = Facts { cluster: Cluster::NotRead { why: "no answer".into() }, ..well(3).0 };
+    assert!(matches!(may_go_after_waiting(&unread), Safety::NotNow { .. }));
+    assert_eq!(may_go_after_waiting(&well(3).0), Safety::Safe);
+}
+
+#[test]
 fn who_goes_past_an_inhibitor_or_switches_off_does_not_wait() {
     let table = [(false, false, LINGERS_S), (true, false, 0), (false, true, 0), (true, true, 0)];
     for (for_good, overridden, seconds) in table {

@@ -7,20 +7,23 @@ use crate::harness::observer::{Observer, Stamp};
 use crate::harness::wait;
 use crate::harness::writer::Writer;
 use anyhow::ensure;
+use quorate::turn::shutdown::ANSWERS_WITHIN_S;
+use std::thread::sleep;
 use std::time::Duration;
 
 /// A bound that only a lost quorum or a lost VIP reaches: an election of etcd on a busy machine takes less.
 const LIVELY: Duration = Duration::from_secs(10);
 
-pub fn a_reboot_in_the_moment_in_which_a_voter_dies_waits_in_its_shutdown_and_serves_meanwhile(
-    lab: &mut Lab,
-) -> anyhow::Result<()> {
+fn converge_and_stop_runs(lab: &mut Lab) -> anyhow::Result<()> {
     lab.converge()?;
     everybody_may_go(lab)?;
     nothing_holds_back(lab)?;
     // Whatever this one holds back was judged before.
-    lab.masters[1].must("systemctl", &["stop", "quorate-reconcile.timer", "quorate-reconcile.path"])?;
-    let (writer, observer, began) = (Writer::start(lab)?, Observer::start()?, Stamp::now()?);
+    lab.masters[1].must("systemctl", &["stop", "quorate-reconcile.timer", "quorate-reconcile.path"]).map(drop)
+}
+
+/// Cuts the third master's power and reboots the second. Returns once that shutdown waits.
+fn reboot_beside_a_dead_voter(lab: &mut Lab) -> anyhow::Result<()> {
     lab.masters[2].cut_power()?;
     lab.masters[1].must("systemctl", &["reboot"])?;
     let waits = || {
@@ -28,7 +31,34 @@ pub fn a_reboot_in_the_moment_in_which_a_voter_dies_waits_in_its_shutdown_and_se
         ensure!(said.contains("the shutdown waits") && said.contains("voters are healthy"), "{said}");
         Ok(())
     };
-    wait::until("the shutdown to wait", SOON, |_, _| {}, waits)?;
+    wait::until("the shutdown to wait", SOON, |_, _| {}, waits).map(drop)
+}
+
+pub fn a_waiting_shutdown_outlasts_a_lost_quorum_and_goes_on_when_its_member_dies(lab: &mut Lab) -> anyhow::Result<()> {
+    converge_and_stop_runs(lab)?;
+    reboot_beside_a_dead_voter(lab)?;
+    lab.masters[0].freeze()?;
+    sleep(Duration::from_secs(2 * ANSWERS_WITHIN_S));
+    lab.masters[0].thaw()?;
+    ensure!(!lab.masters[1].has_gone_down()?, "the master went down while there was no quorum");
+    let quorum = || {
+        ensure!(lab.healthy_voters()? == 2, "a voter does not answer");
+        Ok(())
+    };
+    wait::until("the quorum to return", SOON, |_, _| {}, quorum)?;
+    lab.masters[1].must("systemctl", &["kill", "--signal=KILL", "quorate-etcd.service"])?;
+    lab.masters[1].await_off(SOON)?;
+    lab.boot_all()?;
+    lab.await_converged()?;
+    everybody_may_go(lab)
+}
+
+pub fn a_reboot_in_the_moment_in_which_a_voter_dies_waits_in_its_shutdown_and_serves_meanwhile(
+    lab: &mut Lab,
+) -> anyhow::Result<()> {
+    converge_and_stop_runs(lab)?;
+    let (writer, observer, began) = (Writer::start(lab)?, Observer::start()?, Stamp::now()?);
+    reboot_beside_a_dead_voter(lab)?;
     let voters = lab.healthy_voters()?;
     ensure!(voters == 2 && !lab.masters[1].has_gone_down()?, "{voters} voters answer beside a dead one");
     lab.boot_all()?;
