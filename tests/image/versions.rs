@@ -4,6 +4,7 @@ use crate::PROFILE;
 use crate::harness::{Programs, checkout, must, tree};
 use anyhow::Context as _;
 use quorate::ident::Digest;
+use quorate_testkit::cargo;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -144,9 +145,8 @@ fn build_one(programs: &Path, trust: &Path, directory: &Path, version: u8, optio
 /// Returns the programs as an image carries them. Those of a debug build would take a machine without KVM minutes to
 /// run.
 pub fn released(programs: &Programs) -> anyhow::Result<PathBuf> {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
-    must(Command::new(cargo).args(["build", "--quiet", "--profile", PROFILE, "--bins", "--manifest-path", manifest]))?;
+    must(cargo::command().args(["build", "--quiet", "--profile", PROFILE, "--bins", "--manifest-path", manifest]))?;
     Ok(release(programs))
 }
 

@@ -2,7 +2,6 @@
 //! `quorate-vrrpd` belongs to another one. A stale daemon beside a fresh `quorate` would be tested otherwise.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// Builds `quorate-vrrpd` beside `quorate`, in the same profile, and returns its path.
 ///
@@ -14,8 +13,7 @@ pub fn beside(quorate: &Path) -> PathBuf {
     if std::env::var_os("QUORATE_BUILT").is_some() {
         return directory.join("quorate-vrrpd");
     }
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut build = Command::new(cargo);
+    let mut build = crate::cargo::command();
     build.args(["build", "--quiet", "--package", "quorate-vrrp", "--bins", "--manifest-path"]);
     build.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../Cargo.toml"));
     if directory.ends_with("release") {

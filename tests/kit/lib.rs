@@ -5,6 +5,7 @@
 #![allow(clippy::disallowed_methods, reason = "a bench is made of other programs: cargo, ip, keepalived, FRR")]
 #![allow(clippy::new_without_default, reason = "a new namespace is an act")]
 
+pub mod cargo;
 pub mod chance;
 pub mod daemon;
 pub mod deeds;

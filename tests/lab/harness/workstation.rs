@@ -5,6 +5,7 @@ use super::master::{Fittings, Master};
 use super::{checkout, must, succeeded, wait};
 use anyhow::{Context as _, ensure};
 use nix::unistd::{User, geteuid};
+use quorate_testkit::cargo::forget_package;
 use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -67,7 +68,7 @@ impl Workstation {
         let path = format!("{}:{}", self.programs.display(), std::env::var("PATH")?);
         let mut shell = Command::new("bash");
         shell.args(["-ec", &script]).current_dir(&self.folder).stdin(Stdio::null()).env_remove("SSH_AUTH_SOCK");
-        Ok(shell.env("PATH", path).env("CLONE", checkout()).env("DESK", &self.home).output()?)
+        Ok(forget_package(&mut shell).env("PATH", path).env("CLONE", checkout()).env("DESK", &self.home).output()?)
     }
 
     /// Runs commands that have to succeed; returns their output.
