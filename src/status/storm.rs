@@ -38,8 +38,8 @@ pub(super) fn finding(status: &Status, now: Timestamp) -> Option<Finding> {
     let is_one_of = |reasons: &[Reason]| reason.is_some_and(|text| reasons.iter().any(|known| known.text() == text));
     let remedy = if is_one_of(&BY_OTHERS) {
         format!(
-            "find who else speaks for this virtual router and end it: 'tcpdump -eni {link} proto 112', on a host of this \
-             network that has it, shows every sender; 'journalctl -u quorate-vrrpd -n 50' here"
+            "if 'journalctl -u quorate-vrrpd -n 50' shows probes that time out, relieve the masters or raise the probe's \
+             'interval'; otherwise look for another sender with 'tcpdump -eni {link} proto 112' on any host of this network"
         )
     } else if is_one_of(&BY_LOSS) {
         format!(
