@@ -27,7 +27,7 @@ fn reboot_beside_a_dead_voter(lab: &mut Lab) -> anyhow::Result<()> {
     lab.masters[2].cut_power()?;
     lab.masters[1].must("systemctl", &["reboot"])?;
     let waits = || {
-        let said = lab.masters[1].must("journalctl", &["--no-pager", "--unit=quorate-handover.service"])?;
+        let said = lab.masters[1].must("journalctl", &["--boot", "--no-pager", "--unit=quorate-handover.service"])?;
         ensure!(said.contains("the shutdown waits") && said.contains("voters are healthy"), "{said}");
         Ok(())
     };
