@@ -105,9 +105,30 @@ pub fn may_go_in_passing(facts: &Facts) -> Safety {
     quorum_without(list).map_or(Safety::Safe, |why| not_now(why, "more voters being healthy".into()))
 }
 
-/// Decides the same for a master that was told to wait and whose member still runs. A missing quorum does not release
-/// it: the others need its vote to regain one, and all waiting masters would go at once.
-pub fn may_go_after_waiting(facts: &Facts) -> Safety {
+/// The state of a shutdown that asks for the turn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Leaving {
+    /// The origin of the shutdown.
+    pub shutdown: Shutdown,
+    /// The cluster has needed this master's vote since the shutdown began, and its member still runs.
+    pub is_needed: bool,
+}
+
+impl Leaving {
+    /// Returns the rule that decides whether this master may go.
+    pub fn rule(self) -> fn(&Facts) -> Safety {
+        if self.is_needed { may_go_after_waiting } else { may_go_in_passing }
+    }
+
+    /// Returns the seconds after its start at which the shutdown goes on without the turn.
+    pub fn limit_s(self) -> u64 {
+        if self.is_needed { patience_s(self.shutdown) } else { ANSWERS_WITHIN_S }
+    }
+}
+
+/// A missing quorum does not release a master that waits: the others need its vote to regain one, and all waiting
+/// masters would go at once.
+fn may_go_after_waiting(facts: &Facts) -> Safety {
     match &facts.cluster {
         Cluster::NotRead { why } => not_now(format!("etcd gave no read with quorum: {why}"), "the quorum".into()),
         _ => may_go_in_passing(facts),

@@ -14,10 +14,7 @@ use crate::systemd::bus::{Bus, BusError};
 use crate::systemd::logind::LogindError;
 use crate::systemd::{HANDOVER, SWITCHED_OFF_BY, Unit, UnitState};
 use crate::turn::Turn;
-use crate::turn::shutdown::{
-    ANSWERS_WITHIN_S, Due, Inhibitor, Shutdown, binds_root, due, inhibitor, may_go_after_waiting, may_go_in_passing,
-    name, patience_s,
-};
+use crate::turn::shutdown::{Due, Inhibitor, Leaving, Shutdown, binds_root, due, inhibitor, name};
 use quorate_base::notify;
 use std::convert::Infallible;
 use std::os::fd::AsFd;
@@ -191,28 +188,24 @@ async fn shutdown(bus: &Bus) -> Shutdown {
 /// # Errors
 /// Why it goes without the turn.
 pub async fn take_leave(absence: &Absence, bus: &Bus, tell: &mut dyn FnMut(&str)) -> Result<Turn, String> {
-    let shutdown = shutdown(bus).await;
-    let began = Instant::now();
-    let ended = |limit_s: u64| began.elapsed() >= Duration::from_secs(limit_s);
-    let (mut said, mut is_needed) = (String::new(), false);
+    let mut leaving = Leaving { shutdown: shutdown(bus).await, is_needed: false };
+    let (began, mut said) = (Instant::now(), String::new());
     loop {
         // systemd restarts no unit during a shutdown, so only the reboot brings a dead member back.
-        is_needed = is_needed && !matches!(bus.state(Unit::Etcd).await, UnitState::Inactive | UnitState::Failed { .. });
-        let judge = if is_needed { may_go_after_waiting } else { may_go_in_passing };
-        let unanswered_s = if is_needed { patience_s(shutdown) } else { ANSWERS_WITHIN_S };
-        let (why, limit_s) = match timeout(ANSWERED_WITHIN, absence.take_in_passing("an ordered shutdown", judge)).await
-        {
+        leaving.is_needed =
+            leaving.is_needed && !matches!(bus.state(Unit::Etcd).await, UnitState::Inactive | UnitState::Failed { .. });
+        let why = match timeout(ANSWERED_WITHIN, absence.take_in_passing("an ordered shutdown", leaving.rule())).await {
             Ok(Ok(Ok(turn))) => return Ok(turn),
             Ok(Ok(Err(Safety::NotNow { why, until }))) => {
-                is_needed = true;
-                (format!("{why}; this waits for {until}"), patience_s(shutdown))
+                leaving.is_needed = true;
+                format!("{why}; this waits for {until}")
             }
             Ok(Ok(Err(Safety::Never { why, .. }))) => return Err(why),
-            Ok(Ok(Err(Safety::Safe))) => ("the answer was lost".into(), unanswered_s),
-            Ok(Err(error)) => (error.to_string(), unanswered_s),
-            Err(_) => ("etcd does not answer".into(), unanswered_s),
+            Ok(Ok(Err(Safety::Safe))) => "the answer was lost".into(),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "etcd does not answer".into(),
         };
-        if ended(limit_s) {
+        if began.elapsed() >= Duration::from_secs(leaving.limit_s()) {
             return Err(why);
         }
         if said != why {

@@ -124,8 +124,13 @@ fn a_shutdown_under_way_takes_the_turn_unless_it_would_cost_the_quorum_or_anothe
 #[test]
 fn a_shutdown_that_has_waited_is_not_released_by_a_missing_quorum() {
     let unread = Facts { cluster: Cluster::NotRead { why: "no answer".into() }, ..well(3).0 };
-    assert!(matches!(may_go_after_waiting(&unread), Safety::NotNow { .. }));
-    assert_eq!(may_go_after_waiting(&well(3).0), Safety::Safe);
+    let fresh = Leaving { shutdown: Shutdown { for_good: false, overridden: false }, is_needed: false };
+    assert!(matches!(fresh.rule()(&unread), Safety::Never { .. }));
+    assert_eq!(fresh.limit_s(), ANSWERS_WITHIN_S);
+    let needed = Leaving { is_needed: true, ..fresh };
+    assert!(matches!(needed.rule()(&unread), Safety::NotNow { .. }));
+    assert_eq!(needed.rule()(&well(3).0), Safety::Safe);
+    assert_eq!(needed.limit_s(), LINGERS_S);
 }
 
 #[test]
