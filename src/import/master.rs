@@ -1,8 +1,9 @@
 //! Drafts a manifest from what runs on this master: etcd, the API server, and keepalived or kube-vip.
 
 use super::{Draft, Master, Router, files};
-use crate::etcd::client::Endpoint;
+use crate::etcd::client::{Endpoint, poll};
 use crate::etcd::cluster::list::Listed;
+use crate::etcd::service::version::{self, Soundness};
 use crate::etcd::{CLIENT_PORT, peer_url};
 use crate::ident::NodeName;
 use crate::manifest::migration::{Migration, Service};
@@ -28,6 +29,11 @@ pub async fn read() -> Result<Draft> {
     let pods = static_pods();
     let (mut draft, vip) = vip(&pods, &hostname)?;
     masters(&view.members, old.address, &hostname, &mut draft).await?;
+    for (id, member) in poll::poll(&view, &client).await.answers {
+        if let Soundness::Named { why } | Soundness::Refused { why } = version::judge(&member.version) {
+            draft.note(format!("member {id:x} {why}"));
+        }
+    }
     draft.etcd.push(format!("formed: {{ clusterId: \"{:016x}\" }}", view.cluster));
     etcd_settings(&etcd.flags(), &mut draft);
     if old.port != CLIENT_PORT {
