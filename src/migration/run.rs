@@ -185,7 +185,7 @@ impl<'a> Run<'a> {
             let holds_vip = self.holds_vip().await?;
             if let Some(name) = plan::awaited(stage, self.direction, holds_vip, &self.others(&endpoint).await?) {
                 let holder = if holds_vip && stage == Stage::Vip { "; the holder of a VIP goes last" } else { "" };
-                return Err(Error::Waiting(format!("stage '{stage}' waits for 'quorate migrate' on {name}{holder}")));
+                return Err(Error::Waiting(format!("waiting for 'quorate migrate' on {name} to catch up{holder}")));
             }
             // Asking with quorate's certificate proves that every member will accept the new one.
             let client = if (stage, self.direction) == (Stage::Etcd, Direction::Forward) { as_new } else { as_old };
