@@ -15,6 +15,8 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 const PAUSE: Duration = Duration::from_secs(2);
+/// Each question is an SSH login, so a slow master gets a pause as long as its answer took, up to this.
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 /// A master that is stuck for longer than a period of its timer has tried again in vain.
 const STUCK_FOR: Duration = Duration::from_secs(45);
 
@@ -176,6 +178,7 @@ fn deliver(target: &Target, manifest: &Manifest, wait: Duration) -> Exit {
     }
     let (start, mut moving, mut said) = (Instant::now(), Instant::now(), String::new());
     loop {
+        let asked = Instant::now();
         let moved = target.moved.as_ref().and_then(|moved| cluster::status(moved).ok());
         let (state, line) = match moved.map_or_else(|| cluster::status(&target.connection), Ok) {
             Ok((status, _)) => progress(&status, manifest, delivered),
@@ -193,6 +196,6 @@ fn deliver(target: &Target, manifest: &Manifest, wait: Duration) -> Exit {
             Progress::Stuck => {}
             Progress::Pending => moving = Instant::now(),
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(asked.elapsed().clamp(PAUSE, LONGEST_PAUSE));
     }
 }
