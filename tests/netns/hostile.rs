@@ -104,11 +104,10 @@ fn unit(key: &str) -> String {
     text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('=')).unwrap().to_owned()
 }
 
-/// Returns the real-time limit of the unit, for prlimit(1), which counts microseconds.
+/// Returns a tenth of the unit's real-time limit, so that a short flood can reach it. prlimit(1) counts microseconds.
 fn real_time_limit() -> String {
-    let limit = unit("LimitRTTIME");
-    let milliseconds: u64 = limit.strip_suffix("ms").unwrap().parse().unwrap();
-    format!("--rttime={0}:{0}", milliseconds * 1000)
+    let seconds: u64 = unit("LimitRTTIME").strip_suffix('s').unwrap().parse().unwrap();
+    format!("--rttime={0}:{0}", seconds * 100_000)
 }
 
 /// Returns policy and priority of a process, by proc_pid_stat(5): the 41st and the 40th field.

@@ -45,7 +45,7 @@ use std::time::Duration;
 const DATAGRAMS_PER_TURN: usize = 512;
 /// The loop turns at least this often, so that the watchdog can tell idle from stuck.
 const TURN_AT_LEAST_MS: u16 = 1000;
-/// So long the loop works without a rest: a tenth of what the unit's `LimitRTTIME=` grants.
+/// So long the loop works without a rest: far less than the unit's `LimitRTTIME=` grants.
 const BUSY_AT_MOST: Duration = Duration::from_millis(50);
 /// A rest: the shortest sleep that is one.
 const REST: Duration = Duration::from_micros(100);
