@@ -39,7 +39,10 @@ pub async fn follow(paths: &Paths) -> Infallible {
             continue;
         }
         match start_run(paths).await {
-            Ok(false) => continue,
+            Ok(false) => {
+                period.reset_after(trigger.postpone(start.elapsed()).max(PERIOD));
+                continue;
+            }
             Ok(true) => {}
             Err(error) => tracing::warn!("the metrics wait for the timer's next run: {}", chain(&error)),
         }

@@ -40,6 +40,8 @@ pub struct Trigger {
     has_changed: bool,
     /// The time at which the whole burst is available again.
     rested_at: Duration,
+    /// The time since which a due run waits for one that is under way.
+    postponed_at: Option<Duration>,
 }
 
 impl Trigger {
@@ -50,9 +52,15 @@ impl Trigger {
         self.has_changed && self.rested_at < now + SPACING * BURST
     }
 
+    /// Notes that a run is still under way, and returns the pause before the next look. It grows with the wait, because
+    /// each look slows a busy host down further.
+    pub fn postpone(&mut self, now: Duration) -> Duration {
+        (now.saturating_sub(*self.postponed_at.get_or_insert(now)) / 4).min(SPACING)
+    }
+
     /// Notes that the changes so far are dealt with.
     pub fn settle(&mut self, now: Duration) {
-        self.has_changed = false;
+        (self.has_changed, self.postponed_at) = (false, None);
         self.rested_at = self.rested_at.max(now) + SPACING;
     }
 }
@@ -81,6 +89,15 @@ mod tests {
         assert!(!trigger.is_due(answering(&["m1", "m2"]), now));
         assert!(trigger.is_due(answering(&["m1"]), now));
         assert!(trigger.is_due(answering(&["m1", "m2"]), now), "a run under way may have seen the loss");
+    }
+
+    #[test]
+    fn the_pause_grows_during_a_long_run_and_begins_anew_with_the_next() {
+        let mut trigger = Trigger::default();
+        let pauses = [100, 108, 700].map(|second| trigger.postpone(Duration::from_secs(second)).as_secs());
+        assert_eq!(pauses, [0, 2, 10]);
+        trigger.settle(Duration::from_secs(710));
+        assert_eq!(trigger.postpone(Duration::from_secs(711)), Duration::ZERO);
     }
 
     #[test]
