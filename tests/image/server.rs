@@ -17,7 +17,8 @@ impl Server {
         let mut pairs = vec![
             ("-m", "3072".to_owned()),
             ("-vga", "std".into()),
-            ("-drive", format!("if=none,id=disk,file={}", disk.display())),
+            // Like a controller with a protected cache. Flushes to the host's shared disk fail quorate's latency check.
+            ("-drive", format!("if=none,id=disk,cache=unsafe,file={}", disk.display())),
             ("-device", "ide-hd,drive=disk,bus=ide.0,bootindex=2".into()),
             ("-device", "e1000e,netdev=lan,mac=52:54:00:00:00:01,romfile=".into()),
             ("-device", "e1000e,id=spare,mac=52:54:00:00:01:01,romfile=".into()),
