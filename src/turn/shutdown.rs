@@ -126,8 +126,8 @@ impl Leaving {
     }
 }
 
-/// A missing quorum does not release a master that waits: the others need its vote to regain one, and all waiting
-/// masters would go at once.
+/// Decides for a master that waits. A missing quorum does not release it: the others need its vote to regain one, and
+/// all waiting masters would go at once.
 fn may_go_after_waiting(facts: &Facts) -> Safety {
     match &facts.cluster {
         Cluster::NotRead { why } => not_now(format!("etcd gave no read with quorum: {why}"), "the quorum".into()),
