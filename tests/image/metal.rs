@@ -62,8 +62,7 @@ pub fn getting_started_works_as_written(site: &mut Site) -> anyhow::Result<()> {
     desk.expect(&format!("{SSH} hostname"), 0, "m1")?;
     desk.expect("ssh -oPubkeyAuthentication=no root@10.20.0.11 true", 255, "denied (publickey)")?;
     let status = desk.run(&blocks(PAGE, "5.")?[0])?;
-    // Notes on the emulated machine's latency are right; one on etcd's version is a fault of the image.
-    ensure!(status.contains(HEALTHY) && !status.contains("runs etcd"), "{status}");
+    ensure!(status.contains(HEALTHY) && !status.contains("note etcd"), "{status}");
     println!("{status}");
     site.screenshot("status")?;
     desk.run(&format!(
