@@ -15,6 +15,7 @@ pub(crate) mod messages;
 pub mod migration;
 pub mod network;
 pub mod notices;
+mod patience;
 pub mod poll;
 pub mod probe;
 pub mod quick;
@@ -116,7 +117,11 @@ impl Endpoint {
     /// # Errors
     /// No answer, or an incomplete one.
     pub async fn status(&self) -> Result<LocalStatus, ClientError> {
-        let status = self.ask("status", READ_DEADLINE, StatusRequest {}).await?;
+        self.status_within(READ_DEADLINE).await
+    }
+
+    async fn status_within(&self, deadline: Duration) -> Result<LocalStatus, ClientError> {
+        let status = self.ask("status", deadline, StatusRequest {}).await?;
         let header = status.header.ok_or(ClientError::Incomplete { call: "status", address: self.address })?;
         Ok(LocalStatus {
             cluster: header.cluster_id,

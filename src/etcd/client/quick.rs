@@ -1,21 +1,24 @@
 //! Asks all members at once with a short deadline, for `quorate status` and for the service that notices changes.
 
 use super::network::Network;
+use super::patience::while_running;
 use super::{ClientError, Endpoint};
+use crate::etcd::Role;
 use crate::etcd::cluster::condition::{Answer, Read};
 use crate::etcd::cluster::sample::Sample;
-use crate::etcd::{CLIENT_PORT, Role};
 use crate::ident::NodeName;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::Duration;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 /// The time that a member has to answer. A healthy one needs milliseconds, and a person waits for this.
 const DEADLINE: Duration = Duration::from_secs(1);
-/// The further time for questions to a member that has just answered.
-const FOLLOW_UP: Duration = Duration::from_millis(500);
+/// The time for a member that has shown that it runs, as on an overloaded host.
+const SLOW_DEADLINE: Duration = Duration::from_secs(4);
+/// A member's read may take this many times as long as its first answer, if that is more than [`DEADLINE`].
+const SLOW_READ: u32 = 4;
 
 /// The name and address of a master.
 pub type Target = (NodeName, IpAddr);
@@ -49,10 +52,8 @@ impl Connections {
         let has_read = |name: &NodeName| {
             matches!(sample.answers.get(name), Some(Ok(Answer { read: Read::Current | Read::FilesGone, .. })))
         };
-        if let Some((_, endpoint)) = self.open.iter().find(|((name, _), _)| has_read(name))
-            && let Ok((view, notices)) =
-                timeout(FOLLOW_UP, async { tokio::join!(endpoint.view(), endpoint.notices()) }).await
-        {
+        if let Some((_, endpoint)) = self.open.iter().find(|((name, _), _)| has_read(name)) {
+            let (view, notices) = tokio::join!(endpoint.view(), endpoint.notices());
             (sample.view, sample.notices) = (view.ok(), notices.unwrap_or_default());
         }
         Ok(sample)
@@ -65,16 +66,17 @@ impl Connections {
         network: &dyn Network,
         more: impl AsyncFn(&Endpoint, Answer, Instant) -> Result<Answer, ClientError>,
     ) -> Vec<(NodeName, Result<Answer, ClientError>)> {
-        let (open, deadline) = (std::mem::take(&mut self.open), Instant::now() + DEADLINE);
+        let (open, start) = (std::mem::take(&mut self.open), Instant::now());
         let ask = async |target: &Target| {
-            let late = |_| ClientError::TimedOut { call: "status", address: SocketAddr::new(target.1, CLIENT_PORT) };
             let endpoint = match open.get(target) {
                 Some(endpoint) => endpoint.clone(),
-                None => timeout_at(deadline, Endpoint::open(&target.0, target.1, network)).await.map_err(late)??,
+                None => Endpoint::open(&target.0, target.1, network).await?,
             };
-            let status = timeout_at(deadline, endpoint.status()).await.map_err(late)??;
-            let answer = more(&endpoint, Answer { status, members: None, read: Read::NotAsked }, deadline);
-            let answer = timeout_at(deadline + FOLLOW_UP, answer).await.map_err(late)??;
+            let address = endpoint.address();
+            let status = while_running(address, start + DEADLINE, endpoint.status_within(SLOW_DEADLINE)).await;
+            let status = status.ok_or(ClientError::TimedOut { call: "status", address })??;
+            let deadline = start + DEADLINE.max(start.elapsed() * SLOW_READ);
+            let answer = more(&endpoint, Answer { status, members: None, read: Read::NotAsked }, deadline).await?;
             Ok((endpoint, answer))
         };
         let asked = masters.iter().zip(join_all(masters.iter().map(ask)).await);
