@@ -52,7 +52,7 @@ fn suite() -> String {
 
 const METAL: &[Named<Site>] = scenarios![
     metal::the_initrd_has_the_disk_drivers_of_servers_and_microcode,
-    metal::getting_started_works_as_written,
+    metal::getting_started_works_on_a_virtual_server,
     metal::a_server_waits_with_dhcp_and_a_seed_moves_it_to_a_bond_and_vlan,
 ];
 

@@ -16,6 +16,9 @@ const SSH: &str = "ssh -oConnectTimeout=20 root@10.20.0.11";
 const HEALTHY: &str = "3 of 3 voters healthy";
 /// Seconds for a boot on an emulated processor of a busy machine.
 const BOOT: u64 = 600;
+/// One emulated processor cannot keep up with the timing that `init` writes. `make test-servers` runs the page with it.
+const SLOW_VRRP: &str =
+    "sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/; s/interval: 300ms/interval: 1s/' manifest.yaml";
 
 /// Installs onto a disk that holds the same image, as in a reinstallation.
 fn install(site: &mut Site) -> anyhow::Result<()> {
@@ -41,11 +44,11 @@ fn install(site: &mut Site) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub fn getting_started_works_as_written(site: &mut Site) -> anyhow::Result<()> {
+pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Result<()> {
     let mut desk = site.workstation()?;
     desk.run(&blocks(PAGE, "2.")?[0])?;
-    // One emulated processor cannot keep up with 40 heartbeats a second. `make test-servers` runs the page without this.
-    desk.run(&format!("sed -i 's/heartbeat: 25ms/heartbeat: 100ms/' manifest.yaml; {SIGN}; quorate seed"))?;
+    desk.edit("heartbeat: 25ms", "heartbeat: 100ms")?;
+    desk.run(&format!("{SLOW_VRRP}; {SIGN}; quorate seed"))?;
     install(site)?;
     for peer in &mut site.peers {
         desk.attach(peer, &format!("seeds/{}.iso", peer.name))?;
@@ -71,6 +74,8 @@ pub fn getting_started_works_as_written(site: &mut Site) -> anyhow::Result<()> {
 
     let start = Instant::now();
     site.start(Server::default())?;
+    // The console first: each login costs the emulated processor seconds, which etcd then lacks.
+    site.machine.await_on_console(HEALTHY, 1)?;
     desk.await_output("quorate status --on m1", HEALTHY, BOOT)?;
     println!("  power-on to voter after a power cut, without the seed: {:.0?}", start.elapsed());
     desk.expect("quorate status --on m1", 0, "generation 2")?;
@@ -86,7 +91,7 @@ fn single(site: &mut Site, flags: &str, seed: &str) -> anyhow::Result<Workstatio
     let desk = site.workstation()?;
     desk.run(&format!(
         "quorate init --test --vip 10.20.0.100/24 --gateway 10.20.0.1 --ssh-key ~/.ssh/id_ed25519.pub {flags} >manifest.yaml
-         sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/; s/interval: 300ms/interval: 1s/' manifest.yaml
+         {SLOW_VRRP}
          quorate pki init; quorate pki issue; {SIGN}; quorate seed
          echo 'hostname: unsigned' >user-data; xorrisofs -quiet -J -R -V cidata -o cidata.iso user-data"
     ))?;
