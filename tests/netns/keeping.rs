@@ -156,15 +156,17 @@ fn b7_255_routers_are_taken_over_and_their_advertisements_stay_on_time() {
                 .map(|vrid| router(priority, &json!({ "vrid": vrid, "addresses": [format!("10.10.0.{vrid}")] })))
                 .collect()
         };
-        for (at, priority) in [(0, 254), (1, 253)] {
-            lab.hosts[at].configure(&routers(priority));
-            lab.hosts[at].start();
-        }
         let all = |lab: &Lab, at: usize, wanted: State| {
             lab.hosts[at].state().is_some_and(|state| {
                 state.routers.len() == 255 && state.routers.iter().all(|router| router.state == wanted)
             })
         };
+        // In turn: without preemption, hosts that start together may each keep some of the routers.
+        for (at, priority, state) in [(0, 254, State::Active), (1, 253, State::Backup)] {
+            lab.hosts[at].configure(&routers(priority));
+            lab.hosts[at].start();
+            until_true("255 routers in one state", || all(&lab, at, state));
+        }
         let active = until("255 Actives on one host", || {
             (0..2).find(|at| all(&lab, *at, State::Active) && all(&lab, 1 - *at, State::Backup))
         });
