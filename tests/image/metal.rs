@@ -74,8 +74,6 @@ pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Res
 
     let start = Instant::now();
     site.start(Server::default())?;
-    // The console first: each login costs the emulated processor seconds, which etcd then lacks.
-    site.machine.await_on_console(HEALTHY, 1)?;
     desk.await_output("quorate status --on m1", HEALTHY, BOOT)?;
     println!("  power-on to voter after a power cut, without the seed: {:.0?}", start.elapsed());
     desk.expect("quorate status --on m1", 0, "generation 2")?;
