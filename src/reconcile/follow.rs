@@ -17,7 +17,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-/// The time between two looks. With a member's deadline of one second, a loss is noticed within 1.5 s.
+/// The time between two looks. A dead or frozen member is noticed within 1.5 s; a slow one can stretch a look to 4 s.
 const PERIOD: Duration = Duration::from_millis(500);
 /// The unit of the run at boot.
 const BOOT_UNIT: &str = "quorate-firstboot.service";
