@@ -156,8 +156,7 @@ impl Machine {
         }
         let mut qemu = self.tool(self.processor.emulator());
         qemu.args(self.processor.arguments())
-            // A second processor spins while the first one is not scheduled.
-            .args(["-accel", "tcg", "-smp", "1"])
+            .args(["-accel", "tcg"])
             .args(["-display", "none", "-nodefaults", "-uuid", &uuid])
             .args(["-drive", &format!("if=pflash,format=raw,file={}", self.firmware().display())])
             .args(["-netdev", &format!("tap,id=lan,ifname={tap},script=no,downscript=no")])
@@ -188,7 +187,8 @@ impl Machine {
         let (line, patience) = (self.processor.second_line(), self.disk_limit.as_secs());
         let command_line =
             format!("mitigations=off systemd.debug_shell={line} systemd.default_device_timeout_sec={patience}");
-        qemu.args(["-m", "1024", "-drive", &format!("if=virtio,file={}", self.disk().display())])
+        // On a busy host, a second processor spins while the first one is not scheduled.
+        qemu.args(["-smp", "1", "-m", "1024", "-drive", &format!("if=virtio,file={}", self.disk().display())])
             .args(["-device", &format!("virtio-net-pci,netdev=lan,mac=52:54:00:00:00:{:02x}", self.number)])
             .args(["-serial", &format!("file:{}", self.console().display())])
             .args(["-serial", &format!("unix:{},server=on,wait=off", self.socket().display())])

@@ -16,7 +16,7 @@ const SSH: &str = "ssh -oConnectTimeout=20 root@10.20.0.11";
 const HEALTHY: &str = "3 of 3 voters healthy";
 /// Seconds for a boot on an emulated processor of a busy machine.
 const BOOT: u64 = 600;
-/// One emulated processor cannot keep up with the timing that `init` writes. `make test-servers` runs the page with it.
+/// An emulated processor cannot keep up with the timing that `init` writes. `make test-servers` runs the page with it.
 const SLOW_VRRP: &str =
     "sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/; s/interval: 300ms/interval: 1s/' manifest.yaml";
 
@@ -157,7 +157,7 @@ pub fn kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut(site: &mut
          printf '%s\\n' --- 'apiVersion: kubeadm.k8s.io/v1beta4' 'kind: InitConfiguration' \
              'timeouts: {{ controlPlaneComponentHealthCheck: 12m, kubernetesAPICall: 5m }}' >>kubeadm.yaml
          scp kubeadm.yaml root@10.20.0.11:/var/tmp/
-         {SSH} kubeadm init --config /var/tmp/kubeadm.yaml --skip-phases=addon --ignore-preflight-errors=NumCPU
+         {SSH} kubeadm init --config /var/tmp/kubeadm.yaml --skip-phases=addon
          {SSH} sync
          scp root@10.20.0.11:/etc/kubernetes/admin.conf ."
     ))?;

@@ -16,6 +16,8 @@ impl Server {
     pub fn arguments(&self, disk: &Path, console: &Path, keyboard: &Path) -> Vec<String> {
         let mut pairs = vec![
             ("-m", "3072".to_owned()),
+            // An idle master takes four fifths of one emulated processor, and a login then makes etcd miss its deadlines.
+            ("-smp", "2".into()),
             ("-vga", "std".into()),
             // Like a controller with a protected cache. Flushes to the host's shared disk fail quorate's latency check.
             ("-drive", format!("if=none,id=disk,cache=unsafe,file={}", disk.display())),
