@@ -5,7 +5,6 @@ use crate::ident::Digest;
 use crate::manifest::parse::parse;
 use crate::manifest::{Manifest, signature_file};
 use anyhow::Result;
-use std::fs;
 use std::path::Path;
 
 /// The result of pinning.
@@ -41,7 +40,7 @@ pub(super) fn into_file(file: &Path, ca: &Digest) -> Result<Pinning> {
 #[cfg(unix)]
 fn mode(file: &Path) -> std::io::Result<u32> {
     use std::os::unix::fs::PermissionsExt;
-    Ok(fs::metadata(file)?.permissions().mode() & 0o777)
+    Ok(std::fs::metadata(file)?.permissions().mode() & 0o777)
 }
 
 #[cfg(not(unix))]
