@@ -71,6 +71,8 @@ fn a_dead_service_loses_the_vip_without_further_attempts_and_a_crash_loop_does_n
                 lab.hosts[at].router().is_some_and(|it| it.priority == wanted)
             });
         };
+        // A router that is still starting shows its configured priority, although no probe has succeeded yet.
+        lab.hosts[0].comes_to(State::Active);
         priority_is(0, 254);
         priority_is(1, 253);
         lab.hosts[0].comes_to(State::Active);
@@ -85,7 +87,7 @@ fn a_dead_service_loses_the_vip_without_further_attempts_and_a_crash_loop_does_n
             std::thread::sleep(Duration::from_millis(700));
             transitions.push(lab.hosts[1].router().unwrap().transitions);
         }
-        assert_eq!(transitions, [transitions[0]; 3], "{}", lab.hosts[1].log());
+        assert_eq!(transitions, [transitions[0]; 3], "{}\n{}", lab.hosts[0].log(), lab.hosts[1].log());
         // It still replaces an Active whose own service dies.
         servers[1] = None;
         lab.hosts[0].comes_to(State::Active);
