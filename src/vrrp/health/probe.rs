@@ -18,7 +18,7 @@ const STATUS_LINE: usize = 64;
 /// Asks `target` once and takes `deadline` for it at most; an HTTP answer has to have one of the status codes in
 /// `expect`, or 2xx where there are none.
 pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
-    outcome(ask(target, expect, Patience { limit: deadline, grace: Duration::ZERO }).map(drop))
+    outcome(ask(target, expect, Patience { limit: deadline, grace: Duration::ZERO }, &mut Tls::default()).map(drop))
 }
 
 pub(super) fn outcome(answer: io::Result<()>) -> Attempt {
@@ -32,7 +32,7 @@ pub(super) fn outcome(answer: io::Result<()>) -> Attempt {
 
 /// Returns the connection, still open, if the target answered as it should.
 #[expect(clippy::disallowed_methods, reason = "a driver: one deadline over connecting, sending and reading")]
-pub(super) fn ask(target: &Target, expect: &[u16], patience: Patience) -> io::Result<TcpStream> {
+pub(super) fn ask(target: &Target, expect: &[u16], patience: Patience, tls: &mut Tls) -> io::Result<TcpStream> {
     let start = Instant::now();
     let within = |deadline: Duration| {
         let left = deadline.saturating_sub(start.elapsed());
@@ -48,9 +48,8 @@ pub(super) fn ask(target: &Target, expect: &[u16], patience: Patience) -> io::Re
     stream.set_read_timeout(Some(left()?))?;
     match target {
         Target::Https(_) => {
-            let config = Arc::new(client()?);
             let mut connection =
-                ClientConnection::new(config, ServerName::from(address.ip())).map_err(io::Error::other)?;
+                ClientConnection::new(tls.config()?, ServerName::from(address.ip())).map_err(io::Error::other)?;
             // The first byte of the handshake shows that the server is not frozen.
             connection.write_tls(&mut &stream)?;
             stream.peek(&mut [0])?;
@@ -95,12 +94,21 @@ fn status(
     }
 }
 
-/// Probes speak https only to loopback. What answers there is this host itself, whatever its certificate says.
-fn client() -> io::Result<ClientConfig> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?;
-    Ok(tls::judged_by(builder, ThisHost).with_no_client_auth())
+/// The TLS client of one probe. It resumes its last session, which saves the server an RSA signature per attempt.
+#[derive(Debug, Default)]
+pub(super) struct Tls(Option<Arc<ClientConfig>>);
+
+impl Tls {
+    /// Probes speak https only to loopback. What answers there is this host itself, whatever its certificate says.
+    fn config(&mut self) -> io::Result<Arc<ClientConfig>> {
+        if let Some(config) = &self.0 {
+            return Ok(Arc::clone(config));
+        }
+        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .map_err(io::Error::other)?;
+        Ok(Arc::clone(self.0.insert(Arc::new(tls::judged_by(builder, ThisHost).with_no_client_auth()))))
+    }
 }
 
 /// Takes any certificate.
@@ -118,7 +126,7 @@ mod tests {
     use super::*;
     use rcgen::{CertificateParams, KeyPair};
     use rustls::pki_types::PrivateKeyDer;
-    use rustls::{ServerConfig, ServerConnection};
+    use rustls::{HandshakeKind, ServerConfig, ServerConnection};
     use std::net::{SocketAddr, TcpListener};
 
     const DEADLINE: Duration = Duration::from_secs(5);
@@ -180,11 +188,14 @@ mod tests {
         assert_eq!(attempt(&target, &[], Duration::from_millis(50)), Attempt::TimedOut);
         let target = Target::Https(format!("https://{}/", listener.local_addr().unwrap()));
         let patience = Patience { limit: Duration::from_millis(50), grace: Duration::from_secs(3600) };
-        assert_eq!(outcome(ask(&target, &[], patience).map(drop)), Attempt::TimedOut, "silence gets no grace");
+        assert_eq!(
+            outcome(ask(&target, &[], patience, &mut Tls::default()).map(drop)),
+            Attempt::TimedOut,
+            "silence gets no grace"
+        );
     }
 
-    #[test]
-    fn https_on_loopback_is_asked_without_verifying_its_certificate_and_may_answer_late() {
+    fn self_signed() -> Arc<ServerConfig> {
         let key = KeyPair::generate().unwrap();
         let certificate = CertificateParams::new(["another".into()]).unwrap().self_signed(&key).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -194,11 +205,36 @@ mod tests {
             .with_no_client_auth()
             .with_single_cert(vec![certificate.der().clone()], PrivateKeyDer::try_from(key.serialize_der()).unwrap())
             .unwrap();
+        Arc::new(server)
+    }
+
+    #[test]
+    fn a_probe_resumes_its_tls_session_and_outlives_a_server_that_forgot_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = Target::Https(format!("https://{}/livez", listener.local_addr().unwrap()));
+        let served = std::thread::spawn(move || {
+            let (first, restarted) = (self_signed(), self_signed());
+            [first.clone(), first, restarted].map(|server| {
+                let mut stream = StreamOwned::new(ServerConnection::new(server).unwrap(), listener.accept().unwrap().0);
+                assert!(stream.read(&mut [0; 512]).unwrap() > 0);
+                stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
+                stream.conn.handshake_kind().unwrap()
+            })
+        });
+        let (patience, mut tls) = (Patience { limit: DEADLINE, grace: DEADLINE }, Tls::default());
+        for _ in 0..3 {
+            ask(&target, &[], patience, &mut tls).unwrap();
+        }
+        assert_eq!(served.join().unwrap(), [HandshakeKind::Full, HandshakeKind::Resumed, HandshakeKind::Full]);
+    }
+
+    #[test]
+    fn https_on_loopback_is_asked_without_verifying_its_certificate_and_may_answer_late() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         std::thread::spawn(move || {
             let (stream, _) = listener.accept().unwrap();
-            let mut stream = StreamOwned::new(ServerConnection::new(Arc::new(server)).unwrap(), stream);
+            let mut stream = StreamOwned::new(ServerConnection::new(self_signed()).unwrap(), stream);
             let _ = stream.read(&mut [0; 512]);
             std::thread::sleep(LATE);
             let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n");
@@ -206,6 +242,6 @@ mod tests {
         });
         let target = Target::Https(format!("https://{address}/livez"));
         let patience = Patience { limit: LATE - Duration::from_millis(200), grace: DEADLINE };
-        assert_eq!(outcome(ask(&target, &[], patience).map(drop)), Attempt::Passed);
+        assert_eq!(outcome(ask(&target, &[], patience, &mut Tls::default()).map(drop)), Attempt::Passed);
     }
 }

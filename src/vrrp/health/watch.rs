@@ -3,7 +3,7 @@
 //! The kernel closes a dead process's sockets. A connection that closes, followed by a refused one, therefore proves
 //! the death, and needs no further attempts.
 
-use super::probe::{ask, outcome};
+use super::probe::{Tls, ask, outcome};
 use super::{Attempt, Patience};
 use crate::config::Probe;
 use std::io::{self, ErrorKind, Read};
@@ -20,6 +20,7 @@ const MOST_BYTES: usize = 64 * 1024;
 #[derive(Debug, Default)]
 pub struct Watch {
     held: Option<TcpStream>,
+    tls: Tls,
     /// True when the last connection stayed open for its whole interval. A target that closes each one after its
     /// answer is only polled.
     keeps_open: bool,
@@ -33,13 +34,13 @@ impl Watch {
         // First, because a server with one thread accepts nothing while a connection is open.
         self.held = None;
         let mut closed = std::mem::take(&mut self.closed);
-        let mut answer = ask(&probe.target, &probe.expect, patience);
+        let mut answer = ask(&probe.target, &probe.expect, patience, &mut self.tls);
         for _ in 0..RECONNECTS {
             if !self.keeps_open || !answer.as_ref().is_err_and(is_cut) {
                 break;
             }
             closed = true;
-            answer = ask(&probe.target, &probe.expect, patience);
+            answer = ask(&probe.target, &probe.expect, patience, &mut self.tls);
         }
         self.keeps_open &= !closed && answer.is_ok();
         match answer {
