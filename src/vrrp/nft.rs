@@ -124,17 +124,19 @@ impl Nft {
         let begin = self.sequence.wrapping_add(1);
         let mut batch = self.control(ControlMessage::BatchBegin);
         let mut last = begin;
-        for Message { family, message, flags } in changes {
+        let count = changes.len();
+        for (at, Message { family, message, flags }) in changes.into_iter().enumerate() {
             last = self.next();
-            batch.extend(request(family, message, NLM_F_ACK | flags, last));
+            let acknowledge = if at + 1 == count { NLM_F_ACK } else { 0 };
+            batch.extend(request(family, message, acknowledge | flags, last));
         }
         batch.extend(self.control(ControlMessage::BatchEnd));
         self.socket.send(&batch, 0).map_err(NetlinkError::Talk)?;
         self.answers(attempt, begin, last)
     }
 
-    /// Reads the answers. Every message of the batch asks for one; the last one's ends the wait, and so does a refused
-    /// beginning.
+    /// Reads the answers. The kernel answers every message that it refuses, and the last one of the batch, which asks for
+    /// it. That answer ends the wait, and so does a refused beginning.
     fn answers(&mut self, attempt: &'static str, begin: u32, last: u32) -> Result<(), NetlinkError> {
         let mut result = Ok(());
         let mut piece = Vec::with_capacity(PIECE);
