@@ -19,12 +19,17 @@ const LIST: &str = "/api/v1/namespaces/default/configmaps";
 const LISTERS: usize = 2;
 /// Each master's disk writer syncs after so many bytes, and starts over after 32 syncs.
 const WRITE_BYTES: usize = 4 << 20;
+/// The daemon's cost is measured for this long before the load begins.
+const QUIET: Duration = Duration::from_secs(30);
 /// For one request under load.
 const ANSWER: Duration = Duration::from_secs(60);
 
 /// Runs the load for `time`, and fails if the VIP moved or etcd held an election.
 pub fn run(lab: &mut Lab, time: Duration) -> anyhow::Result<ExitCode> {
     keeper::ready(lab, Keeper::Quorate)?;
+    let quiet = daemon_cost(lab)?.0;
+    sleep(QUIET);
+    print_cost(lab, "without load", quiet, QUIET)?;
     fill()?;
     let (before, ticks) = (Counts::of(lab)?, daemon_cost(lab)?.0);
     let (start, asking) = (Instant::now(), Asking::start(ASKED));
@@ -45,10 +50,9 @@ pub fn run(lab: &mut Lab, time: Duration) -> anyhow::Result<ExitCode> {
         };
         anyhow::Ok((sum(listers)?, sum(writers)?))
     })?;
-    let (asked, caused, (ticks_after, resident)) = (asking.end(), Counts::of(lab)?.since(before), daemon_cost(lab)?);
+    let (asked, caused) = (asking.end(), Counts::of(lab)?.since(before));
     println!("{lists} lists, {} MiB written; requests: {asked}; {caused:?}", written >> 20);
-    // A tick is a hundredth of a second.
-    println!("the Active's daemon: {:.2} % of a core, {resident}", (ticks_after - ticks) / time.as_secs_f64());
+    print_cost(lab, "under load", ticks, time)?;
     Ok(if caused == Counts::default() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -76,6 +80,14 @@ impl Counts {
             etcd_terms: self.etcd_terms - before.etcd_terms,
         }
     }
+}
+
+/// Prints what the daemon that holds the VIP has used in the `time` since it had `ticks`.
+fn print_cost(lab: &Lab, when: &str, ticks: f64, time: Duration) -> anyhow::Result<()> {
+    let (now, resident) = daemon_cost(lab)?;
+    // A tick is a hundredth of a second.
+    println!("the Active's daemon {when}: {:.2} % of a core, {resident}", (now - ticks) / time.as_secs_f64());
+    Ok(())
 }
 
 /// Returns the processor ticks and the resident memory of the daemon that holds the VIP.
