@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
-/// The time that a damaged fence stays so at most where no extension meets the damage. A look costs a millisecond.
+/// The time that a damaged fence stays so at most where no extension meets the damage.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The rest after a look, in times that it took. Each reads every set, links can change without end, and the lease of
 /// all addresses hangs on this thread.

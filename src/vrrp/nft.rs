@@ -1,5 +1,6 @@
 //! nftables over netlink: transactions, and reading back what is there. What the rules are stands in [`super::fence`].
 
+mod dumped;
 mod encode;
 mod look;
 
@@ -7,6 +8,7 @@ pub use look::{Seen, expected};
 
 use super::fence::{Family, Set, Table};
 use super::netlink::{NetlinkError, messages, open, serialise};
+use dumped::Dumped;
 use encode::Message;
 use netlink_packet_core::{NLM_F_ACK, NLM_F_DUMP, NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload};
 use netlink_packet_netfilter::nftables::NfTablesMessage;
@@ -169,14 +171,14 @@ impl Nft {
         loop {
             piece.clear();
             self.socket.recv(&mut piece, 0).map_err(NetlinkError::Talk)?;
-            for answer in messages::<NetfilterMessage>(&piece) {
+            for answer in messages::<Dumped>(&piece) {
                 let answer = answer?;
                 if answer.header.sequence_number != sequence {
                     continue;
                 }
                 torn |= answer.header.flags & NLM_F_DUMP_INTR != 0;
                 match answer.payload {
-                    NetlinkPayload::InnerMessage(message) => {
+                    NetlinkPayload::InnerMessage(Dumped(message)) => {
                         if let NetfilterMessageInner::NfTables(message) = message.inner {
                             found.push(message);
                         }
