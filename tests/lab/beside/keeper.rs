@@ -120,7 +120,8 @@ fn hand_over(lab: &Lab, place: usize, keeper: Keeper) -> anyhow::Result<()> {
         if masked {
             of_all(&["unmask", "--runtime"])?;
         }
-        return master.must("systemctl", &[&["start"], &RECONCILE[..]].concat()).map(drop);
+        // A run does not end while keepalived holds the VIP on a master that is handed over after this one.
+        return master.must("systemctl", &[&["start", "--no-block"], &RECONCILE[..]].concat()).map(drop);
     }
     if !masked {
         // The first run of a boot starts etcd. It does not end while keepalived holds the VIP.
