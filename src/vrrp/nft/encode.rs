@@ -4,7 +4,7 @@ use crate::fence::{
     ANNOUNCEMENT_MARK, Chain, Family, Fate, Field, Hook, Keys, LOOPBACK, PRIORITY, Rule, Set, TABLE, Table, Test, keys,
 };
 use crate::firewall::Net;
-use netlink_packet_core::NLM_F_CREATE;
+use netlink_packet_core::{DefaultNla, Emitable as _, NLA_F_NESTED, NLM_F_CREATE};
 use netlink_packet_netfilter::nftables::{
     Bitwise, ChainAttribute, ChainMessage, Cmp, DataAttribute, Expressions, Hook as HookAttribute, HookNumber,
     Immediate, ListAttribute, Lookup, Meta, MetaKey, NfTablesMessage, Operator, Payload, Register, RuleAttribute,
@@ -16,6 +16,8 @@ use std::time::Duration;
 
 /// NLM_F_APPEND: a rule goes behind those that are there.
 const APPEND: u16 = 0x800;
+/// `NFTA_SET_ELEM_LIST_ELEMENTS`.
+pub(super) const ELEMENTS: u16 = 3;
 /// NF_DROP, NF_ACCEPT.
 const DROP: u32 = 0;
 const ACCEPT: u32 = 1;
@@ -142,12 +144,18 @@ enum Change {
 /// Returns one message per set, none for a set without keys.
 fn elements(family: Family, set: Set, keys: Vec<(IpAddr, Option<Duration>)>, change: Change) -> Vec<Message> {
     let of = |kind: &Keys| {
-        let elements: Vec<_> = keys.iter().filter(|(key, _)| kind.has(key)).map(|of| element(of, change)).collect();
+        // Serialised here: inside a message, the library would walk each element again for every enclosing length.
+        let mut elements = Vec::new();
+        for element in keys.iter().filter(|(key, _)| kind.has(key)).map(|of| element(of, change)) {
+            let start = elements.len();
+            elements.resize(start + element.buffer_len(), 0);
+            element.emit(&mut elements[start..]);
+        }
         (!elements.is_empty()).then(|| {
             let attributes = vec![
                 SetElementList::Table(TABLE.into()),
                 SetElementList::Set(set.name(*kind).into()),
-                SetElementList::Elements(elements),
+                SetElementList::Other(DefaultNla::new(ELEMENTS | NLA_F_NESTED, elements)),
             ];
             let message = SetElementMessage { attributes };
             match change {
