@@ -6,6 +6,7 @@ use futures_util::StreamExt;
 use std::time::Duration;
 use systemd_zbus::{ActiveState, ManagerProxy, Mode, ServiceProxy, UnitProxy};
 use zbus::Connection;
+use zbus::proxy::CacheProperties;
 
 /// The reason why systemd did not do what it was asked.
 #[derive(Debug, thiserror::Error)]
@@ -83,7 +84,9 @@ impl Bus {
     /// When there is no system bus.
     pub async fn connect() -> Result<Self, BusError> {
         let connection = Connection::system().await.map_err(BusError::Connect)?;
-        let manager = ManagerProxy::new(&connection).await.map_err(BusError::Connect)?;
+        // systemd sends no signal when SystemState changes, so a cached value would stay 'running'.
+        let manager = ManagerProxy::builder(&connection).cache_properties(CacheProperties::No);
+        let manager = manager.build().await.map_err(BusError::Connect)?;
         manager.subscribe().await.map_err(BusError::Connect)?;
         Ok(Self { connection, manager })
     }
@@ -134,7 +137,8 @@ impl Bus {
     async fn read(&self, name: &str) -> zbus::Result<(UnitState, Option<jiff::Timestamp>)> {
         // LoadUnit answers for units that are on disk but not in memory; GetUnit would not.
         let path = self.manager.load_unit(name).await?;
-        let proxy = UnitProxy::builder(&self.connection).path(path.clone())?.build().await?;
+        let proxy = UnitProxy::builder(&self.connection).path(path.clone())?;
+        let proxy = proxy.cache_properties(CacheProperties::No).build().await?;
         if proxy.load_state().await? != "loaded" {
             return Ok((UnitState::Missing, None));
         }
