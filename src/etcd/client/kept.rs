@@ -30,21 +30,23 @@ thread_local! {
 
 /// Returns the connection to that member which was opened with the same `material` within [`KEPT`]; otherwise the one
 /// that `open` makes.
-pub(super) fn or_open<E>(
+pub(super) async fn or_open<E>(
     name: &NodeName,
     address: SocketAddr,
     material: &Material,
-    open: impl FnOnce() -> Result<Connection, E>,
+    open: impl Future<Output = Result<Connection, E>>,
 ) -> Result<Connection, E> {
-    KEPT_HERE.with_borrow_mut(|all| {
+    let kept = KEPT_HERE.with_borrow_mut(|all| {
         all.retain(|kept| kept.since.elapsed() < KEPT);
         let same = |kept: &&Kept| kept.address == address && kept.name == *name && kept.material == *material;
-        if let Some(kept) = all.iter().find(same) {
-            return Ok(kept.connection.clone());
-        }
-        let connection = open()?;
-        let (name, material) = (name.clone(), material.clone());
-        all.push(Kept { since: Instant::now(), name, address, material, connection: connection.clone() });
-        Ok(connection)
-    })
+        all.iter().find(same).map(|kept| kept.connection.clone())
+    });
+    if let Some(connection) = kept {
+        return Ok(connection);
+    }
+    let connection = open.await?;
+    let (name, material) = (name.clone(), material.clone());
+    let kept = Kept { since: Instant::now(), name, address, material, connection: connection.clone() };
+    KEPT_HERE.with_borrow_mut(|all| all.push(kept));
+    Ok(connection)
 }

@@ -1,8 +1,8 @@
 //! Reaches a cluster whose members are partly quorate's and partly not, and keeps each master's progress in it.
 
 use super::messages::{KeyValue, PutRequest, RangeRequest};
-use super::network::{CONNECT_DEADLINE, Network, Reply};
-use super::rpc::{self, Connection};
+use super::network::{Network, Reply};
+use super::rpc::Connection;
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
 use crate::etcd::cluster::PeerSeen;
 use crate::etcd::service::material::Material;
@@ -12,8 +12,6 @@ use hyper::Request;
 use hyper::body::Bytes;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 const PROGRESS_KEY: &str = "/quorate/migration/";
 
@@ -29,14 +27,14 @@ pub struct Mixed {
 #[async_trait(?Send)]
 impl Network for Mixed {
     async fn connect(&self, name: &NodeName, usual: SocketAddr) -> Result<Endpoint, String> {
+        let mut why = String::new();
         for at in [SocketAddr::new(usual.ip(), self.old_port), usual] {
-            if matches!(timeout(CONNECT_DEADLINE, TcpStream::connect(at)).await, Ok(Ok(_))) {
-                let (url, proves) = (format!("https://{at}"), at.ip().to_string());
-                let connection = Connection::to_member(url, &proves, &self.material, CONNECT_DEADLINE);
-                return Ok(Endpoint::new(name, at, connection.map_err(|error| rpc::cause(&error))?));
+            match Connection::to_member(at, &at.ip().to_string(), &self.material).await {
+                Ok(connection) => return Ok(Endpoint::new(name, at, connection)),
+                Err(error) => why = error,
             }
         }
-        Err("no etcd answers there".into())
+        Err(format!("no etcd answers there: {why}"))
     }
 
     async fn members(&self, name: &NodeName, address: IpAddr) -> PeerSeen {

@@ -1,11 +1,11 @@
 //! The one interface through which drivers reach other masters. A master's key material implements it with TLS, and the
 //! simulator with a model of etcd.
 
-use super::rpc::{self, Connection};
+use super::rpc::Connection;
 use super::{ClientError, Endpoint, kept, probe};
 use crate::etcd::cluster::PeerSeen;
 use crate::etcd::service::material::Material;
-use crate::etcd::{AGENT_PORT, CLIENT_PORT, client_url};
+use crate::etcd::{AGENT_PORT, CLIENT_PORT};
 use crate::foreign;
 use crate::ident::NodeName;
 use async_trait::async_trait;
@@ -13,12 +13,6 @@ use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::{Request, Response};
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
-use tokio::net::TcpStream;
-use tokio::time::timeout;
-
-/// For a TCP connection to a member.
-pub(super) const CONNECT_DEADLINE: Duration = Duration::from_millis(700);
 
 /// The ports of all masters, as one of them reaches them.
 #[async_trait(?Send)]
@@ -51,11 +45,8 @@ impl Endpoint {
 #[async_trait(?Send)]
 impl Network for Material {
     async fn connect(&self, name: &NodeName, address: SocketAddr) -> Result<Endpoint, String> {
-        // The connection itself is made at the first request. This finds a dead member sooner.
-        let reached = timeout(CONNECT_DEADLINE, TcpStream::connect(address)).await.map_err(|_| "no answer")?;
-        reached.map_err(|error| error.to_string())?;
-        let open = || Connection::to_member(client_url(address.ip()), name.as_str(), self, CONNECT_DEADLINE);
-        let connection = kept::or_open(name, address, self, open).map_err(|error| rpc::cause(&error))?;
+        let open = Connection::to_member(address, name.as_str(), self);
+        let connection = kept::or_open(name, address, self, open).await?;
         Ok(Endpoint::new(name, address, connection))
     }
 

@@ -142,6 +142,8 @@ async fn talk(
                 std::io::ErrorKind::ConnectionRefused => ProbeError::Refused(address),
                 _ => ProbeError::Connect { address, source },
             })?;
+        // The request follows the last message of the handshake, and must not wait for its acknowledgement.
+        stream.set_nodelay(true).map_err(|source| ProbeError::Connect { address, source })?;
         let server = ServerName::try_from(name.to_string()).map_err(|error| broke_off(error.to_string()))?;
         let handshake = TlsConnector::from(tls.clone()).connect(server, stream);
         let stream = within(CONNECT_DEADLINE, address, handshake)

@@ -5,18 +5,26 @@
 use super::messages::{self, AuthDisableRequest, Done, SnapshotRequest, SnapshotResponse};
 use crate::etcd::service::material::Material;
 use async_trait::async_trait;
+use hyper_util::rt::TokioIo;
 use prost::Message;
 use std::error::Error;
+use std::io;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
+use tokio::net::TcpStream;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Status, Streaming};
 use tonic_prost::ProstCodec;
+use tower::service_fn;
 
 /// For one answer. Below it fit the accepted manifests of five masters at 1 MiB each, the largest that quorate reads.
 const ANSWER_LIMIT_BYTES: usize = 16 << 20;
+
+/// For a TCP connection to a member.
+const CONNECT_DEADLINE: Duration = Duration::from_millis(700);
 
 /// The longest TLS handshake. Calls give up sooner; this closes the socket that a frozen member would keep open.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
@@ -104,27 +112,34 @@ impl Server for Connection {
     }
 }
 
-/// A connection, made at its first request and anew after it broke.
+/// A connection, made anew after it broke.
 #[derive(Debug, Clone)]
 pub(super) struct Connection {
     channel: Channel,
 }
 
 impl Connection {
-    /// Prepares a connection to the member of the master `name` at `url`; it has to prove to be that one.
-    pub fn to_member(
-        url: String,
-        name: &str,
-        material: &Material,
-        deadline: Duration,
-    ) -> Result<Self, tonic::transport::Error> {
+    /// Opens a TCP connection to `address`, which finds a dead member at once. The TLS handshake comes with the first
+    /// request, and the member has to prove `name` in it.
+    pub async fn to_member(address: SocketAddr, name: &str, material: &Material) -> Result<Self, String> {
+        // The channel starts with this connection, and dials only after it broke.
+        let mut first = Some(dial(address).await.map_err(|error| error.to_string())?);
+        let connector = service_fn(move |_| {
+            let first = first.take();
+            async move {
+                match first {
+                    Some(stream) => Ok(TokioIo::new(stream)),
+                    None => dial(address).await.map(TokioIo::new),
+                }
+            }
+        });
         let tls = ClientTlsConfig::new()
             .ca_certificate(Certificate::from_pem(material.ca()))
             .identity(Identity::from_pem(material.certificate(), material.key()))
             .domain_name(name)
             .timeout(HANDSHAKE_LIMIT);
-        let endpoint = Endpoint::from_shared(url)?.connect_timeout(deadline).tls_config(tls)?;
-        Ok(Self { channel: endpoint.connect_lazy() })
+        let endpoint = Endpoint::from_shared(format!("https://{address}")).and_then(|plain| plain.tls_config(tls));
+        Ok(Self { channel: endpoint.map_err(|error| cause(&error))?.connect_with_connector_lazy(connector) })
     }
 
     /// Connects to the member that listens at the socket `path`.
@@ -161,6 +176,13 @@ impl Connection {
         grpc.ready().await.map_err(|error| Status::from_error(error.into()))?;
         Ok(grpc)
     }
+}
+
+async fn dial(address: SocketAddr) -> io::Result<TcpStream> {
+    let connected = tokio::time::timeout(CONNECT_DEADLINE, TcpStream::connect(address)).await;
+    let stream = connected.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "no answer"))??;
+    stream.set_nodelay(true)?;
+    Ok(stream)
 }
 
 /// Returns the first cause of an error: the layers above it only say that something failed.
