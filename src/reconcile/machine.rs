@@ -6,6 +6,7 @@ use super::storage::Looks;
 use super::{Action, Desired, Observed, cautions, consult, observe};
 use crate::delivery::here;
 use crate::etcd::EtcdError;
+use crate::etcd::cluster::Outlook;
 use crate::etcd::driver::{Account, Driver};
 use crate::etcd::survey::meeting;
 use crate::etcd::task::patience::Patience;
@@ -35,6 +36,8 @@ const JOB_DEADLINE: Duration = Duration::from_secs(10);
 const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// The pause between two looks of a long step for something dropped meanwhile.
 const LOOK_FOR_INPUT: Duration = Duration::from_secs(1);
+/// The age up to which a look at the cluster spares the end of a run another one.
+const RECENT: Duration = Duration::from_secs(1);
 /// The unit that a run is to systemd.
 pub(super) const RUN_UNIT: &str = "quorate-reconcile.service";
 /// A try does not wait for etcd: the VIP does not either.
@@ -55,6 +58,8 @@ pub struct Machine {
     downgraded: bool,
     /// The last look found the new address that this master has waited for.
     readdressed: bool,
+    /// The cluster at the last look, and when that began. Dropped before this run changes anything.
+    outlook: Option<(Instant, Outlook)>,
 }
 
 impl Machine {
@@ -67,6 +72,7 @@ impl Machine {
             storage: Looks::default(),
             downgraded: false,
             readdressed: false,
+            outlook: None,
             paths,
         }
     }
@@ -94,10 +100,11 @@ impl Machine {
     ///
     /// # Errors
     /// etcd does not answer; nothing depends on it.
-    pub async fn end_turn(&self, desired: &Desired, status: &Status) -> Result<Option<TurnAtEnd>, AbsenceError> {
+    pub async fn end_turn(&mut self, desired: &Desired, status: &Status) -> Result<Option<TurnAtEnd>, AbsenceError> {
         if !downtime::is_under_way(&desired.me().name, status, &self.paths) {
             return Ok(None);
         }
+        self.outlook = None;
         Absence::of(desired.etcd(), &self.paths)?.after_run(status, self.is_stopping().await).await
     }
 
@@ -105,11 +112,12 @@ impl Machine {
     ///
     /// # Errors
     /// etcd does not answer; nothing depends on it.
-    pub async fn roll(&self, desired: &Desired, status: &Status) -> Result<Option<String>, AbsenceError> {
+    pub async fn roll(&mut self, desired: &Desired, status: &Status) -> Result<Option<String>, AbsenceError> {
         let runs_here = self.paths.os_release() == Path::new("/etc/os-release");
         let is_asked = desired.manifest().image.is_some() && !desired.is_leaving();
         match &self.bus {
             Ok(bus) if runs_here && is_asked && !bus.is_stopping().await.unwrap_or(true) => {
+                self.outlook = None;
                 roll::go_on(&Absence::of(desired.etcd(), &self.paths)?, desired.manifest(), status, bus).await
             }
             Ok(_) | Err(_) => Ok(None),
@@ -123,7 +131,8 @@ impl Machine {
     pub async fn hold_back(&self, desired: Option<&Desired>) -> Result<(), HoldBackError> {
         match &self.bus {
             Ok(bus) if !bus.is_stopping().await.unwrap_or(true) => {
-                shutdown::keep_in_step(desired.map(Desired::etcd), &self.paths, bus).await
+                let recent = self.outlook.as_ref().filter(|(at, _)| at.elapsed() < RECENT).map(|(_, outlook)| outlook);
+                shutdown::keep_in_step(desired.map(Desired::etcd), recent, &self.paths, bus).await
             }
             Ok(_) | Err(_) => Ok(()),
         }
@@ -228,14 +237,17 @@ impl Host for Machine {
             self.unit(Unit::Etcd),
             observe::api_shown(desired)
         );
+        let began = Instant::now();
         let etcd = self.etcd.observe(&desired.etcd(), member).await;
         self.downgraded = etcd.programs.downgrade().is_some();
         self.readdressed = desired.kept.is_some() && observe::has_address(desired, &network);
         let stranger = migration::ports::stranger(&self.paths, desired.me().address, &etcd.unit);
-        let mut cluster = match stranger.is_some() || (desired.manifest().migration.is_some() && etcd.view.is_none()) {
-            true => etcd::survey::unasked(&desired.etcd(), &etcd, "quorate does not manage etcd here yet"),
+        let is_foreign = stranger.is_some() || (desired.manifest().migration.is_some() && etcd.view.is_none());
+        let (mut cluster, outlook) = match is_foreign {
+            true => (etcd::survey::unasked(&desired.etcd(), &etcd, "quorate does not manage etcd here yet"), None),
             false => etcd::survey::survey(&desired.etcd(), &etcd).await,
         };
+        self.outlook = outlook.map(|outlook| (began, outlook));
         cluster.advice.extend(cautions::look(&self.paths));
         let certificate = etcd.material.as_ref().map(|material| material.certificate());
         cluster
@@ -268,6 +280,7 @@ impl Host for Machine {
         deadline: Instant,
         progress: &mut dyn FnMut(&str),
     ) -> Result<(), StepError> {
+        self.outlook = None;
         match action {
             Action::Vrrp(virtual_router::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
                 self.unit_action(*unit, progress).await

@@ -235,7 +235,7 @@ impl Host {
 
     pub async fn summary(&mut self) -> Summary {
         let seen = self.observe().await;
-        etcd::survey::survey(&self.desired, &seen).await
+        etcd::survey::survey(&self.desired, &seen).await.0
     }
 
     pub async fn execute(&mut self, action: &Action, until: Instant) -> Result<(), EtcdError> {

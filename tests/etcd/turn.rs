@@ -12,6 +12,7 @@ use quorate::ident::Generation;
 use quorate::quorum::membership::Safety;
 use quorate::status::Status;
 use quorate::status::notice::Notice;
+use quorate::turn::downtime::facts::facts;
 use quorate::turn::downtime::fleetlock::{pre_reboot, steady_state};
 use quorate::turn::downtime::host::end_maintenance;
 use quorate::turn::downtime::{Absence, AbsenceError, Asked};
@@ -127,6 +128,30 @@ fn three_that_ask_in_the_same_second_go_one_after_the_other_and_each_proves_its_
         assert_eq!(held(&hosts[other]).await, Held::Free);
         tell(&hosts, |notice| notice).await;
         assert!(matches!(ask(&hosts[other], 1).await, Asked::Taken(..)), "the next one goes");
+    });
+}
+
+#[test]
+fn the_survey_of_a_run_decides_on_the_inhibitor_as_a_separate_look_does() {
+    with_etcd(NEWEST, |world| async move {
+        let both = async |host: &mut Host| {
+            let seen = host.observe().await;
+            let outlook = survey::survey(&host.desired, &seen).await.1.unwrap();
+            [inhibitor(&facts(&host.desired, Ok(&outlook), true)), inhibitor(&absence(host, 1).facts().await)]
+        };
+        let mut hosts = formed(&world).await;
+        healthy(&hosts[0]).await;
+        assert_eq!(both(&mut hosts[0]).await, [Inhibitor::Needless, Inhibitor::Needless]);
+        // m3 gives up the leadership with the turn, so its crash causes no election.
+        assert!(matches!(ask(&hosts[2], 1).await, Asked::Taken(..)));
+        let [surveyed, looked] = both(&mut hosts[0]).await;
+        assert!(matches!(&surveyed, Inhibitor::Block { why } if why.contains("m3")), "{surveyed:?}");
+        assert_eq!(surveyed, looked);
+        hosts[2].crash();
+        absence(&hosts[0], 1).release(&name(3), false).await.unwrap();
+        for found in both(&mut hosts[0]).await {
+            assert!(matches!(&found, Inhibitor::Block { why } if why.contains("m3")), "{found:?}");
+        }
     });
 }
 

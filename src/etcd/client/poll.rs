@@ -4,7 +4,7 @@ use super::{ClientError, Endpoint};
 use crate::etcd::client::network::Network;
 use crate::etcd::cluster::condition::{Answer, Read, judge, unhealthy};
 use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, View};
+use crate::etcd::cluster::{Condition, Outlook, View};
 use crate::etcd::{LocalStatus, Role};
 use crate::ident::NodeName;
 use futures_util::future::join_all;
@@ -22,20 +22,39 @@ pub struct Poll {
     pub serving: BTreeSet<u64>,
 }
 
+impl Poll {
+    /// Judges the `answers` of members of `view`, each given with its member id.
+    pub fn of(view: &View, answers: impl IntoIterator<Item = (u64, Result<Answer, String>)>) -> Self {
+        let mut poll = Self::default();
+        for (member, answer) in answers {
+            let listed = view.member(member);
+            let condition =
+                listed.map_or_else(|| unhealthy("it is not listed"), |listed| judge(Some((view, listed)), &answer));
+            poll.conditions.insert(member, condition);
+            let serves = |answer: &Answer| answer.status.leader == Some(view.leader) && answer.is_current();
+            poll.serving.extend(answer.as_ref().is_ok_and(serves).then_some(member));
+            poll.answers.extend(answer.ok().map(|answer| (member, answer.status)));
+        }
+        poll
+    }
+
+    /// Joins the answers with the member list and the masters' notices.
+    pub fn outlook(self, view: View, notices: BTreeMap<NodeName, Vec<u8>>) -> Outlook {
+        let alarms: BTreeSet<String> = self.answers.values().flat_map(|answer| answer.alarms.clone()).collect();
+        Outlook {
+            applied: self.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect(),
+            conditions: self.conditions,
+            alarms: alarms.into_iter().collect(),
+            notices,
+            view,
+        }
+    }
+}
+
 /// Asks every listed member at its own endpoint, all at once.
 pub async fn poll(view: &View, network: &dyn Network) -> Poll {
     let asked = view.members.iter().map(|listed| async move { (listed.id, ask(listed, network).await) });
-    let mut poll = Poll::default();
-    for (member, answer) in join_all(asked).await {
-        let listed = view.member(member);
-        let condition =
-            listed.map_or_else(|| unhealthy("it is not listed"), |listed| judge(Some((view, listed)), &answer));
-        poll.conditions.insert(member, condition);
-        let serves = |answer: &Answer| answer.status.leader == Some(view.leader) && answer.is_current();
-        poll.serving.extend(answer.as_ref().is_ok_and(serves).then_some(member));
-        poll.answers.extend(answer.ok().map(|answer| (member, answer.status)));
-    }
-    poll
+    Poll::of(view, join_all(asked).await)
 }
 
 async fn ask(listed: &Listed, network: &dyn Network) -> Result<Answer, String> {

@@ -7,6 +7,8 @@ pub mod summary;
 use super::care::daily;
 use super::client::Endpoint;
 use super::client::{poll, probe};
+use super::cluster::list::Listed;
+use super::cluster::{Outlook, View};
 use super::local::highwater::Mark;
 use super::local::highwater::seal::Secret;
 use super::service::material::Material;
@@ -23,8 +25,9 @@ const API_SERVERS: &str = "/registry/masterleases/";
 /// More than there are masters.
 const MOST_API_SERVERS: u32 = 16;
 
-/// Asks all members at once, each with the client's deadlines, and joins that with what was observed.
-pub async fn survey(desired: &Desired, seen: &Observed) -> Summary {
+/// Asks all members at once, each with the client's deadlines, and joins that with what was observed. Also returns the
+/// same answers as an outlook, if the member list was read with quorum and every member on it was asked.
+pub async fn survey(desired: &Desired, seen: &Observed) -> (Summary, Option<Outlook>) {
     let answers = match &seen.material {
         _ if seen.denied.is_some() => {
             Answers { not_asked: Some("etcd's authentication is enabled".into()), ..Answers::default() }
@@ -32,7 +35,13 @@ pub async fn survey(desired: &Desired, seen: &Observed) -> Summary {
         Ok(material) => ask_all(desired, seen, material).await,
         Err(why) => Answers { not_asked: Some(why.clone()), ..Answers::default() },
     };
-    summarise(desired, seen, &answers)
+    (summarise(desired, seen, &answers), seen.view.as_ref().and_then(|view| outlook(view, answers)))
+}
+
+fn outlook(view: &View, mut answers: Answers) -> Option<Outlook> {
+    let answer = |listed: &Listed| Some((listed.id, answers.members.remove(&poll::endpoint_of(listed)?.0)?));
+    let given: Vec<_> = view.members.iter().map(answer).collect::<Option<_>>()?;
+    Some(poll::Poll::of(view, given).outlook(view.clone(), answers.notices))
 }
 
 /// Returns the summary of a cluster whose members are not asked, for the reason `why`.
@@ -59,10 +68,11 @@ async fn ask_all(desired: &Desired, seen: &Observed, material: &Material) -> Ans
     // This master's own member first: it is the nearest. A learner serves no such read, so others follow.
     let own_first = answered.iter().filter(|(name, _)| *name == desired.me);
     for (_, endpoint) in own_first.chain(answered.iter().filter(|(name, _)| *name != desired.me)) {
-        if let Ok(notices) = endpoint.notices().await {
+        let (notices, released, servers) = tokio::join!(endpoint.notices(), endpoint.released(), api_servers(endpoint));
+        if let Ok(notices) = notices {
             answers.notices = notices;
-            answers.released = endpoint.released().await.unwrap_or_default();
-            answers.api_servers = api_servers(endpoint).await;
+            answers.released = released.unwrap_or_default();
+            answers.api_servers = servers;
             break;
         }
     }

@@ -43,17 +43,7 @@ impl<H: Host> Absence<H> {
         // One word on who has it: what a transaction will compare.
         let view = View { turn: turn.held.clone(), ..endpoint.view().await? };
         let asked = poll::poll(&view, &*self.network).await;
-        let mut alarms: Vec<String> = asked.answers.values().flat_map(|answer| answer.alarms.clone()).collect();
-        alarms.sort();
-        alarms.dedup();
-        let outlook = Outlook {
-            applied: asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect(),
-            conditions: asked.conditions,
-            alarms,
-            notices: endpoint.notices().await?,
-            view,
-        };
-        Ok((outlook, turn))
+        Ok((asked.outlook(view, endpoint.notices().await?), turn))
     }
 
     /// Asks `judge` with the member list locked, and writes `turn` if it agrees. A time-out is ambiguous.

@@ -5,8 +5,10 @@
 //! systemd keeps the descriptor for quorate-handover.service, which is active as long as the host is up: `quorate turn
 //! hold-back` is what that unit runs when it is reloaded, and runs of reconcile reload it when something is due.
 
+use super::facts::facts;
 use super::{Absence, AbsenceError};
 use crate::etcd::Desired;
+use crate::etcd::cluster::Outlook;
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::quorum::membership::Safety;
@@ -88,11 +90,22 @@ pub async fn hold_back(absence: Result<Absence, AbsenceError>, bus: &Bus) -> Res
 }
 
 /// Has quorate-handover.service bring the inhibitors in step, if anything is due. Without `desired` this host is no
-/// master.
+/// master. etcd is not asked again if `recent` needs no inhibitor and none stands.
 ///
 /// # Errors
 /// As [`hold_back`].
-pub async fn keep_in_step(desired: Option<Desired>, paths: &Paths, bus: &Bus) -> Result<(), HoldBackError> {
+pub async fn keep_in_step(
+    desired: Option<Desired>,
+    recent: Option<&Outlook>,
+    paths: &Paths,
+    bus: &Bus,
+) -> Result<(), HoldBackError> {
+    if let Some((desired, recent)) = desired.as_ref().zip(recent)
+        && inhibitor(&facts(desired, Ok(recent), true)) == Inhibitor::Needless
+        && bus.shutdown_blocks().await?.is_empty()
+    {
+        return Ok(());
+    }
     let absence = desired.filter(|desired| !desired.is_leaving()).map(|desired| Absence::of(desired, paths));
     let (_, due) = look(absence.transpose()?.as_ref(), bus).await?;
     if !due.is_nothing() {
@@ -107,7 +120,7 @@ pub async fn keep_in_step_meanwhile(desired: Desired, paths: &Paths) -> Infallib
         sleep(LOOK_AGAIN).await;
         if let Ok(bus) = Bus::connect().await {
             // The end of the run tells what is wrong.
-            let _kept = keep_in_step(Some(desired.clone()), paths, &bus).await;
+            let _kept = keep_in_step(Some(desired.clone()), None, paths, &bus).await;
         }
     }
 }
