@@ -39,6 +39,9 @@ pub(super) fn unfit(text: &str) -> Result<(), Fault> {
 /// Refuses a hidden character in `part`, which begins at byte `offset`. A comment may hold those that emoji and
 /// natural languages need, but none that can make it look like content.
 pub(super) fn visible(part: &str, offset: usize, is_comment: bool) -> Result<(), Fault> {
+    if part.is_ascii() {
+        return Ok(());
+    }
     let refused = |character| if is_comment { rearranges(character) } else { hidden(character) };
     let Some((at, character)) = part.char_indices().find(|(_, character)| refused(*character)) else { return Ok(()) };
     Err(Fault {
