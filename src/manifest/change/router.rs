@@ -135,12 +135,15 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         );
     }
     if before.health != after.health {
-        let probes: Vec<String> = after.health.iter().map(probe).collect();
-        let what = if probes.is_empty() { "nothing".to_owned() } else { probes.join(", ") };
+        let probes = |manifest: &Manifest| match manifest.health.as_slice() {
+            [] => "nothing".to_owned(),
+            probes => probes.iter().map(probe).collect::<Vec<_>>().join(", "),
+        };
         add(
-            format!("the health of a master is judged by {what}"),
+            format!("the health of a master is judged by {} instead of {}", probes(after), probes(before)),
             "a master that fails gives way to a healthy one; if all fail, the virtual IP stays where it is",
-            None,
+            (!after.health.iter().all(|probe| before.health.contains(probe)))
+                .then_some("a new or changed probe fails until it has passed 'rise' times, so the virtual IP may move"),
         );
     }
 }

@@ -20,7 +20,11 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
     }
     firewall(before, after, effects);
     revoked(&was.revoked, &is.revoked, effects);
-    let mut add = |what: String, risk: Option<&str>| effects.add(Part::Etcd, what, ROLL, risk);
+    let mut then = ROLL;
+    let mut add = |what: String, risk: Option<&str>| {
+        effects.add(Part::Etcd, what, then, risk);
+        then = "the same restart applies it";
+    };
     if was.quota != is.quota {
         let quota = |quota: Option<Size>| {
             quota.map_or_else(|| "what the disk suggests (8GiB at most)".to_owned(), |size| size.to_string())

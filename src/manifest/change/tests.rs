@@ -43,7 +43,8 @@ fn every_change_is_told_in_the_order_of_its_execution() {
         (
             "fall: 3",
             "fall: 5",
-            "vrrp: the health of a master is judged by https://127.0.0.1:6443/livez every 1s (fall 5, rise 2)",
+            "vrrp: the health of a master is judged by https://127.0.0.1:6443/livez every 1s (fall 5, rise 2) instead of \
+             https://127.0.0.1:6443/livez every 1s (fall 3, rise 2)",
         ),
         (
             "phase: genesis",
