@@ -18,7 +18,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(25);
 /// For a watch that nobody ends: longer than anything here waits for one.
 const SILENT: Duration = Duration::from_secs(60);
 /// The path by which an API server reads from etcd behind a quorum, each time.
-const IN_ETCD: &str = "/api/v1/namespaces/default";
+pub(super) const IN_ETCD: &str = "/api/v1/namespaces/default";
 /// The time that clients are watched while a master is cut off: many refreshes of announcements, and the time after
 /// which neighbours doubt what they learned.
 const STAYS_DOWN: Duration = Duration::from_secs(35);
@@ -60,7 +60,7 @@ pub fn clients_of_the_api_server_follow_the_vip(lab: &mut Lab) -> anyhow::Result
 }
 
 /// Waits until every probe succeeds, and the API server at the VIP answers.
-fn healthy_everywhere(lab: &Lab) -> anyhow::Result<()> {
+pub(super) fn healthy_everywhere(lab: &Lab) -> anyhow::Result<()> {
     let quiet = |_: Duration, _: &str| {};
     wait::until("healthy API servers", STARTED_WITHIN, quiet, || {
         lab.holder()?;

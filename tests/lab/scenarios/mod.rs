@@ -28,6 +28,7 @@ mod roll;
 mod safety;
 mod servers;
 mod sources;
+mod speed_up;
 mod stays;
 mod stolen;
 mod trial;
@@ -146,5 +147,6 @@ pub const OPERATIONS: &[Named<Lab>] = scenarios![
     chaos::under_random_faults_etcd_stays_linearizable_and_all_masters_come_back,
     // Last: they leave a manifest whose probe asks API servers that a boot does not start, and a master without power.
     care::the_vip_leaves_a_master_before_its_member_is_defragmented,
+    speed_up::a_slow_cluster_takes_the_fast_timing_with_one_restart_of_each_member,
     kubernetes::clients_of_the_api_server_follow_the_vip,
 ];
