@@ -42,7 +42,8 @@ fn traces(pid: u32) -> BTreeSet<String> {
     traces.extend(mounts.lines().filter(|line| line.contains(here)).map(str::to_owned));
     for device in names("/sys/block").into_iter().filter(|name| name.contains("/loop")) {
         let file = fs::read_to_string(format!("{device}/loop/backing_file")).unwrap_or_default();
-        traces.extend(Some(file).filter(|file| file.contains(here)));
+        let of_another = file.contains("quorate-lab-") && !file.contains(&format!("quorate-lab-{pid}"));
+        traces.extend(Some(file).filter(|file| file.contains(here) && !of_another));
     }
     traces
 }
