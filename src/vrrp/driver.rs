@@ -113,7 +113,7 @@ pub fn run(config_path: &Path, state_path: &Path, record: Option<&Path>) -> Resu
     let mut mask = SigSet::empty();
     [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP].into_iter().for_each(|signal| mask.add(signal));
     mask.thread_block().map_err(kernel("block signals"))?;
-    let (notes, note_queue, lost) = Notes::new();
+    let (notes, note_queue, backlog) = Notes::new();
     let (memory, program) = (process::lock_memory(), process::lock_program());
     let part = if program.is_ok() { "only the program itself" } else { "nothing" };
     if let Err(error) = memory.and(program) {
@@ -136,7 +136,7 @@ pub fn run(config_path: &Path, state_path: &Path, record: Option<&Path>) -> Resu
         state_path: state_path.to_owned(),
         event_queue: event_queue.clone(),
         pulse: Arc::clone(&pulse),
-        lost,
+        backlog,
     };
     let reporter = spawn("reporter", move || {
         // Refused only where real-time scheduling is not in force anyway.

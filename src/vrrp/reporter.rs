@@ -1,14 +1,15 @@
 //! The thread that writes: the state document, the log, and the notifications to systemd.
 //!
 //! The VRRP loop waits for no disk and no journal, so it drops notes here without waiting; if the queue is full a note
-//! is lost and counted, never an advertisement. The watchdog is answered only while the loop itself turns.
+//! is lost and counted, never an advertisement. The loop repeats a router's state until it is queued. The watchdog is
+//! answered only while the loop itself turns.
 
 mod limiter;
 mod note;
 mod record;
 mod tally;
 
-pub use note::{Note, Notes, RouterReport};
+pub use note::{Backlog, Note, Notes, RouterReport};
 
 use super::address::Found;
 use super::config::{Config, Fence};
@@ -58,8 +59,8 @@ pub struct Reporter {
     pub event_queue: EventQueue,
     /// Shared with the loop.
     pub pulse: Arc<Pulse>,
-    /// Notes lost so far.
-    pub lost: Arc<AtomicU64>,
+    /// Shared with the senders of notes.
+    pub backlog: Arc<Backlog>,
 }
 
 /// The state that it has in hand while it runs.
@@ -120,6 +121,7 @@ impl Reporter {
     }
 
     fn take(&self, note: Note, draft: &mut Draft) {
+        self.backlog.waiting.fetch_sub(1, Ordering::Relaxed);
         match note {
             Note::Running { config, digest, counters } => self.running(draft, &config, digest, counters),
             Note::ReadConfig => self.read_config(),
@@ -141,7 +143,7 @@ impl Reporter {
             }
             Note::Reported { router, report } => {
                 if let Some(record) = draft.records.get_mut(router) {
-                    record.report = report;
+                    record.reported(report, wall_clock());
                     draft.changed = true;
                 }
             }
@@ -353,7 +355,7 @@ impl Reporter {
         for (kind, lines) in draft.limiter.unwritten(moment()) {
             tracing::warn!("{kind}: {lines} more lines are not written");
         }
-        let lost = self.lost.load(Ordering::Relaxed);
+        let lost = self.backlog.lost.load(Ordering::Relaxed);
         if lost > draft.lost_seen
             && let Some(more) = draft.limiter.admits("lost notes", moment())
         {

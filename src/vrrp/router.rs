@@ -382,6 +382,11 @@ impl Router {
         (self.told.replace(report) != Some(report)).then_some(report)
     }
 
+    /// Makes [`Self::news`] return the report again, because the reporter's queue was full.
+    pub fn unreported(&mut self) {
+        self.told = None;
+    }
+
     /// Returns how it stands as far as its clients are concerned, if that was not told before.
     pub fn position(&mut self) -> Option<Position> {
         /// A list is sent every second: three in a row may be lost.

@@ -7,6 +7,7 @@ use nix::sys::signal::Signal;
 use quorate_vrrp::machine::{Reason, State};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -147,20 +148,63 @@ fn an_address_left_by_a_crash_is_removed_at_start() {
     });
 }
 
+fn routers(priority: u8) -> Vec<Value> {
+    (1..=255).map(|vrid| router(priority, &json!({ "vrid": vrid, "addresses": [format!("10.10.0.{vrid}")] }))).collect()
+}
+
+fn all(lab: &Lab, at: usize, wanted: State) -> bool {
+    lab.hosts[at]
+        .state()
+        .is_some_and(|state| state.routers.len() == 255 && state.routers.iter().all(|router| router.state == wanted))
+}
+
+#[test]
+fn the_state_is_right_after_a_stalled_disk_has_lost_notes() {
+    on_wires(|| {
+        let mut lab = Lab::new(1);
+        lab.hosts[0].configure(&routers(254));
+        lab.hosts[0].start();
+        let host = &lab.hosts[0];
+        let held = || host.sh("ip -o addr show dev eth0").matches("10.10.0.").count();
+        until_true("255 Actives", || all(&lab, 0, State::Active));
+
+        // The reporter reads the configuration, so a FIFO in its place stalls it as a disk would.
+        let text = std::fs::read(&host.config).unwrap();
+        let fifo = host.config.with_extension("fifo");
+        nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        std::fs::rename(&fifo, &host.config).unwrap();
+        host.signal(Signal::SIGHUP);
+        let mut disk = std::fs::OpenOptions::new().write(true).open(&host.config).unwrap();
+        std::fs::write(&fifo, &text).unwrap();
+        std::fs::rename(&fifo, &host.config).unwrap();
+
+        let flap = || {
+            for (port, addresses) in [("down", 0), ("up", 255)] {
+                lab.port(0, port);
+                until_true("the addresses to follow the link", || held() == addresses);
+            }
+        };
+        // The first flap fills the queue, so the second reload and the later transitions find it full.
+        flap();
+        let digest = host.state().unwrap().config_digest;
+        std::fs::write(&host.config, [text.as_slice(), b" "].concat()).unwrap();
+        host.signal(Signal::SIGHUP);
+        flap();
+        lab.port(0, "down");
+        until_true("the addresses to go", || held() == 0);
+        disk.write_all(&text).unwrap();
+        drop(disk);
+
+        until_true("the warning", || host.log().contains("notes were lost"));
+        until_true("the second reload", || host.state().is_some_and(|state| state.config_digest != digest));
+        until_true("255 routers without a link", || all(&lab, 0, State::Initialize));
+    });
+}
+
 #[test]
 fn b7_255_routers_are_taken_over_and_their_advertisements_stay_on_time() {
     on_wires(|| {
         let mut lab = Lab::new(2);
-        let routers = |priority: u8| -> Vec<Value> {
-            (1..=255)
-                .map(|vrid| router(priority, &json!({ "vrid": vrid, "addresses": [format!("10.10.0.{vrid}")] })))
-                .collect()
-        };
-        let all = |lab: &Lab, at: usize, wanted: State| {
-            lab.hosts[at].state().is_some_and(|state| {
-                state.routers.len() == 255 && state.routers.iter().all(|router| router.state == wanted)
-            })
-        };
         // In turn: without preemption, hosts that start together may each keep some of the routers.
         for (at, priority, state) in [(0, 254, State::Active), (1, 253, State::Backup)] {
             lab.hosts[at].configure(&routers(priority));

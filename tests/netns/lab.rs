@@ -249,6 +249,11 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            let state = std::fs::read_to_string(&self.state).unwrap_or_default();
+            let ended = self.daemon.as_mut().and_then(|daemon| daemon.try_wait().ok().flatten());
+            println!("{}: exit status {ended:?}, state {state}\n{}", self.wire.v4, self.log());
+        }
         self.kill();
         if !std::thread::panicking() {
             self.replay();

@@ -3,6 +3,7 @@
 use crate::address::Found;
 use crate::config::{Config, Fence};
 use crate::counters::Counters;
+use crate::fact::Answer;
 use crate::firewall::keeper::Report;
 use crate::machine::{self, Obstacle, Reason};
 use crate::netlink::NetlinkError;
@@ -12,11 +13,13 @@ use quorate_base::ident::{Digest, Vrid};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-/// More than the loop can produce while a slow disk holds the reporter up: 255 routers moving four times.
+/// Ordinary notes that may wait while a slow disk holds the reporter up. A takeover of 255 routers can exceed it.
 const QUEUE: usize = 1024;
+/// Further places for the notes that are never repeated, so that a burst of others cannot push them out.
+const RESERVED: usize = 128;
 
 /// The state of a router, for the state document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -166,31 +169,66 @@ pub enum Note {
     Stopping,
 }
 
+impl Note {
+    /// Returns whether it carries state of the whole daemon, or a request, that no later note repeats.
+    fn is_unrepeated(&self) -> bool {
+        matches!(
+            self,
+            Self::Running { .. }
+                | Self::ReadConfig
+                | Self::Firewall(_)
+                | Self::Unhealthy { .. }
+                | Self::Conflicts { .. }
+                | Self::Fenced { .. }
+        )
+    }
+}
+
+/// The counters that both ends of the queue share.
+#[derive(Debug, Default)]
+pub struct Backlog {
+    /// Notes in the queue. The reporter subtracts those that it takes.
+    pub(super) waiting: AtomicUsize,
+    /// Notes lost so far.
+    pub(super) lost: AtomicU64,
+}
+
 /// The queue of notes.
 #[derive(Debug, Clone)]
 pub struct Notes {
     notes: SyncSender<Note>,
-    lost: Arc<AtomicU64>,
+    backlog: Arc<Backlog>,
 }
 
 impl Notes {
     /// Returns a queue of bounded length.
-    pub fn new() -> (Self, Receiver<Note>, Arc<AtomicU64>) {
-        let (notes, queue) = sync_channel(QUEUE);
-        let lost = Arc::new(AtomicU64::new(0));
-        (Self { notes, lost: Arc::clone(&lost) }, queue, lost)
+    pub fn new() -> (Self, Receiver<Note>, Arc<Backlog>) {
+        let (notes, queue) = sync_channel(QUEUE + RESERVED);
+        let backlog = Arc::new(Backlog::default());
+        (Self { notes, backlog: Arc::clone(&backlog) }, queue, backlog)
     }
 
     /// The last note: waits for its place in the queue.
     pub fn close(&self) {
+        self.backlog.waiting.fetch_add(1, Ordering::Relaxed);
         // A reporter that is gone has nothing left to write.
         let _ = self.notes.send(Note::Stopping);
     }
 
     /// Drops a note without waiting.
     pub fn tell(&self, note: Note) {
-        if let Err(TrySendError::Full(_)) = self.notes.try_send(note) {
-            self.lost.fetch_add(1, Ordering::Relaxed);
+        if self.offer(note) == Answer::Refused {
+            self.backlog.lost.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    /// Queues a note if there is room, for a caller that repeats it otherwise.
+    pub fn offer(&self, note: Note) -> Answer {
+        let ahead = self.backlog.waiting.fetch_add(1, Ordering::Relaxed);
+        if (ahead < QUEUE || note.is_unrepeated()) && self.notes.try_send(note).is_ok() {
+            return Answer::Accepted;
+        }
+        self.backlog.waiting.fetch_sub(1, Ordering::Relaxed);
+        Answer::Refused
     }
 }

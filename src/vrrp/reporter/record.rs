@@ -18,7 +18,7 @@ pub(super) struct Record {
     pub(super) vrid: Vrid,
     pub(super) link: String,
     addresses: Vec<IpAddr>,
-    pub(super) report: RouterReport,
+    report: RouterReport,
     since: jiff::Timestamp,
     why: Option<Reason>,
     transitions: u64,
@@ -63,6 +63,16 @@ impl Record {
         if self.recent.len() > RECENT_KEPT {
             self.recent.pop_front();
         }
+    }
+
+    /// Takes the router's present state. If the note of the transition to it was lost, the reason is unknown.
+    pub(super) fn reported(&mut self, report: RouterReport, now: jiff::Timestamp) {
+        let recorded = self.recent.back().map_or(State::Initialize, |transition| transition.to);
+        if report.state != self.report.state && report.state != recorded {
+            (self.since, self.why) = (now, None);
+            self.transitions += 1;
+        }
+        self.report = report;
     }
 
     /// Returns it as it stands in the state document.

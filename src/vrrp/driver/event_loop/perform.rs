@@ -57,8 +57,11 @@ impl Loop {
                 }
             }
         }
-        if let Some(report) = self.routers[at].news() {
-            self.notes.tell(Note::Reported { router: at, report });
+        if let Some(report) = self.routers[at].news()
+            && self.notes.offer(Note::Reported { router: at, report }) == Answer::Refused
+        {
+            // `ask_again` comes back here within a second.
+            self.routers[at].unreported();
         }
         if let Some(position) = self.routers[at].position()
             && self.news.tell(News::Stands(Box::new(position))) == Answer::Refused
