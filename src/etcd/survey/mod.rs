@@ -1,4 +1,4 @@
-//! Asking every member how it is, for status. No plan rests on it.
+//! Asking every member how it is, for status and the shutdown inhibitor. No plan rests on it.
 
 pub mod inspect;
 pub mod meeting;

@@ -101,8 +101,8 @@ pub async fn keep_in_step(
     bus: &Bus,
 ) -> Result<(), HoldBackError> {
     if let Some((desired, recent)) = desired.as_ref().zip(recent)
-        && inhibitor(&facts(desired, Ok(recent), true)) == Inhibitor::Needless
-        && bus.shutdown_blocks().await?.is_empty()
+        && let wanted @ Inhibitor::Needless = inhibitor(&facts(desired, Ok(recent), true))
+        && due(&wanted, &bus.shutdown_blocks().await?).is_nothing()
     {
         return Ok(());
     }
