@@ -38,6 +38,11 @@ pub fn kept() -> Result<PathBuf, String> {
     if output.status.success() { Ok(text(&output.stdout).into()) } else { Err(text(&output.stderr)) }
 }
 
+/// Returns the same directory, or prints why `scenario` is skipped.
+pub fn kept_or_skip(scenario: &str) -> Option<PathBuf> {
+    kept().inspect_err(|why| println!("SKIPPED {scenario}: {why}")).ok()
+}
+
 /// Returns which Kubernetes these are, by the name of their directory: a build with Go does not know its version.
 pub fn version(programs: &Path) -> &str {
     programs.file_name().and_then(|name| name.to_str()?.strip_prefix("kube-")).unwrap_or("of unknown version")

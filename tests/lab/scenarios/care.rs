@@ -19,12 +19,8 @@ const LEFT: &str = "done: stop quorate-vrrpd.service";
 const WITHIN: Duration = Duration::from_secs(240);
 
 pub fn the_vip_leaves_a_master_before_its_member_is_defragmented(lab: &mut Lab) -> anyhow::Result<()> {
-    let programs = match kube::kept() {
-        Ok(programs) => programs,
-        Err(why) => {
-            println!("SKIPPED the_vip_leaves_a_master_before_its_member_is_defragmented: {why}");
-            return Ok(());
-        }
+    let Some(programs) = kube::kept_or_skip("the_vip_leaves_a_master_before_its_member_is_defragmented") else {
+        return Ok(());
     };
     // MiB that stay in each database, and twice as many that are freed: QUORATE_MIB measures with larger ones.
     let measured = std::env::var("QUORATE_MIB").ok();

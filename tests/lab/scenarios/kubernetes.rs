@@ -28,13 +28,7 @@ const WATCHES: usize = 20;
 const OBJECTS: usize = 500;
 
 pub fn clients_of_the_api_server_follow_the_vip(lab: &mut Lab) -> anyhow::Result<()> {
-    let programs = match kube::kept() {
-        Ok(programs) => programs,
-        Err(why) => {
-            println!("SKIPPED clients_of_the_api_server_follow_the_vip: {why}");
-            return Ok(());
-        }
-    };
+    let Some(programs) = kube::kept_or_skip("clients_of_the_api_server_follow_the_vip") else { return Ok(()) };
     println!("with Kubernetes {}", kube::version(&programs));
     lab.wipe_all()?;
     lab.desk.prepare_edited(kube::with_api_at_both)?;

@@ -17,12 +17,9 @@ const TIMING: [(&str, &str); 3] = [
 const ROLLED_WITHIN: Duration = Duration::from_secs(420);
 
 pub fn a_slow_cluster_takes_the_fast_timing_with_one_restart_of_each_member(lab: &mut Lab) -> anyhow::Result<()> {
-    let programs = match kube::kept() {
-        Ok(programs) => programs,
-        Err(why) => {
-            println!("SKIPPED a_slow_cluster_takes_the_fast_timing_with_one_restart_of_each_member: {why}");
-            return Ok(());
-        }
+    let Some(programs) = kube::kept_or_skip("a_slow_cluster_takes_the_fast_timing_with_one_restart_of_each_member")
+    else {
+        return Ok(());
     };
     lab.wipe_all()?;
     let slowed = |starter: &str| TIMING.iter().fold(kube::with_api(starter), |it, (slow, fast)| it.replace(fast, slow));
