@@ -198,6 +198,10 @@ fn the_state_is_right_after_a_stalled_disk_has_lost_notes() {
         until_true("the warning", || host.log().contains("notes were lost"));
         until_true("the second reload", || host.state().is_some_and(|state| state.config_digest != digest));
         until_true("255 routers without a link", || all(&lab, 0, State::Initialize));
+        for router in host.state().unwrap().routers {
+            let recorded = router.recent.last().map(|transition| transition.to);
+            assert!(router.why.is_none() || recorded == Some(router.state), "an older state's reason: {router:?}");
+        }
     });
 }
 
