@@ -15,7 +15,7 @@ use quorate::etcd::{DataDirectory, Local};
 use quorate::manifest::EtcdPhase;
 use quorate::plan::Hold;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Long enough for etcd to elect and for quorate to look twice; a wait that ends in it was none.
 pub const WHILE: Duration = Duration::from_secs(4);
@@ -313,10 +313,16 @@ fn an_etcd_that_cannot_begin_is_started_again_and_does_not_count_as_lost() {
         while_writing(&world, &[1, 2, 3], async {
             let blockers: Vec<_> = [1, 2, 3].map(|me| std::net::TcpListener::bind((address(me), 2380)).unwrap()).into();
             let patience = Duration::from_secs(5);
-            futures_util::future::join_all(hosts.iter_mut().map(|host| host.reconcile(patience))).await;
-            for host in &hosts {
-                assert!(matches!(store::read(&host.paths), Held::Marker(Marker::Executed { .. })));
+            let executed = |host: &Host| matches!(store::read(&host.paths), Held::Marker(Marker::Executed { .. }));
+            // The time until the first start depends on the machine. A whole run follows it.
+            let until = Instant::now() + PATIENCE;
+            let mut all_started = false;
+            while !all_started {
+                assert!(Instant::now() < until, "not every master has tried to start its member");
+                all_started = hosts.iter().all(executed);
+                futures_util::future::join_all(hosts.iter_mut().map(|host| host.reconcile(patience))).await;
             }
+            assert!(hosts.iter().all(executed));
             drop(blockers);
             converge(&mut hosts).await;
             assert_one_cluster(&mut hosts).await;
