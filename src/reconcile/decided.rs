@@ -5,6 +5,7 @@
 //! reads them decides otherwise, or the decision rested on something that no observation holds. Secrets stay on their
 //! host ([`etcd::Observed::without_secrets`]).
 
+use super::plan::VipRole;
 use super::{Action, Desired, Observed, plan};
 use crate::etcd;
 use crate::pki;
@@ -22,7 +23,8 @@ pub struct Decided {
     pub at: Timestamp,
     desired: etcd::Desired,
     seen: etcd::Observed,
-    holds_vip: bool,
+    #[serde(flatten)]
+    role: VipRole,
     plan: Plan<Json>,
 }
 
@@ -59,8 +61,8 @@ impl Decided {
         });
         let blocked = plan.blocked.iter().filter(|blocked| blocked.part == Part::Etcd).cloned();
         let plan = Plan { steps: steps.collect(), blocked: blocked.collect() };
-        let holds_vip = !leaves && plan::holds_vip(observed);
-        Some(Self::new(at, &desired.etcd(), &observed.etcd, holds_vip, plan))
+        let role = if leaves { VipRole::default() } else { VipRole::of(observed) };
+        Some(Self::new(at, &desired.etcd(), &observed.etcd, role, plan))
     }
 
     /// Returns the decision for `plan`, made from these facts.
@@ -68,10 +70,10 @@ impl Decided {
         at: Timestamp,
         desired: &etcd::Desired,
         seen: &etcd::Observed,
-        holds_vip: bool,
+        role: VipRole,
         plan: Plan<etcd::Action>,
     ) -> Self {
-        Self { at, desired: desired.clone(), seen: seen.without_secrets(), holds_vip, plan: noted(plan) }
+        Self { at, desired: desired.clone(), seen: seen.without_secrets(), role, plan: noted(plan) }
     }
 
     /// Returns the steps and waits, as `quorate plan --json` has them.
@@ -84,7 +86,7 @@ impl Decided {
     /// # Errors
     /// It comes out otherwise.
     pub fn again(&self) -> Result<(), Box<Otherwise>> {
-        let now = noted(plan::member(&self.desired, &self.seen, self.holds_vip));
+        let now = noted(plan::member(&self.desired, &self.seen, self.role));
         if now == self.plan {
             return Ok(());
         }

@@ -11,6 +11,7 @@ use crate::turn::Maintenance;
 use crate::{etcd, network, pki, virtual_router};
 use quorate_vrrp::machine::State;
 use quorate_vrrp::state::ObservedState;
+use serde::{Deserialize, Serialize};
 
 /// Returns what has to be done on this host, and what is not done, from one observation.
 ///
@@ -67,7 +68,7 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
             "'quorate maintenance end' on this host",
         ));
     } else if pki::plan::usable(&desired.pki(), &observed.pki) {
-        plan.extend(member(&desired.etcd(), &observed.etcd, holds_vip(observed)).map(Action::Etcd));
+        plan.extend(member(&desired.etcd(), &observed.etcd, VipRole::of(observed)).map(Action::Etcd));
     } else {
         plan.block(Blocked {
             part: Part::Etcd,
@@ -123,7 +124,7 @@ fn await_address(desired: &Desired, observed: &Observed, kept: &Master) -> Plan<
 }
 
 /// Returns what has to be done about the etcd member of this host, which may hold the VIP.
-pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, holds_vip: bool) -> Plan<etcd::Action> {
+pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, role: VipRole) -> Plan<etcd::Action> {
     let plan = etcd::plan::plan(desired, seen);
     if let Some(why) = seen.view.as_ref().and_then(|view| view.unreadable.as_ref())
         && plan.steps.iter().any(|step| changes_membership(&step.action))
@@ -131,15 +132,16 @@ pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, holds_vip: bool) -
         let unblock = "the version of quorate that wrote it; if it is damaged, its value from a backup";
         return Plan { steps: Vec::new(), blocked: vec![membership_frozen(why, unblock)] };
     }
-    vip_first(plan, done_before(seen).as_deref(), holds_vip)
+    vip_first(plan, done_before(seen).as_deref(), role)
 }
 
 /// Lets the VIP leave before this master's member goes for a moment: the API server beside it answers nothing then, and
 /// its probe takes seconds to notice. The claim in the same plan says that every other master is well. The step is
 /// of etcd's part, so that a claim that is not granted moves no VIP; the next look starts the daemon again.
 ///
-/// It moves once for a defragmentation of all: its holder waits for the followers `before` it.
-fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, holds_vip: bool) -> Plan<etcd::Action> {
+/// It moves once for a defragmentation of all: its holder waits for the followers `before` it. A Backup leaves the
+/// election for a restart too: a stopping member passes its probe for seconds, so that master could win the VIP.
+fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, role: VipRole) -> Plan<etcd::Action> {
     let claims = |step: &Step<etcd::Action>| matches!(step.action, etcd::Action::Care(CareStep::Take { .. }));
     let goes = |step: &Step<etcd::Action>| match &step.action {
         etcd::Action::Care(CareStep::Defragment) => true,
@@ -147,7 +149,7 @@ fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, holds_vip: bool
         _ => false,
     };
     let defragments = plan.steps.iter().any(|step| step.action == etcd::Action::Care(CareStep::Defragment));
-    if let Some(before) = before.filter(|_| holds_vip && defragments) {
+    if let Some(before) = before.filter(|_| role.holds_vip && defragments) {
         return Plan {
             steps: Vec::new(),
             blocked: vec![Blocked {
@@ -160,16 +162,17 @@ fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, holds_vip: bool
         };
     }
     if let Some(at) = plan.steps.iter().position(goes)
-        && holds_vip
+        && (role.holds_vip || (role.is_backup && !defragments))
         && plan.steps[..at].iter().any(claims)
     {
         let action = etcd::Action::Unit(UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop });
-        plan.steps.insert(at, Step { action, why: VIP_FIRST.to_owned() });
+        plan.steps.insert(at, Step { action, why: if role.holds_vip { VIP_FIRST } else { VIP_KEPT_AWAY }.to_owned() });
     }
     plan
 }
 
 const VIP_FIRST: &str = "the next step silences the API server here: the VIP goes to another master first";
+const VIP_KEPT_AWAY: &str = "the next step silences the API server here: this master must not take the VIP meanwhile";
 
 /// Returns a follower that is to be defragmented before a master that holds the VIP; none once this master has begun.
 /// The leader is none: it waits for every other one.
@@ -182,11 +185,23 @@ fn done_before(seen: &etcd::Observed) -> Option<String> {
     other.filter(|_| !begun).map(|listed| listed.name.clone())
 }
 
-/// Returns whether this host holds the VIP, as its daemon says.
-pub(super) fn holds_vip(observed: &Observed) -> bool {
-    match &observed.vrrp.state {
-        ObservedState::Present(state) => state.routers.first().is_some_and(|router| router.state == State::Active),
-        ObservedState::Absent | ObservedState::Unknown { .. } => false,
+/// This host's part in the election of the VIP, as its daemon says. The default is none.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct VipRole {
+    holds_vip: bool,
+    /// Absent in the recorded decisions of earlier releases.
+    #[serde(default)]
+    is_backup: bool,
+}
+
+impl VipRole {
+    pub(super) fn of(observed: &Observed) -> Self {
+        let state = match &observed.vrrp.state {
+            ObservedState::Present(state) => state.routers.first().map(|router| router.state),
+            ObservedState::Absent | ObservedState::Unknown { .. } => None,
+        };
+        Self { holds_vip: state == Some(State::Active), is_backup: state == Some(State::Backup) }
     }
 }
 
@@ -197,7 +212,7 @@ fn leave(desired: &Desired, observed: &Observed) -> Plan<Action> {
     let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
         .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
     // The VIP leaves before, in the same plan.
-    plan.extend(member(&desired.etcd(), &observed.etcd, false).map(Action::Etcd));
+    plan.extend(member(&desired.etcd(), &observed.etcd, VipRole::default()).map(Action::Etcd));
     plan
 }
 
@@ -298,16 +313,20 @@ mod tests {
             plan
         };
         let actions = |plan: Plan<etcd::Action>| plan.steps.into_iter().map(|step| step.action).collect::<Vec<_>>();
+        let holder = VipRole { holds_vip: true, is_backup: false };
+        let backup = VipRole { holds_vip: false, is_backup: true };
         for (steps, with_vip) in table {
-            assert_eq!(actions(vip_first(plan(&steps), None, true)), actions(plan(&with_vip)), "{steps:?}");
+            let as_backup = if steps.contains(&&stop) { &with_vip } else { &steps };
+            assert_eq!(actions(vip_first(plan(&steps), Some("m2"), backup)), actions(plan(as_backup)), "{steps:?}");
+            assert_eq!(actions(vip_first(plan(&steps), None, holder)), actions(plan(&with_vip)), "{steps:?}");
             for before in [None, Some("m2")] {
-                let without = vip_first(plan(&steps), before, false);
+                let without = vip_first(plan(&steps), before, VipRole::default());
                 assert_eq!(actions(without), actions(plan(&steps)), "no VIP here: {steps:?}");
             }
         }
-        let waits = vip_first(plan(&[&take, &defragment]), Some("m2"), true);
+        let waits = vip_first(plan(&[&take, &defragment]), Some("m2"), holder);
         assert!(waits.steps.is_empty() && waits.blocked[0].unblock == "m2 being done", "{waits:?}");
-        let restarts = vip_first(plan(&[&take, &stop, &start]), Some("m2"), true);
+        let restarts = vip_first(plan(&[&take, &stop, &start]), Some("m2"), holder);
         assert_eq!(restarts.steps.len(), 4, "a restart has no such order: {restarts:?}");
     }
 }

@@ -13,7 +13,7 @@ use quorate::etcd::{self, Action, Desired, EtcdError, Observed};
 use quorate::paths::Paths;
 use quorate::plan::{Hold, Plan, Step};
 use quorate::reconcile::decided::Decided;
-use quorate::reconcile::plan::member;
+use quorate::reconcile::plan::{VipRole, member};
 use quorate::systemd::{Unit, UnitAction, UnitState, Verb};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -207,8 +207,8 @@ impl Host {
 
     pub async fn plan(&mut self) -> Plan<Action> {
         let seen = self.observe().await;
-        let plan = member(&self.desired, &seen, false);
-        let noted = Decided::new(Timestamp::now(), &self.desired, &seen, false, plan.clone());
+        let plan = member(&self.desired, &seen, VipRole::default());
+        let noted = Decided::new(Timestamp::now(), &self.desired, &seen, VipRole::default(), plan.clone());
         let read: Decided = serde_json::from_slice(&serde_json::to_vec(&noted).unwrap()).unwrap();
         read.again().unwrap_or_else(|otherwise| panic!("what the host noted leads elsewhere: {otherwise}"));
         plan

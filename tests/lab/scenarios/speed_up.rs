@@ -48,8 +48,17 @@ pub fn a_slow_cluster_takes_the_fast_timing_with_one_restart_of_each_member(lab:
     for master in &lab.masters {
         let starts = fast_starts(master)?;
         ensure!(starts == 1, "the member of {} started {starts} times", master.name);
+        ensure!(left_the_election_first(master)?, "{} could take the VIP while its member stopped", master.name);
     }
     Ok(())
+}
+
+/// Returns whether the VRRP daemon was down from before the member's last stop until after it.
+fn left_the_election_first(master: &Master) -> anyhow::Result<bool> {
+    let moment = |unit, what| anyhow::Ok(master.unit(unit, &format!("{what}TimestampMonotonic"))?.parse::<u64>()?);
+    let (daemon, member) = ("quorate-vrrpd.service", "quorate-etcd.service");
+    Ok(moment(daemon, "InactiveEnter")? < moment(member, "ActiveExit")?
+        && moment(member, "InactiveEnter")? < moment(daemon, "InactiveExit")?)
 }
 
 /// Counts the starts of the member with a heartbeat of 25 ms and an election timeout of 250 ms.
