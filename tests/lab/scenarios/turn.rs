@@ -126,6 +126,7 @@ pub fn a_reboot_that_nobody_asked_quorate_for_waits_for_its_turn_or_is_refused(l
     ensure!(granted.contains(" 200 ") && told, "FleetLock says: {granted}; 'quorate turn' elsewhere: {}", said(&turn));
     let back = fleetlock(&lab.masters[2], "steady-state")?;
     ensure!(back.contains(" 200 "), "FleetLock says: {back}");
+    nothing_holds_back(lab)?;
     // Two in the same second, and nothing holds either back: one goes, and the other one waits, and serves meanwhile.
     let asked = [0, 1].map(|master| anyhow::Ok(lab.masters[master].command("systemctl", &["reboot"])?.spawn()?));
     for asked in asked {
