@@ -156,6 +156,11 @@ fn judge(error: &str, errno: Option<Errno>) -> CredentialError {
         // The word of systemd 257 for a key of another TPM, and for one that fails. Who asks for another key because of
         // this goes back to its own once that can be opened.
         (_, Some(Errno::ENOTRECOVERABLE)) => CredentialError::Elsewhere("the TPM does not open it".into()),
+        ("TPMInDictionaryLockout", _) | (_, Some(Errno::ENOLCK)) => CredentialError::Refused(
+            "that the TPM is in dictionary attack lockout; leave the machine on until that expires, or end it with the \
+             lockout password and tpm2_dictionarylockout(1)"
+                .into(),
+        ),
         (_, Some(errno)) => CredentialError::Refused(format!("'{}'", errno.desc())),
         (_, None) => CredentialError::Refused(format!("'{word}'")),
     }
@@ -199,12 +204,14 @@ mod tests {
 
     #[test]
     fn what_cannot_be_opened_here_is_told_from_what_cannot_be_opened_now() {
-        let table: [(&[u8], &str); 9] = [
+        let table: [(&[u8], &str); 11] = [
             (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":1}}\0", "Secure Boot"),
             (b"{\"error\":\"io.systemd.Credentials.UnexpectedPCRState\"}\0", "Secure Boot"),
             (b"{\"error\":\"io.systemd.Credentials.KeyBelongsToOtherTPM\",\"parameters\":{}}\0", "another machine"),
             (b"{\"error\":\"io.systemd.Credentials.BadFormat\"}\0", "another machine"),
-            (b"{\"error\":\"io.systemd.Credentials.TPMInDictionaryLockout\"}\0", "answers 'TPMInDictionaryLockout'"),
+            (b"{\"error\":\"io.systemd.Credentials.TPMInDictionaryLockout\"}\0", "dictionary attack lockout"),
+            (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":37}}\0", "dictionary attack lockout"),
+            (b"{\"error\":\"io.systemd.Credentials.TimeMismatch\"}\0", "answers 'TimeMismatch'"),
             (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":2}}\0", "another machine"),
             (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":131}}\0", "the TPM does not open it"),
             (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":95}}\0", "not supported"),

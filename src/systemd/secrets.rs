@@ -9,6 +9,7 @@ use crate::durable;
 use crate::ident::Digest;
 use crate::journal::chain;
 use crate::paths::Paths;
+use crate::tpm::lockout;
 use std::fs;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -39,6 +40,7 @@ pub fn sealed(paths: &Paths, name: &str, key: &str) -> Zeroizing<Vec<u8>> {
 
 /// Seals through quorate's own socket. systemd's is the fallback: before version 258 it binds to PCR 7.
 fn seal(paths: &Paths, name: &str, key: &str) -> Result<String, CredentialError> {
+    unlock_tpm(paths);
     let sealed =
         credentials::seal(&paths.seal(), name, key).or_else(|_| credentials::seal(&paths.credentials(), name, key))?;
     if unwanted_binding(paths, sealed.as_bytes()).is_some() {
@@ -70,9 +72,23 @@ pub fn opened(paths: &Paths, name: &str, content: Zeroizing<Vec<u8>>) -> Result<
         return Ok(Zeroizing::new(key));
     }
     let text = String::from_utf8_lossy(&content);
+    unlock_tpm(paths);
     let key = credentials::open(&paths.credentials(), name, text.trim_end())?;
     keep(paths, name, &kept, &key);
     Ok(key)
+}
+
+/// Ends a lockout before systemd uses the TPM. Afterwards would be too late: when it seals, systemd reports a lockout
+/// like any other failure of the TPM.
+fn unlock_tpm(paths: &Paths) {
+    match lockout::end(paths) {
+        Ok(true) => {
+            tracing::warn!("ended the TPM's dictionary attack lockout; repeated power cuts are the usual cause")
+        }
+        Ok(false) => {}
+        // If it matters, systemd's call fails next and its error is shown.
+        Err(error) => tracing::debug!("cannot check or end a lockout of the TPM: {}", chain(&error)),
+    }
 }
 
 /// Returns the place in memory of the key that `sealed` holds.

@@ -83,7 +83,7 @@ fn read(device: &mut File) -> Result<u64, CounterError> {
 }
 
 /// Opens the device through which the kernel lets several programs have the TPM.
-fn open(paths: &Paths) -> io::Result<Option<File>> {
+pub(super) fn open(paths: &Paths) -> io::Result<Option<File>> {
     match OpenOptions::new().read(true).write(true).open(paths.tpm()) {
         Ok(device) => Ok(Some(device)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -92,7 +92,7 @@ fn open(paths: &Paths) -> io::Result<Option<File>> {
 }
 
 /// Returns the body of the answer.
-fn ask(device: &mut File, command: Command) -> Result<Vec<u8>, CounterError> {
+pub(super) fn ask(device: &mut File, command: Command) -> Result<Vec<u8>, CounterError> {
     device.write_all(&command.bytes())?;
     let mut answer = vec![0; MOST_BYTES];
     let mut filled = 0;

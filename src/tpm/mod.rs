@@ -1,9 +1,10 @@
 //! A counter in this machine's TPM. It only ever goes up, and no copy of a disk brings an earlier count back.
 //!
-//! Its commands as bytes, after the TPM 2.0 Library, Part 3: five of them need no stack beside the kernel's device
+//! Its commands as bytes, after the TPM 2.0 Library, Part 3: six of them need no stack beside the kernel's device
 //! (spec/decisions/013). Pure; [`counter`] speaks to the device.
 
 pub mod counter;
+pub mod lockout;
 
 use crate::ident::Digest;
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,8 @@ use serde::{Deserialize, Serialize};
 const INDEX: u32 = 0x0180_7175;
 /// `TPM_RH_OWNER`.
 const OWNER: u32 = 0x4000_0001;
+/// `TPM_RH_LOCKOUT`.
+const LOCKOUT: u32 = 0x4000_000a;
 /// `TPM_RS_PW`: the authorisation is a password, and this one is empty.
 const PASSWORD: u32 = 0x4000_0009;
 /// `TPM_ALG_SHA256`.
@@ -35,7 +38,7 @@ pub struct Count {
     pub count: u64,
 }
 
-/// A command about the counter.
+/// A command about the counter or the lockout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Command {
     /// `TPM2_NV_ReadPublic`: which counter is it?
@@ -49,6 +52,10 @@ pub enum Command {
     Increment,
     /// `TPM2_NV_Read`.
     Read,
+    /// `TPM2_GetCapability` for `TPM_PT_PERMANENT`.
+    ReadFlags,
+    /// `TPM2_DictionaryAttackLockReset`.
+    EndLockout,
 }
 
 impl Command {
@@ -59,8 +66,11 @@ impl Command {
             Command::Define(identity) => (0x012a, &[OWNER], definition(identity)),
             Command::Increment => (0x0134, &[INDEX, INDEX], Vec::new()),
             Command::Read => (0x014e, &[INDEX, INDEX], [COUNT_BYTES.to_be_bytes(), [0, 0]].concat()),
+            // One entry of `TPM_CAP_TPM_PROPERTIES`.
+            Command::ReadFlags => (0x017a, &[], [6_u32, 0x200, 1].map(u32::to_be_bytes).concat()),
+            Command::EndLockout => (0x0139, &[LOCKOUT], Vec::new()),
         };
-        let is_open = matches!(self, Command::Identify);
+        let is_open = matches!(self, Command::Identify | Command::ReadFlags);
         let mut rest: Vec<u8> = handles.iter().flat_map(|handle| handle.to_be_bytes()).collect();
         if !is_open {
             // Its length, the session, and no nonce, attributes or password.

@@ -15,6 +15,7 @@ mod genesis;
 mod host;
 mod killed;
 mod leave;
+mod lockout;
 mod measure;
 mod membership;
 mod model;

@@ -1,6 +1,7 @@
 //! The scenarios of the image. Names are sentences; they run in order, on one machine.
 
 use crate::harness::master::Master;
+use crate::tpm;
 use crate::world::Image;
 use anyhow::ensure;
 use std::process::Command;
@@ -65,6 +66,7 @@ pub fn a_volume_plugged_into_the_waiting_master_makes_three_converge(image: &mut
 
 pub fn after_a_power_cut_of_the_site_it_converges_without_any_drop(image: &mut Image) -> anyhow::Result<()> {
     image.converge()?;
+    tpm::lock_at_each_power_cut(image)?;
     image.machine.must("journalctl --sync")?;
     image.machine.cut_power()?;
     image.peers.iter_mut().try_for_each(Master::cut_power)?;
@@ -73,6 +75,7 @@ pub fn after_a_power_cut_of_the_site_it_converges_without_any_drop(image: &mut I
     let places = "/run/quorate/drop /run/quorate/collected /var/lib/quorate/drop /run/credentials/@system";
     let (dropped, _) = image.machine.ask(&format!("find {places} -type f"))?;
     ensure!(!dropped.contains("manifest"), "there is a drop: {dropped}");
+    tpm::await_end_of_lockout(image)?;
     image.await_converged()?;
     image.machine.must("journalctl --boot=-1 --unit='quorate-*' | grep -c 'generation 1'").map(drop)
 }
@@ -86,7 +89,7 @@ pub fn a_reinstalled_master_takes_the_manifest_from_its_firmware_and_rejoins(ima
     for said in ["system credential quorate.manifest", "learner"] {
         ensure!(journal.contains(said), "'{said}' is not in the journal: {journal}");
     }
-    Ok(())
+    tpm::key_is_sealed(image)
 }
 
 pub fn a_master_on_arm64_forms_a_cluster_with_two_on_x86_64(image: &mut Image) -> anyhow::Result<()> {

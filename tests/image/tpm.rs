@@ -3,6 +3,7 @@
 use crate::harness::{must, wait};
 use crate::world::Image;
 use anyhow::{Context as _, ensure};
+use quorate::systemd::credentials::{self, Binding};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -66,6 +67,35 @@ impl Drop for Tpm {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
+}
+
+/// Lowers the TPM's limit of failed authorisations to one, so that every power cut locks it from now on.
+pub fn lock_at_each_power_cut(image: &mut Image) -> anyhow::Result<()> {
+    // TPM2_DictionaryAttackParameters: 1 try, which comes back after a day.
+    const COMMAND: &str = "8002000000270000013a4000000a00000009400000090000000000000000010001518000015180";
+    let send = format!("echo {} | basenc --base16 --decode >&3", COMMAND.to_uppercase());
+    let answer = image
+        .machine
+        .must(&format!("({send}; dd bs=4096 count=1 status=none <&3 | basenc --base16) 3<>/dev/tpmrm0"))?;
+    ensure!(answer.contains("80020000001300000000"), "the TPM keeps its limit: {answer}");
+    Ok(())
+}
+
+/// Waits until a unit of this boot has ended the lockout. No command of quorate runs meanwhile: it would do so itself.
+pub fn await_end_of_lockout(image: &mut Image) -> anyhow::Result<()> {
+    let logged = || {
+        thread::sleep(LEISURE);
+        image.machine.must("journalctl --boot --unit='quorate-*' | grep -c 'ended the TPM'")
+    };
+    wait::until("the end of the TPM's lockout", TOLD_WITHIN, |_, _| {}, logged).map(drop)
+}
+
+/// Fails unless the master's key is sealed with its TPM.
+pub fn key_is_sealed(image: &mut Image) -> anyhow::Result<()> {
+    let key = image.machine.must("tr -d '\\n' </var/lib/quorate/pki/node.key")?;
+    let binding = credentials::binding(key.trim().as_bytes());
+    ensure!(binding == Some(Binding::Tpm), "the key is not sealed with the TPM: {binding:?}");
+    Ok(())
 }
 
 pub fn the_key_lies_sealed_on_the_disk_and_another_machine_does_not_open_it(image: &mut Image) -> anyhow::Result<()> {
