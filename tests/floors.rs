@@ -72,7 +72,7 @@ const NEIGHBOURS: &[(&str, &[&str])] = &[
     ("network", &["manifest"]),
     ("host", &["etcd", "manifest", "network", "quorum", "turn"]),
     ("remote", &["manifest"]),
-    ("systemd", &[]),
+    ("systemd", &["tpm"]),
     ("tpm", &[]),
     ("vrrp", &[]),
     ("virtual_router", &["manifest", "systemd", "vrrp"]),
