@@ -9,7 +9,7 @@ use crate::durable;
 use crate::ident::Digest;
 use crate::journal::chain;
 use crate::paths::Paths;
-use crate::tpm::lockout;
+use crate::tpm::lockout::{self, LockoutError};
 use std::fs;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -86,8 +86,9 @@ fn unlock_tpm(paths: &Paths) {
             tracing::warn!("ended the TPM's dictionary attack lockout; repeated power cuts are the usual cause")
         }
         Ok(false) => {}
-        // If it matters, systemd's call fails next and its error is shown.
-        Err(error) => tracing::debug!("cannot check or end a lockout of the TPM: {}", chain(&error)),
+        // Only root may open the device. If it matters, systemd's call fails next and its error is shown.
+        Err(error @ LockoutError::Device(_)) => tracing::debug!("{}", chain(&error)),
+        Err(error @ LockoutError::Refused(_)) => tracing::warn!("{}", chain(&error)),
     }
 }
 

@@ -1,14 +1,12 @@
-//! The counter at the kernel's device of the TPM. Each command is written there as a whole, and its answer read.
+//! The counter at the kernel's device of the TPM.
 
+use super::device::{exchange, open};
 use super::{Command, Count, Refusal};
 use crate::durable::DurableError;
 use crate::ident::Digest;
 use crate::paths::Paths;
-use std::fs::{File, OpenOptions};
-use std::io::{self, Read, Write};
-
-/// No answer about a counter is longer.
-const MOST_BYTES: usize = 4096;
+use std::fs::File;
+use std::io;
 
 /// The reason why the counter is not known, or does not go on.
 #[derive(Debug, thiserror::Error)]
@@ -82,25 +80,7 @@ fn read(device: &mut File) -> Result<u64, CounterError> {
     Ok(super::count(&ask(device, Command::Read)?)?)
 }
 
-/// Opens the device through which the kernel lets several programs have the TPM.
-pub(super) fn open(paths: &Paths) -> io::Result<Option<File>> {
-    match OpenOptions::new().read(true).write(true).open(paths.tpm()) {
-        Ok(device) => Ok(Some(device)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
 /// Returns the body of the answer.
-pub(super) fn ask(device: &mut File, command: Command) -> Result<Vec<u8>, CounterError> {
-    device.write_all(&command.bytes())?;
-    let mut answer = vec![0; MOST_BYTES];
-    let mut filled = 0;
-    while super::length(answer.get(..filled).unwrap_or_default()).is_none_or(|length| filled < length.min(MOST_BYTES)) {
-        match device.read(answer.get_mut(filled..).unwrap_or_default())? {
-            0 => return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
-            more => filled += more,
-        }
-    }
-    Ok(super::body(answer.get(..filled).unwrap_or_default())?.to_vec())
+fn ask(device: &mut File, command: Command) -> Result<Vec<u8>, CounterError> {
+    Ok(super::body(&exchange(device, command)?)?.to_vec())
 }

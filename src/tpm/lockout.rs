@@ -3,30 +3,31 @@
 //! A TPM counts each power cut as a failed authorisation (TPM 2.0 Library, Part 1, "Non-orderly Shutdown"). At its limit
 //! it opens no sealed key for minutes or hours. The masters of a site lose power together, so they would lock together.
 
-use super::counter::{self, CounterError};
-use super::{Command, Refusal};
+use super::device::{exchange, open};
+use super::{Command, Refusal, body, can_end_lockout};
 use crate::paths::Paths;
+use std::io;
 
-/// `lockoutAuthSet` of `TPMA_PERMANENT`.
-const HAS_PASSWORD: u32 = 1 << 2;
-/// `inLockout` of `TPMA_PERMANENT`.
-const LOCKED: u32 = 1 << 9;
+/// The reason why a lockout was not checked or not ended.
+#[derive(Debug, thiserror::Error)]
+pub enum LockoutError {
+    /// The device cannot be opened or does not answer.
+    #[error("cannot check the TPM for a lockout")]
+    Device(#[from] io::Error),
+    /// The TPM answered with an error.
+    #[error("cannot check or end a lockout of the TPM")]
+    Refused(#[from] Refusal),
+}
 
-/// Ends a lockout, and returns whether it did. A TPM with a lockout password is left alone: one wrong password would
-/// keep its owner from ending the lockout too.
+/// Ends a lockout if the TPM has no lockout password, and returns whether it did.
 ///
 /// # Errors
 /// The TPM does not answer, or refuses.
-pub fn end(paths: &Paths) -> Result<bool, CounterError> {
-    let Some(mut device) = counter::open(paths)? else { return Ok(false) };
-    let is_due = flags(&counter::ask(&mut device, Command::ReadFlags)?)? & (LOCKED | HAS_PASSWORD) == LOCKED;
+pub fn end(paths: &Paths) -> Result<bool, LockoutError> {
+    let Some(mut device) = open(paths)? else { return Ok(false) };
+    let is_due = can_end_lockout(body(&exchange(&mut device, Command::ReadFlags)?)?)?;
     if is_due {
-        counter::ask(&mut device, Command::EndLockout)?;
+        body(&exchange(&mut device, Command::EndLockout)?)?;
     }
     Ok(is_due)
-}
-
-/// Returns the flags in an answer to [`Command::ReadFlags`]. They follow `moreData`, capability, count and property.
-fn flags(body: &[u8]) -> Result<u32, Refusal> {
-    body.get(13..17).and_then(|part| part.try_into().ok()).map(u32::from_be_bytes).ok_or(Refusal::Form)
 }

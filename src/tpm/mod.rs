@@ -1,9 +1,11 @@
-//! A counter in this machine's TPM. It only ever goes up, and no copy of a disk brings an earlier count back.
+//! A counter in this machine's TPM, and the TPM's lockout. The counter only goes up, so no copy of a disk brings an
+//! earlier count back.
 //!
-//! Its commands as bytes, after the TPM 2.0 Library, Part 3: six of them need no stack beside the kernel's device
-//! (spec/decisions/013). Pure; [`counter`] speaks to the device.
+//! The commands as bytes, after the TPM 2.0 Library, Part 3: six of them need no stack beside the kernel's device
+//! (spec/decisions/013). Pure; [`counter`] and [`lockout`] use the device.
 
 pub mod counter;
+mod device;
 pub mod lockout;
 
 use crate::ident::Digest;
@@ -23,6 +25,10 @@ const SHA256: u16 = 0x000b;
 const ATTRIBUTES: u32 = 1 << 1 | 1 << 2 | 1 << 4 | 1 << 17 | 1 << 18 | 1 << 25;
 /// `TPMA_NV_WRITTEN`, which the TPM adds with the first step.
 const WRITTEN: u32 = 1 << 29;
+/// `lockoutAuthSet` of `TPMA_PERMANENT`.
+const HAS_PASSWORD: u32 = 1 << 2;
+/// `inLockout` of `TPMA_PERMANENT`.
+const LOCKED: u32 = 1 << 9;
 /// The length of a count.
 const COUNT_BYTES: u16 = 8;
 /// The length of the head of each command and answer: tag, length and code.
@@ -161,4 +167,12 @@ pub fn identity(body: &[u8]) -> Result<Digest, Refusal> {
 pub fn count(body: &[u8]) -> Result<u64, Refusal> {
     // The length of the parameters and that of the buffer come before it.
     body.get(6..14).and_then(|part| part.try_into().ok()).map(u64::from_be_bytes).ok_or(Refusal::Form)
+}
+
+/// Returns whether the body of an answer to [`Command::ReadFlags`] shows a lockout without a lockout password. With a
+/// password, one wrong guess would keep the owner from ending the lockout too.
+fn can_end_lockout(body: &[u8]) -> Result<bool, Refusal> {
+    // The flags follow `moreData`, capability, count and property.
+    let flags = body.get(13..17).and_then(|part| part.try_into().ok()).map(u32::from_be_bytes).ok_or(Refusal::Form)?;
+    Ok(flags & (LOCKED | HAS_PASSWORD) == LOCKED)
 }
