@@ -88,6 +88,7 @@ pub fn own_key(paths: &Paths) -> Result<x25519::Identity, SealError> {
             tracing::warn!("'{NAME}' is replaced, and kept as '{}': {error}", archived.display());
             own_key(paths)
         }
+        Ok(Err(error @ CredentialError::Locked)) => Err(unusable(error.to_string())),
         Ok(Err(error)) => Err(unusable(format!(
             "{0}; if that lasts, run 'mv {1} {1}.lost': the next backup makes a new key, and the recipients' keys \
              still open the earlier backups",

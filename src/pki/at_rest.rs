@@ -65,6 +65,7 @@ pub(super) fn read_key(paths: &Paths, path: &Path) -> Option<Result<Zeroizing<Ve
         |content| {
             secrets::opened(paths, &name(path), content).map_err(|error| match error {
             CredentialError::Elsewhere(_) | CredentialError::FirmwareChanged => Fault::Sealed(error.to_string()),
+            CredentialError::Locked => Fault::Unreadable(error.to_string()),
             CredentialError::Silent { .. } | CredentialError::Refused(_) => Fault::Unreadable(format!(
                 "{0}; if the TPM is gone for good, run 'mv {1} {1}.lost' and this master asks for a new certificate",
                 chain(&error), path.display())),
@@ -149,16 +150,31 @@ mod tests {
 
     /// Gives every caller at `socket` these parameters.
     fn serve(socket: &Path, parameters: &serde_json::Value) {
+        reply(socket, &serde_json::json!({ "parameters": parameters }));
+    }
+
+    fn reply(socket: &Path, answer: &serde_json::Value) {
         use std::io::{BufRead as _, BufReader, Write as _};
         fs::create_dir_all(socket.parent().unwrap()).unwrap();
         let listener = std::os::unix::net::UnixListener::bind(socket).unwrap();
-        let answer = format!("{{\"parameters\":{parameters}}}\0");
+        let answer = format!("{answer}\0");
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
                 BufReader::new(&stream).skip_until(0).unwrap();
                 stream.write_all(answer.as_bytes()).unwrap();
             }
         });
+    }
+
+    #[test]
+    fn a_tpm_lockout_neither_replaces_the_key_nor_advises_moving_it() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::below(root.path());
+        let key = root.path().join(KEY);
+        fs::write(&key, blob(0)).unwrap();
+        reply(&paths.credentials(), &serde_json::json!({ "error": "io.systemd.Credentials.TPMInDictionaryLockout" }));
+        let Some(Err(Fault::Unreadable(why))) = read_key(&paths, &key) else { panic!("not a temporary fault") };
+        assert!(why.contains("until the lockout expires") && !why.contains("mv "), "{why}");
     }
 
     #[test]

@@ -35,6 +35,9 @@ pub enum CredentialError {
     /// It is bound to PCR values that the machine no longer has.
     #[error("it was sealed to a Secure Boot state that a firmware or db/dbx update has changed since")]
     FirmwareChanged,
+    /// The TPM is in a lockout that quorate could not end.
+    #[error("the TPM is in dictionary attack lockout; leave the machine switched on until the lockout expires")]
+    Locked,
     /// systemd could not do it now.
     #[error("systemd answers {0}")]
     Refused(String),
@@ -156,11 +159,7 @@ fn judge(error: &str, errno: Option<Errno>) -> CredentialError {
         // The word of systemd 257 for a key of another TPM, and for one that fails. Who asks for another key because of
         // this goes back to its own once that can be opened.
         (_, Some(Errno::ENOTRECOVERABLE)) => CredentialError::Elsewhere("the TPM does not open it".into()),
-        ("TPMInDictionaryLockout", _) | (_, Some(Errno::ENOLCK)) => CredentialError::Refused(
-            "that the TPM is in dictionary attack lockout; leave the machine on until that expires, or end it with the \
-             lockout password and tpm2_dictionarylockout(1)"
-                .into(),
-        ),
+        ("TPMInDictionaryLockout", _) | (_, Some(Errno::ENOLCK)) => CredentialError::Locked,
         (_, Some(errno)) => CredentialError::Refused(format!("'{}'", errno.desc())),
         (_, None) => CredentialError::Refused(format!("'{word}'")),
     }
