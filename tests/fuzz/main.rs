@@ -60,10 +60,10 @@ fn envelope(bytes: &[u8]) {
 fn allowed_signers(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let keyring = Keyring::parse(text, Policy::default());
-    // A carriage return before '#' begins no comment, as for ssh-keygen.
-    let lines = text.lines().map(|line| line.trim_start_matches([' ', '\t']).trim_end_matches([' ', '\t', '\r']));
+    // A line may begin with a carriage return, as for ssh-keygen, or with a byte order mark.
+    let lines = text.lines().map(|line| line.trim_start_matches([' ', '\t', '\r', '\u{feff}']));
     let meant = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).count();
-    assert_eq!(keyring.signers().len() + keyring.spoiled().len(), meant);
+    assert_eq!(keyring.signers().len() + keyring.spoiled().len(), meant, "{text:?}");
 }
 
 /// A policy is never weaker than one signature.
