@@ -8,6 +8,9 @@ use crate::{FAULTS, WATCHED};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
+/// Stands for a figure whose runs `--only` or `--with` left out.
+const NOT_RUN: &str = "–";
+
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Figures(Vec<Run>);
 
@@ -46,7 +49,8 @@ impl Figures {
             let runs: [Vec<&Run>; 4] = Keeper::ALL.map(of);
             let best = runs[1..].iter().map(|runs| gap(runs)).fold(f64::NAN, f64::min);
             let (ratio, fewest) = (gap(&runs[0]) / best, runs.iter().map(Vec::len).min().unwrap_or(0));
-            text += &format!("| {fault} | {} | {ratio:.2} | {fewest} |\n", runs.map(|runs| cell(&runs)).join(" | "));
+            let ratio = if ratio.is_nan() { NOT_RUN.to_owned() } else { format!("{ratio:.2}") };
+            text += &format!("| {fault} | {} | {ratio} | {fewest} |\n", runs.map(|runs| cell(&runs)).join(" | "));
         }
         let timings: Vec<_> =
             self.0.iter().map(|run| run.timing.as_str()).collect::<BTreeSet<_>>().into_iter().collect();
@@ -60,6 +64,9 @@ fn gap(runs: &[&Run]) -> f64 {
 
 /// Returns the median and the longest gap, and the median of the failed requests.
 fn cell(runs: &[&Run]) -> String {
+    if runs.is_empty() {
+        return NOT_RUN.to_owned();
+    }
     let shown = |ms: f64| format!("{}{ms:.0}", if ms >= WATCHED.as_secs_f64() * 1e3 { "≥ " } else { "" });
     let longest = runs.iter().map(|run| run.gap_ms).fold(f64::NAN, f64::max);
     let failed = median(runs.iter().map(|run| count(run.failed)).collect());
