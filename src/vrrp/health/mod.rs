@@ -25,6 +25,10 @@ const LAST_WORD: Duration = Duration::from_millis(100);
 /// A target that has begun its TLS handshake runs, and may take this long in all, however short the probe's interval.
 const SLOW_ANSWER: Duration = Duration::from_secs(2);
 
+/// A running target may stall this long before its failures count. A stall of etcd reaches every API server, so moving
+/// the VIP would only cut the clients' connections.
+const STALL: Duration = Duration::from_secs(5);
+
 /// The time limits of one attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Patience {
@@ -43,6 +47,8 @@ pub enum Attempt {
     Failed(String),
     /// It did not answer within its [`Patience`].
     TimedOut,
+    /// It began its TLS handshake, so it runs, but it did not answer within its [`Patience`].
+    Stalled,
     /// The target's process is gone, and how that showed. This counts at once, whatever `fall` is.
     Dead(String),
 }
@@ -52,7 +58,7 @@ impl Attempt {
     pub fn complaint(self) -> Option<String> {
         match self {
             Self::Passed => None,
-            Self::TimedOut => Some("timed out".into()),
+            Self::TimedOut | Self::Stalled => Some("timed out".into()),
             Self::Failed(why) | Self::Dead(why) => Some(why),
         }
     }
@@ -77,6 +83,25 @@ struct ProbeCount {
     contradicting: u8,
     /// The last failure.
     complaint: String,
+    /// The length of the present stall, or zero.
+    stalled: Duration,
+}
+
+impl ProbeCount {
+    /// Adds the time of `attempt` to the present stall, and returns whether the attempt is excused by it.
+    ///
+    /// An API server whose check of etcd timed out repeats that result at once, so error answers belong to the stall.
+    fn excuses(&mut self, attempt: &Attempt) -> bool {
+        let interval = Duration::from_millis(u64::from(self.probe.interval_ms));
+        self.stalled = match attempt {
+            Attempt::Passed => Duration::ZERO,
+            Attempt::Stalled => self.stalled + SLOW_ANSWER.max(interval * u32::from(self.probe.fall.saturating_sub(1))),
+            Attempt::Failed(_) if !self.stalled.is_zero() => self.stalled + interval,
+            Attempt::Failed(_) | Attempt::TimedOut | Attempt::Dead(_) => return false,
+        }
+        .min(STALL);
+        self.health == Health::Healthy && !self.stalled.is_zero() && self.stalled < STALL
+    }
 }
 
 /// All probes of this master.
@@ -97,6 +122,7 @@ impl ProbeTable {
                     health: Health::Unhealthy,
                     contradicting: 0,
                     complaint: "it has not succeeded yet".into(),
+                    stalled: Duration::ZERO,
                 })
             })
             .collect();
@@ -120,11 +146,14 @@ impl ProbeTable {
     /// Counts one attempt of `probe`; a probe that was configured away meanwhile counts for nothing.
     pub fn record(&mut self, probe: &Probe, attempt: Attempt) {
         let Some(count) = self.counts.iter_mut().find(|count| count.probe == *probe) else { return };
+        if count.excuses(&attempt) {
+            return;
+        }
         // The least number of failures in a row that the attempt stands for.
         let (shown, at_least) = match attempt {
             Attempt::Passed => (Health::Healthy, 0),
             Attempt::Failed(_) => (Health::Unhealthy, 0),
-            Attempt::TimedOut => (Health::Unhealthy, probe.fall.saturating_sub(1)),
+            Attempt::TimedOut | Attempt::Stalled => (Health::Unhealthy, probe.fall.saturating_sub(1)),
             Attempt::Dead(_) => (Health::Unhealthy, probe.fall),
         };
         if let Some(why) = attempt.complaint() {
@@ -176,7 +205,7 @@ mod tests {
         Probe { target, expect: Vec::new(), interval_ms: 100, fall: 3, rise: 2 }
     }
 
-    /// Returns health after each of a string of attempts: `+` passed, `-` failed, `x` dead.
+    /// Returns health after each of a string of attempts: `+` passed, `-` failed, `x` dead, `s` stalled, `t` timed out.
     fn health_after(attempts: &str) -> String {
         let mut table = ProbeTable::default();
         table.reconfigure(&[probe(1)]);
@@ -185,6 +214,8 @@ mod tests {
             .map(|attempt| {
                 let attempt = match attempt {
                     '+' => Attempt::Passed,
+                    's' => Attempt::Stalled,
+                    't' => Attempt::TimedOut,
                     'x' => Attempt::Dead("refused".into()),
                     _ => Attempt::Failed("refused".into()),
                 };
@@ -206,6 +237,21 @@ mod tests {
     fn a_death_counts_at_once_and_recovery_takes_as_long_as_ever() {
         assert_eq!(health_after("++x++"), "uHuuH");
         assert_eq!(health_after("++x+x++"), "uHuuuuH");
+    }
+
+    #[test]
+    fn a_stall_and_the_errors_after_it_count_only_after_five_seconds() {
+        assert_eq!(health_after("++s---s---+s---s---+"), format!("u{}", "H".repeat(19)));
+        assert_eq!(health_after("++ssss++"), "uHHHHuuH");
+        assert_eq!(health_after("++ss------------"), "uHHHHHHHHHHHHHHu");
+        assert_eq!(health_after("++s+---"), "uHHHHHu", "an answer ends the stall");
+        assert_eq!(health_after("+s+"), "uuu", "a stall interrupts a recovery");
+    }
+
+    #[test]
+    fn a_stall_excuses_neither_a_death_nor_a_freeze() {
+        assert_eq!(health_after("++sx"), "uHHu");
+        assert_eq!(health_after("++stt"), "uHHHu");
     }
 
     #[test]

@@ -15,6 +15,9 @@ use std::time::{Duration, Instant};
 /// A status line is at most this long; nothing more is read.
 const STATUS_LINE: usize = 64;
 
+/// The error of a time-out after the TLS handshake has begun.
+const STALLED: io::ErrorKind = io::ErrorKind::ResourceBusy;
+
 /// Asks `target` once and takes `deadline` for it at most; an HTTP answer has to have one of the status codes in
 /// `expect`, or 2xx where there are none.
 pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
@@ -24,10 +27,15 @@ pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
 pub(super) fn outcome(answer: io::Result<()>) -> Attempt {
     match answer {
         Ok(()) => Attempt::Passed,
-        // A socket reports its own time-out as EAGAIN.
-        Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => Attempt::TimedOut,
+        Err(error) if error.kind() == STALLED => Attempt::Stalled,
+        Err(error) if is_timeout(&error) => Attempt::TimedOut,
         Err(error) => Attempt::Failed(error.to_string()),
     }
+}
+
+/// Returns whether `error` is a time-out. A socket reports its own as EAGAIN.
+fn is_timeout(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut)
 }
 
 /// Returns the connection, still open, if the target answered as it should.
@@ -55,7 +63,8 @@ pub(super) fn ask(target: &Target, expect: &[u16], patience: Patience, tls: &mut
             stream.peek(&mut [0])?;
             let left = || within(patience.limit + patience.grace);
             stream.set_read_timeout(Some(left()?))?;
-            status(StreamOwned::new(connection, &stream), &request, expect, left)?;
+            status(StreamOwned::new(connection, &stream), &request, expect, left)
+                .map_err(|error| if is_timeout(&error) { STALLED.into() } else { error })?;
         }
         _ => status(&stream, &request, expect, left)?,
     }
@@ -226,6 +235,17 @@ mod tests {
             ask(&target, &[], patience, &mut tls).unwrap();
         }
         assert_eq!(served.join().unwrap(), [HandshakeKind::Full, HandshakeKind::Resumed, HandshakeKind::Full]);
+    }
+
+    #[test]
+    fn a_server_that_completes_its_handshake_and_never_answers_has_stalled() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = Target::Https(format!("https://{}/livez", listener.local_addr().unwrap()));
+        let server = ServerConnection::new(self_signed()).unwrap();
+        std::thread::spawn(move || {
+            io::copy(&mut StreamOwned::new(server, listener.accept().unwrap().0), &mut io::sink())
+        });
+        assert_eq!(attempt(&target, &[], LATE), Attempt::Stalled);
     }
 
     #[test]
