@@ -60,7 +60,8 @@ fn a_dead_service_loses_the_vip_without_further_attempts_and_a_crash_loop_does_n
         let mut servers: Vec<_> = (0..2).map(|at| Some(serve(&lab, at))).collect();
         for (at, priority) in [(0, 254), (1, 253)] {
             lab.hosts[at].configure_whole(&json!({
-                "routers": [router(priority, &json!({ "healthyFrom": 253, "preempt": "atOnce" }))],
+                // At the usual 100 ms, a machine that pauses for 300 ms would move the VIP too.
+                "routers": [router(priority, &json!({ "healthyFrom": 253, "preempt": "atOnce", "advertIntervalCs": 100 }))],
                 // So many failures would take over four minutes.
                 "probes": [{ "target": { "tcp": format!("127.0.0.1:{PORT}") }, "intervalMs": 1000, "fall": 255, "rise": 2 }]
             }));
@@ -84,7 +85,7 @@ fn a_dead_service_loses_the_vip_without_further_attempts_and_a_crash_loop_does_n
             servers[0] = Some(serve(&lab, 0));
             priority_is(0, 254);
             // Longer than preemption takes.
-            std::thread::sleep(Duration::from_millis(700));
+            std::thread::sleep(Duration::from_secs(4));
             transitions.push(lab.hosts[1].router().unwrap().transitions);
         }
         assert_eq!(transitions, [transitions[0]; 3], "{}\n{}", lab.hosts[0].log(), lab.hosts[1].log());

@@ -21,7 +21,8 @@ const STALLED: io::ErrorKind = io::ErrorKind::ResourceBusy;
 /// Asks `target` once and takes `deadline` for it at most; an HTTP answer has to have one of the status codes in
 /// `expect`, or 2xx where there are none.
 pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
-    outcome(ask(target, expect, Patience { limit: deadline, grace: Duration::ZERO }, &mut Tls::default()).map(drop))
+    let patience = Patience { limit: deadline, grace: Duration::ZERO };
+    outcome(ask(target, expect, patience, &mut Tls::default(), &mut None).map(drop))
 }
 
 pub(super) fn outcome(answer: io::Result<()>) -> Attempt {
@@ -38,9 +39,15 @@ fn is_timeout(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut)
 }
 
-/// Returns the connection, still open, if the target answered as it should.
+/// Returns the connection, still open, if the target answered as it should. Closes `former` once it has connected.
 #[expect(clippy::disallowed_methods, reason = "a driver: one deadline over connecting, sending and reading")]
-pub(super) fn ask(target: &Target, expect: &[u16], patience: Patience, tls: &mut Tls) -> io::Result<TcpStream> {
+pub(super) fn ask(
+    target: &Target,
+    expect: &[u16],
+    patience: Patience,
+    tls: &mut Tls,
+    former: &mut Option<TcpStream>,
+) -> io::Result<TcpStream> {
     let start = Instant::now();
     let within = |deadline: Duration| {
         let left = deadline.saturating_sub(start.elapsed());
@@ -50,6 +57,8 @@ pub(super) fn ask(target: &Target, expect: &[u16], patience: Patience, tls: &mut
     let left = || within(patience.limit);
     let Endpoint { address, request } = endpoint(target).map_err(io::Error::other)?;
     let stream = TcpStream::connect_timeout(&address, left()?)?;
+    // Before the request, because a server with one thread accepts nothing while a connection is open.
+    *former = None;
     let Some(Request { host, path }) = request else { return Ok(stream) };
     let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: quorate-vrrpd\r\n\r\n");
     stream.set_write_timeout(Some(left()?))?;
@@ -198,7 +207,7 @@ mod tests {
         let target = Target::Https(format!("https://{}/", listener.local_addr().unwrap()));
         let patience = Patience { limit: Duration::from_millis(50), grace: Duration::from_secs(3600) };
         assert_eq!(
-            outcome(ask(&target, &[], patience, &mut Tls::default()).map(drop)),
+            outcome(ask(&target, &[], patience, &mut Tls::default(), &mut None).map(drop)),
             Attempt::TimedOut,
             "silence gets no grace"
         );
@@ -232,7 +241,7 @@ mod tests {
         });
         let (patience, mut tls) = (Patience { limit: DEADLINE, grace: DEADLINE }, Tls::default());
         for _ in 0..3 {
-            ask(&target, &[], patience, &mut tls).unwrap();
+            ask(&target, &[], patience, &mut tls, &mut None).unwrap();
         }
         assert_eq!(served.join().unwrap(), [HandshakeKind::Full, HandshakeKind::Resumed, HandshakeKind::Full]);
     }
@@ -262,6 +271,6 @@ mod tests {
         });
         let target = Target::Https(format!("https://{address}/livez"));
         let patience = Patience { limit: LATE - Duration::from_millis(200), grace: DEADLINE };
-        assert_eq!(outcome(ask(&target, &[], patience, &mut Tls::default()).map(drop)), Attempt::Passed);
+        assert_eq!(outcome(ask(&target, &[], patience, &mut Tls::default(), &mut None).map(drop)), Attempt::Passed);
     }
 }

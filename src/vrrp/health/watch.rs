@@ -31,20 +31,21 @@ pub struct Watch {
 impl Watch {
     /// Makes one attempt over a new connection, and keeps that connection.
     pub fn attempt(&mut self, probe: &Probe, patience: Patience) -> Attempt {
-        // First, because a server with one thread accepts nothing while a connection is open.
-        self.held = None;
         let mut closed = std::mem::take(&mut self.closed);
-        let mut answer = ask(&probe.target, &probe.expect, patience, &mut self.tls);
+        let mut answer = ask(&probe.target, &probe.expect, patience, &mut self.tls, &mut self.held);
         for _ in 0..RECONNECTS {
             if !self.keeps_open || !answer.as_ref().is_err_and(is_cut) {
                 break;
             }
             closed = true;
-            answer = ask(&probe.target, &probe.expect, patience, &mut self.tls);
+            answer = ask(&probe.target, &probe.expect, patience, &mut self.tls, &mut self.held);
         }
-        self.keeps_open &= !closed && answer.is_ok();
+        let refused = answer.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused);
+        // The target may have died since the last wait. The former connection shows that in the next one.
+        self.held.take_if(|_| closed || !refused);
+        self.keeps_open &= !closed && (answer.is_ok() || self.held.is_some());
         match answer {
-            Err(error) if closed && error.kind() == ErrorKind::ConnectionRefused => Attempt::Dead(error.to_string()),
+            Err(error) if closed && refused => Attempt::Dead(error.to_string()),
             answer => outcome(answer.map(|stream| self.held = Some(stream))),
         }
     }
@@ -115,6 +116,16 @@ mod tests {
         watch.wait(Instant::now() + NEVER);
         assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Dead(_)));
         assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Failed(_)));
+    }
+
+    #[test]
+    fn a_death_between_a_wait_and_the_next_attempt_is_proved_too() {
+        let (listener, probe, mut watch) = watched();
+        watch.wait(Instant::now() + BRIEF);
+        drop(listener);
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Failed(_)));
+        watch.wait(Instant::now() + BRIEF);
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Dead(_)));
     }
 
     #[test]
