@@ -99,6 +99,8 @@ enum Phase {
 pub struct Machine {
     rules: Rules,
     health: Health,
+    /// True while a probe stalls, whether or not that has changed the health yet.
+    stalled: bool,
     sources: Sources,
     phase: Phase,
     active: Option<IpAddr>,
@@ -124,6 +126,7 @@ impl Machine {
         Self {
             rules,
             health: Health::Healthy,
+            stalled: false,
             sources: Sources::default(),
             phase,
             active: None,
@@ -145,6 +148,11 @@ impl Machine {
             Phase::Backup { .. } | Phase::Active { claimed: Some(_), .. } => State::Backup,
             Phase::Active { .. } => State::Active,
         }
+    }
+
+    /// Returns whether a probe stalls.
+    pub fn is_stalled(&self) -> bool {
+        self.stalled
     }
 
     /// Returns the priority it advertises, or would.

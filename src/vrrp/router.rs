@@ -6,7 +6,7 @@ use super::client_worker::{Key, Position};
 use super::config::{self, Fence, Transport};
 use super::counters::Counters;
 use super::fact::LinkView;
-use super::health::Health;
+use super::health::ProbeTable;
 use super::health::probation::Probation;
 use super::links::{Links, Sockets};
 use super::machine::{
@@ -178,7 +178,11 @@ impl Router {
     }
 
     /// Hands the health of its probes to the machine.
-    pub fn handle_health(&mut self, health: Health, now: Time) {
+    pub fn handle_health(&mut self, probes: &ProbeTable, now: Time) {
+        if probes.is_stalled() != self.machine.is_stalled() {
+            self.handle(Event::Stalled(probes.is_stalled()), now);
+        }
+        let health = probes.health();
         self.probation.record(health, now);
         self.handle(Event::Health(health), now);
         self.attend_probation(now);

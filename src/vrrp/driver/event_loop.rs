@@ -308,8 +308,8 @@ impl Loop {
         self.notes
             .tell(Note::Unhealthy { common: table.of(&self.probes).complaints(), own: table.of(&own).complaints() });
         for at in 0..self.routers.len() {
-            let health = table.of(self.routers[at].config.probes.as_ref().unwrap_or(&self.probes)).health();
-            self.routers[at].handle_health(health, now);
+            let probes = table.of(self.routers[at].config.probes.as_ref().unwrap_or(&self.probes));
+            self.routers[at].handle_health(&probes, now);
             self.perform(at);
         }
     }

@@ -187,6 +187,11 @@ impl ProbeTable {
         if healthy { Health::Healthy } else { Health::Unhealthy }
     }
 
+    /// Returns whether any probe is in a stall.
+    pub fn is_stalled(&self) -> bool {
+        self.counts.iter().any(|count| !count.stalled.is_zero())
+    }
+
     /// Returns what the unhealthy probes complain of.
     pub fn complaints(&self) -> Vec<Complaint> {
         let unhealthy = self.counts.iter().filter(|count| count.health == Health::Unhealthy);
@@ -246,6 +251,19 @@ mod tests {
         assert_eq!(health_after("++ss------------"), "uHHHHHHHHHHHHHHu");
         assert_eq!(health_after("++s+---"), "uHHHHHu", "an answer ends the stall");
         assert_eq!(health_after("+s+"), "uuu", "a stall interrupts a recovery");
+    }
+
+    #[test]
+    fn a_stall_shows_from_its_first_attempt_to_the_next_good_answer() {
+        let mut table = ProbeTable::default();
+        table.reconfigure(&[probe(1), probe(2)]);
+        let attempts =
+            [Attempt::Passed, Attempt::Passed, Attempt::Stalled, Attempt::Failed("500".into()), Attempt::Passed];
+        let shown = attempts.map(|attempt| {
+            table.record(&probe(1), attempt);
+            (table.of(&[probe(1)]).is_stalled(), table.of(&[probe(2)]).is_stalled())
+        });
+        assert_eq!(shown, [false, false, true, true, false].map(|stalled| (stalled, false)));
     }
 
     #[test]

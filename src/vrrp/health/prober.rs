@@ -1,5 +1,5 @@
 //! The threads that probe, one per probe, so that a target that hangs delays no other. They tell the loop only when the
-//! health over all of them changes.
+//! health over all of them changes, or a stall begins or ends.
 
 use super::ProbeTable;
 use super::watch::Watch;
@@ -63,9 +63,11 @@ impl Prober {
             let attempt = watch.attempt(probe, patience);
             {
                 let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
-                let before = (table.health(), table.complaints());
+                let news =
+                    |table: &ProbeTable| (table.complaints(), table.of(std::slice::from_ref(probe)).is_stalled());
+                let before = news(&table);
                 table.record(probe, attempt);
-                if (table.health(), table.complaints()) != before {
+                if news(&table) != before {
                     self.tell(&table);
                 }
             }

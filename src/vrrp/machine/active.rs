@@ -127,9 +127,9 @@ impl Machine {
         let next = now.after(ANNOUNCE_AGAIN.get(repeated).copied().unwrap_or(ANNOUNCE_REFRESH));
         if let Phase::Active { announcement, .. } = &mut self.phase {
             *announcement = Announcement { at: next, last: now, repeated: repeated + 1 };
-            // One that is unhealthy may be cut off from its peers: it does not win back clients from them again and
-            // again.
-            if repeated <= ANNOUNCE_AGAIN.len() || self.health == Health::Healthy {
+            // One that is unhealthy or stalled may be cut off from its peers: it does not win back clients from them
+            // again and again.
+            if repeated <= ANNOUNCE_AGAIN.len() || (self.health == Health::Healthy && !self.stalled) {
                 self.actions.push_back(Action::Announce);
             }
         }

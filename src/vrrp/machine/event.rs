@@ -25,6 +25,8 @@ pub enum Event {
     MisledNeighbours,
     /// [`Machine::handle_health`].
     Health(Health),
+    /// A probe began or ceased to stall. The Active does not repeat its announcements during a stall.
+    Stalled(bool),
     /// [`Machine::reconfigure`].
     Reconfigured(Rules, AddressesChanged),
     /// [`Machine::handle_packet`].
@@ -49,6 +51,7 @@ impl Machine {
             Event::VipAccepted => self.handle_vip_accepted(now),
             Event::MisledNeighbours => self.handle_misled_neighbours(now),
             Event::Health(health) => self.handle_health(health, now),
+            Event::Stalled(stalled) => self.stalled = stalled,
             Event::Reconfigured(rules, changed) => self.reconfigure(rules, changed, now),
             Event::Heard(heard) => self.handle_packet(heard, now),
             Event::Timeout => self.handle_timeout(now),

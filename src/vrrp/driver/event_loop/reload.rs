@@ -28,7 +28,7 @@ impl Loop {
         self.links = Links::of(&config, old_links);
         for wanted in &config.routers {
             let Some(link) = self.links.find(&wanted.link) else { continue };
-            let health = table.of(wanted.probes.as_ref().unwrap_or(&config.probes)).health();
+            let probes = table.of(wanted.probes.as_ref().unwrap_or(&config.probes));
             let at = self.routers.len();
             self.links.assign(link, wanted.vrid, at);
             match old.iter().position(|router| router.is(wanted)) {
@@ -36,7 +36,7 @@ impl Loop {
                     let mut router = old.swap_remove(same);
                     router.link = link;
                     let stale = router.reconfigure(wanted, self.fence, now);
-                    router.handle_health(health, now);
+                    router.handle_health(&probes, now);
                     // It may have to send from another address now, or speak another family.
                     router.handle_link(&self.links.view(link), self.links.sockets(link), now);
                     self.routers.push(router);
@@ -50,7 +50,7 @@ impl Loop {
                     if let Some(recording) = &mut self.recording {
                         router.record(recording, self.fence);
                     }
-                    router.handle_health(health, now);
+                    router.handle_health(&probes, now);
                     router.handle_link(&self.links.view(link), self.links.sockets(link), now);
                     self.routers.push(router);
                 }

@@ -212,6 +212,23 @@ fn an_unhealthy_active_does_not_refresh_its_announcements_and_tells_its_promotio
 }
 
 #[test]
+fn an_active_whose_probe_stalls_keeps_the_vip_and_does_not_refresh_its_announcements() {
+    let mut subject = Subject::active(rules(100));
+    let announced_in_a_minute = |subject: &mut Subject| {
+        let (mut announced, begin) = (0, subject.now);
+        while subject.now.since(begin) < ms(60_000) {
+            announced += usize::from(subject.fire().contains(&Announce));
+        }
+        announced
+    };
+    announced_in_a_minute(&mut subject);
+    subject.machine.handle(Event::Stalled(true), subject.now);
+    assert_eq!((announced_in_a_minute(&mut subject), subject.state()), (0, State::Active));
+    subject.machine.handle(Event::Stalled(false), subject.now);
+    assert_eq!(announced_in_a_minute(&mut subject), 12);
+}
+
+#[test]
 fn answers_to_a_flood_are_bounded_and_nothing_of_it_moves_the_timer() {
     for heard in [RESIGNING, 1, 99] {
         let mut subject = Subject::active(rules(100));
