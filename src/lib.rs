@@ -31,6 +31,8 @@ pub mod cli;
 #[cfg(target_os = "linux")]
 pub mod delivery;
 #[cfg(target_os = "linux")]
+pub mod downtime;
+#[cfg(target_os = "linux")]
 pub mod etcd;
 #[cfg(target_os = "linux")]
 pub mod hashing;

@@ -37,7 +37,7 @@ const LAYERS: &[(Floor, &str)] = &[
     (Floor::Drivers, "*::kernel *::bus *::driver durable::* untrusted::change manifest::source::* etcd::client"),
     (Floor::Drivers, "image::install::* reconcile::protection reconcile::cautions reconcile::storage"),
     (Floor::Shells, "reconcile::* reconcile::machine manifest::intake::* manifest::source::collect vrrp::driver::*"),
-    (Floor::Shells, "turn::downtime::* backup::take delivery::fetch delivery::install migration::run migration::steps"),
+    (Floor::Shells, "downtime::* backup::take delivery::fetch delivery::install migration::run migration::steps"),
     (Floor::Faces, "cli::* main vrrp::main vrrp::arguments"),
 ];
 
@@ -66,7 +66,8 @@ const NEIGHBOURS: &[(&str, &[&str])] = &[
     ("yaml", &[]),
     ("trust", &["yaml"]),
     ("manifest", &["quorum", "trust", "turn", "yaml"]),
-    ("turn", &["delivery", "etcd", "host", "manifest", "quorum", "status", "systemd", "trust"]),
+    ("turn", &["quorum"]),
+    ("downtime", &["delivery", "etcd", "host", "manifest", "quorum", "status", "systemd", "trust", "turn"]),
     ("pki", &["delivery", "manifest", "systemd", "trust"]),
     ("image", &["etcd", "trust"]),
     ("network", &["manifest"]),
@@ -81,13 +82,14 @@ const NEIGHBOURS: &[(&str, &[&str])] = &[
     ("delivery", &["manifest", "trust", "turn"]),
     ("status", &["backup", "etcd", "host", "manifest", "network", "pki", "quorum", "systemd", "turn", "vrrp"]),
     ("report", &[]),
-    ("migration", &["etcd", "manifest", "network", "systemd", "turn", "virtual_router", "vrrp"]),
+    ("migration", &["downtime", "etcd", "manifest", "network", "systemd", "turn", "virtual_router", "vrrp"]),
     ("import", &["etcd", "manifest", "migration", "network"]),
     (
         "reconcile",
         &[
             "backup",
             "delivery",
+            "downtime",
             "etcd",
             "host",
             "manifest",

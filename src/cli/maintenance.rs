@@ -2,13 +2,13 @@
 
 use super::turn::{classed, exit_of, in_words};
 use super::{Exit, duration};
+use crate::downtime::Asked;
+use crate::downtime::host::end_maintenance;
 use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
 use crate::turn::Purpose;
-use crate::turn::downtime::Asked;
-use crate::turn::downtime::host::end_maintenance;
 use anyhow::{Context, Result};
 use quorate_base::{sayln, warnln};
 use std::path::PathBuf;

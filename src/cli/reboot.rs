@@ -2,11 +2,11 @@
 
 use super::turn::{classed, exit_of, in_words};
 use super::{Exit, duration};
+use crate::downtime::Asked;
 use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::turn::Purpose;
-use crate::turn::downtime::Asked;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 use std::path::{Path, PathBuf};

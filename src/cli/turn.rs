@@ -4,6 +4,7 @@
 mod unit;
 
 use super::{Exit, status};
+use crate::downtime::{AbsenceError, TurnAccount};
 use crate::ident::NodeName;
 use crate::journal::chain;
 use crate::lock::LockError;
@@ -13,7 +14,6 @@ use crate::quorum::membership::Safety;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::turn::Held;
-use crate::turn::downtime::{AbsenceError, TurnAccount};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::sayln;
 use std::path::PathBuf;

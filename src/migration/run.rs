@@ -3,6 +3,7 @@
 use super::plan::{self, Direction, Step};
 use super::steps::{Master, REASON, failure, passes};
 use super::{Error, Progress, Result, Stage, admission, data, kubeadm, old_etcd, pod, process, service, store};
+use crate::downtime::host;
 use crate::etcd::client::migration::Mixed;
 use crate::etcd::client::{Endpoint, poll};
 use crate::etcd::local::{programs, storage};
@@ -12,7 +13,6 @@ use crate::ident::NodeName;
 use crate::manifest::Manifest;
 use crate::manifest::migration::{Migration, Service};
 use crate::paths::Paths;
-use crate::turn::downtime::host;
 use crate::turn::{Held, Purpose, Turn};
 use crate::{etcd, network, virtual_router};
 use std::collections::BTreeMap;

@@ -2,6 +2,7 @@
 
 use super::plan::Step;
 use super::{Error, OldEtcd, Progress, Result, admission, data, kubeadm, old_etcd, pod, process, service, store};
+use crate::downtime::host::{self, Host};
 use crate::durable::{self, failed};
 use crate::etcd;
 use crate::etcd::client::migration::Mixed;
@@ -19,7 +20,6 @@ use crate::manifest::migration::Service;
 use crate::paths::Paths;
 use crate::systemd::Unit;
 use crate::turn::Maintenance;
-use crate::turn::downtime::host::{self, Host};
 use quorate_vrrp::config::Target;
 use quorate_vrrp::health::probe;
 use quorate_vrrp::{machine, state};

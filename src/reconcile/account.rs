@@ -3,6 +3,7 @@
 use super::apply::{Ending, Event, Failure};
 use super::{Desired, Observed};
 use crate::backup::take;
+use crate::downtime::roll;
 use crate::durable::{self, DurableError};
 use crate::foreign;
 use crate::journal::chain;
@@ -11,7 +12,6 @@ use crate::plan::Blocked;
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::{Activity, FailedStep, Phase, RefusedDrop, Status, metrics};
 use crate::systemd::UnitState;
-use crate::turn::downtime::roll;
 use jiff::Timestamp;
 
 /// Readable by all users: it names hosts and reasons, and no secret.

@@ -5,8 +5,8 @@
 
 use super::host::{Fault, Host, StepError};
 use super::{Action, Desired, Observed, plan};
+use crate::downtime::facts;
 use crate::plan::{Blocked, Hold, Part, Plan, Step};
-use crate::turn::downtime::facts;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;

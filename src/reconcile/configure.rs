@@ -1,6 +1,8 @@
 //! Applies `spec.host`: the work of quorate-host.service, which has the rights that a run of reconcile lacks.
 
 use super::observe;
+use crate::downtime::Absence;
+use crate::downtime::host::maintenance;
 use crate::etcd::marker::{self, Held, Marker};
 use crate::host::change::{self, Method, Path, Peers};
 use crate::host::{Record, Report, State, probe, render, store, system};
@@ -16,8 +18,6 @@ use crate::quorum::membership::Safety;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
 use crate::turn::Purpose;
-use crate::turn::downtime::Absence;
-use crate::turn::downtime::host::maintenance;
 use std::io;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

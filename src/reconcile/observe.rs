@@ -1,6 +1,7 @@
 //! Looking at this host: what it is, and the files that a plan compares.
 
 use super::Desired;
+use crate::downtime::{Absence, AbsenceError};
 use crate::durable;
 use crate::etcd::marker::{Held, Marker, store};
 use crate::foreign;
@@ -16,7 +17,6 @@ use crate::pki::serving::Seen;
 use crate::pki::{SERVER_CA, handshake};
 use crate::systemd::UnitState;
 use crate::trust::Verified;
-use crate::turn::downtime::{Absence, AbsenceError};
 use crate::untrusted::{self, ReadError};
 use crate::{etcd, virtual_router};
 use quorate_vrrp::state::ObservedState;

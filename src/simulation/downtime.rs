@@ -3,6 +3,8 @@
 use super::seat::Seat;
 use super::unit::hand_on;
 use super::{Shared, Watchman, life, manifests};
+use crate::downtime::host::Host as _;
+use crate::downtime::{Absence, Asked, TurnAtEnd, is_under_way};
 use crate::etcd::client::away::TURN_KEY;
 use crate::etcd::local::highwater::Mark;
 use crate::etcd::local::highwater::seal::Secret;
@@ -14,8 +16,6 @@ use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::notice::Notice;
 use crate::status::{Phase, Status};
 use crate::turn::Purpose;
-use crate::turn::downtime::host::Host as _;
-use crate::turn::downtime::{Absence, Asked, TurnAtEnd, is_under_way};
 use std::time::Duration;
 use tokio::time::sleep;
 

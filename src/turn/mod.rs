@@ -5,8 +5,6 @@
 //! administrator says by name that it is over. Whether a master may take it is [`permission`], what that means for a
 //! shutdown that comes from elsewhere is [`shutdown`]. All are pure; `downtime` carries them out.
 
-#[cfg(target_os = "linux")]
-pub mod downtime;
 pub mod fleetlock;
 pub mod permission;
 pub mod proof;

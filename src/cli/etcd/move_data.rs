@@ -3,6 +3,7 @@
 use crate::cli::turn::{classed, exit_of, in_words};
 use crate::cli::{Exit, duration};
 use crate::delivery::here;
+use crate::downtime::Asked;
 use crate::etcd::local::location::Move;
 use crate::etcd::local::storage;
 use crate::lock;
@@ -12,7 +13,6 @@ use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
 use crate::turn::Purpose;
-use crate::turn::downtime::Asked;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 use std::path::Path;

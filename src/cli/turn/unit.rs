@@ -1,13 +1,13 @@
 //! The parts of `quorate turn` that units run: handing over at a shutdown, holding one back, and a FleetLock request.
 
 use super::{Exit, classed, status};
+use crate::downtime::fleetlock;
+use crate::downtime::shutdown::{HoldBackError, hold_back, resign, take_leave};
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::reconcile::follow::follow;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
-use crate::turn::downtime::fleetlock;
-use crate::turn::downtime::shutdown::{HoldBackError, hold_back, resign, take_leave};
 use crate::turn::fleetlock::Answer;
 use crate::turn::shutdown::Inhibitor;
 use anyhow::{Context, Result};
