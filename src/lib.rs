@@ -74,6 +74,6 @@ pub mod turn;
 pub mod virtual_router;
 pub mod yaml;
 
-pub use quorate_base::{durable, file, foreign, ident, journal, message, out, paths, plan, record, tls, version};
+pub use quorate_base::{code, durable, file, foreign, ident, journal, message, out, paths, plan, record, tls, version};
 #[cfg(target_os = "linux")]
 pub use quorate_base::{notify, untrusted};

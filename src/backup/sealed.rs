@@ -14,6 +14,7 @@ use age::secrecy::{ExposeSecret, SecretString};
 use age::ssh;
 use age::x25519;
 use age::{Decryptor, Encryptor, Identity, Recipient};
+use quorate_base::warning;
 use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
@@ -85,7 +86,7 @@ pub fn own_key(paths: &Paths) -> Result<x25519::Identity, SealError> {
             let digest = Digest::of(&fs::read(&path).map_err(durable::failed("read", &path))?);
             let archived = path.with_extension(format!("key.lost-{}", digest.short()));
             fs::rename(&path, &archived).map_err(durable::failed("archive", &path))?;
-            tracing::warn!("'{NAME}' is replaced, and kept as '{}': {error}", archived.display());
+            warning!(BackupKeyReplaced, "'{NAME}' is replaced, and kept as '{}': {error}", archived.display());
             own_key(paths)
         }
         Ok(Err(error @ CredentialError::Locked)) => Err(unusable(error.to_string())),

@@ -10,6 +10,12 @@ use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+/// Logs a warning with a [`Code`](crate::code::Code) in `QUORATE_CODE`: `warning!(DiskLow, "text")`.
+#[macro_export]
+macro_rules! warning {
+    ($code:ident, $($text:tt)+) => { tracing::warn!(quorate_code = $crate::code::Code::$code.name(), $($text)+) };
+}
+
 /// The destination of log events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Log {

@@ -3,6 +3,7 @@
 //! | module | what |
 //! |---|---|
 //! | [`ident`], [`plan`], [`mod@file`], [`paths`], [`message`], [`version`], [`foreign`] | words: they name things |
+//! | [`code`] | word: the stable codes of blocked items, findings and warnings |
 //! | [`record`] | word: how versions read each other's JSON |
 //! | [`durable`], [`untrusted`] | services: replacing a file whole; reading files that others may change |
 //! | [`journal`], [`notify`], [`out`] | services: log events, states for systemd, standard output |
@@ -12,6 +13,7 @@
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
+pub mod code;
 pub mod durable;
 pub mod file;
 pub mod foreign;

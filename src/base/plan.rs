@@ -1,5 +1,6 @@
 //! The words every planner answers in: ordered steps, and everything that is not done with its reason.
 
+use crate::code::Code;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -66,6 +67,9 @@ pub struct Blocked {
     pub why: String,
     /// The act of an administrator that ends it, or the event that is awaited.
     pub unblock: String,
+    /// The stable code of the cause.
+    #[serde(default)]
+    pub code: Code,
 }
 
 /// The decision of a planner for one subject.

@@ -6,7 +6,7 @@
 
 use super::Exit;
 use super::reconcile::{classes, exit_of_phase, exit_of_refused};
-use crate::etcd::plan::UNFIT_IMAGE;
+use crate::code::Code;
 use crate::manifest::intake::Refused;
 use crate::manifest::source::Origin;
 use crate::plan::{Blocked, Hold, Part};
@@ -39,7 +39,7 @@ pub(super) fn exit(facts: &Facts<'_>) -> Exit {
     if let Some(exit) = exit_of_refused(classes(facts.refused.iter().filter(own))) {
         return exit;
     }
-    if facts.blocked.iter().any(|blocked| blocked.what == UNFIT_IMAGE) {
+    if facts.blocked.iter().any(|blocked| blocked.code == Code::EtcdCannotOpenData) {
         return Exit::Refused;
     }
     let against_it = match facts.phase {

@@ -1,9 +1,10 @@
-//! `quorate help [VERB|TOPIC]`: what a verb does, or one of the things to know before touching a cluster.
+//! `quorate help [COMMAND|TOPIC|CODE]`: explains a command, a topic or the code of a finding.
 //!
 //! The topics are plain text files beside this one, so that whoever corrects one needs no Rust; `quorate man` makes
 //! manual pages of the same texts.
 
 use super::Exit;
+use crate::code::{Code, RULE_REMEDY, RULES};
 use anyhow::{Context, Result, anyhow};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use quorate_base::{say, sayln};
@@ -13,8 +14,8 @@ use std::fmt::Write;
 /// Arguments of `quorate help`.
 #[derive(Debug, clap::Args)]
 pub struct HelpArgs {
-    /// A verb, or a topic: tolerance, trust, genesis, recovery
-    #[arg(value_name = "VERB|TOPIC", value_parser = Offered, hide_possible_values = true)]
+    /// A command, a topic (tolerance, trust, genesis, recovery), or a code from 'status', 'plan' or 'check'
+    #[arg(value_name = "COMMAND|TOPIC|CODE", value_parser = Offered, hide_possible_values = true)]
     about: Option<String>,
 }
 
@@ -59,7 +60,7 @@ pub const TOPICS: [Topic; 4] = [
 /// Prints the explanation. A word that is both is the topic: `quorate tolerance --help` has the verb.
 ///
 /// # Errors
-/// [`Exit::Usage`] when there is no such verb or topic.
+/// [`Exit::Usage`] when there is no such command, topic or code.
 pub fn run(args: &HelpArgs) -> Result<Exit> {
     let mut command = super::groups::command();
     let Some(about) = &args.about else {
@@ -68,6 +69,7 @@ pub fn run(args: &HelpArgs) -> Result<Exit> {
         for topic in &TOPICS {
             sayln!("  {:<12} {}", topic.name, topic.title());
         }
+        sayln!("\n'quorate help CODE' explains a code that 'status', 'plan' or 'check' shows in brackets.");
         return Ok(Exit::Fine);
     };
     if let Some(topic) = TOPICS.iter().find(|topic| topic.name == about) {
@@ -77,14 +79,20 @@ pub fn run(args: &HelpArgs) -> Result<Exit> {
     command.build();
     match command.find_subcommand_mut(about) {
         Some(verb) => super::shown(&verb.render_long_help()),
-        None => return Err(unknown(about)).context(Exit::Usage),
+        None => {
+            let name = about.trim_matches(['[', ']']);
+            let rule = RULES.iter().find(|(rule, _)| *rule == name).map(|(_, cause)| (*cause, RULE_REMEDY));
+            let found = Code::named(name).map(Code::explanation).or(rule);
+            let (cause, remedy) = found.ok_or_else(|| unknown(about)).context(Exit::Usage)?;
+            say!("{}", super::wrap::fitted(format!("{name}\n  cause   {cause}\n  remedy  {remedy}\n")));
+        }
     }
     Ok(Exit::Fine)
 }
 
 fn unknown(about: &str) -> anyhow::Error {
     let topics: Vec<_> = TOPICS.iter().map(|topic| topic.name).collect();
-    anyhow!("'{about}' is neither a verb ('quorate --help') nor a topic ({})", topics.join(", "))
+    anyhow!("'{about}' is not a command ('quorate --help'), a topic ({}) or a code of this version", topics.join(", "))
 }
 
 /// Broad enough for an example, narrow enough to read.

@@ -6,6 +6,7 @@
 mod console;
 
 use super::colour;
+use crate::code::Code;
 use crate::foreign::sentence;
 use crate::journal::{self, Log, chain};
 use crate::message::Message;
@@ -13,6 +14,8 @@ use crate::notify;
 use crate::plan::{Blocked, Hold, Plan};
 use crate::reconcile::Action;
 use crate::reconcile::apply::{Event, Failure};
+use crate::status::Status;
+use crate::status::findings::{Finding, findings};
 use crate::status::human::{Paint, Tone};
 use jiff::Timestamp;
 use std::collections::BTreeSet;
@@ -90,13 +93,32 @@ impl Narrator {
 
     /// Tells something that is not part of a plan, such as a refused drop.
     pub fn note(&mut self, message: Message, tone: Tone, text: &str) {
-        let message_id = message.id();
+        self.coded(None, message, tone, text);
+    }
+
+    /// Logs the findings that the previous run did not have. Blocked items have their own entries.
+    pub fn findings(&self, before: Option<&Status>, status: &Status) {
+        let mut known: Vec<_> = before.iter().flat_map(|it| findings(it, it.at)).map(|it| it.code).collect();
+        known.extend(status.blocked.iter().map(|blocked| blocked.code));
+        for Finding { code, what, why, remedy, .. } in findings(status, status.at) {
+            if self.log == Log::Journal && !known.contains(&code) {
+                let (message_id, quorate_code) = (Message::Note.id(), code.name());
+                tracing::info!(message_id, quorate_code, quorate_reason = why, "note: {what} [{code}] ({remedy})");
+            }
+        }
+    }
+
+    /// Tells a note, and gives its journal entry the code.
+    pub fn coded(&mut self, code: Option<Code>, message: Message, tone: Tone, text: &str) {
+        let (message_id, quorate_code) = (message.id(), code.map(Code::name));
         let text = &sentence(text);
         if self.log == Log::Journal {
             match tone {
-                Tone::Bad => tracing::error!(message_id, "{message}: {text}"),
-                Tone::Watch | Tone::Less => tracing::warn!(message_id, "{message}: {text}"),
-                Tone::Good | Tone::Faint | Tone::Strong => tracing::info!(message_id, "{message}: {text}"),
+                Tone::Bad => tracing::error!(message_id, quorate_code, "{message}: {text}"),
+                Tone::Watch | Tone::Less => tracing::warn!(message_id, quorate_code, "{message}: {text}"),
+                Tone::Good | Tone::Faint | Tone::Strong => {
+                    tracing::info!(message_id, quorate_code, "{message}: {text}")
+                }
             }
         }
         self.line(tone, message, text, "");
@@ -129,17 +151,15 @@ impl Narrator {
             Hold::Refused => (Tone::Bad, Message::Refused),
             Hold::Waiting => (Tone::Watch, Message::Waiting),
         };
-        let message_id = message.id();
+        let (message_id, quorate_code) = (message.id(), blocked.code.name());
+        let detail = format!("{why}; unblocked by: {unblock}{limit}");
+        let text = format!("{message}: {what} ({detail}) [{quorate_code}]");
         match (self.log, blocked.hold) {
-            (Log::Journal, Hold::Refused) => {
-                tracing::error!(message_id, quorate_reason = %why, "{message}: {what} ({why}; unblocked by: {unblock}{limit})");
-            }
-            (Log::Journal, Hold::Waiting) => {
-                tracing::warn!(message_id, quorate_reason = %why, "{message}: {what} ({why}; unblocked by: {unblock}{limit})");
-            }
+            (Log::Journal, Hold::Refused) => tracing::error!(message_id, quorate_code, quorate_reason = why, "{text}"),
+            (Log::Journal, Hold::Waiting) => tracing::warn!(message_id, quorate_code, quorate_reason = why, "{text}"),
             (Log::Stderr, _) => {}
         }
-        self.line(tone, message, &what, &format!("{why}; unblocked by: {unblock}{limit}"));
+        self.line(tone, message, &what, &format!("{detail} [{quorate_code}]"));
     }
 
     /// Returns the end of waiting, as a time of day: a line that is not written again has to stay true.
@@ -163,7 +183,8 @@ impl Narrator {
     fn failed(&mut self, failure: &Failure) {
         let (step, causes) = (sentence(&failure.step.action.to_string()), chain(&failure.error));
         if self.log == Log::Journal {
-            tracing::error!(message_id = Message::Failed.id(), quorate_step = %step, quorate_reason = %causes, "failed: {step} ({causes})");
+            let (message_id, quorate_code) = (Message::Failed.id(), Code::StepFailed.name());
+            tracing::error!(message_id, quorate_code, quorate_step = %step, quorate_reason = %causes, "failed: {step} ({causes})");
         }
         self.line(Tone::Bad, Message::Failed, &step, &causes);
     }

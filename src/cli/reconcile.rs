@@ -3,6 +3,7 @@
 use super::confirm::{self, Confirmation};
 use super::narrate::Narrator;
 use super::{Exit, at_boot};
+use crate::code::Code;
 use crate::lock::LockError;
 use crate::manifest::intake::{Class, Intake, Refused};
 use crate::message::Message;
@@ -73,7 +74,8 @@ pub fn run(args: &ReconcileArgs) -> Result<Exit> {
             options.trial = Some(Try { manifest, limit, asked, answer: Box::new(move || answers.try_iter().last()) });
             impatient = Some(second_signal);
         }
-        let mut narrator = Narrator::new(options.patience);
+        let before = super::status::read(&options.paths.status()).ok();
+let mut narrator = Narrator::new(options.patience);
         let mut hear = |told: Told<'_>| tell(&mut narrator, &told);
         let finished = tokio::select! {
             finished = run::run(&mut options, &mut hear) => finished,
@@ -82,7 +84,8 @@ pub fn run(args: &ReconcileArgs) -> Result<Exit> {
             }
         };
         if let Ok(finished) = &finished {
-            conclude(&mut narrator, finished);
+            narrator.findings(before.as_ref(), &finished.status);
+conclude(&mut narrator, finished);
         }
         Ok(finished)
     })?;
@@ -110,10 +113,11 @@ fn tell(narrator: &mut Narrator, told: &Told<'_>) {
         }
         Told::Intake(intake) => tell_intake(narrator, intake),
         Told::NotTakenIn(failed) => {
-            narrator.note(Message::Failed, Tone::Bad, &format!("{}: {}", failed.step, failed.error));
+            let text = format!("{}: {}", failed.step, failed.error);
+            narrator.coded(Some(Code::StepFailed), Message::Failed, Tone::Bad, &text);
         }
         Told::Blocked(blocked) => narrator.blocked(blocked),
-        Told::Ignored(what) => narrator.note(Message::Note, Tone::Watch, what),
+        Told::Ignored(what) => narrator.coded(Some(Code::SideTaskFailed), Message::Note, Tone::Watch, what),
         Told::Turn(what) => narrator.note(Message::Turn, Tone::Strong, what),
         Told::Event(event) => narrator.tell(event),
         Told::Trial(news) => tell_trial(narrator, news),
@@ -173,20 +177,23 @@ fn trial_in_json(ended: &Ended) -> Json {
 }
 
 fn tell_intake(narrator: &mut Narrator, intake: &Intake) {
+    let code = Some(Code::ManifestWarning);
     if let (Some(accepted), Some(in_force)) = (run::accepted(&intake.change), &intake.in_force) {
         let signers = in_force.signers.join(", ");
         narrator.note(Message::Accepted, Tone::Good, &format!("{accepted}: {}, signed by {signers}", in_force.origin));
-        in_force.warnings.iter().for_each(|warning| narrator.note(Message::Note, Tone::Watch, warning));
+        in_force.warnings.iter().for_each(|warning| narrator.coded(code, Message::Note, Tone::Watch, warning));
     }
-    intake.notes.iter().for_each(|note| narrator.note(Message::Note, Tone::Watch, note));
+    intake.notes.iter().for_each(|note| narrator.coded(code, Message::Note, Tone::Watch, note));
     for refused in &intake.refused {
-        let (message, tone) = match refused.class {
+        let (code, message, tone) = match refused.class {
             // What was overtaken lies in a drop directory for ever; that is no fault.
-            Class::Stale => (Message::Note, Tone::Faint),
-            Class::Awaited => (Message::Waiting, Tone::Watch),
-            Class::NotTrusted | Class::Invalid | Class::Unsafe => (Message::DropRefused, Tone::Bad),
+            Class::Stale => (None, Message::Note, Tone::Faint),
+            Class::Awaited => (Some(Code::SourceUnavailable), Message::Waiting, Tone::Watch),
+            Class::NotTrusted | Class::Invalid | Class::Unsafe => {
+                (Some(Code::ManifestRefused), Message::DropRefused, Tone::Bad)
+            }
         };
-        narrator.note(message, tone, &format!("{}: {}", refused.origin, refused.why));
+        narrator.coded(code, message, tone, &format!("{}: {}", refused.origin, refused.why));
     }
 }
 

@@ -1,7 +1,7 @@
 //! The facts that the turn is judged by, made of what was read: the words of `etcd` and `status` in those of `turn`.
 //! Pure.
 
-use crate::etcd::change::MEMBERS;
+use crate::etcd::change::MEMBER_LIST;
 use crate::etcd::change::watch::LAG_ENTRIES;
 use crate::etcd::cluster::claim::Claimed;
 use crate::etcd::cluster::fit::{Fit, fit, own};
@@ -156,7 +156,7 @@ pub struct Own<'a> {
 /// Returns whether another master will do what is left undone here. What the member list still lacks is no lack of this
 /// host, and while it has the turn no other master mends that.
 fn is_for_others(blocked: &Blocked) -> bool {
-    blocked.hold == Hold::Waiting && blocked.what == MEMBERS
+    blocked.hold == Hold::Waiting && MEMBER_LIST.contains(&blocked.code)
 }
 
 /// Returns whether a run of `me` that waits for what is `left` would wait for masters that wait for it: they change no

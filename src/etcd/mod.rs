@@ -179,13 +179,3 @@ pub fn metrics_url(address: IpAddr) -> String {
     let own = if address.is_loopback() { address } else { IpAddr::from([127, 0, 0, 1]) };
     format!("http://{}", SocketAddr::new(own, METRICS_PORT))
 }
-
-/// Returns the part's own spelling of a blocked item.
-pub(crate) fn blocked(
-    hold: crate::plan::Hold,
-    what: &str,
-    why: impl Into<String>,
-    unblock: impl Into<String>,
-) -> Blocked {
-    Blocked { part: crate::plan::Part::Etcd, hold, what: what.to_owned(), why: why.into(), unblock: unblock.into() }
-}

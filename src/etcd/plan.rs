@@ -24,9 +24,8 @@ use super::service::material::Material;
 use super::service::step::Refusal;
 use super::service::version::{self, Soundness};
 use super::service::{Start, environment, key_files, revoked, settings};
-use super::{
-    Action, DataDirectory, Desired, Local, LocalStatus, Observed, RecoveryStep, Role, blocked, care, recovery,
-};
+use super::{Action, DataDirectory, Desired, Local, LocalStatus, Observed, RecoveryStep, Role, care, recovery};
+use crate::code::Code;
 use crate::file::RenderedFile;
 use crate::manifest::EtcdPhase;
 use crate::plan::{Blocked, Hold, Part, Plan, Step};
@@ -37,8 +36,12 @@ pub fn plan(desired: &Desired, seen: &Observed) -> Plan<Action> {
     let mut plan = gated(seen, decide(desired, seen));
     // Every other row would take the refused read for a lost quorum.
     if let Some(why) = &seen.denied {
-        plan.blocked.retain(|blocked| blocked.what == UNFIT_IMAGE);
-        plan.block(blocked(Hold::Refused, "etcd's authentication is enabled and shuts quorate out", why, DISABLE_AUTH));
+        plan.blocked.retain(|blocked| blocked.code == Code::EtcdCannotOpenData);
+        plan.block(Code::EtcdAuthEnabled.refused(
+            "etcd's authentication is enabled and shuts quorate out",
+            why,
+            DISABLE_AUTH,
+        ));
     }
     // Before anything else, and also where everything else is blocked: a later generation depends on it.
     let may_form = seen.held == Held::Nothing && matches!(seen.data, DataDirectory::Absent | DataDirectory::Empty);
@@ -64,8 +67,7 @@ fn gated(seen: &Observed, mut plan: Plan<Action>) -> Plan<Action> {
                 let what = plan.steps[at].action.to_string();
                 plan.steps.truncate(at);
                 let why = format!("member {} {why}", name(member));
-                plan.block(blocked(
-                    Hold::Refused,
+                plan.block(Code::EtcdVersionFaulty.refused(
                     &what,
                     why,
                     "an image with a newer etcd, one master after the other",
@@ -79,17 +81,27 @@ fn gated(seen: &Observed, mut plan: Plan<Action>) -> Plan<Action> {
 
 fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
     let mut plan = Plan::default();
-    let mut refuse = |why: String, unblock: &str| {
-        plan.block(blocked(Hold::Refused, START, why, unblock));
+    let mut refuse = |code: Code, why: String, unblock: &str| {
+        plan.block(code.refused(START, why, unblock));
         std::mem::take(&mut plan)
     };
     let material = match &seen.material {
         Ok(material) => material,
-        Err(why) => return refuse(why.clone(), "drop this master's 'node.pem' ('quorate pki issue')"),
+        Err(why) => {
+            return refuse(
+                Code::EtcdNeedsCertificate,
+                why.clone(),
+                "drop this master's 'node.pem' ('quorate pki issue')",
+            );
+        }
     };
     let marker = match &seen.held {
         Held::Unknown { why } => {
-            return refuse(why.clone(), &or_archive("repair its storage or boot the version that wrote it"));
+            return refuse(
+                Code::MarkerUnreadable,
+                why.clone(),
+                &or_archive("repair its storage or boot the version that wrote it"),
+            );
         }
         Held::Nothing => None,
         Held::Marker(marker) => Some(marker),
@@ -98,7 +110,7 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
         && *marker.cluster() != desired.cluster
     {
         let why = format!("this master belongs to cluster {}, the manifest to {}", marker.cluster(), desired.cluster);
-        return refuse(why, &or_archive("drop the manifest of its own cluster"));
+        return refuse(Code::DataOfOtherCluster, why, &or_archive("drop the manifest of its own cluster"));
     }
     let turn = recovery::plan::turn(desired, seen, marker);
     if let Turn::Instead(plan) = turn {
@@ -108,10 +120,14 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
         return plan;
     }
     let mut plan = match &seen.data {
-        DataDirectory::Unknown { why } => refuse(why.clone(), "mount the data partition and make it writable"),
-        DataDirectory::Foreign { found } => {
-            refuse(format!("the data directory holds '{found}' without a write-ahead log"), &or_archive(OWN_DISK))
+        DataDirectory::Unknown { why } => {
+            refuse(Code::DataUnavailable, why.clone(), "mount the data partition and make it writable")
         }
+        DataDirectory::Foreign { found } => refuse(
+            Code::DataNotOwn,
+            format!("the data directory holds '{found}' without a write-ahead log"),
+            &or_archive(OWN_DISK),
+        ),
         DataDirectory::HasWal | DataDirectory::Absent | DataDirectory::Empty if desired.is_leaving() => {
             leave::leave(desired, seen, material, marker)
         }
@@ -153,13 +169,12 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
         Some(Marker::Joining { etcd, .. } | Marker::Formed { etcd, .. }) => Some(*etcd),
         None | Some(Marker::Prepared { .. } | Marker::Committed { .. } | Marker::Removed { .. }) => {
             let holds = marker.map_or("there is no marker for it".into(), |marker| format!("this master is {marker}"));
-            plan.block(blocked(
-                Hold::Refused,
-                START,
-                format!("the data directory holds data that quorate did not put there: {holds}"),
-                // Followed on all masters, archiving would leave an empty cluster.
-                if marker.is_none() && seen.view.is_none() { MIGRATE.into() } else { or_archive(OWN_DISK) },
-            ));
+            let why = format!("the data directory holds data that quorate did not put there: {holds}");
+            // Followed on all masters, archiving would leave an empty cluster.
+            plan.block(match (marker, &seen.view) {
+                (None, None) => Code::DataUnmanaged.refused(START, why, MIGRATE),
+                _ => Code::DataNotOwn.refused(START, why, or_archive(OWN_DISK)),
+            });
             return plan;
         }
     };
@@ -167,7 +182,7 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
         && own != *cluster_id
     {
         let why = format!("this master's data is of etcd cluster {own:x}, the manifest names {cluster_id:x}");
-        plan.block(blocked(Hold::Refused, START, why, other_cluster(seen, *cluster_id)));
+        plan.block(other_cluster(seen, *cluster_id, why));
         return plan;
     }
     match (unfit(desired, seen), &seen.view) {
@@ -177,19 +192,23 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
             return put_aside(seen, &ended, marker, &why);
         }
         (Some((Fault::WentBack { why }, _)), _) => {
-            plan.block(blocked(Hold::Waiting, START, why, WENT_BACK));
+            plan.block(Code::DataRolledBack.waiting(START, why, WENT_BACK));
             return plan;
         }
         (Some((Fault::Unproven { why }, ended)), Some(view)) if view.cluster == ended.etcd => {
-            plan.block(blocked(Hold::Refused, START, why, or_archive("boot the version of quorate that wrote it")));
+            plan.block(Code::HighWaterUnreadable.refused(
+                START,
+                why,
+                or_archive("boot the version of quorate that wrote it"),
+            ));
             return plan;
         }
         (Some((Fault::Unproven { why }, _)), _) => {
-            plan.block(blocked(Hold::Waiting, START, why, UNPROVEN));
+            plan.block(Code::HighWaterNeedsQuorum.waiting(START, why, UNPROVEN));
             return plan;
         }
         (Some((Fault::NotItsOwn { why }, _)), _) => {
-            plan.block(blocked(Hold::Refused, START, why, or_archive(OWN_DISK)));
+            plan.block(Code::DataNotOwn.refused(START, why, or_archive(OWN_DISK)));
             return plan;
         }
     }
@@ -202,7 +221,11 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
     if let Err(refusal) = seen.programs.may_start().and_then(|()| survives_downgrade(seen))
         && !matches!(marker, Some(Marker::Recovering { .. }))
     {
-        plan.block(blocked(Hold::Refused, UNFIT_IMAGE, refusal.why, refusal.remedy));
+        plan.block(Code::EtcdCannotOpenData.refused(
+            "this image's etcd cannot open the data",
+            refusal.why,
+            refusal.remedy,
+        ));
         return plan;
     }
     if let Some(log) = replaced::panics(seen, marker) {
@@ -333,8 +356,7 @@ fn changing(desired: &Desired, seen: &Observed, view: &View, wanted: Wanted, why
         Ruling::Permitted(permit) => plan.step(Action::Members(permit), why),
         Ruling::Held(blocked) => plan.block(blocked),
         // The list is ahead of what was seen of the member. An empty plan would say that all is done.
-        Ruling::Done => plan.block(blocked(
-            Hold::Waiting,
+        Ruling::Done => plan.block(Code::MemberChangeOutdated.waiting(
             "members as in the manifest",
             format!("{why}, and the member list shows that change already"),
             "this master's etcd having applied it",
@@ -349,8 +371,7 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
     let status = match &seen.local {
         Local::Answers(status) => status,
         Local::Silent { why } => {
-            plan.block(blocked(
-                Hold::Waiting,
+            plan.block(Code::MemberUnhealthy.waiting(
                 HEALTHY,
                 format!("etcd runs and does not answer: {why}"),
                 "etcd answering",
@@ -362,7 +383,7 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         && status.cluster != cluster
     {
         let why = format!("etcd runs cluster {:x}, this master's marker says {cluster:x}", status.cluster);
-        plan.block(blocked(Hold::Refused, HEALTHY, why, or_archive(OWN_DISK)));
+        plan.block(Code::DataNotOwn.refused(HEALTHY, why, or_archive(OWN_DISK)));
         return plan;
     }
     // It answers nothing then, and would look like a cluster without a quorum.
@@ -372,19 +393,19 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
     }
     let Some(view) = &seen.view else {
         let why = format!("no member of etcd cluster {:x} reads with quorum", status.cluster);
-        plan.block(blocked(Hold::Waiting, HEALTHY, why, "a majority of the members being up and connected"));
+        plan.block(Code::NoQuorum.waiting(HEALTHY, why, "a majority of the members being up and connected"));
         return plan;
     };
     if view.cluster != status.cluster {
         let why = format!("etcd runs cluster {:x} here and {:x} on {}", status.cluster, view.cluster, view.from);
-        plan.block(blocked(Hold::Refused, HEALTHY, why, "find out which of them holds the data that counts"));
+        plan.block(Code::TwoClusters.refused(HEALTHY, why, "find out which of them holds the data that counts"));
         return plan;
     }
     if let Some(Marker::Joining { member, .. } | Marker::Formed { member, .. }) = marker
         && status.member != *member
     {
         let why = format!("etcd runs as member {:x}, this master's marker says {member:x}", status.member);
-        plan.block(blocked(Hold::Refused, HEALTHY, why, or_archive(OWN_DISK)));
+        plan.block(Code::DataNotOwn.refused(HEALTHY, why, or_archive(OWN_DISK)));
         return plan;
     }
     if status.role == Role::Learner {
@@ -440,7 +461,7 @@ fn alarms(status: &LocalStatus) -> impl Iterator<Item = Alarm> {
 
 fn alarmed(alarm: &Alarm, view: Option<&View>) -> Blocked {
     let (why, unblock) = alarm.in_words(view);
-    blocked(Hold::Refused, HEALTHY, why, unblock)
+    alarm.code().refused(HEALTHY, why, unblock)
 }
 
 fn render(plan: &mut Plan<Action>, seen: &Observed, files: impl IntoIterator<Item = RenderedFile>, why: &str) {
@@ -477,24 +498,23 @@ fn record(status: &LocalStatus, marker: Option<&Marker>) -> Action {
 
 /// Returns a remedy that ends with archiving the data.
 fn or_archive(first: &str) -> String {
-    format!("{first}, or run {ARCHIVE} here; this master then joins as a new member")
+    format!("{first}, or run 'quorate etcd archive --yes' here; this master then joins as a new member")
 }
 
 /// Returns the remedy for data of another cluster than `named`. Unless that cluster runs, its id may be mistyped.
-fn other_cluster(seen: &Observed, named: u64) -> String {
+fn other_cluster(seen: &Observed, named: u64, why: String) -> Blocked {
     let correct =
         format!("sign a generation with the right id in 'spec.etcd.formed.clusterId' and 'follows: \"{named:016x}\"'");
-    if seen.view.as_ref().is_some_and(|view| view.cluster == named) { or_archive(&correct) } else { correct }
+    if seen.view.as_ref().is_some_and(|view| view.cluster == named) {
+        return Code::DataOfOtherCluster.refused(START, why, or_archive(&correct));
+    }
+    Code::ClusterIdMismatch.refused(START, why, correct)
 }
 
 /// The remedy for an etcd that quorate did not start.
 pub const MIGRATE: &str =
     "leave it as it is; 'quorate import' and docs/migration.md move an existing cluster onto quorate";
 const OWN_DISK: &str = "put this master's own disk back";
-/// The heading of a refusal that only another image ends. It fails the boot check.
-pub const UNFIT_IMAGE: &str = "this image's etcd cannot open the data";
-/// The command that archives unusable data. It acts only while a remedy names it.
-pub const ARCHIVE: &str = "'quorate etcd archive --yes'";
 const GONE: &str = "the cluster no longer lists this member";
 const START: &str = "etcd is not started";
 const WENT_BACK: &str = "a majority of the others, beside whom it rejoins by itself; or its newer disk. If all masters went back to one \

@@ -1,6 +1,7 @@
 //! The choice of the link that carries the VIP, or every reason why none can.
 
 use super::{Carrier, Desired, Link, Observed};
+use crate::code::Code;
 use crate::manifest::host::AUTO_INTERFACE;
 use crate::plan::{Blocked, Hold, Part};
 use ipnet::IpNet;
@@ -16,6 +17,7 @@ pub fn carrier<'a>(desired: &Desired, observed: &'a Observed) -> Result<&'a Link
         Observed::Links(links) => links,
         Observed::Unknown { why } => {
             return Err(vec![obstacle(
+                Code::LinksUnknown,
                 Hold::Waiting,
                 "the links of this host are unknown",
                 why.clone(),
@@ -51,12 +53,14 @@ fn named<'a>(desired: &Desired, links: &'a [Link]) -> Result<&'a Link, Blocked> 
             links.iter().find(|link| link.holds(desired.address)).ok_or_else(|| missing_address(desired, links))
         }
         [] => Err(obstacle(
+            Code::InterfaceMissing,
             Hold::Refused,
             &format!("interface '{}' does not exist here", desired.label),
             format!("no link here answers to '{}'; there are: {}", desired.label, listed(links)),
             "name a link of this host in spec.vip.interface, or override it with 'interface' on this master",
         )),
         several => Err(obstacle(
+            Code::InterfaceAmbiguous,
             Hold::Refused,
             &format!("interface '{}' is not one link", desired.label),
             format!(
@@ -77,6 +81,7 @@ fn passes_frames(link: &Link) -> Option<Blocked> {
         Carrier::Absent => format!("{} has no carrier", link.name),
     };
     Some(obstacle(
+        Code::LinkDown,
         Hold::Waiting,
         &what,
         "no frame passes it".into(),
@@ -91,6 +96,7 @@ fn holds_own_address(desired: &Desired, links: &[Link]) -> Option<Blocked> {
 
 fn missing_address(desired: &Desired, links: &[Link]) -> Blocked {
     obstacle(
+        Code::AddressMissing,
         Hold::Waiting,
         "this master's address is missing",
         format!("no link holds this master's address {}; there are: {}", desired.address, listed(links)),
@@ -105,6 +111,7 @@ fn has_base_address(link: &Link, vip: IpAddr) -> Option<Blocked> {
         let held: Vec<String> = link.addresses.iter().filter(|net| net.addr() != vip).map(IpNet::to_string).collect();
         let held = if held.is_empty() { "none".to_owned() } else { held.join(", ") };
         return Some(obstacle(
+            Code::VipOutsideSubnet,
             Hold::Refused,
             &format!("the VIP {vip} is outside the networks of {}", link.name),
             format!("the VIP {vip} is in the subnet of no address of {} (it has {held})", link.name),
@@ -119,6 +126,7 @@ fn has_base_address(link: &Link, vip: IpAddr) -> Option<Blocked> {
         IpNet::V6(net) if net.prefix_len() < 127 && vip == IpAddr::V6(net.network()) => "subnet-router anycast",
         _ if link.gateways.contains(&vip) => {
             return Some(obstacle(
+                Code::VipReserved,
                 Hold::Refused,
                 &format!("the VIP {vip} is taken"),
                 format!("the VIP {vip} is a router of this host: a route over {} leads through it", link.name),
@@ -128,6 +136,7 @@ fn has_base_address(link: &Link, vip: IpAddr) -> Option<Blocked> {
         _ => return None,
     };
     Some(obstacle(
+        Code::VipReserved,
         Hold::Refused,
         &format!("the VIP {vip} is reserved"),
         format!("the VIP {vip} is the {reserved} address of {}", base.trunc()),
@@ -140,14 +149,8 @@ fn listed(links: &[Link]) -> String {
 }
 
 /// `what` is the fact; that the VIP cannot be held follows from it.
-fn obstacle(hold: Hold, what: &str, why: String, unblock: &str) -> Blocked {
-    Blocked {
-        part: Part::Network,
-        hold,
-        what: format!("{what}: the VIP cannot be held"),
-        why,
-        unblock: unblock.to_owned(),
-    }
+fn obstacle(code: Code, hold: Hold, what: &str, why: String, unblock: &str) -> Blocked {
+    code.blocked(hold, &format!("{what}: the VIP cannot be held"), why, unblock)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use super::bundle::{Bundle, Fault};
 use super::keys::{Fingerprint, Keys};
 use super::request::{Asker, Request};
 use super::{Action, Desired, DroppedKey, Installed, Observed, plan, renewal};
+use crate::code::Code;
 use crate::plan::{Blocked, Hold, Part, Plan};
 use std::fmt;
 use std::path::PathBuf;
@@ -96,13 +97,11 @@ pub(super) fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
     let waiting = match &seen.keys {
         Ok(keys) => keys.as_ref(),
         Err(fault) => {
-            plan.block(Blocked {
-                part: Part::Pki,
-                hold: Hold::Refused,
-                what: "the key that waits for this master's certificate cannot be read".into(),
-                why: fault.to_string(),
-                unblock: format!("'mv {0} {0}.old'; the next run makes another one", seen.keys_file.display()),
-            });
+            plan.block(Code::EnrolmentKeyUnreadable.refused(
+                "the key that waits for this master's certificate cannot be read",
+                fault.to_string(),
+                format!("'mv {0} {0}.old'; the next run makes another one", seen.keys_file.display()),
+            ));
             return plan;
         }
     };
@@ -117,17 +116,15 @@ pub(super) fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
         let keys_file = seen.keys_file.clone();
         plan.step(Action::Ask(Ask { asker, keys, count: desired.keys, keys_file, request }), &why);
     } else if !plan::usable(desired, observed) {
-        plan.block(Blocked {
-            part: Part::Pki,
-            hold: Hold::Waiting,
-            what: format!("this master's key has no certificate yet; its fingerprint is {}", Fingerprint::of(&public)),
-            why: format!("its request is '{}', and no certificate for it was dropped", request.display()),
-            unblock: format!(
+        plan.block(Code::CertificateMissing.waiting(
+            &format!("this master's key has no certificate yet; its fingerprint is {}", Fingerprint::of(&public)),
+            format!("its request is '{}', and no certificate for it was dropped", request.display()),
+            format!(
                 "'quorate pki sign {}.{ENDING}' on the workstation ('quorate enrol' here prints the request), and the \
                  'node.pem' that it writes in a drop directory",
                 desired.me
             ),
-        });
+        ));
     }
     plan
 }

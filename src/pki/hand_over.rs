@@ -8,6 +8,7 @@
 
 use super::bundle::{Bundle, Fault, Served};
 use super::{Action, CA, CLIENT_CERTIFICATE, CLIENT_KEY, Installed, SERVER_CA, SERVER_CERTIFICATE, SERVER_KEY};
+use crate::code::Code;
 use crate::file::{ObservedFile, Owner, RenderedFile};
 use crate::plan::{Blocked, Hold, Part, Plan};
 use std::borrow::Cow;
@@ -127,13 +128,11 @@ pub fn plan(desired: &Desired, installed: &Installed, observed: &Observed) -> Pl
         match due(share, desired, bundle, observed) {
             Ok(Some(action)) => plan.step(action, "it is missing there, or another one is installed"),
             Ok(None) => {}
-            Err((why, unblock)) => plan.block(Blocked {
-                part: Part::Pki,
-                hold: Hold::Refused,
-                what: format!("user '{}' does not have what its API server shows to {share}", desired.user),
+            Err((why, unblock)) => plan.block(Code::ApiFilesNotInstalled.refused(
+                &format!("user '{}' does not have what its API server shows to {share}", desired.user),
                 why,
                 unblock,
-            }),
+            )),
         }
     }
     plan

@@ -8,6 +8,7 @@ use super::{
     Action, CA, CERTIFICATE, CLIENT_CERTIFICATE, CLIENT_KEY, Desired, Dropped, Installed, KEY, Observed, Pinned,
     SERVER_CA, SERVER_CERTIFICATE, SERVER_KEY, enrol, succession,
 };
+use crate::code::Code;
 use crate::file::{Owner, RenderedFile};
 use crate::ident::Digest;
 use crate::plan::{Blocked, Hold, Part, Plan};
@@ -237,7 +238,7 @@ fn install(
 fn nothing_usable(installed: &Fitness, judged: &[(&Dropped, Fitness)]) -> Vec<Blocked> {
     let mut blocked: Vec<Blocked> = judged.iter().filter_map(|(dropped, fitness)| refused(dropped, fitness)).collect();
     if let Fitness::Faulty { faults, .. } = installed {
-        blocked.push(block(Hold::Refused, headline(faults), words(faults), DROP_A_GOOD_ONE));
+        blocked.push(Code::CertificateUnusable.refused(headline(faults), words(faults), DROP_A_GOOD_ONE));
     }
     blocked
 }
@@ -269,15 +270,11 @@ fn refused(dropped: &Dropped, fitness: &Fitness) -> Option<Blocked> {
         [Fault::OtherKey(_), ..] => "'quorate enrol' on this host prints the request that has to be signed",
         _ => PUT_THE_OWN_ONE,
     };
-    Some(block(Hold::Refused, &format!("'{}' is not used", dropped.origin.display()), words(faults), unblock))
+    Some(Code::BundleRefused.refused(&format!("'{}' is not used", dropped.origin.display()), words(faults), unblock))
 }
 
 fn words(faults: &[Fault]) -> String {
     faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
-}
-
-fn block(hold: Hold, what: &str, why: String, unblock: &str) -> Blocked {
-    Blocked { part: Part::Pki, hold, what: what.to_owned(), why, unblock: unblock.to_owned() }
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 
 use super::bundle::{Bundle, fingerprint};
 use super::{Action, CA, Desired, Installed, Met, Observed};
+use crate::code::Code;
 use crate::file::{Owner, RenderedFile};
 use crate::ident::Digest;
 use crate::plan::{Blocked, Hold, Part, Plan};
@@ -42,16 +43,10 @@ pub(super) fn held(desired: &Desired, observed: &Observed, next: &Bundle, origin
     });
     let refusals: Vec<String> = refusals.collect();
     let [issuer, old] = [next.ca(), installed.ca()].map(short);
-    (!refusals.is_empty()).then(|| Blocked {
-        part: Part::Pki,
-        hold: Hold::Waiting,
-        what: format!("the certificate of the CA {issuer} in '{}' is not in use yet", origin.display()),
-        why: refusals.join("; "),
-        unblock: format!(
+    (!refusals.is_empty()).then(|| Code::NewCaNotAccepted.waiting(&format!("the certificate of the CA {issuer} in '{}' is not in use yet", origin.display()), refusals.join("; "), format!(
             "every other master running etcd with both CAs; or a manifest without the CA {old} in 'spec.pki.trust', \
              which puts it in force at once and stops etcd until all have it"
-        ),
-    })
+        )))
 }
 
 /// Brings the CAs that count here to what the manifest names.
@@ -61,7 +56,7 @@ pub(super) fn trust(desired: &Desired, observed: &Observed, installed: &Bundle) 
     for (ca, pem) in leaving(desired, installed) {
         if let Some((why, until)) = needed(desired, observed, installed, ca) {
             let what = format!("the CA {} still counts here", ca.short());
-            plan.block(Blocked { part: Part::Pki, hold: Hold::Waiting, what, why, unblock: until });
+            plan.block(Code::OldCaStillNeeded.waiting(&what, why, until));
             kept.push(pem.to_owned());
         }
     }

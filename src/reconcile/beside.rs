@@ -2,6 +2,7 @@
 
 use super::plan::changes_membership;
 use super::{Action, Desired, Observed};
+use crate::code::Code;
 use crate::etcd::marker::Held;
 use crate::etcd::{self, DataDirectory};
 use crate::manifest::migration::UNFINISHED;
@@ -24,10 +25,10 @@ pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Obs
         let has_other_data = is_new && observed.etcd.data == DataDirectory::HasWal && observed.etcd.view.is_none();
         let is_etcd = observed.stranger.as_ref().is_some_and(|stranger| stranger.is_etcd);
         if (has_other_data || is_etcd) && observed.vrrp.unit != crate::systemd::UnitState::Active {
-            withhold(&mut plan, Part::Vrrp, Hold::Refused, NO_VIP, "another cluster may use this host", "see 'etcd'");
+            withhold(&mut plan, Code::HostInUse.refused(NO_VIP, "another cluster may use this host", "see 'etcd'"));
         }
         if let Some(stranger) = &observed.stranger {
-            withhold(&mut plan, Part::Etcd, Hold::Refused, "etcd is not started", &stranger.what, &stranger.remedy());
+            withhold(&mut plan, Code::EtcdPortTaken.refused("etcd is not started", &stranger.what, stranger.remedy()));
         }
         return plan;
     }
@@ -40,26 +41,26 @@ pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Obs
         (false, _) => "a generation that has 'spec.migration' again, then 'quorate migrate'",
     };
     if !progress.owns_vip {
-        withhold(&mut plan, Part::Vrrp, Hold::Waiting, NO_VIP, "the VIP is not migrated yet", until);
+        withhold(&mut plan, Code::VipNotMigrated.waiting(NO_VIP, "the VIP is not migrated yet", until));
     }
     // Old members may have other names and ports, so the usual rules would misjudge them.
     let disturbs = |action: &Action| matches!(action, Action::Etcd(action) if changes_membership(action) || matches!(action, etcd::Action::Care(_)));
     let why = observed.migration.as_ref().map_or_else(String::clone, ToString::to_string);
     if is_new || plan.steps.iter().any(|step| disturbs(&step.action)) {
-        withhold(&mut plan, Part::Etcd, Hold::Waiting, UNFINISHED, &why, until);
+        withhold(&mut plan, Code::MigrationUnfinished.waiting(UNFINISHED, why, until));
     } else {
-        plan.blocked.retain(|blocked| blocked.what != etcd::change::MEMBERS);
-        plan.block(etcd::blocked(Hold::Waiting, UNFINISHED, why, until));
+        plan.blocked.retain(|blocked| !etcd::change::MEMBER_LIST.contains(&blocked.code));
+        plan.block(Code::MigrationUnfinished.waiting(UNFINISHED, why, until));
     }
     plan
 }
 
 const NO_VIP: &str = "the VRRP daemon is not started";
 
-fn withhold(plan: &mut Plan<Action>, part: Part, hold: Hold, what: &str, why: &str, unblock: &str) {
-    plan.steps.retain(|step| step.action.part() != part);
-    plan.blocked.retain(|blocked| blocked.part != part);
-    plan.block(Blocked { part, hold, what: what.into(), why: why.into(), unblock: unblock.into() });
+fn withhold(plan: &mut Plan<Action>, cause: Blocked) {
+    plan.steps.retain(|step| step.action.part() != cause.part);
+    plan.blocked.retain(|blocked| blocked.part != cause.part);
+    plan.block(cause);
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Looks for risks to this host's key and data that no plan can remove. Status shows them as notes.
 
+use crate::code::Code;
 use crate::etcd::cluster::advice::Advice;
 use crate::etcd::local::storage;
 use crate::paths::Paths;
@@ -38,17 +39,18 @@ fn key(paths: &Paths) -> Option<Advice> {
         }
         _ => return None,
     };
-    Some(Advice { what: what.into(), remedy: remedy.into() })
+    Some(Advice { code: Code::KeyNotSealed, what: what.into(), remedy: remedy.into() })
 }
 
 fn counter(paths: &Paths) -> Option<Advice> {
     let why = fs::read_to_string(paths.uncounted()).ok()?;
     let what = format!("a TPM is present but unusable, so an earlier copy of this disk would not be noticed ({why})");
-    Some(Advice { what, remedy: FREE_THE_TPM.into() })
+    Some(Advice { code: Code::TpmUnusable, what, remedy: FREE_THE_TPM.into() })
 }
 
 fn shared_directory(paths: &Paths) -> Option<Advice> {
     paths.etcd_data().join("member").exists().then(|| Advice {
+        code: Code::DataInSharedDirectory,
         what: "etcd's data is in /var/lib/etcd, which 'kubeadm reset' empties".into(),
         remedy: "run 'quorate etcd move-data' on this master".into(),
     })
@@ -57,6 +59,7 @@ fn shared_directory(paths: &Paths) -> Option<Advice> {
 fn rescued(paths: &Paths) -> Option<Advice> {
     let snapshot = fs::read_to_string(paths.rescued()).ok()?;
     storage::database_bytes(paths).is_none().then(|| Advice {
+        code: Code::DataDeleted,
         what: format!("etcd's files were deleted while it ran; a snapshot from that moment is in '{snapshot}'"),
         remedy: "this master rejoins by itself if the others have a quorum; otherwise see 'quorate help recovery'"
             .into(),
@@ -69,6 +72,7 @@ pub(super) fn lacks_vip(pem: &[u8], vips: &[IpAddr]) -> Option<Advice> {
     let certificate = ParsedCertificate::try_from(&der).ok()?;
     let vip = vips.iter().find(|vip| verify_server_name(&certificate, &(**vip).into()).is_err())?;
     Some(Advice {
+        code: Code::CertificateLacksVip,
         what: format!("this master's certificate lacks the VIP {vip}, so etcd's clients refuse it under that address"),
         remedy:
             "run 'quorate pki issue' and 'quorate apply' on the workstation; check the API server's certificate too"

@@ -7,9 +7,10 @@
 
 use super::plan::VipRole;
 use super::{Action, Desired, Observed, plan};
+use crate::code::Code;
 use crate::etcd;
 use crate::pki;
-use crate::plan::{Part, Plan, Step};
+use crate::plan::{Blocked, Part, Plan, Step};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -87,7 +88,13 @@ impl Decided {
     /// It comes out otherwise.
     pub fn again(&self) -> Result<(), Box<Otherwise>> {
         let now = noted(plan::member(&self.desired, &self.seen, self.role));
-        if now == self.plan {
+        // Texts change between versions, and a recording from an earlier release has no codes.
+        let same =
+            |(then, now): (&Blocked, &Blocked)| then.hold == now.hold && [Code::Unknown, now.code].contains(&then.code);
+        if self.plan.steps.iter().map(|step| &step.action).eq(now.steps.iter().map(|step| &step.action))
+            && self.plan.blocked.len() == now.blocked.len()
+            && self.plan.blocked.iter().zip(&now.blocked).all(same)
+        {
             return Ok(());
         }
         Err(Box::new(Otherwise { at: self.at, then: self.plan.clone(), now }))

@@ -6,6 +6,7 @@
 //! other.
 
 use super::{Desired, Observed};
+use crate::code::Code;
 use crate::etcd::marker::{Held, Marker};
 use crate::etcd::{AGENT_PORT, CLIENT_PORT, PEER_PORT};
 use crate::ident::Digest;
@@ -71,7 +72,7 @@ fn decide(
         (Members::Unknown, Some(firewall)) => masters | &hosts(firewall),
         (Members::Unknown, None) => {
             let why = "the member list was not read yet, and no master that is in it may be shut out".to_owned();
-            return (None, Some(blocked(Hold::Waiting, why, "the member list, read with quorum".to_owned())));
+            return (None, Some(Code::FirewallPending.waiting(NO_FIREWALL, why, "the member list, read with quorum")));
         }
     };
     let everything = |from: Net| Admitted { from, ports: PORTS.to_vec() };
@@ -87,7 +88,7 @@ fn decide(
             let why = format!("this host speaks to the master at {peer} from {source}, which its firewall would drop");
             let unblock =
                 format!("a route with this master's address as its source, or {source} in spec.etcd.firewall.masters");
-            (None, Some(blocked(Hold::Refused, why, unblock)))
+            (None, Some(Code::FirewallBlocksMaster.refused(NO_FIREWALL, why, unblock)))
         }
     }
 }
@@ -110,15 +111,13 @@ pub fn not_in_force(wanted: Option<&Firewall>, config: &Digest, state: &Observed
         Some(firewall) if firewall.rules == *wanted => firewall.problem.as_ref().map(|problem| {
             let unblock =
                 "a kernel and an image with nftables ('journalctl -u quorate-vrrpd'); it is tried every second";
-            blocked(Hold::Waiting, problem.clone(), unblock.to_owned())
+            Code::FirewallPending.waiting(NO_FIREWALL, problem, unblock)
         }),
-        _ => Some(blocked(Hold::Waiting, "the daemon has not said how it is yet".into(), "its next word".into())),
+        _ => Some(Code::FirewallPending.waiting(NO_FIREWALL, "quorate-vrrpd has not reported it yet", "its report")),
     }
 }
 
-fn blocked(hold: Hold, why: String, unblock: String) -> Blocked {
-    Blocked { part: Part::Etcd, hold, what: "the firewall of etcd's ports is not in force".into(), why, unblock }
-}
+const NO_FIREWALL: &str = "the firewall of etcd's ports is not in force";
 
 #[cfg(test)]
 mod tests;

@@ -12,6 +12,7 @@ use crate::status::trigger::{Signs, Trigger, is_paused};
 use crate::status::{Status, members};
 use crate::systemd::bus::{Bus, BusError};
 use futures_util::future::join_all;
+use quorate_base::warning;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -44,7 +45,7 @@ pub async fn follow(paths: &Paths) -> Infallible {
                 continue;
             }
             Ok(true) => {}
-            Err(error) => tracing::warn!("the metrics wait for the timer's next run: {}", chain(&error)),
+            Err(error) => warning!(SideTaskFailed, "the metrics wait for the timer's next run: {}", chain(&error)),
         }
         trigger.settle(start.elapsed());
     }

@@ -1,6 +1,7 @@
 //! The seam between the loop and the world: two verbs in our own vocabulary.
 
 use super::{Action, Desired, Observed};
+use crate::code::Code;
 use crate::plan::{Blocked, Hold, Step};
 use std::error::Error;
 use std::io;
@@ -64,13 +65,8 @@ impl StepError {
 
     /// Returns the held step in the words of a plan.
     pub fn blocked(step: &Step<Action>, hold: Hold, why: &str) -> Blocked {
-        Blocked {
-            part: step.action.part(),
-            hold,
-            what: step.action.to_string(),
-            why: why.to_owned(),
-            unblock: "what is named above; the next run tries again".into(),
-        }
+        let until = "that cause ending; the next run tries again";
+        Blocked { part: step.action.part(), ..Code::StepHeld.blocked(hold, &step.action.to_string(), why, until) }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The plan of the whole host: each subject's plan in the order in which one rests on the other.
 
 use super::{Action, Desired, Observed, firewall};
+use crate::code::Code;
 use crate::etcd::CareStep;
 use crate::etcd::cluster::claim::Claimed;
 use crate::file::ObservedFile;
@@ -23,8 +24,9 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
         plan.steps.retain(|step| !matches!(step.action, Action::Pki(pki::Action::Trust { .. })));
         if plan.steps.iter().any(|step| matches!(&step.action, Action::Etcd(action) if changes_membership(action))) {
             plan.steps.retain(|step| step.action.part() != Part::Etcd);
-            plan.block(membership_frozen(
-                &format!("this version of quorate cannot read generation {newest}, which this host accepted"),
+            plan.block(Code::ManifestTooNew.refused(
+                FROZEN,
+                format!("this version of quorate cannot read generation {newest}, which this host accepted"),
                 "the version that accepted it, or a later generation that this version reads",
             ));
         }
@@ -39,10 +41,6 @@ pub(super) fn changes_membership(action: &etcd::Action) -> bool {
         action,
         Members(_) | Recovery(_) | FormCluster { .. } | NoteFormers { .. } | WriteMarker { .. } | ArchiveData { .. }
     )
-}
-
-fn membership_frozen(why: &str, unblock: &str) -> Blocked {
-    etcd::blocked(Hold::Refused, "the membership of etcd is not changed", why, unblock)
 }
 
 fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
@@ -61,8 +59,7 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
     // What is installed decides, and nothing that was dropped: a refused file withholds nothing, nor does a renewal
     // that fails.
     if is_stopped_for_maintenance(observed) {
-        plan.block(etcd::blocked(
-            Hold::Waiting,
+        plan.block(Code::EtcdInMaintenance.waiting(
             "etcd stays stopped",
             "it was stopped during maintenance",
             "'quorate maintenance end' on this host",
@@ -70,13 +67,11 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
     } else if pki::plan::usable(&desired.pki(), &observed.pki) {
         plan.extend(member(&desired.etcd(), &observed.etcd, VipRole::of(observed)).map(Action::Etcd));
     } else {
-        plan.block(Blocked {
-            part: Part::Etcd,
-            hold: Hold::Waiting,
-            what: "etcd is not started".into(),
-            why: "this master's key and certificate are not in place".into(),
-            unblock: "this master's 'node.pem' being installed, see 'pki'".into(),
-        });
+        plan.block(Code::EtcdNeedsCertificate.waiting(
+            "etcd is not started",
+            "this master's key and certificate are not in place",
+            "this master's 'node.pem' being installed, see 'pki'",
+        ));
     }
     plan
 }
@@ -113,13 +108,11 @@ fn await_address(desired: &Desired, observed: &Observed, kept: &Master) -> Plan<
         plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
             .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
     }
-    plan.block(Blocked {
-        part: Part::Pki,
-        hold: Hold::Waiting,
-        what: format!("this master keeps its certificate and its etcd member at {}", kept.address),
+    plan.block(Code::AddressChangePending.waiting(
+        &format!("this master keeps its certificate and its etcd member at {}", kept.address),
         why,
-        unblock: format!("this host having {wanted}, or a generation that corrects the address"),
-    });
+        format!("this host having {wanted}, or a generation that corrects the address"),
+    ));
     plan
 }
 
@@ -130,7 +123,7 @@ pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, role: VipRole) -> 
         && plan.steps.iter().any(|step| changes_membership(&step.action))
     {
         let unblock = "the version of quorate that wrote it; if it is damaged, its value from a backup";
-        return Plan { steps: Vec::new(), blocked: vec![membership_frozen(why, unblock)] };
+        return Plan { steps: Vec::new(), blocked: vec![Code::RecordUnreadable.refused(FROZEN, why, unblock)] };
     }
     vip_first(plan, done_before(seen).as_deref(), role)
 }
@@ -152,13 +145,11 @@ fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, role: VipRole) 
     if let Some(before) = before.filter(|_| role.holds_vip && defragments) {
         return Plan {
             steps: Vec::new(),
-            blocked: vec![Blocked {
-                part: Part::Etcd,
-                hold: Hold::Waiting,
-                what: "the database of etcd is not defragmented".into(),
-                why: "this master holds the VIP, and followers without it are defragmented first".into(),
-                unblock: format!("{before} being done"),
-            }],
+            blocked: vec![Code::DefragmentPending.waiting(
+                "the database of etcd is not defragmented",
+                "this master holds the VIP, and followers without it are defragmented first",
+                format!("{before} being done"),
+            )],
         };
     }
     if let Some(at) = plan.steps.iter().position(goes)
@@ -171,6 +162,7 @@ fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, role: VipRole) 
     plan
 }
 
+const FROZEN: &str = "the membership of etcd is not changed";
 const VIP_FIRST: &str = "the next step silences the API server here: the VIP goes to another master first";
 const VIP_KEPT_AWAY: &str = "the next step silences the API server here: this master must not take the VIP meanwhile";
 
@@ -221,16 +213,11 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
     let why = maintenance.to_string();
     let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
         .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
-    plan.block(Blocked {
-        part: Part::Vrrp,
-        hold: Hold::Waiting,
-        what: crate::status::NO_TAKEOVER.into(),
-        why,
-        unblock: match maintenance.reason.as_str() {
-            crate::host::ON_TRIAL => "the end of that trial".into(),
-            _ => "'quorate maintenance end' on this host".into(),
-        },
-    });
+    let (code, until) = match is_in_maintenance(observed) {
+        true => (Code::InMaintenance, "'quorate maintenance end' on this host"),
+        false => (Code::NetworkTrial, "the end of that trial"),
+    };
+    plan.block(code.waiting("this master does not take the VIP over", why, until));
     plan
 }
 

@@ -8,6 +8,7 @@ use super::host::{Fault, Host};
 use super::machine::Machine;
 use super::recording::Recorder;
 use super::{Desired, configure, moves, observe};
+use crate::code::Code;
 use crate::downtime::TurnAtEnd;
 use crate::downtime::shutdown::{self, HoldBackError};
 use crate::durable::{self, DurableError};
@@ -334,36 +335,31 @@ pub fn no_manifest(paths: &Paths, refused: &[Refused]) -> Blocked {
     let kept = refused.iter().any(|refused| matches!(refused.origin, Origin::Accepted(_)));
     let before = if kept { "the one that was accepted is refused now" } else { "none was ever accepted" };
     let places: Vec<String> = paths.drops().iter().map(|place| place.display().to_string()).collect();
-    Blocked {
-        part: Part::Manifest,
-        hold: Hold::Waiting,
-        what: "no manifest is in force here".into(),
-        why: format!("{before}{awaited}"),
-        unblock: format!(
-            "'manifest.yaml', 'manifest.yaml.sig' and this master's 'node.pem' in one of {}",
-            places.join(", ")
-        ),
-    }
+    Code::NoManifest.waiting(
+        "no manifest is in force here",
+        format!("{before}{awaited}"),
+        format!("'manifest.yaml', 'manifest.yaml.sig' and this master's 'node.pem' in one of {}", places.join(", ")),
+    )
 }
 
 /// Returns what stands in the way on a host that the manifest does not name exactly once, as far as that is known.
 pub fn not_a_master(error: &IdentityError) -> Blocked {
-    let (what, unblock) = match error {
-        IdentityError::None { .. } => ("this host is no master", "a manifest that names this host exactly once"),
-        IdentityError::Several(_) => {
-            ("this host could be several masters", "a manifest that names this host exactly once")
+    let (code, what, unblock) = match error {
+        IdentityError::None { .. } => {
+            (Code::NotAMaster, "this host is no master", "a manifest that names this host exactly once")
         }
-        IdentityError::Unknown { .. } => {
-            ("this host may be a master", "what cannot be read, or a manifest that does not depend on it")
-        }
+        IdentityError::Several(_) => (
+            Code::IdentityAmbiguous,
+            "this host could be several masters",
+            "a manifest that names this host exactly once",
+        ),
+        IdentityError::Unknown { .. } => (
+            Code::IdentityUnknown,
+            "this host may be a master",
+            "what cannot be read, or a manifest that does not depend on it",
+        ),
     };
-    Blocked {
-        part: Part::Manifest,
-        hold: Hold::Refused,
-        what: what.into(),
-        why: error.to_string(),
-        unblock: unblock.into(),
-    }
+    code.refused(what, error.to_string(), unblock)
 }
 
 #[expect(clippy::disallowed_methods, reason = "a shell: it hands the time to the intake")]

@@ -237,7 +237,7 @@ fn obstacle(out: &mut String, blocked: &Blocked, paint: Paint) -> fmt::Result {
         Hold::Refused => ("refused", Tone::Bad, "do   "),
         Hold::Waiting => ("waiting", Tone::Watch, "until"),
     };
-    writeln!(out, "  {} {}", paint.tone(tone, word), blocked.what)?;
+    writeln!(out, "  {} {}{}", paint.tone(tone, word), blocked.what, paint.code(blocked.code))?;
     for (at, line) in blocked.why.lines().enumerate() {
         writeln!(out, "     {}  {line}", if at == 0 { "why  " } else { "     " })?;
     }

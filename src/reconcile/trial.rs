@@ -11,6 +11,7 @@
 //! had died.
 
 use super::{Action, Observed};
+use crate::code::Code;
 use crate::ident::NodeName;
 use crate::plan::{Blocked, Hold, Part, Plan};
 use crate::status::VrrpRole;
@@ -31,6 +32,7 @@ pub fn share(plan: Plan<Action>) -> (Plan<Action>, Vec<Blocked>) {
     let (steps, left): (Vec<_>, Vec<_>) = plan.steps.into_iter().partition(|step| tried(step.action.part()));
     let (blocked, _) = plan.blocked.into_iter().partition(|blocked| tried(blocked.part));
     let left_out = left.iter().map(|step| Blocked {
+        code: Code::StepNotTried,
         part: step.action.part(),
         hold: Hold::Waiting,
         what: step.action.to_string(),

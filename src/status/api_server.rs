@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 /// The API server of this host, as its clients see it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct ApiServerStatus {
     /// The port at which it should listen.
     pub port: u16,

@@ -9,6 +9,7 @@ use super::{
     VrrpCounters, VrrpRole, Warning,
 };
 use crate::backup;
+use crate::code::Code;
 use crate::etcd::Role;
 use crate::etcd::cluster::Condition;
 use crate::etcd::cluster::advice::Advice;
@@ -234,13 +235,13 @@ fn certificates(seen: &pki::Observed) -> Vec<CertificateStatus> {
 }
 
 fn warnings(etcd: &Summary) -> impl Iterator<Item = Warning> {
-    let advice = |Advice { what, remedy }: &Advice| (what.clone(), remedy.clone());
-    etcd.advice.iter().map(advice).map(|(what, remedy)| Warning { part: Part::Etcd, what, remedy })
+    etcd.advice.iter().cloned().map(|Advice { code, what, remedy }| Warning { code, part: Part::Etcd, what, remedy })
 }
 
 /// Returns a source that does not answer: a newer generation would not be noticed.
 fn away(awaited: &str) -> Warning {
     Warning {
+        code: Code::SourceUnavailable,
         part: Part::Manifest,
         what: format!("a source does not answer: {awaited}"),
         remedy:
@@ -252,6 +253,7 @@ fn away(awaited: &str) -> Warning {
 /// Returns a place that still holds this master's private key.
 fn copied(place: &str) -> Warning {
     Warning {
+        code: Code::KeyLeftInSource,
         part: Part::Pki,
         what: format!("'{place}' still holds this master's private key, and quorate may not remove it there"),
         remedy: "remove it there: whoever reads it can be this master".into(),
@@ -263,6 +265,7 @@ pub(super) fn fence(state: &ObservedState) -> Option<Warning> {
     let ObservedState::Present(state) = state else { return None };
     let problem = state.fence_problem.as_ref()?;
     Some(Warning {
+        code: Code::FenceUnavailable,
         part: Part::Vrrp,
         what: format!("a frozen daemon would hold the VIP until its address lifetime ends: {problem}"),
         remedy: "'journalctl -u quorate-vrrpd' names what is missing (nftables in the image, usually); the VIP works \
@@ -282,6 +285,7 @@ pub(super) fn strangers(state: &ObservedState) -> Vec<Warning> {
             "it is still there, and only the fence keeps this host from answering for the VIP"
         };
         Warning {
+            code: Code::VipConfiguredElsewhere,
             part: Part::Vrrp,
             what: format!("the VIP {address}/{prefix} on '{link}' was configured by something else: {answers}"),
             remedy: format!(
@@ -291,6 +295,7 @@ pub(super) fn strangers(state: &ObservedState) -> Vec<Warning> {
         }
     });
     let restored = state.fence_restored.as_ref().map(|state::Restored { times, last, damage }| Warning {
+        code: Code::NftablesRestored,
         part: Part::Vrrp,
         what: format!(
             "something damaged the fence of the VIP {times} times, last at {last:.0} ({damage}); it is restored"
@@ -299,6 +304,7 @@ pub(super) fn strangers(state: &ObservedState) -> Vec<Warning> {
     });
     let firewall = state.firewall.as_ref().and_then(|firewall| firewall.restored.as_ref());
     let firewall = firewall.map(|state::Restored { times, last, damage }| Warning {
+        code: Code::NftablesRestored,
         part: Part::Vrrp,
         what: format!(
             "something damaged the firewall of etcd's ports {times} times, last at {last:.0} ({damage}); it is restored"
@@ -306,17 +312,20 @@ pub(super) fn strangers(state: &ObservedState) -> Vec<Warning> {
         remedy: REMEDY_OF_DAMAGE.into(),
     });
     let conflicts = state.conflicts.iter().filter(|conflict| conflict.held).map(|conflict| Warning {
+        code: Code::AddressConflict,
         part: Part::Vrrp,
         what: conflict.to_string(),
         remedy: "take the address off that host; if it is a master, let IP protocol 112 pass between the masters"
             .into(),
     });
     let probes = state.unhealthy_routers.iter().map(|complaint| Warning {
+        code: Code::ProbeFailing,
         part: Part::Vrrp,
         what: format!("a probe of 'spec.routers' fails: {complaint}"),
         remedy: "fix that service; until then its virtual router prefers another master".into(),
     });
     let further = state.routers.iter().skip(1).map(|router| Warning {
+        code: Code::RouterState,
         part: Part::Vrrp,
         what: format!(
             "virtual router {} with {} is {:?} here",

@@ -18,6 +18,7 @@ pub use host::{is_stale, speaks_until};
 pub use units::fallen;
 
 use super::{Phase, Status, elapsed, storm};
+use crate::code::Code;
 use crate::plan::{Hold, Part};
 use jiff::Timestamp;
 use serde::Serialize;
@@ -63,6 +64,8 @@ impl fmt::Display for Verdict {
 /// One thing to know or to do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
+    /// The stable code of the cause.
+    pub code: Code,
     /// The severity; [`Verdict::Fine`] is worth knowing and changes no exit code.
     pub verdict: Verdict,
     /// The part it concerns; none for the host as a whole.

@@ -12,7 +12,7 @@ use std::net::IpAddr;
 
 /// The reason why this host cannot ask the others: a cause on this host, to be shown before all that follows from it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Hindrance {
     /// The part in which the cause lies: pki or network.
     pub part: Part,

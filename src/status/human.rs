@@ -5,6 +5,7 @@ use super::{
     Certificate, EtcdStatus, Health, MasterStatus, MemberRole, Phase, Status, VipStatus, VrrpCounters, VrrpRole,
     elapsed,
 };
+use crate::code::Code;
 use crate::systemd::UnitState;
 use crate::turn::Turn;
 use jiff::Timestamp;
@@ -37,6 +38,11 @@ pub enum Tone {
 }
 
 impl Paint {
+    /// Returns the code in brackets for the end of a headline, or nothing if it is unknown.
+    pub fn code(self, code: Code) -> String {
+        if code == Code::Unknown { String::new() } else { self.tone(Tone::Faint, &format!(" [{code}]")) }
+    }
+
     /// Returns `text` in the colour of `tone`.
     pub fn tone(self, tone: Tone, text: &str) -> String {
         let code = match tone {
@@ -393,7 +399,8 @@ fn advice(out: &mut String, found: &[Finding], at_work: bool, paint: Paint) -> f
         };
         let part = finding.part.map(|part| format!("{part}: ")).unwrap_or_default();
         let awaited = awaited(finding.verdict);
-        writeln!(out, "\n{} {part}{}", paint.tone(tone, &word), finding.what)?;
+        let code = paint.code(finding.code);
+        writeln!(out, "\n{} {part}{}{code}", paint.tone(tone, &word), finding.what)?;
         if !finding.why.is_empty() {
             indented(out, if awaited { "why    " } else { "why  " }, &finding.why)?;
         }

@@ -8,7 +8,8 @@ use super::compose::{counters, fence, role, strangers, transitions, with_failing
 use super::findings::fallen;
 use super::hindrance::{Hindrance, link};
 use super::protection::Protection;
-use super::{EtcdStatus, Health, MemberRole, NO_TAKEOVER, Status, Volume, VrrpRole, elapsed, members, room, storm};
+use super::{EtcdStatus, Health, MemberRole, Status, Volume, VrrpRole, elapsed, members, room, storm};
+use crate::code::Code;
 use crate::etcd::cluster::sample::Sample;
 use crate::network::Observed;
 use crate::plan::{Hold, Part};
@@ -44,7 +45,7 @@ pub const UNITS: [&str; 3] = [Unit::Vrrpd.name(), Unit::Etcd.name(), TIMER];
 
 /// Something that happened on this host after the document was written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Event {
     /// The time when it happened, or when it was seen.
     pub at: Timestamp,
@@ -190,7 +191,7 @@ fn silent(status: &mut Status) {
 }
 
 fn is_in_maintenance(status: &Status) -> bool {
-    status.blocked.iter().any(|blocked| blocked.what == NO_TAKEOVER)
+    status.blocked.iter().any(|blocked| matches!(blocked.code, Code::InMaintenance | Code::NetworkTrial))
 }
 
 /// Names the one master that reports being active, for a host that hears no advertisements.
@@ -244,7 +245,7 @@ fn misplaced(status: &Status, network: &Observed, now: Timestamp) -> Option<Even
             let missing = vip.addresses.iter().find(|address| on(address).is_none())?;
             format!("the VIP {missing} is on no link, though this host is active")
         }
-        VrrpRole::Unknown if status.blocked.iter().any(|it| it.what == crate::manifest::migration::UNFINISHED) => {
+        VrrpRole::Unknown if status.blocked.iter().any(|it| it.code == Code::MigrationUnfinished) => {
             return None;
         }
         VrrpRole::Backup | VrrpRole::Initialize | VrrpRole::Unknown => {

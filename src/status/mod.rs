@@ -9,6 +9,7 @@
 mod api_server;
 pub mod changes;
 pub mod compose;
+pub(crate) mod earlier;
 pub mod elapsed;
 pub mod findings;
 pub mod hindrance;
@@ -31,6 +32,7 @@ pub use api_server::ApiServerStatus;
 pub use vip::{Transition, VipStatus, VrrpCounters, VrrpRole};
 pub use volume::{Taken, Usage, Volume};
 
+use crate::code::Code;
 use crate::etcd::measure::Measured;
 use crate::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
 use crate::plan::{Blocked, Part};
@@ -120,11 +122,12 @@ pub struct Status {
     pub backup: Option<crate::backup::State>,
     /// Things that work and should be looked at all the same; from the planners, for example an etcd version with a
     /// known fault.
-    #[serde(default)]
+    #[serde(flatten, serialize_with = "earlier::write_warnings", deserialize_with = "earlier::read_warnings")]
     pub warnings: Vec<Warning>,
     /// The steps that the last plan still wants, in words.
     pub pending: Vec<String>,
     /// The items that stay undone, each with the reason.
+    #[serde(deserialize_with = "earlier::blocked")]
     pub blocked: Vec<Blocked>,
     /// Steps that failed in the last run.
     pub failed: Vec<FailedStep>,
@@ -146,9 +149,6 @@ pub enum Asked {
     },
 }
 
-/// The blocked item of a master whose VRRP daemon is stopped for maintenance.
-pub const NO_TAKEOVER: &str = "this master does not take the VIP over";
-
 /// The phase of this host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -169,7 +169,7 @@ pub enum Phase {
 
 /// The manifest in force.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct ManifestStatus {
     /// `metadata.name`.
     pub cluster: ClusterName,
@@ -187,7 +187,7 @@ pub struct ManifestStatus {
 /// A drop that is not in force, as the status document publishes it: without its class, because only what needs a
 /// repair is listed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct RefusedDrop {
     /// The place where it lies.
     pub origin: String,
@@ -197,7 +197,7 @@ pub struct RefusedDrop {
 
 /// One master as seen from this host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct MasterStatus {
     /// Its name in the manifest.
     pub name: NodeName,
@@ -277,7 +277,7 @@ pub enum EtcdStatus {
 
 /// A step that failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct FailedStep {
     /// The step, in words.
     pub step: String,
@@ -287,7 +287,7 @@ pub struct FailedStep {
 
 /// The step under way, with its limit: whatever may take long says what it waits for and until when.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Activity {
     /// The step, in words.
     pub step: String,
@@ -301,7 +301,7 @@ pub struct Activity {
 
 /// A certificate this host works with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct CertificateStatus {
     /// The certificate that is meant.
     pub certificate: Certificate,
@@ -327,7 +327,7 @@ pub enum Certificate {
 
 /// One health probe.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct ProbeStatus {
     /// The probe's target, as the manifest writes it.
     pub target: String,
@@ -339,8 +339,11 @@ pub struct ProbeStatus {
 
 /// Something that works and should be looked at all the same.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Warning {
+    /// The stable code of the cause; in JSON, an item of `warningCodes`.
+    #[serde(skip)]
+    pub code: Code,
     /// The part of the host it concerns.
     pub part: Part,
     /// The fact.

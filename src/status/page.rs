@@ -109,9 +109,10 @@ fn advice(out: &mut String, found: &[Finding], status: &Status) -> fmt::Result {
         let part = finding.part.map(|part| format!("{part}: ")).unwrap_or_default();
         writeln!(
             out,
-            "<article class=\"{}\"><h3>{word} <span>{part}{}</span></h3>",
+            "<article class=\"{}\"><h3>{word} <span>{part}{}{}</span></h3>",
             class(tone),
-            Escaped(&finding.what)
+            Escaped(&finding.what),
+            human::Paint::Plain.code(finding.code)
         )?;
         if !finding.why.is_empty() {
             writeln!(out, "<p class=\"why\">{}</p>", Escaped(&finding.why))?;

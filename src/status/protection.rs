@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// Each is none where it is unknown: on a machine without that firmware, or in a container.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Protection {
     /// True when the firmware starts only what is signed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

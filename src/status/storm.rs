@@ -4,19 +4,15 @@
 
 use super::findings::{Finding, Verdict};
 use super::{Status, Transition, elapsed};
+use crate::code::Code;
 use crate::plan::Part;
 use jiff::Timestamp;
-use quorate_vrrp::machine::Reason;
 use quorate_vrrp::state::Lately;
 
 /// More changes than this within the window are a storm: three times away and back is still a bad maintenance night.
 pub const STORM_ABOVE: u32 = 6;
 /// A storm is over after so long without a change.
 const OVER_AFTER_S: i64 = 60;
-/// Reasons that another host causes by what it sends to this link.
-const BY_OTHERS: [Reason; 3] = [Reason::Resignation, Reason::HigherPriority, Reason::GreaterAddress];
-/// Reasons of a machine that does not hear, or does not get to listen.
-const BY_LOSS: [Reason; 2] = [Reason::Silence, Reason::LateWake];
 
 /// Returns how much this host changed lately, if that is a storm.
 pub fn storm(status: &Status) -> Option<Lately> {
@@ -35,20 +31,10 @@ pub(super) fn finding(status: &Status, now: Timestamp) -> Option<Finding> {
     let vip = status.vip.as_ref()?;
     let reason = usual(&vip.transitions);
     let link = vip.link.as_deref().unwrap_or("LINK");
-    let is_one_of = |reasons: &[Reason]| reason.is_some_and(|text| reasons.iter().any(|known| known.text() == text));
-    let remedy = if is_one_of(&BY_OTHERS) {
-        format!(
-            "if 'journalctl -u quorate-vrrpd -n 50' shows probes that time out, relieve the masters or raise the probe's \
-             'interval'; otherwise look for another sender with 'tcpdump -eni {link} proto 112' on any host of this network"
-        )
-    } else if is_one_of(&BY_LOSS) {
-        format!(
-            "find what is lost on the way or keeps this host from its work: 'ip -s link show {link}' (drops, errors), \
-             'journalctl -u quorate-vrrpd -n 50'"
-        )
-    } else {
-        "'journalctl -u quorate-vrrpd -n 50' names each cause; remove it".to_owned()
-    };
+    let remedy = format!(
+        "'journalctl -u quorate-vrrpd -n 50' names each cause. If probes time out, reduce the load or raise their \
+         'interval'. 'ip -s link show {link}' shows packet loss, and 'tcpdump -eni {link} proto 112' other senders"
+    );
     let last = vip.transitions.last().map(|last| elapsed::words(elapsed::seconds(last.at, now)));
     let last = last.map_or_else(String::new, |ago| format!("the last one {ago} ago"));
     let why = match reason {
@@ -56,6 +42,7 @@ pub(super) fn finding(status: &Status, now: Timestamp) -> Option<Finding> {
         None => last,
     };
     Some(Finding {
+        code: Code::VipFlapping,
         verdict: Verdict::Degraded,
         part: Some(Part::Vrrp),
         what: format!(
@@ -78,6 +65,7 @@ mod tests {
     use super::*;
     use crate::status::VrrpRole;
     use crate::status::findings::{findings, verdict};
+    use quorate_vrrp::machine::Reason;
 
     fn at(second: i64) -> Timestamp {
         // 2026-11-22T20:00:00Z, when the cases were seen.
@@ -102,19 +90,19 @@ mod tests {
     #[test]
     fn a_storm_of_transitions_is_one_finding_with_an_act() {
         let table = [
-            ([Reason::Resignation, Reason::HigherPriority], "tcpdump -eni eth0 proto 112"),
-            ([Reason::LateWake, Reason::Silence], "ip -s link show eth0"),
-            ([Reason::CannotSend, Reason::CannotSend], "journalctl -u quorate-vrrpd -n 50"),
+            ([Reason::Resignation, Reason::HigherPriority], "another master has a higher priority"),
+            ([Reason::LateWake, Reason::Silence], "no active master was heard"),
+            ([Reason::CannotSend, Reason::CannotSend], "the kernel refuses to send its advertisements"),
         ];
-        for (reasons, act) in table {
+        for (reasons, cause) in table {
             // At this very moment no master is known to be Active: that is part of the storm.
             let mut status = stormy(5065, reasons, 0);
             status.vip.as_mut().unwrap().active = None;
             let found = findings(&status, at(3));
             assert_eq!(found.len(), 1, "{found:?}");
             assert_eq!(found[0].what, "this host changed its part in the virtual router 5065 times within 15 min");
-            assert!(found[0].why.starts_with("the last one 3 s ago; mostly because "), "{found:?}");
-            assert!(found[0].remedy.contains(act), "{found:?}");
+            assert_eq!(found[0].why, format!("the last one 3 s ago; mostly because {cause}"));
+            assert!(found[0].remedy.contains("tcpdump -eni eth0 proto 112"), "{found:?}");
             assert_eq!(verdict(&status, at(3)), Verdict::Degraded);
         }
     }

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 /// The VIP as this host sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct VipStatus {
     /// Its addresses.
     pub addresses: Vec<IpAddr>,
@@ -34,7 +34,7 @@ pub struct VipStatus {
 
 /// The counters of this host's VRRP daemon since it started.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct VrrpCounters {
     /// Advertisements accepted.
     pub received: u64,
@@ -52,7 +52,7 @@ pub struct VrrpCounters {
 
 /// One change of this host's part in the virtual router.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Transition {
     /// The time.
     pub at: jiff::Timestamp,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 /// A file system that has to take what is written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Volume {
     /// The directory for the data that is written to it.
     pub path: PathBuf,
@@ -25,7 +25,7 @@ pub struct Volume {
 
 /// The directories that take the room of a file system.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Usage {
     /// The largest directories of it, largest first, at most [`super::room::SHOWN`].
     pub largest: Vec<Taken>,
@@ -35,7 +35,7 @@ pub struct Usage {
 
 /// The room that a directory takes, with all below it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 pub struct Taken {
     /// Its path.
     pub directory: String,

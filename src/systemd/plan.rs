@@ -1,13 +1,14 @@
 //! The way of a unit from where it was seen to running: the one place that decides it.
 
 use super::{Unit, UnitAction, UnitState, Verb};
+use crate::code::Code;
 use crate::plan::{Blocked, Hold, Part, Plan};
 
 /// Returns the plan that ends with `unit` running, for the part that needs it.
 pub fn running(unit: Unit, state: &UnitState, part: Part, why: &str) -> Plan<UnitAction> {
     let mut plan = Plan::default();
-    let mut block = |hold, why: String, unblock: String| {
-        plan.block(Blocked { part, hold, what: format!("{unit} is not started"), why, unblock });
+    let mut block = |code, hold, why: String, unblock: String| {
+        plan.block(Blocked { code, part, hold, what: format!("{unit} is not started"), why, unblock });
     };
     match state {
         UnitState::Active => {}
@@ -17,9 +18,15 @@ pub fn running(unit: Unit, state: &UnitState, part: Part, why: &str) -> Plan<Uni
             plan.step(UnitAction { unit, verb: Verb::ResetAndStart }, format!("{why}; it failed before ({result})"));
         }
         UnitState::Changing => {
-            block(Hold::Waiting, "it is changing state".into(), "the end of the systemd job that is at work".into());
+            block(
+                Code::UnitChanging,
+                Hold::Waiting,
+                "it is changing state".into(),
+                "the end of the systemd job that is at work".into(),
+            );
         }
         UnitState::Missing => block(
+            Code::UnitMissing,
             Hold::Refused,
             "systemd does not know it".into(),
             "build the image with 'quorate install --root', which places the unit".into(),
@@ -41,13 +48,8 @@ pub fn stopped(unit: Unit, state: &UnitState, part: Part, why: &str) -> Plan<Uni
 }
 
 fn unknown(unit: Unit, part: Part, why: &str) -> Blocked {
-    Blocked {
-        part,
-        hold: Hold::Waiting,
-        what: format!("the state of {unit} is unknown"),
-        why: why.to_owned(),
-        unblock: "systemd answering on D-Bus".into(),
-    }
+    let what = format!("the state of {unit} is unknown");
+    Blocked { part, ..Code::UnitUnknown.waiting(&what, why, "systemd answering on D-Bus") }
 }
 
 #[cfg(test)]

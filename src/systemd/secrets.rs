@@ -10,6 +10,7 @@ use crate::ident::Digest;
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::tpm::lockout::{self, LockoutError};
+use quorate_base::warning;
 use std::fs;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -31,7 +32,7 @@ pub fn sealed(paths: &Paths, name: &str, key: &str) -> Zeroizing<Vec<u8>> {
         Err(_) if !paths.credentials().exists() => clear(),
         // Noted for this boot: else every run would try again, and none would have converged.
         Err(error) => {
-            tracing::warn!("'{name}' lies in clear on the disk: {}", chain(&error));
+            warning!(KeyNotSealed, "'{name}' lies in clear on the disk: {}", chain(&error));
             let _ignored = durable::replace(&paths.unsealable(), chain(&error).as_bytes(), 0o644, None);
             clear()
         }
@@ -83,12 +84,12 @@ pub fn opened(paths: &Paths, name: &str, content: Zeroizing<Vec<u8>>) -> Result<
 fn unlock_tpm(paths: &Paths) {
     match lockout::end(paths) {
         Ok(true) => {
-            tracing::warn!("ended the TPM's dictionary attack lockout; repeated power cuts are the usual cause")
+            warning!(TpmLockout, "ended the TPM's dictionary attack lockout; repeated power cuts are the usual cause")
         }
         Ok(false) => {}
         // Only root may open the device. If it matters, systemd's call fails next and its error is shown.
         Err(error @ LockoutError::Device(_)) => tracing::debug!("{}", chain(&error)),
-        Err(error @ LockoutError::Refused(_)) => tracing::warn!("{}", chain(&error)),
+        Err(error @ LockoutError::Refused(_)) => warning!(TpmLockout, "{}", chain(&error)),
     }
 }
 

@@ -5,6 +5,7 @@
 //! part (its link is down) is waited for, since nothing the reconciler does would help.
 
 use super::{Action, Desired, Observed};
+use crate::code::Code;
 use crate::file::ObservedFile;
 use crate::plan::{Blocked, Hold, Part, Plan};
 use crate::systemd::{Unit, UnitAction, UnitState, Verb, plan::running};
@@ -39,12 +40,18 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
             for conflict in state.conflicts.iter().filter(|conflict| !conflict.held) {
                 let unblock = "that host giving the address up, or a generation with a free one; if it is a router \
                                with proxy ARP, one with 'detectConflicts: false' under 'vip'";
-                plan.block(blocked(&conflict.to_string(), unblock));
+                plan.block(blocked(Code::AddressConflict, &conflict.to_string(), unblock));
             }
         }
-        ObservedState::Absent => plan.block(blocked("it has not written its state yet", "its state document")),
+        ObservedState::Absent => {
+            plan.block(blocked(Code::VrrpStateUnknown, "it has not written its state yet", "its state document"))
+        }
         ObservedState::Unknown { why } => {
-            plan.block(blocked(&format!("its state cannot be read: {why}"), "a state document that can be read"));
+            plan.block(blocked(
+                Code::VrrpStateUnknown,
+                &format!("its state cannot be read: {why}"),
+                "a state document that can be read",
+            ));
         }
     }
     plan
@@ -76,17 +83,11 @@ fn waiting(router: &RouterState) -> Option<Blocked> {
         ),
         None => ("the daemon is only starting on", "its first look at the link"),
     };
-    Some(blocked(&format!("{why} '{}'", router.link), awaited))
+    Some(blocked(Code::VrrpNotReady, &format!("{why} '{}'", router.link), awaited))
 }
 
-fn blocked(why: &str, unblock: &str) -> Blocked {
-    Blocked {
-        part: Part::Vrrp,
-        hold: Hold::Waiting,
-        what: "this master does not take the VIP over".into(),
-        why: why.into(),
-        unblock: unblock.into(),
-    }
+fn blocked(code: Code, why: &str, unblock: &str) -> Blocked {
+    code.waiting("this master does not take the VIP over", why, unblock)
 }
 
 #[cfg(test)]

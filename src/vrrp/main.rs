@@ -5,6 +5,7 @@
 use clap::Parser;
 use quorate_base::journal::chain;
 use quorate_base::message::Message;
+use quorate_base::warning;
 use quorate_base::{out, say, sayln, warnln};
 use quorate_vrrp::arguments::Arguments;
 use quorate_vrrp::config::{Config, ConfigError};
@@ -121,19 +122,20 @@ fn release_all(path: &Path) -> ExitCode {
     };
     let (released, result) = release(&config);
     for address in &released.removed {
-        tracing::warn!(
+        warning!(
+            VrrpCleanup,
             message_id = Message::AddressReleased.id(),
             "the daemon died holding {address}; it is taken off"
         );
     }
     if released.reset > 0 {
-        tracing::warn!("{} connections to what it held are reset", released.reset);
+        warning!(VrrpCleanup, "{} connections to what it held are reset", released.reset);
     }
     if released.resigned > 0 {
-        tracing::warn!("resigned for {} virtual routers", released.resigned);
+        warning!(VrrpCleanup, "resigned for {} virtual routers", released.resigned);
     }
     if let Some(error) = problem.filter(|_| !released.removed.is_empty()) {
-        tracing::warn!("released without resigning: {}", chain(&error));
+        warning!(VrrpCleanup, "released without resigning: {}", chain(&error));
     }
     result.map_or_else(|error| failed(&error, 1), |()| ExitCode::SUCCESS)
 }
@@ -142,11 +144,12 @@ fn release_all(path: &Path) -> ExitCode {
 /// fence this host would answer for it beside the Active.
 fn unfence(path: &Path) -> ExitCode {
     if let Err(error) = keeper::remove() {
-        tracing::warn!("the firewall stays: {}", chain(&error));
+        warning!(VrrpWarning, "the firewall stays: {}", chain(&error));
     }
     let stays = driver::read_config(path).ok().and_then(|(config, _)| release::foreign(&config));
     if let Some(found) = stays {
-        tracing::warn!(
+        warning!(
+            VipConfiguredElsewhere,
             "{found} was configured here by something else: the fence stays, so that it is not answered for"
         );
         return ExitCode::SUCCESS;

@@ -24,6 +24,7 @@ use quorate_base::ident::Digest;
 use quorate_base::journal::chain;
 use quorate_base::message::Message;
 use quorate_base::notify::{self, State as ForSystemd};
+use quorate_base::warning;
 use record::Record;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -150,12 +151,12 @@ impl Reporter {
             Note::Discarded { reason, source, untold } => match source {
                 Some(source) => {
                     let more = more(untold);
-                    tracing::warn!(%source, "a datagram from {source} is discarded: {}{more}", reason.text());
+                    warning!(VrrpBadPacket, %source, "a datagram from {source} is discarded: {}{more}", reason.text());
                 }
-                None => tracing::warn!("a datagram is discarded: {}{}", reason.text(), more(untold)),
+                None => warning!(VrrpBadPacket, "a datagram is discarded: {}{}", reason.text(), more(untold)),
             },
             Note::Remarked { remark, source, untold } => {
-                tracing::warn!(%source, "an advertisement from {source} is odd: {}{}", remark.text(), more(untold));
+                warning!(VrrpBadPacket, %source, "an advertisement from {source} is odd: {}{}", remark.text(), more(untold));
             }
             Note::Unsent { router, destination, error } => {
                 let Some(record) = draft.records.get(router) else { return };
@@ -195,7 +196,7 @@ impl Reporter {
             Note::Conflicts { found, held_back } => {
                 for conflict in &found {
                     if let Some(more) = draft.limiter.admits("address conflicts", moment()) {
-                        tracing::warn!("{conflict}{more}");
+                        warning!(AddressConflict, "{conflict}{more}");
                     }
                 }
                 (draft.conflicts, draft.held_back, draft.changed) = (found, held_back, true);
@@ -212,7 +213,8 @@ impl Reporter {
                 if news && let Some(more) = draft.limiter.admits("changes of health", moment()) {
                     match complaints.as_slice() {
                         [] => tracing::info!("every probe is content{more}"),
-                        complaints => tracing::warn!(
+                        complaints => warning!(
+                            ProbeFailing,
                             "unhealthy: {}{more}",
                             complaints.iter().map(Complaint::to_string).collect::<Vec<_>>().join("; ")
                         ),
@@ -225,7 +227,9 @@ impl Reporter {
                 if let Some(more) = draft.limiter.admits("changes of the fence", moment()) {
                     match &problem {
                         None => tracing::info!("the kernel lease is in force{more}"),
-                        Some(problem) => tracing::warn!("only the address lifetime fences the VIP: {problem}{more}"),
+                        Some(problem) => {
+                            warning!(FenceUnavailable, "only the address lifetime fences the VIP: {problem}{more}")
+                        }
                     }
                 }
                 draft.fence = Some((fence, problem));
@@ -242,7 +246,7 @@ impl Reporter {
                         None => tracing::info!("the configuration has no firewall{more}"),
                         Some(Report { problem: None, .. }) => tracing::info!("the firewall is in force{more}"),
                         Some(Report { problem: Some(problem), .. }) => {
-                            tracing::warn!("the firewall is not in force as asked for: {problem}{more}");
+                            warning!(FirewallPending, "the firewall is not in force as asked for: {problem}{more}");
                         }
                     }
                 }
@@ -259,7 +263,8 @@ impl Reporter {
                 let at = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
                 match error {
                     None => tracing::info!("{reset} connections to {at} are reset: the address is let go{more}"),
-                    Some(error) => tracing::warn!(
+                    Some(error) => warning!(
+                        VrrpWarning,
                         "{reset} connections to {at} are reset, others find out by themselves that the address is gone: \
                          {}{more}",
                         chain(&error)
@@ -275,7 +280,7 @@ impl Reporter {
             }
             Note::Warning(text) => {
                 if let Some(more) = draft.limiter.admits("warnings", moment()) {
-                    tracing::warn!("{text}{more}");
+                    warning!(VrrpWarning, "{text}{more}");
                 }
             }
             Note::Stopping => draft.closed = true,
@@ -353,13 +358,17 @@ impl Reporter {
             }
         }
         for (kind, lines) in draft.limiter.unwritten(moment()) {
-            tracing::warn!("{kind}: {lines} more lines are not written");
+            warning!(VrrpWarning, "{kind}: {lines} more lines are not written");
         }
         let lost = self.backlog.lost.load(Ordering::Relaxed);
         if lost > draft.lost_seen
             && let Some(more) = draft.limiter.admits("lost notes", moment())
         {
-            tracing::warn!("{} notes were lost, because writing could not keep up{more}", lost - draft.lost_seen);
+            warning!(
+                VrrpWarning,
+                "{} notes were lost, because writing could not keep up{more}",
+                lost - draft.lost_seen
+            );
             draft.lost_seen = lost;
         }
     }
@@ -392,7 +401,8 @@ impl Draft {
                 (false, Some(error)) => format!("it stays, and only the fence is between: {}", chain(error)),
             };
             let link = &foreign.link;
-            tracing::warn!(
+            warning!(
+                VipConfiguredElsewhere,
                 link,
                 "{address}/{prefix} on '{link}' is a virtual address that something else configured: {done}; take it out of \
                  this host's network configuration"
@@ -409,7 +419,7 @@ impl Draft {
     fn restored(known: &mut Option<Restored>, told: &mut Option<Instant>, what: &str, damage: String) {
         let times = known.as_ref().map_or(0, |restored| restored.times) + 1;
         if told.is_none_or(|told| told.elapsed() >= TELL_AGAIN) {
-            tracing::warn!(times, "the {what} was damaged and is restored: {damage}");
+            warning!(NftablesRestored, times, "the {what} was damaged and is restored: {damage}");
             *told = Some(Instant::now());
         }
         *known = Some(Restored { times, last: wall_clock(), damage });

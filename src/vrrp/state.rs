@@ -64,15 +64,10 @@ pub struct Conflict {
     pub held: bool,
 }
 
-impl Conflict {
-    /// The first words of its text.
-    pub const HEADING: &str = "address conflict";
-}
-
 impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { address, link, mac, .. } = self;
-        write!(f, "{}: the host with MAC {mac} answers for {address} on '{link}'", Self::HEADING)
+        write!(f, "address conflict: the host with MAC {mac} answers for {address} on '{link}'")
     }
 }
 

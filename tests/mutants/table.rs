@@ -127,7 +127,7 @@ pub const MUTANTS: &[Mutant] = &[
     etcd(
         "the turn waits for a newcomer that waits for the turn",
         "src/etcd/change/mod.rs",
-        "Due::Blocked(Blocked { what: MEMBERS.into(), why: format!(\"{why}; {}\", held.why), ..held })",
+        "Due::Blocked(Code::MembersDiffer.blocked(held.hold, MEMBERS, format!(\"{why}; {}\", held.why), held.unblock))",
         "Due::Blocked(Blocked { why: format!(\"{why}; {}\", held.why), ..held })",
         "simulation::tests::what_the_worlds",
     ),

@@ -8,6 +8,7 @@
 
 mod browser;
 mod cases;
+mod codes;
 mod forms;
 mod monitoring;
 mod verb;

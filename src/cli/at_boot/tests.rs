@@ -1,4 +1,5 @@
 use super::*;
+use crate::code::Code;
 use crate::durable::{self, DurableError};
 use crate::manifest::intake::Class;
 use std::io;
@@ -18,7 +19,7 @@ fn blesses(facts: &Facts<'_>) -> bool {
 }
 
 fn blocked(part: Part, hold: Hold) -> Blocked {
-    Blocked { part, hold, what: String::new(), why: String::new(), unblock: String::new() }
+    Blocked { part, hold, code: Code::Unknown, what: String::new(), why: String::new(), unblock: String::new() }
 }
 
 #[test]
@@ -85,7 +86,7 @@ fn a_run_that_cannot_be_accounted_for_speaks_against_an_image_unless_a_disk_is_f
 
 #[test]
 fn an_etcd_that_cannot_open_the_data_costs_a_try_whatever_else_is_awaited() {
-    let unfit = [Blocked { what: UNFIT_IMAGE.into(), ..blocked(Part::Etcd, Hold::Refused) }];
+    let unfit = [Blocked { code: Code::EtcdCannotOpenData, ..blocked(Part::Etcd, Hold::Refused) }];
     for phase in [Phase::Refused, Phase::Waiting, Phase::Failed] {
         assert!(!blesses(&Facts { blocked: &unfit, ..facts(phase) }), "{phase:?}");
     }

@@ -3,10 +3,14 @@
 //! Only that version knows what it can read. It plans on this host, which changes nothing, and the two plans are compared.
 
 use crate::cli::{Exit, plan};
+use crate::code::Code;
+use crate::etcd::change::MEMBER_LIST;
 use crate::etcd::local::storage;
 use crate::foreign;
 use crate::paths::Paths;
 use crate::pki;
+use crate::plan::{Blocked, Part};
+use crate::status::earlier;
 use crate::systemd::secrets;
 use anyhow::{Context, Result};
 use quorate_base::sayln;
@@ -55,13 +59,13 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
 fn obstacles(ours: &Json, theirs: &Json, sealed_key: Option<&Path>) -> Vec<String> {
     let list = |plan: &Json, name: &str| plan[name].as_array().cloned().unwrap_or_default();
     let text = |item: &Json, name: &str| item[name].as_str().unwrap_or_default().to_owned();
-    if !theirs["blocked"].is_array() {
+    let Ok(mut blocked) = earlier::blocked(&theirs["blocked"]) else {
         return vec![
             "- It makes no plan here. If it cannot read a trust file, install it with the current signers as its \
              allowed_signers, and with that file's 'version' and 'threshold' in policy.yaml."
                 .into(),
         ];
-    }
+    };
     if theirs["generationInForce"] != ours["generationInForce"] {
         let causes: Vec<String> = list(theirs, "refusedDrops").iter().map(|drop| text(drop, "why")).collect();
         return vec![format!(
@@ -71,18 +75,29 @@ fn obstacles(ours: &Json, theirs: &Json, sealed_key: Option<&Path>) -> Vec<Strin
             causes.join("; ")
         )];
     }
-    let known = list(ours, "blocked");
-    let mut blocked = list(theirs, "blocked");
-    blocked.retain(|item| known.iter().all(|known| known["what"] != item["what"]));
-    if let Some(key) = sealed_key.map(foreign::path).filter(|_| blocked.iter().any(|item| item["part"] == "pki")) {
+    for known in earlier::blocked(&ours["blocked"]).unwrap_or_default() {
+        if let Some(at) = blocked.iter().position(|item| has_same_cause(&known, item)) {
+            blocked.remove(at);
+        }
+    }
+    if let Some(key) = sealed_key.map(foreign::path).filter(|_| blocked.iter().any(|item| item.part == Part::Pki)) {
         return vec![format!(
             "- It cannot use the sealed key, and would not start etcd. Store the key in clear:\n    \
              systemctl mask --runtime --now quorate-reconcile.service\n    \
              (umask 077 && systemd-creds decrypt {key} {key}.clear && mv {key}.clear {key} && sync)"
         )];
     }
-    let told = |item| format!("- {}: {}\n  It needs {}.", text(item, "what"), text(item, "why"), text(item, "unblock"));
-    blocked.iter().map(told).collect()
+    blocked.iter().map(|item| format!("- {}: {}\n  It needs {}.", item.what, item.why, item.unblock)).collect()
+}
+
+/// Compares two items. An item without a code counts as different unless it gives the same reason word for word.
+fn has_same_cause(ours: &Blocked, theirs: &Blocked) -> bool {
+    (ours.part, ours.hold) == (theirs.part, theirs.hold)
+        && match theirs.code {
+            Code::Unknown => ours.why == theirs.why,
+            Code::MembersDiffer => MEMBER_LIST.contains(&ours.code),
+            code => code == ours.code,
+        }
 }
 
 #[cfg(test)]
@@ -93,7 +108,7 @@ mod tests {
     #[test]
     fn only_what_stops_the_earlier_version_alone_is_an_obstacle() {
         let fine = json!({ "generationInForce": 2, "blocked": [] });
-        let no_key = json!({ "generationInForce": 2, "blocked": [{ "part": "pki", "what": "no key" }] });
+        let no_key = json!({ "generationInForce": 2, "blocked": [{ "part": "pki", "hold": "refused", "what": "no key", "why": "", "unblock": "" }] });
         assert!(obstacles(&fine, &fine, None).is_empty() && obstacles(&no_key, &no_key, None).is_empty());
         for (theirs, sealed, words) in [
             (&Json::Null, None, "makes no plan"),
@@ -102,6 +117,30 @@ mod tests {
             (&no_key, None, "no key"),
         ] {
             assert!(obstacles(&fine, theirs, sealed).concat().contains(words), "{words}");
+        }
+    }
+
+    #[test]
+    fn items_are_compared_by_cause_and_hold() {
+        let item = |code: &str, hold: &str, what: &str, why: &str| {
+            let mut item = json!({ "part": "etcd", "hold": hold, "what": what, "why": why, "unblock": "" });
+            if !code.is_empty() {
+                item["code"] = json!(code);
+            }
+            item
+        };
+        let ours = item("no-quorum", "waiting", "etcd is not started", "no quorum");
+        let plan = json!({ "blocked": [ours, item("members-locked", "waiting", "reworded", "reworded")] });
+        for (theirs, count) in [
+            (vec![item("marker-unreadable", "waiting", "etcd is not started", "unreadable")], 1),
+            (vec![item("no-quorum", "refused", "etcd is not started", "no quorum")], 1),
+            (vec![item("no-quorum", "waiting", "other words", "other words")], 0),
+            (vec![ours.clone(), ours.clone()], 1),
+            (vec![item("", "waiting", "etcd is not started", "unreadable")], 1),
+            (vec![item("", "waiting", "other words", "no quorum")], 0),
+            (vec![item("", "waiting", "the members of etcd are not those of the manifest", "m2 has the turn")], 0),
+        ] {
+            assert_eq!(obstacles(&plan, &json!({ "blocked": theirs }), None).len(), count, "{theirs:?}");
         }
     }
 }

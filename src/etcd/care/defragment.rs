@@ -2,12 +2,13 @@
 //! leader last and as a follower by then, and only where that gives the disk back enough. Pure.
 
 use super::may_begin;
+use crate::code::Code;
 use crate::etcd::change::Facts;
 use crate::etcd::cluster::claim::{Claim, Work};
 use crate::etcd::cluster::fit::own;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::version;
-use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role, blocked};
+use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
 use crate::manifest::settings::Defragment;
 use crate::plan::{Hold, Plan};
 use std::time::Duration;
@@ -45,17 +46,13 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
         if mine && healthy {
             plan.step(etcd::Action::Care(CareStep::Give { claim }), "its member is done and healthy");
         } else if mine {
-            plan.block(blocked(Hold::Waiting, WHAT, "its member is not healthy yet", "it being healthy"));
+            plan.block(Code::DefragmentPending.waiting(WHAT, "its member is not healthy yet", "it being healthy"));
         }
         return plan;
     }
-    let held = |hold: Hold, why: String, until: String| {
-        let mut plan = Plan::default();
-        plan.block(blocked(hold, WHAT, why, until));
-        plan
-    };
+    let held = |blocked| Plan { steps: Vec::new(), blocked: vec![blocked] };
     if let Some(why) = version::defragmentation(&status.version) {
-        return held(Hold::Refused, format!("this master {why}"), "an image with a newer etcd".into());
+        return held(Code::EtcdVersionFaulty.refused(WHAT, format!("this master {why}"), "an image with a newer etcd"));
     }
     // Handing leadership on costs a moment of its own: it is worth that once. A member that stays as it is until it has
     // another version is not waited for.
@@ -63,15 +60,12 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
     let is_next = |id: &u64| *id != status.member && seen.fragmented.contains(id) && !stays(id);
     let other = view.members.iter().find(|listed| is_next(&listed.id));
     if let Some(other) = other.filter(|_| view.leader == status.member && !mine) {
-        return held(
-            Hold::Waiting,
-            "it leads, and others are defragmented first".into(),
-            format!("{} being done", other.name),
-        );
+        let why = "it leads, and others are defragmented first";
+        return held(Code::DefragmentPending.waiting(WHAT, why, format!("{} being done", other.name)));
     }
     let facts = Facts { desired, view, conditions: &seen.conditions, applied: &seen.watched.applied };
     if let Err((why, until)) = may_begin(facts) {
-        return held(Hold::Waiting, why, until);
+        return held(Code::DefragmentPending.waiting(WHAT, why, until));
     }
     let free = status.database_bytes.saturating_sub(status.in_use_bytes) >> 20;
     let why = format!("{free} MiB of its {} MiB are free inside the database", status.database_bytes >> 20);

@@ -2,12 +2,13 @@
 //! them healthy before and between. Pure.
 
 use super::may_begin;
+use crate::code::Code;
 use crate::etcd::change::{Facts, successor};
 use crate::etcd::cluster::claim::{Claim, Work};
 use crate::etcd::cluster::fit::own;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::settings::{quota_bytes, record};
-use crate::etcd::{self, CareStep, Desired, Observed, blocked};
+use crate::etcd::{self, CareStep, Desired, Observed};
 use crate::manifest::scalar::Size;
 use crate::plan::{Hold, Plan};
 use crate::systemd::{Unit, UnitAction, Verb};
@@ -33,7 +34,9 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
                     etcd::Action::Care(CareStep::Give { claim }),
                     "its member runs with the settings of the manifest and is healthy",
                 ),
-                _ => plan.block(blocked(Hold::Waiting, WHAT, "its member is not healthy yet", "it being healthy")),
+                _ => {
+                    plan.block(Code::RestartPending.waiting(WHAT, "its member is not healthy yet", "it being healthy"))
+                }
             }
         }
         return plan;
@@ -43,8 +46,7 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
         let database = Size(seen.database_bytes.unwrap_or_default() >> 20 << 20);
         let why =
             format!("the database has {database}, more than the quota of {}: etcd would refuse writes", Size(quota));
-        plan.block(blocked(
-            Hold::Refused,
+        plan.block(Code::QuotaTooSmall.refused(
             WHAT,
             why,
             "a larger 'spec.etcd.quota', or a larger disk where that is the bound",
@@ -52,7 +54,7 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
         return plan;
     }
     if let Err((why, until)) = may_begin(facts) {
-        plan.block(blocked(Hold::Waiting, WHAT, why, until));
+        plan.block(Code::RestartPending.waiting(WHAT, why, until));
         return plan;
     }
     plan.step(etcd::Action::Care(CareStep::Take { claim }), "one master at a time is away for this");

@@ -2,11 +2,12 @@
 //! does it for all. Nothing can be claimed meanwhile, for a claim is a write; the lowest-named master that serves is
 //! known to all. Pure.
 
+use crate::code::Code;
 use crate::etcd::cluster::View;
 use crate::etcd::cluster::alarm::{Alarm, Kind};
 use crate::etcd::cluster::fit::{Fit, fit};
 use crate::etcd::cluster::list::Listed;
-use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role, blocked};
+use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
 use crate::ident::NodeName;
 use crate::manifest::scalar::Size;
 use crate::plan::{Hold, Plan};
@@ -31,7 +32,7 @@ pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> P
     // A member that is defragmented answers no client: with one silent already that could be the quorum.
     if let Some(silent) = voters().find(|listed| !seen.serving.contains(&listed.id)) {
         let until = format!("{} answering; every member is defragmented, one after another", silent.name);
-        plan.block(blocked(Hold::Waiting, WHAT, what, until));
+        plan.block(Code::DatabaseFull.waiting(WHAT, what, until));
         return plan;
     }
     match actor(desired, voters()) {
@@ -39,8 +40,8 @@ pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> P
             let why = format!("{what}; what a compaction frees is given back to the disk");
             plan.step(etcd::Action::Care(CareStep::MakeRoom { margin: MARGIN_REVISIONS }), why);
         }
-        Some(actor) => plan.block(blocked(Hold::Waiting, WHAT, what, format!("{actor} making room"))),
-        None => plan.block(blocked(Hold::Refused, WHAT, what, "a manifest that names one of the members")),
+        Some(actor) => plan.block(Code::DatabaseFull.waiting(WHAT, what, format!("{actor} making room"))),
+        None => plan.block(Code::DatabaseFull.refused(WHAT, what, "a manifest that names one of the members")),
     }
     plan
 }

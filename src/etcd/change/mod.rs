@@ -10,11 +10,12 @@ pub mod watch;
 pub use next::{Next, next};
 pub use permit::{Facts, First, Permit, Ruling, Wanted, first, rule, successor};
 
+use super::Desired;
 use super::Role;
 use super::cluster::fit::{Fit, fit, moved};
 use super::cluster::list::Listed;
 use super::cluster::{Condition, View};
-use super::{Desired, blocked};
+use crate::code::Code;
 use crate::ident::NodeName;
 use crate::plan::{Blocked, Hold};
 use std::collections::BTreeMap;
@@ -59,10 +60,10 @@ pub fn due(facts: Facts<'_>, watched: &Watched) -> Due {
             listed.id,
         )
     });
-    let wait = |why: String, until: String| Due::Blocked(blocked(Hold::Waiting, MEMBERS, why, until));
+    let wait = |why: String, until: String| Due::Blocked(Code::MembersDiffer.waiting(MEMBERS, why, until));
     // What is held up is about the list and not about this master: whoever asks what this one lacks goes by that name.
     let held = |why: &str, held: Blocked| {
-        Due::Blocked(Blocked { what: MEMBERS.into(), why: format!("{why}; {}", held.why), ..held })
+        Due::Blocked(Code::MembersDiffer.blocked(held.hold, MEMBERS, format!("{why}; {}", held.why), held.unblock))
     };
     let Some(turn) = turn(desired, view, conditions) else {
         // Nothing is due only when nothing is left; who acts is not known as long as no member answers.
@@ -131,8 +132,10 @@ fn condition(conditions: &BTreeMap<u64, Condition>, listed: &Listed) -> Conditio
 }
 
 const HEALTHY: Condition = Condition::Healthy;
-/// The name of what is left undone while the member list has others than the manifest.
-pub const MEMBERS: &str = "the members of etcd are not those of the manifest";
+const MEMBERS: &str = "the members of etcd are not those of the manifest";
+
+/// The codes that concern the member list as a whole, and say nothing against this master's own member.
+pub const MEMBER_LIST: [Code; 3] = [Code::MembersDiffer, Code::MembersLocked, Code::MembersNewer];
 
 #[cfg(test)]
 mod tests;

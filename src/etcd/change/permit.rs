@@ -7,10 +7,11 @@
 
 use super::watch::LAG_ENTRIES;
 use super::{Fit, HEALTHY, MEMBERS, condition, fit};
+use crate::code::Code;
 use crate::etcd::cluster::fit::moved;
 use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::{Condition, View};
-use crate::etcd::{Desired, Role, blocked};
+use crate::etcd::{Desired, Role};
 use crate::ident::NodeName;
 use crate::plan::{Blocked, Hold};
 use crate::quorum::membership::{Change, Members, Safety, judge_change};
@@ -148,7 +149,7 @@ fn is_done(wanted: &Wanted, view: &View) -> bool {
 fn allowed(wanted: &Wanted, facts: Facts<'_>) -> Result<(), Blocked> {
     newest(facts)?;
     nobody_away(facts)?;
-    let refused = |what: &str, why: String, unblock: &str| Err(blocked(Hold::Refused, what, why, unblock));
+    let refused = |what: &str, why: String, unblock: &str| Err(Code::MemberChangeOutdated.refused(what, why, unblock));
     match wanted {
         Wanted::AddLearner { .. } => {
             let change = if facts.view.recovered.is_some() { Change::GrowBack } else { Change::AddLearner };
@@ -193,12 +194,12 @@ fn allowed(wanted: &Wanted, facts: Facts<'_>) -> Result<(), Blocked> {
 fn removal(facts: Facts<'_>, target: &Listed) -> Result<(), Blocked> {
     let Facts { desired, view, conditions, .. } = facts;
     let what = format!("remove member {}", target.label());
-    let wait = |why: String, until: &str| blocked(Hold::Waiting, &what, why, until);
+    let wait = |why: String, until: &str| Code::MemberChangeWaits.waiting(&what, why, until);
     let whose = fit(desired, target);
     match &whose {
         Fit::Master(name) if *name != desired.me => {
             let why = format!("it is {name}'s, and a listed master is never removed by another one");
-            return Err(blocked(Hold::Refused, &what, why, "a manifest that replaces it"));
+            return Err(Code::MemberChangeUnsafe.refused(&what, why, "a manifest that replaces it"));
         }
         Fit::Master(_) | Fit::Foreign => {}
     }
@@ -261,8 +262,7 @@ fn newcomer<'a>(facts: Facts<'a>, target: &Listed) -> Option<&'a NodeName> {
 fn newest(facts: Facts<'_>) -> Result<(), Blocked> {
     let own = facts.desired.generation;
     match facts.view.generation {
-        Some(newest) if newest > own => Err(blocked(
-            Hold::Waiting,
+        Some(newest) if newest > own => Err(Code::MembersNewer.waiting(
             MEMBERS,
             format!("generation {newest} has changed the members already, this master runs {own}"),
             format!("generation {newest} being dropped here"),
@@ -278,7 +278,8 @@ fn nobody_away(facts: Facts<'_>) -> Result<(), Blocked> {
         facts.view.members.iter().any(|listed| fit(facts.desired, listed) == Fit::Master((*name).clone()))
     };
     let held = facts.view.turn.among(facts.desired.members.keys().filter(listed));
-    may_change_members(&held, &facts.desired.me).map_err(|(why, until)| blocked(Hold::Waiting, MEMBERS, why, until))
+    may_change_members(&held, &facts.desired.me)
+        .map_err(|(why, until)| Code::MembersLocked.waiting(MEMBERS, why, until))
 }
 
 fn judge(facts: Facts<'_>, change: Change, what: &str) -> Result<(), Blocked> {
@@ -294,8 +295,8 @@ fn judge(facts: Facts<'_>, change: Change, what: &str) -> Result<(), Blocked> {
     let acknowledged = Acknowledgements { single_master_remains: single, ..desired.acknowledged.clone() };
     match judge_change(members, change, &acknowledged) {
         Safety::Safe => Ok(()),
-        Safety::NotNow { why, until } => Err(blocked(Hold::Waiting, what, why, until)),
-        Safety::Never { why, instead } => Err(blocked(Hold::Refused, what, why, instead)),
+        Safety::NotNow { why, until } => Err(Code::MemberChangeUnsafe.waiting(what, why, until)),
+        Safety::Never { why, instead } => Err(Code::MemberChangeUnsafe.refused(what, why, instead)),
     }
 }
 
@@ -317,7 +318,8 @@ pub enum First {
 
 /// Returns what comes before `permit` is used.
 pub fn first(permit: &Permit, facts: Facts<'_>) -> First {
-    let wait = |why: String, until: &str| First::Await(blocked(Hold::Waiting, &permit.to_string(), why, until));
+    let wait =
+        |why: String, until: &str| First::Await(Code::MemberChangeWaits.waiting(&permit.to_string(), why, until));
     match &permit.wanted {
         Wanted::RemoveMember { entry, .. } if permit.takes_a_vote() && facts.view.leader == entry.id => {
             match successor(facts, entry) {

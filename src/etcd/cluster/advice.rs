@@ -1,5 +1,6 @@
 //! Advice for the administrator about the cluster, for some time soon.
 
+use crate::code::Code;
 use crate::ident::NodeName;
 use serde::{Deserialize, Serialize};
 
@@ -7,6 +8,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Advice {
+    /// The stable code of the cause.
+    #[serde(default)]
+    pub code: Code,
     /// The fact that the advice is about.
     pub what: String,
     /// The act that remedies it.
@@ -15,7 +19,10 @@ pub struct Advice {
 
 impl Advice {
     /// Returns one advice for all masters of which the same is said; the words (fact, remedy) follow a master's name.
-    pub fn about_masters<'a>(said: impl IntoIterator<Item = (&'a NodeName, (String, String))>) -> Vec<Self> {
+    pub fn about_masters<'a>(
+        code: Code,
+        said: impl IntoIterator<Item = (&'a NodeName, (String, String))>,
+    ) -> Vec<Self> {
         let mut groups: Vec<((String, String), Vec<&NodeName>)> = Vec::new();
         for (name, words) in said {
             match groups.iter_mut().find(|(known, _)| *known == words) {
@@ -25,7 +32,7 @@ impl Advice {
         }
         groups
             .into_iter()
-            .map(|((what, remedy), names)| Self { what: format!("{} {what}", subject(&names)), remedy })
+            .map(|((what, remedy), names)| Self { code, what: format!("{} {what}", subject(&names)), remedy })
             .collect()
     }
 }
@@ -49,7 +56,7 @@ mod tests {
         let words = |what: &str| (what.to_owned(), "go to 3.5.35".to_owned());
         let old = "runs etcd 3.5.30: it is old";
         let said = names.iter().zip([old, old, "runs etcd 3.5.2: it is older", old].map(words));
-        let advice = Advice::about_masters(said);
+        let advice = Advice::about_masters(Code::EtcdVersionFaulty, said);
         let what: Vec<_> = advice.iter().map(|advice| advice.what.as_str()).collect();
         assert_eq!(what, ["each of m1, m2 and m4 runs etcd 3.5.30: it is old", "m3 runs etcd 3.5.2: it is older"]);
     }

@@ -3,6 +3,7 @@
 //! Each member shows the alarms of all; only the member that an alarm names is at fault.
 
 use super::View;
+use crate::code::Code;
 
 /// One alarm, as a member shows it: `memberID:13803658152347727308 alarm:NOSPACE`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +47,11 @@ impl Alarm {
             _ => Kind::Other(text.trim().to_owned()),
         };
         Self { member, kind }
+    }
+
+    /// Returns the code under which status shows the alarm.
+    pub fn code(&self) -> Code {
+        if self.kind == Kind::NoSpace { Code::DatabaseFull } else { Code::EtcdAlarm }
     }
 
     /// Returns the fact and its remedy. A member is named by the list, where there is one.

@@ -1,6 +1,7 @@
 //! The comparison of the members' data: their hashes at one revision, compared. Pure.
 
 use super::advice::Advice;
+use crate::code::Code;
 use serde::{Deserialize, Serialize};
 
 /// The hash of a member's keys at one revision. Comparable with another one only behind the same compaction.
@@ -86,6 +87,7 @@ impl Comparison {
         match self {
             Comparison::Alike { .. } | Comparison::Unknown { .. } => None,
             Comparison::Differ { odd, agreed: true } => Some(Advice {
+                code: Code::DataDiffers,
                 what: format!("the data of {} differs from that of the other members", odd.join(", ")),
                 remedy:
                     "nothing, while all run one version of etcd: its master compares again at its next run, and then \
@@ -93,6 +95,7 @@ impl Comparison {
                         .into(),
             }),
             Comparison::Differ { odd, agreed: false } => Some(Advice {
+                code: Code::DataDiffers,
                 what: format!("the data of {} differ, and no majority agrees", odd.join(", ")),
                 remedy: "change nothing, and keep what each has ('quorate etcd snapshot FILE' on each)".into(),
             }),

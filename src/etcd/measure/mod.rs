@@ -12,6 +12,7 @@ pub mod disk;
 pub mod take;
 
 use super::cluster::advice::Advice;
+use crate::code::Code;
 use crate::ident::NodeName;
 use crate::manifest::settings::EtcdSettings;
 use jiff::Timestamp;
@@ -128,7 +129,7 @@ pub fn judge(measured: &Measured, settings: &EtcdSettings) -> Result<(), Unfit> 
 /// Names what works and is near a bound.
 pub fn advice(measured: &Measured, settings: &EtcdSettings) -> Vec<Advice> {
     let is_near = |sync: &SyncTime| !is_good(*sync) && sync.median_us > GOOD_US / 2;
-    let slow = measured.sync.filter(is_near).map(|sync| Advice {
+    let slow = measured.sync.filter(is_near).map(|sync| Advice { code: Code::DiskSlow,
         what: format!(
             "the disk under etcd's data took {} for a small write (99 of 100) when this master's member began, and etcd asks \
              for {}",
@@ -140,6 +141,7 @@ pub fn advice(measured: &Measured, settings: &EtcdSettings) -> Vec<Advice> {
     let (heartbeat_us, election_us) = (micros(settings.heartbeat), micros(settings.election));
     let far = farthest(measured).filter(|(_, us)| *us > heartbeat_us || us * GOOD_TRIPS > election_us);
     let far = far.map(|(name, trip_us)| Advice {
+        code: Code::NetworkSlow,
         what: format!(
             "a round trip to {name} takes {}, more than the heartbeat of {} or a tenth of the election timeout of {} \
                  allows for",
@@ -149,7 +151,7 @@ pub fn advice(measured: &Measured, settings: &EtcdSettings) -> Vec<Advice> {
         ),
         remedy: longer_timing(fitting_heartbeat_ms(trip_us)),
     });
-    let tight = measured.sync.filter(|sync| sync.p99_us * GOOD_SYNCS > election_us).map(|sync| Advice {
+    let tight = measured.sync.filter(|sync| sync.p99_us * GOOD_SYNCS > election_us).map(|sync| Advice { code: Code::DiskSlow,
         what: format!(
             "the disk under etcd's data took {} for a small write (99 of 100), which can cause elections at a timeout of {}",
             words(sync.p99_us),

@@ -1,6 +1,7 @@
 //! Rows without data: genesis, a start that was agreed to, joining, or waiting. Never `new` on a guess.
 
 use super::{START, changing, facts, moving, render, render_start};
+use crate::code::Code;
 use crate::etcd::change::{self, Wanted};
 use crate::etcd::cluster::fit::own;
 use crate::etcd::cluster::list::Listed;
@@ -10,26 +11,29 @@ use crate::etcd::marker::formers::WAY_OUT;
 use crate::etcd::marker::round::Round;
 use crate::etcd::service::material::Material;
 use crate::etcd::service::{Start, key_files, revoked};
-use crate::etcd::{Action, Desired, Observed, Recent, Role, blocked, client_url, measure, peer_url};
+use crate::etcd::{Action, Desired, Observed, Recent, Role, client_url, measure, peer_url};
 use crate::ident::NodeName;
 use crate::manifest::EtcdPhase;
-use crate::plan::{Hold, Part, Plan};
+use crate::plan::{Blocked, Hold, Part, Plan};
 use crate::systemd::{self, Unit, UnitState};
 
 /// Decides the rows without data: genesis, a start that was committed, joining, or waiting. Never `new` on a guess.
 pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, marker: Option<&Marker>) -> Plan<Action> {
     let mut plan = Plan::default();
-    let mut wait = |why: String, unblock: &str| {
-        plan.block(blocked(Hold::Waiting, START, why, unblock));
+    let mut wait = |code: Code, why: String, unblock: &str| {
+        plan.block(Blocked { part: Part::Etcd, ..code.waiting(START, why, unblock) });
         std::mem::take(&mut plan)
     };
     match &seen.unit {
         UnitState::Changing => {
-            return wait("etcd is starting and has no data directory yet".into(), "the start to end");
+            return wait(
+                Code::UnitChanging,
+                "etcd is starting and has no data directory yet".into(),
+                "the start to end",
+            );
         }
         UnitState::Active => {
-            plan.block(blocked(
-                Hold::Refused,
+            plan.block(Code::DataDeleted.refused(
                 START,
                 "the data directory vanished under a running etcd",
                 "stop quorate-etcd.service and look at the storage",
@@ -40,7 +44,7 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
     }
     // A member that runs out of room while it joins is a learner that keeps all others from joining.
     if let Err(why) = &seen.room {
-        plan.block(blocked(Hold::Refused, START, why.clone(), "free space, or mount the data partition"));
+        plan.block(Code::DataUnavailable.refused(START, why.clone(), "free space, or mount the data partition"));
         return plan;
     }
     let marker = as_committed(seen, marker);
@@ -54,8 +58,7 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
             start_new(desired, seen, material, round)
         }
         (Some(Marker::Committed { .. }), EtcdPhase::Genesis, _) => {
-            plan.block(blocked(
-                Hold::Refused,
+            plan.block(Code::BootstrapMastersChanged.refused(
                 START,
                 "the masters of the manifest changed while the first formation was under way",
                 WAY_OUT,
@@ -64,19 +67,23 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
         }
         (_, _, Evidence::Quorum(view)) => beside(desired, seen, material, marker, view),
         (_, _, Evidence::NoQuorum { cluster }) => wait(
+            Code::NoQuorum,
             format!("etcd cluster {cluster:x} exists and has no quorum, so this master cannot join it"),
             "a majority of its members being up; if their data is lost for good, a signed recovery",
         ),
         (_, EtcdPhase::Formed { cluster_id }, Evidence::None) => wait(
+            Code::NoQuorum,
             format!("etcd cluster {cluster_id:x} exists by the manifest, and no other master that it names runs etcd"),
             "their etcd running again; if the members are former masters, a generation that names one of them; if all \
              data is lost for good, a signed recovery",
         ),
         (_, EtcdPhase::Formed { cluster_id }, _) => wait(
+            Code::NoQuorum,
             format!("etcd cluster {cluster_id:x} exists by the manifest, and none of its members can be read"),
             "a majority of its members being up; if their data is lost for good, a signed recovery",
         ),
         (_, EtcdPhase::Recovery(order), _) => wait(
+            Code::RecoveryPending,
             format!("etcd cluster {:x} is given up, and no cluster that follows it can be read", order.lost),
             "a majority of the members of the new cluster being up",
         ),
@@ -91,6 +98,7 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
             plan
         }
         (Some(marker), EtcdPhase::Genesis, _) => wait(
+            Code::DataDeleted,
             format!("the data of this master is gone ({marker}), and no cluster is there to join"),
             "the other masters; if no data is left anywhere, 'quorate etcd reset --yes' on every master",
         ),
@@ -120,7 +128,7 @@ fn beside(
         && cluster_id != view.cluster
     {
         let why = format!("the masters run etcd cluster {:x}, the manifest names {cluster_id:x}", view.cluster);
-        plan.block(blocked(Hold::Refused, START, why, super::other_cluster(seen, cluster_id)));
+        plan.block(super::other_cluster(seen, cluster_id, why));
         return plan;
     }
     let url = peer_url(desired.address);
@@ -142,28 +150,27 @@ fn beside(
             }
         }
         Some(entry) if is_first(entry) && matches!(marker, Some(Marker::Prepared { .. })) && view.genesis.is_none() => {
-            plan.block(blocked(
-                Hold::Waiting,
+            plan.block(Code::BootstrapUnrecorded.waiting(
                 START,
                 "the cluster was formed a moment ago and does not say yet by which consent",
                 "another master recording that",
             ));
         }
         Some(entry) if entry.role == Role::Learner && entry.name.is_empty() => match unaware(seen, entry) {
-            Some(peer) => plan.block(blocked(
-                Hold::Waiting,
+            Some(peer) => plan.block(Code::MemberChangeWaits.waiting(
                 START,
                 format!("{peer} does not list this master's learner yet"),
                 "every reachable master listing it (etcd refuses an earlier start)",
             )),
             None => plan.extend(start_joining(desired, seen, material, view, entry)),
         },
-        Some(_) | None if let Some(entry) = view.members.iter().find(runs_here) => plan.block(blocked(
-            Hold::Refused,
-            START,
-            format!("member {} runs at this master's address and has its data elsewhere", entry.label()),
-            "switch off the other machine that has this address, or correct this master's address in the manifest",
-        )),
+        Some(_) | None if let Some(entry) = view.members.iter().find(runs_here) => {
+            plan.block(Code::MemberAddressTaken.refused(
+                START,
+                format!("member {} runs at this master's address and has its data elsewhere", entry.label()),
+                "switch off the other machine that has this address, or correct this master's address in the manifest",
+            ))
+        }
         // From here on a membership would begin. A member that was added already goes on: it keeps all others waiting.
         Some(_) | None if let Some(refused) = unable(desired, seen) => return refused,
         Some(entry) => {
@@ -173,8 +180,7 @@ fn beside(
         }
         None if let Some(moving) = moving(desired, seen, view) => return moving,
         None => match view.members.iter().find(|listed| listed.peer_urls.contains(&url)) {
-            Some(listed) => plan.block(blocked(
-                Hold::Waiting,
+            Some(listed) => plan.block(Code::MemberChangeWaits.waiting(
                 START,
                 format!("member {} is listed at this master's address", listed.label()),
                 "another master removing that member",
@@ -185,8 +191,7 @@ fn beside(
                 plan.extend(changing(desired, seen, view, wanted, why));
             }
             // One more than the manifest has: the voter whose place this master takes goes once this one votes.
-            None if view.members.len() > desired.members.len() => plan.block(blocked(
-                Hold::Waiting,
+            None if view.members.len() > desired.members.len() => plan.block(Code::MemberChangeWaits.waiting(
                 START,
                 format!("the cluster has {} members already, none of them this master", view.members.len()),
                 "the member that no manifest names being removed by another master",
@@ -208,7 +213,7 @@ fn unable(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
         return unmeasured(desired, seen);
     };
     let mut plan = Plan::default();
-    plan.block(blocked(Hold::Refused, START, refusal.why, refusal.remedy));
+    plan.block(Code::EtcdCannotJoin.refused(START, refusal.why, refusal.remedy));
     Some(plan)
 }
 
@@ -218,7 +223,7 @@ fn unmeasured(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
     match &seen.measured {
         Some((measured, Recent::Yes)) => match measure::judge(measured, &desired.settings) {
             Ok(()) => return None,
-            Err(unfit) => plan.block(blocked(Hold::Refused, START, unfit.why, unfit.remedy)),
+            Err(unfit) => plan.block(Code::TooSlowForEtcd.refused(START, unfit.why, unfit.remedy)),
         },
         Some((_, Recent::No)) | None => {
             plan.step(Action::Measure, "no member begins on a disk that it cannot live with");

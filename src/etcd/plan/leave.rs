@@ -4,13 +4,14 @@
 //! ([`crate::etcd::change::due`]).
 
 use super::{GONE, changing, existing};
+use crate::code::Code;
 use crate::etcd::action::aside::{Ended, put_aside};
 use crate::etcd::change::Wanted;
 use crate::etcd::cluster::View;
 use crate::etcd::cluster::list::Listed;
 use crate::etcd::marker::Marker;
 use crate::etcd::service::material::Material;
-use crate::etcd::{Action, DataDirectory, Desired, Observed, blocked, peer_url};
+use crate::etcd::{Action, DataDirectory, Desired, Observed, peer_url};
 use crate::plan::{Hold, Plan};
 use crate::systemd::UnitState;
 
@@ -38,13 +39,12 @@ pub(super) fn leave(desired: &Desired, seen: &Observed, material: &Material, mar
         if seen.data == DataDirectory::HasWal {
             return existing(desired, seen, material, marker);
         }
-        plan.block(blocked(Hold::Waiting, LEAVE, "no member reads with quorum", "a majority of the members being up"));
+        plan.block(Code::NoQuorum.waiting(LEAVE, "no member reads with quorum", "a majority of the members being up"));
         return plan;
     };
     if let Some(cluster) = cluster.filter(|cluster| *cluster != view.cluster) {
         let why = format!("its data is of etcd cluster {cluster:x}, the masters run {:x}", view.cluster);
-        plan.block(blocked(
-            Hold::Refused,
+        plan.block(Code::MemberLeft.refused(
             LEAVE,
             why,
             "nothing: this host is no member of their cluster; switch it off",
@@ -92,8 +92,7 @@ fn gone(seen: &Observed, ended: &Ended, marker: Option<&Marker>) -> Plan<Action>
 /// Nothing is left to be done here.
 fn left(desired: &Desired) -> Plan<Action> {
     let mut plan = Plan::default();
-    plan.block(blocked(
-        Hold::Refused,
+    plan.block(Code::MemberLeft.refused(
         "this host is no member of etcd",
         format!("generation {} does not name this master, and the cluster does not list it", desired.generation),
         "nothing: switch it off, or name it in a manifest and it joins as a new member",

@@ -2,6 +2,7 @@
 //! is removed and it joins as a new member. Until then the data is kept as it is.
 
 use super::*;
+use crate::code::Code;
 use crate::etcd::cluster::Condition;
 use crate::etcd::cluster::compare::Comparison;
 use crate::etcd::local::wal::damage::Damage;
@@ -12,25 +13,25 @@ use std::collections::BTreeSet;
 /// Returns a log that etcd will never start from again (fault 19).
 pub(super) fn damaged(desired: &Desired, seen: &Observed, damage: &Damage, marker: Option<&Marker>) -> Plan<Action> {
     let mut plan = Plan::default();
-    let kept = |hold, unblock: String| blocked(hold, START, format!("{damage}; the data is kept"), unblock);
+    let why = format!("{damage}; the data is kept");
     let Some(Marker::Joining { etcd, member, .. } | Marker::Formed { etcd, member, .. }) = marker else {
-        plan.block(kept(Hold::Refused, or_archive(OWN_DISK)));
+        plan.block(Code::DataNotOwn.refused(START, why, or_archive(OWN_DISK)));
         return plan;
     };
     let Some(view) = &seen.view else {
         let unblock = "the other masters having a quorum; this one then joins as a new member";
-        plan.block(kept(Hold::Waiting, unblock.into()));
+        plan.block(Code::DataDamaged.waiting(START, why, unblock));
         return plan;
     };
     let ended = Ended { etcd: *etcd, member: *member };
     match replaceable(desired, seen, view, &ended) {
         Replaceable::Now => put_aside(seen, &ended, marker, &damage.to_string()),
         Replaceable::Held(held) => {
-            plan.block(kept(held.hold, format!("{} ({})", held.unblock, held.why)));
+            plan.block(Code::DataDamaged.blocked(held.hold, START, why, format!("{} ({})", held.unblock, held.why)));
             plan
         }
         Replaceable::Unknown => {
-            plan.block(kept(Hold::Refused, or_archive(OWN_DISK)));
+            plan.block(Code::DataNotOwn.refused(START, why, or_archive(OWN_DISK)));
             plan
         }
     }
@@ -54,8 +55,7 @@ pub(super) fn vanished(desired: &Desired, seen: &Observed, marker: Option<&Marke
     if seen.view.as_ref().is_some_and(|view| matches!(replaceable(desired, seen, view, &ended), Replaceable::Now)) {
         return Some(put_aside(seen, &ended, marker, WHY));
     }
-    plan.block(blocked(
-        Hold::Waiting,
+    plan.block(Code::DataDeleted.waiting(
         HEALTHY,
         format!("{WHY}; a snapshot is in '{}'", snapshot.display()),
         "a healthy majority of the others, which this master then rejoins; without one, 'quorate help recovery'",
@@ -116,7 +116,12 @@ pub(super) fn odd(desired: &Desired, seen: &Observed, view: &View, marker: Optio
         Replaceable::Now => Some(put_aside(seen, &ended, marker, why)),
         Replaceable::Held(held) => {
             let mut plan = Plan::default();
-            plan.block(blocked(held.hold, HEALTHY, format!("{why}; it goes on for now: {}", held.why), held.unblock));
+            plan.block(Code::DataDiffers.blocked(
+                held.hold,
+                HEALTHY,
+                format!("{why}; it goes on for now: {}", held.why),
+                held.unblock,
+            ));
             Some(plan)
         }
         Replaceable::Unknown => None,

@@ -1,11 +1,16 @@
 //! The conditions under which an administrator may archive this master's data or reset its bootstrap.
 
-use super::{ARCHIVE, plan};
+use super::plan;
+use crate::code::Code;
 use crate::etcd::cluster::{Evidence, evidence};
 use crate::etcd::marker::{Held, Marker};
 use crate::etcd::{DataDirectory, Desired, Observed};
 use crate::manifest::EtcdPhase;
 use crate::systemd::UnitState;
+
+/// The refusals whose remedy offers `quorate etcd archive`.
+const ENDED_BY_ARCHIVING: [Code; 4] =
+    [Code::MarkerUnreadable, Code::HighWaterUnreadable, Code::DataNotOwn, Code::DataOfOtherCluster];
 
 /// Allows archiving where the plan names it as a remedy, so that the command cannot cost a working vote.
 ///
@@ -17,7 +22,7 @@ pub fn may_archive(desired: &Desired, seen: &Observed) -> Result<(), String> {
                     quorate-etcd' here and repeat this command"
             .into());
     }
-    if plan(desired, seen).blocked.iter().any(|blocked| blocked.unblock.contains(ARCHIVE)) {
+    if plan(desired, seen).blocked.iter().any(|blocked| ENDED_BY_ARCHIVING.contains(&blocked.code)) {
         return Ok(());
     }
     Err("this master's etcd data needs no archiving; 'quorate status' shows what to do".into())

@@ -2,9 +2,10 @@
 //! while a majority runs.
 
 use super::RECOVER;
+use crate::code::Code;
 use crate::etcd::cluster::PeerSeen;
 use crate::etcd::cluster::list::Listed;
-use crate::etcd::{Desired, Observed, Role, blocked, peer_url};
+use crate::etcd::{Desired, Observed, Role, peer_url};
 use crate::ident::NodeName;
 use crate::manifest::Recovery;
 use crate::manifest::earlier::Earlier;
@@ -15,8 +16,7 @@ use std::collections::BTreeMap;
 /// Returns what keeps the named master from beginning: the time, another recovery, or a lost cluster that is not lost.
 pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
     let Some(recovery) = &seen.recovery else {
-        return Some(blocked(
-            Hold::Waiting,
+        return Some(Code::RecoveryPending.waiting(
             RECOVER,
             "the time and etcd's own port were not looked at",
             "the next look",
@@ -24,8 +24,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
     };
     if recovery.now >= order.expires_at {
         let why = format!("the directive ended at {}", order.expires_at);
-        return Some(blocked(
-            Hold::Refused,
+        return Some(Code::RecoveryExpired.refused(
             RECOVER,
             why,
             "sign a new generation with a later 'expiresAt', if it still holds",
@@ -38,7 +37,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
     let (up, voters) = running(desired, order.lost, ports);
     (up >= quorum(voters)).then(|| {
         let why = format!("{up} of {voters} voters of etcd cluster {:x} run: that is a majority", order.lost);
-        blocked(Hold::Refused, RECOVER, why, "let them find each other; the cluster is not lost")
+        Code::RecoveryNotNeeded.refused(RECOVER, why, "let them find each other; the cluster is not lost")
     })
 }
 
@@ -46,7 +45,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
 /// cannot know of.
 fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
     let lost = order.lost;
-    let refused = |why: String, unblock: String| Some(blocked(Hold::Refused, RECOVER, why, unblock));
+    let refused = |why: String, unblock: String| Some(Code::RecoveryConflict.refused(RECOVER, why, unblock));
     match &desired.earlier {
         Earlier::Clear => {}
         Earlier::From { generation, master } => {
@@ -83,8 +82,7 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
             );
         }
         Earlier::NotAsked => {
-            return Some(blocked(
-                Hold::Waiting,
+            return Some(Code::RecoveryPending.waiting(
                 RECOVER,
                 "what this host accepted before was not looked up",
                 "the next look",
@@ -93,8 +91,7 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
     }
     // What came out of the other recovery may have lost its quorum again, and shows itself at its peer port alone.
     seen.peers.iter().find_map(|(name, port)| match port {
-        PeerSeen::Members { cluster, .. } if *cluster != lost => Some(blocked(
-            Hold::Waiting,
+        PeerSeen::Members { cluster, .. } if *cluster != lost => Some(Code::RecoveryConflict.waiting(
             RECOVER,
             format!("{name} runs etcd cluster {cluster:x}, which may have come out of another recovery of {lost:x}"),
             format!("{name} with this manifest; if its data is to be given up, the directive with 'insteadOf: {name}'"),
@@ -123,7 +120,7 @@ fn not_alone(seen: &Observed) -> Option<Blocked> {
                 ),
             ),
         };
-        Some(blocked(Hold::Waiting, RECOVER, why, unblock))
+        Some(Code::RecoveryConflict.waiting(RECOVER, why, unblock))
     })
 }
 

@@ -4,10 +4,11 @@
 //! is given up, or that has no data while a directive is in force. For all others the ordinary rows hold.
 
 use super::{RECOVER, begin};
+use crate::code::Code;
 use crate::etcd::action::aside::{Ended, put_aside};
 use crate::etcd::cluster::{PeerSeen, View};
 use crate::etcd::marker::{Begun, Marker, Stage};
-use crate::etcd::{Action, DataDirectory, Desired, Local, Observed, RecoveryStep as Step, blocked, peer_url};
+use crate::etcd::{Action, DataDirectory, Desired, Local, Observed, RecoveryStep as Step, peer_url};
 use crate::manifest::{EtcdPhase, Recovery};
 use crate::plan::{Blocked, Hold, Plan};
 use crate::systemd::{Unit, UnitAction, UnitState, Verb};
@@ -102,7 +103,7 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
     let has_restored = begun.stage == Stage::Aside && seen.data == DataDirectory::HasWal;
     let wait = |why: String, unblock: String| {
         let mut plan = stop_restored(seen, has_restored);
-        plan.block(blocked(Hold::Waiting, RECOVER, why, unblock));
+        plan.block(Code::RecoveryConflict.waiting(RECOVER, why, unblock));
         Some(Turn::Instead(plan))
     };
     match &desired.phase {
@@ -246,8 +247,7 @@ fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Optio
         Some(PeerSeen::Members { cluster, .. }) if *cluster == order.lost
     );
     if order.snapshot.is_none() && !shows_it {
-        return Turn::Beside(blocked(
-            Hold::Waiting,
+        return Turn::Beside(Code::RecoveryNoData.waiting(
             RECOVER,
             format!("etcd does not run here as a member of etcd cluster {:x}", order.lost),
             "etcd running on its data; if it cannot, a directive that names a snapshot",
@@ -280,8 +280,7 @@ fn without_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Op
     if let Some(marker) = marker.filter(|marker| {
         matches!(marker, Marker::Removed { .. }) || own_cluster(seen, Some(marker)).is_some_and(|own| own != order.lost)
     }) {
-        return only(blocked(
-            Hold::Waiting,
+        return only(Code::DataDeleted.waiting(
             RECOVER,
             format!("the directive was carried out before, this master is {marker}, and its data is gone"),
             "the other members of that cluster",
@@ -289,15 +288,10 @@ fn without_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Op
     }
     if order.snapshot.is_none() {
         // Either it was named by mistake, or it did this, was wiped, and its new cluster is away.
-        return only(blocked(
-            Hold::Waiting,
-            RECOVER,
-            format!(
+        return only(Code::RecoveryNoData.waiting(RECOVER, format!(
                 "this master has no data of etcd cluster {:x}, and no cluster that follows it can be read",
                 order.lost
-            ),
-            "the other members, if the new cluster exists; else a directive that names a master with data, or a snapshot",
-        ));
+            ), "the other members, if the new cluster exists; else a directive that names a master with data, or a snapshot"));
     }
     match begin::hindrance(desired, seen, order) {
         Some(blocked) => only(blocked),
@@ -336,8 +330,7 @@ fn affirm(order: &Recovery, member: u64) -> Plan<Action> {
 }
 
 fn not_lost(lost: u64) -> Blocked {
-    blocked(
-        Hold::Refused,
+    Code::RecoveryNotNeeded.refused(
         RECOVER,
         format!("etcd cluster {lost:x} reads with quorum: it is not lost"),
         format!("sign a new generation with 'formed: {{ clusterId: \"{lost:016x}\" }}' in place of 'recovery'"),
@@ -346,8 +339,7 @@ fn not_lost(lost: u64) -> Blocked {
 
 fn unrecorded(view: &View, order: &Recovery) -> Blocked {
     let why = format!("etcd cluster {:x} does not record that it follows {:x}", view.cluster, order.lost);
-    blocked(
-        Hold::Waiting,
+    Code::RecoveryPending.waiting(
         RECOVER,
         why,
         format!("{} recording it; if it never does, find out whose cluster it is", order.from),
@@ -356,12 +348,12 @@ fn unrecorded(view: &View, order: &Recovery) -> Blocked {
 
 fn awaits(order: &Recovery) -> Blocked {
     let why = format!("etcd cluster {:x} is given up, and no cluster has followed it yet", order.lost);
-    blocked(Hold::Waiting, RECOVER, why, format!("{} carrying its data over into a new one", order.from))
+    Code::RecoveryPending.waiting(RECOVER, why, format!("{} carrying its data over into a new one", order.from))
 }
 
 fn refuse(why: String, unblock: &str) -> Turn {
     let mut plan = Plan::default();
-    plan.block(blocked(Hold::Refused, RECOVER, why, unblock));
+    plan.block(Code::RecoveryConflict.refused(RECOVER, why, unblock));
     Turn::Instead(plan)
 }
 

@@ -1,5 +1,6 @@
 //! The words of `quorate status` about etcd: members, roles, health, quorum.
 
+use crate::code::Code;
 use crate::etcd::cluster::advice::Advice;
 use crate::etcd::cluster::alarm::Alarm;
 use crate::etcd::cluster::compare::Comparison;
@@ -140,6 +141,7 @@ fn skewed(name: &NodeName, skew_ms: i64) -> Option<Advice> {
     let (seconds, thousandths) = (skew_ms.abs() / 1000, skew_ms.abs() % 1000);
     let side = if skew_ms > 0 { "ahead of" } else { "behind" };
     (skew_ms.abs() > SKEW_LIMIT_MS).then(|| Advice {
+        code: Code::ClockSkew,
         what: format!("the clock of {name} is {seconds}.{thousandths:03} s {side} this master's"),
         remedy: "set both by NTP ('timedatectl')".into(),
     })
@@ -196,7 +198,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
     }
     let mut advice = Vec::new();
     if let (EtcdPhase::Genesis, Quorum::Held, Some(cluster)) = (&desired.phase, quorum, cluster) {
-        advice.push(Advice {
+        advice.push(Advice { code: Code::ClusterNotSealed,
             what: "the cluster is formed, and the manifest does not say so yet".into(),
             remedy: format!(
                 "write 'etcd: {{ formed: {{ clusterId: {cluster:016x} }} }}' in the next generation, so that this cluster is \
@@ -208,6 +210,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         && view.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&order.lost))
     {
         advice.push(Advice {
+            code: Code::ClusterNotSealed,
             what: "the recovery is done".into(),
             remedy: format!(
                 "write 'etcd: {{ formed: {{ clusterId: \"{:016x}\", follows: \"{:016x}\" }} }}' in place of 'recovery' \
@@ -217,11 +220,11 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         });
     }
     let alarms = answers.given().flat_map(|(_, answer)| &answer.alarms).collect::<BTreeSet<_>>();
-    advice.extend(alarms.iter().map(|alarm| {
-        let (what, remedy) = Alarm::read(alarm).in_words(seen.view.as_ref());
-        Advice { what, remedy: remedy.into() }
+    advice.extend(alarms.iter().map(|text| Alarm::read(text)).map(|alarm| {
+        let (what, remedy) = alarm.in_words(seen.view.as_ref());
+        Advice { code: alarm.code(), what, remedy: remedy.into() }
     }));
-    advice.extend(seen.view.iter().flat_map(|view| &view.unreadable_marks).filter(|(name, _)| desired.members.contains_key(name)).map(|(name, why)| Advice {
+    advice.extend(seen.view.iter().flat_map(|view| &view.unreadable_marks).filter(|(name, _)| desired.members.contains_key(name)).map(|(name, why)| Advice { code: Code::RecordUnreadable,
         what: why.clone(),
         remedy: format!("'systemctl start quorate-reconcile' on {name} writes it again; if {name} runs a newer quorate, upgrade this master"),
     }));
@@ -230,7 +233,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
     let measured = seen.measured.as_ref().map(|(measured, _)| measured);
     advice.extend(measured.into_iter().flat_map(|measured| measure::advice(measured, &desired.settings)));
     let old = answers.given().filter_map(|(name, answer)| Some((name, version::advice(&answer.version)?)));
-    advice.extend(Advice::about_masters(old));
+    advice.extend(Advice::about_masters(Code::EtcdVersionFaulty, old));
     Summary {
         cluster: cluster.map(|cluster| format!("{cluster:016x}")),
         quorum,

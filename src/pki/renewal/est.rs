@@ -11,6 +11,7 @@ use crate::pki::Desired;
 use crate::pki::bundle::{Fault, der, parsed};
 use base64ct::{Base64, Encoding as _};
 use jiff::Timestamp;
+use quorate_base::warning;
 use reqwest::{Method, RequestBuilder, StatusCode, header};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::PrivateKeyDer;
@@ -82,7 +83,7 @@ pub async fn renew(paths: &Paths, renewal: &Renewal, desired: &Desired, now: Tim
         Ok(renewed) => durable::replace(&paths.renewed(), renewed.as_bytes(), 0o644, None),
         Err(error) => {
             let why = format!("'{}' did not renew it: {}", renewal.service.url, chain(&error));
-            tracing::warn!("this master's certificate: {why}");
+            warning!(RenewalFailed, "this master's certificate: {why}");
             let pause = match error {
                 EstError::Undecided(pause) | EstError::Refused { retry_after: pause, .. } => pause,
                 _ => None,

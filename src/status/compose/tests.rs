@@ -1,4 +1,5 @@
 use super::*;
+use crate::code::Code;
 use crate::etcd::cluster::Condition;
 use crate::etcd::survey::summary::{Leading, MemberSummary};
 use crate::ident::Generation;
@@ -278,7 +279,10 @@ fn what_was_never_formed_is_not_painted_as_broken_and_a_master_does_not_tell_its
 fn what_an_advice_says_may_have_colons_in_it_and_its_remedy_stays_whole() {
     let what = "NOSPACE: the database of member m2 has reached its quota, and etcd refuses writes";
     let remedy = "from where the cluster CA is kept: etcdctl compact";
-    let etcd = Summary { advice: vec![Advice { what: what.into(), remedy: remedy.into() }], ..voters() };
+    let etcd = Summary {
+        advice: vec![Advice { code: Code::ClockSkew, what: what.into(), remedy: remedy.into() }],
+        ..voters()
+    };
     let status = composed(Phase::Converged, &present(active()), &etcd);
     assert_eq!(status.warnings.iter().map(|it| (it.what.as_str(), it.remedy.as_str())).next(), Some((what, remedy)));
 }

@@ -2,6 +2,7 @@
 
 use super::host::reserve_days;
 use super::{Finding, Verdict};
+use crate::code::Code;
 use crate::pki::serving::Seen;
 use crate::plan::Part;
 use crate::status::{ApiServerStatus, Status, elapsed};
@@ -9,12 +10,13 @@ use jiff::Timestamp;
 
 pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let Some(ApiServerStatus { port, signed_here, shown, advertised }) = &status.api else { return };
-    let mut add = |verdict, what: String, why: String, remedy: &str| {
-        found.push(Finding { verdict, part: Some(Part::Pki), what, why, remedy: remedy.into() });
+    let mut add = |code, verdict, what: String, why: String, remedy: &str| {
+        found.push(Finding { code, verdict, part: Some(Part::Pki), what, why, remedy: remedy.into() });
     };
     if !advertised.is_empty() {
         let vips: Vec<_> = advertised.iter().map(ToString::to_string).collect();
         add(
+            Code::ApiAdvertisesVip,
             Verdict::Fine,
             format!("an API server advertises the VIP {} as its own address", vips.join(" and ")),
             "the endpoints of the 'kubernetes' service lack its master, so pods reach the one that holds the VIP alone"
@@ -34,12 +36,14 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
             let why = |effect: &str| format!("valid until {not_after}; {effect}");
             match elapsed::days_until(*not_after, now) {
                 ..0 => add(
+                    Code::ApiCertificateExpiry,
                     Verdict::Degraded,
                     "the certificate of this master's API server has expired".into(),
                     why("clients refuse it while this master holds the VIP, though the probe of its health succeeds"),
                     renew,
                 ),
                 days if days < soon => add(
+                    Code::ApiCertificateExpiry,
                     if days < at_once { Verdict::Degraded } else { Verdict::Fine },
                     format!("the certificate of this master's API server expires in {days} days"),
                     why("from then on clients refuse it while this master holds the VIP"),
@@ -52,6 +56,7 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
                 let names = "'quorate kubeadm' prints the names that it needs (certSANs); 'kubeadm init phase certs \
                              apiserver' makes it anew when the old one is moved away";
                 add(
+                    Code::ApiCertificateLacksVip,
                     Verdict::Degraded,
                     format!("the certificate of this master's API server does not cover {}", vips.join(" and ")),
                     "clients that come by the VIP refuse it while this master holds it".into(),
@@ -60,6 +65,7 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
             }
             if *foreign {
                 add(
+                    Code::ApiCertificateForeign,
                     Verdict::Degraded,
                     "the certificate of this master's API server is not of the CA that clients trust".into(),
                     "it is another one than reconcile has put into /run/quorate/apiserver, or an older one".into(),
@@ -69,6 +75,7 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
             }
         }
         Seen::NoTls { why } => add(
+            Code::ApiPortTaken,
             Verdict::Degraded,
             format!("port {port} of this master is taken by something that is no API server"),
             why.clone(),

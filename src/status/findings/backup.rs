@@ -2,6 +2,7 @@
 
 use super::{Finding, Verdict};
 use crate::backup::{CLEANUP_REMEDY, State};
+use crate::code::Code;
 use crate::plan::Part;
 use crate::status::{Status, elapsed};
 use jiff::Timestamp;
@@ -15,18 +16,20 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
     };
     let every = elapsed::words(i64::try_from(state.every_s).unwrap_or(i64::MAX));
     let lost = format!("when every master is gone, what was written since is lost; one is due every {every}");
-    let finding = |verdict, what: String, why: String, remedy: String| Finding {
-        verdict,
-        part: Some(Part::Etcd),
-        what,
-        why,
-        remedy,
-    };
+    let finding =
+        |code, verdict, what, why, remedy| Finding { code, verdict, part: Some(Part::Etcd), what, why, remedy };
     match (&state.trouble, state.is_late(now)) {
         (Some(trouble), true) => {
-            found.push(finding(Verdict::Degraded, what, format!("{}; {lost}", trouble.what), trouble.remedy.clone()));
+            found.push(finding(
+                Code::BackupLate,
+                Verdict::Degraded,
+                what,
+                format!("{}; {lost}", trouble.what),
+                trouble.remedy.clone(),
+            ));
         }
         (None, true) => found.push(finding(
+            Code::BackupLate,
             Verdict::Degraded,
             what,
             lost,
@@ -35,6 +38,7 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
         )),
         // Another master may have taken it; this one could not have.
         (Some(trouble), false) => found.push(finding(
+            Code::BackupFailing,
             Verdict::Degraded,
             "this master can take no backup".into(),
             trouble.what.clone(),
@@ -43,7 +47,13 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
         (None, false) => {}
     }
     if let Some(why) = &state.cleanup_error {
-        found.push(finding(Verdict::Fine, "old backups are not removed".into(), why.clone(), CLEANUP_REMEDY.into()));
+        found.push(finding(
+            Code::BackupCleanupFailed,
+            Verdict::Fine,
+            "old backups are not removed".into(),
+            why.clone(),
+            CLEANUP_REMEDY.into(),
+        ));
     }
 }
 

@@ -1,23 +1,24 @@
 //! The faults in the cluster, as seen from this host: quorum, VIP, the other masters.
 
 use super::{Finding, Verdict, units};
-use crate::etcd::change::MEMBERS;
+use crate::code::Code;
+use crate::etcd::change::MEMBER_LIST;
 use crate::plan::Part;
 use crate::quorum;
 use crate::status::{EtcdStatus, Health, MemberRole, Status, VrrpRole, storm};
 use crate::systemd::Unit;
 use jiff::Timestamp;
-use quorate_vrrp::state::Conflict;
 
 pub(super) fn etcd(status: &Status) -> Option<Finding> {
-    let finding = |verdict, what: &str, why: &str, remedy: String| {
-        Some(Finding { verdict, part: Some(Part::Etcd), what: what.into(), why: why.into(), remedy })
+    let finding = |code, verdict, what: &str, why: &str, remedy: String| {
+        Some(Finding { code, verdict, part: Some(Part::Etcd), what: what.into(), why: why.into(), remedy })
     };
     match &status.etcd {
         EtcdStatus::Unformed | EtcdStatus::Quorate { .. } => None,
         EtcdStatus::NoQuorum { why } => {
             let all = status.masters.len();
             finding(
+                Code::NoQuorum,
                 Verdict::Down,
                 "etcd has no quorum",
                 &format!("{why}; without it the API server can neither write nor read consistently"),
@@ -32,6 +33,7 @@ pub(super) fn etcd(status: &Status) -> Option<Finding> {
         EtcdStatus::Unknown { .. } if status.host.is_none() => None,
         EtcdStatus::Unknown { .. } if is_told(status) && status.hindrance.is_none() => None,
         EtcdStatus::Unknown { why } => finding(
+            Code::EtcdUnknown,
             Verdict::Degraded,
             "the state of etcd is not known from here",
             why,
@@ -54,34 +56,38 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
     let host = status.host.as_ref()?;
     let here = status.masters.iter().find(|master| master.name == *host);
     let planned = status.blocked.iter().any(|blocked| matches!(blocked.part, Part::Network | Part::Vrrp));
-    let (verdict, what, why) = match here.map(|master| master.vrrp) {
+    let (code, verdict, what, why) = match here.map(|master| master.vrrp) {
         Some(VrrpRole::Initialize) => (
+            Code::VrrpNotReady,
             Verdict::Degraded,
             "this master cannot take part in the virtual router",
             "its link or its address is missing; another master may well be active",
         ),
         Some(VrrpRole::Active) if planned => return None,
-        Some(VrrpRole::Backup) if status.blocked.iter().any(|it| it.why.starts_with(Conflict::HEADING)) => return None,
+        Some(VrrpRole::Backup) if status.blocked.iter().any(|it| it.code == Code::AddressConflict) => return None,
         // IPv6 advertisements come from a link-local address, which names no master. A Backup hears them, or takes over.
         Some(VrrpRole::Backup) if vip.addresses.first().is_some_and(|vip| vip.is_ipv6()) => return None,
         // A master that waits for its new address advertises from its old one, which the manifest no longer has.
-        Some(VrrpRole::Backup) if status.blocked.iter().any(|blocked| blocked.what == MEMBERS) => (
+        Some(VrrpRole::Backup) if status.blocked.iter().any(|blocked| MEMBER_LIST.contains(&blocked.code)) => (
+            Code::VipHolderUnlisted,
             Verdict::Degraded,
             "the VIP's holder is at none of the manifest's addresses",
             "a master that has not taken its new address, or has not left yet, may hold it",
         ),
         Some(VrrpRole::Active | VrrpRole::Backup) => {
-            (Verdict::Down, "no master is known to hold the VIP", "no advertisement was heard")
+            (Code::VipNoHolder, Verdict::Down, "no master is known to hold the VIP", "no advertisement was heard")
         }
         // The plan says why the daemon is not there.
         Some(VrrpRole::Unknown) | None if planned => return None,
         Some(VrrpRole::Unknown) | None => (
+            Code::VrrpStateUnknown,
             Verdict::Degraded,
             "this host does not know which master holds the VIP",
             "the VRRP daemon of this host says nothing",
         ),
     };
     Some(Finding {
+        code,
         verdict,
         part: Some(Part::Vrrp),
         what: what.into(),
@@ -103,14 +109,16 @@ pub(super) fn masters(status: &Status, found: &mut Vec<Finding>) {
     for master in &status.masters {
         let name = &master.name;
         let here = Some(name) == status.host.as_ref();
-        let (verdict, what, why, remedy) = match (master.member, master.health) {
+        let (code, verdict, what, why, remedy) = match (master.member, master.health) {
             (MemberRole::Learner, Health::Healthy) => (
+                Code::LearnerCatchingUp,
                 Verdict::Converging,
                 format!("{name} is catching up"),
                 "it receives the log as a learner and has no vote yet".to_owned(),
                 "it has caught up; then it is made a voter by itself".to_owned(),
             ),
             (MemberRole::Absent, _) => (
+                Code::MemberAbsent,
                 Verdict::Degraded,
                 format!("{name} is not a member of etcd"),
                 "the member list, read with quorum, does not have it".to_owned(),
@@ -121,18 +129,21 @@ pub(super) fn masters(status: &Status, found: &mut Vec<Finding>) {
             // Its unit has a finding of its own.
             (_, Health::Unhealthy) if here && units::is_down(status, Unit::Etcd) => continue,
             (_, Health::Unhealthy) if master.why.is_some() => (
+                Code::MemberUnhealthy,
                 Verdict::Degraded,
                 format!("the etcd member of {} is unhealthy", if here { "this host" } else { name.as_str() }),
                 master.why.clone().unwrap_or_default(),
                 format!("'journalctl -u quorate-etcd -n 50' on {name}; 'quorate help recovery' when it stays so"),
             ),
             (_, Health::Unhealthy) if here => (
+                Code::MemberUnhealthy,
                 Verdict::Degraded,
                 "the etcd member of this host does not answer".to_owned(),
                 "it was asked at its own endpoint".to_owned(),
                 "'systemctl status quorate-etcd', then 'journalctl -u quorate-etcd -n 50'".to_owned(),
             ),
             (_, Health::Unhealthy) => (
+                Code::MemberUnhealthy,
                 Verdict::Degraded,
                 format!("{name} does not answer"),
                 format!("its etcd member was asked at {}", master.address),
@@ -143,7 +154,7 @@ pub(super) fn masters(status: &Status, found: &mut Vec<Finding>) {
             ),
             _ => continue,
         };
-        found.push(Finding { verdict, part: Some(Part::Etcd), what, why, remedy });
+        found.push(Finding { code, verdict, part: Some(Part::Etcd), what, why, remedy });
     }
 }
 
@@ -159,6 +170,7 @@ pub(super) fn generations(status: &Status, found: &mut Vec<Finding>) {
             format!("the manifest of generation {theirs} is dropped here as well")
         };
         found.push(Finding {
+            code: Code::GenerationsDiffer,
             verdict: Verdict::Waiting,
             part: Some(Part::Manifest),
             what: format!("{} runs generation {theirs}, this master {here}", master.name),
@@ -179,6 +191,7 @@ pub(super) fn reserve(status: &Status) -> Option<Finding> {
         _ => (Verdict::Degraded, "bring the missing masters back before any maintenance on the others"),
     };
     Some(Finding {
+        code: Code::NoSpare,
         verdict,
         part: Some(Part::Etcd),
         what: "no spare left: losing one more master stops etcd".into(),
@@ -189,6 +202,7 @@ pub(super) fn reserve(status: &Status) -> Option<Finding> {
 
 pub(super) fn probes(status: &Status, found: &mut Vec<Finding>) {
     found.extend(status.probes.iter().filter(|probe| probe.health == Health::Unhealthy).map(|probe| Finding {
+        code: Code::ProbeFailing,
         verdict: Verdict::Degraded,
         part: Some(Part::Vrrp),
         what: format!("the probe of {} fails", probe.target),

@@ -1,12 +1,12 @@
 //! The faults on this host: its document, its drops, its certificates, its plan.
 
 use super::{Finding, Verdict};
+use crate::code::Code;
 use crate::plan::{Hold, Part};
 use crate::status::hindrance::Hindrance;
 use crate::status::room::{Room, out_of_files, room};
 use crate::status::{Asked, Certificate, Phase, Status, Taken, Usage, Volume, elapsed};
 use jiff::Timestamp;
-use quorate_vrrp::state::Conflict;
 use std::path::Path;
 
 /// A document older than this was not renewed: three times what the timer and a run may take (a test reads
@@ -28,11 +28,13 @@ pub fn speaks_until(status: &Status) -> Timestamp {
 
 /// Returns the cause itself, where no plan says it yet.
 pub(super) fn hindered(hindrance: &Hindrance) -> Finding {
+    let code = if hindrance.part == Part::Network { Code::HostIsolated } else { Code::CertificateUnusable };
     let remedy = match hindrance.part {
         Part::Network => "check the cable, the switch port and the network service ('networkctl')",
         _ => "copy this master's new node.pem to /run/quorate/drop ('quorate pki issue' makes it)",
     };
     Finding {
+        code,
         verdict: Verdict::Degraded,
         part: Some(hindrance.part),
         what: hindrance.what.clone(),
@@ -44,6 +46,7 @@ pub(super) fn hindered(hindrance: &Hindrance) -> Finding {
 pub(super) fn stale(status: &Status, now: Timestamp) -> Option<Finding> {
     let age_s = elapsed::seconds(status.at, now);
     is_stale(status, now).then(|| Finding {
+        code: Code::StatusStale,
         verdict: Verdict::Unknown,
         part: None,
         what: format!("reconcile has not reported for {}", elapsed::words(age_s)),
@@ -63,13 +66,18 @@ pub(super) fn since(status: &Status, now: Timestamp) -> Option<Finding> {
     let event = status.since.as_ref()?;
     let ago = elapsed::words(elapsed::seconds(event.at, now));
     let age = elapsed::words(elapsed::seconds(status.at, now));
-    let (verdict, remedy) = match event.hold {
-        Hold::Waiting => {
-            (Verdict::Converging, "the next run of reconcile, within a minute ('quorate reconcile' at once)")
+    let (code, verdict, remedy) = match event.hold {
+        Hold::Waiting => (
+            Code::VrrpChanged,
+            Verdict::Converging,
+            "the next run of reconcile, within a minute ('quorate reconcile' at once)",
+        ),
+        Hold::Refused => {
+            (Code::VipMisplaced, Verdict::Degraded, "'systemctl status quorate-vrrpd' and 'ip address show' here")
         }
-        Hold::Refused => (Verdict::Degraded, "'systemctl status quorate-vrrpd' and 'ip address show' here"),
     };
     Some(Finding {
+        code,
         verdict,
         part: Some(Part::Vrrp),
         what: event.what.clone(),
@@ -86,6 +94,7 @@ pub(super) fn not_asked(status: &Status, now: Timestamp) -> Option<Finding> {
     let Some(Asked::No { why }) = &status.asked else { return None };
     let age = elapsed::words(elapsed::seconds(status.at, now));
     Some(Finding {
+        code: Code::EtcdNotAsked,
         verdict: Verdict::Fine,
         part: Some(Part::Etcd),
         what: format!("etcd and the other masters are shown as they were {age} ago"),
@@ -96,9 +105,9 @@ pub(super) fn not_asked(status: &Status, now: Timestamp) -> Option<Finding> {
 
 pub(super) fn storage(status: &Status, found: &mut Vec<Finding>) {
     for volume in &status.storage {
-        let (verdict, word) = match room(volume) {
-            Room::Full => (Verdict::Failed, "is full"),
-            Room::Low => (Verdict::Fine, "is nearly full"),
+        let (code, verdict, word) = match room(volume) {
+            Room::Full => (Code::DiskFull, Verdict::Failed, "is full"),
+            Room::Low => (Code::DiskLow, Verdict::Fine, "is nearly full"),
             Room::Enough => continue,
         };
         let Volume { path, size_bytes, available_bytes, available_files, mount, usage } = volume;
@@ -107,6 +116,7 @@ pub(super) fn storage(status: &Status, found: &mut Vec<Finding>) {
         let files = available_files.map_or_else(String::new, |files| format!(" and {files} files"));
         let taken = usage.as_ref().map_or_else(String::new, |usage| taken(usage, volume));
         found.push(Finding {
+            code,
             verdict,
             part: None,
             what: format!("the file system at '{place}' {word}"),
@@ -168,7 +178,7 @@ pub(super) fn failed(status: &Status, found: &mut Vec<Finding>) {
         let why = failed.error.replace(&format!("systemd {what}: "), "").replace(&format!("{what}: "), "");
         let remedy =
             format!("{}; the next run tries again by itself, 'quorate reconcile' at once", cure(&failed.error));
-        Finding { verdict: Verdict::Failed, part: None, what, why, remedy }
+        Finding { code: Code::StepFailed, verdict: Verdict::Failed, part: None, what, why, remedy }
     }));
 }
 
@@ -227,9 +237,10 @@ pub(super) fn certificates(status: &Status, now: Timestamp, found: &mut Vec<Find
             ),
             _ => continue,
         };
+        let code = if seen.certificate == Certificate::Node { Code::CertificateExpiry } else { Code::CaExpiry };
         let refused = seen.not_renewed.as_ref().map(|refused| format!("; {refused}")).unwrap_or_default();
         let why = format!("valid until {}; {why}{refused}", seen.not_after);
-        found.push(Finding { verdict, part: Some(Part::Pki), what, why, remedy: remedy.into() });
+        found.push(Finding { code, verdict, part: Some(Part::Pki), what, why, remedy: remedy.into() });
     }
 }
 
@@ -242,7 +253,7 @@ fn left(days: i64) -> String {
 }
 
 /// The end of the path of the manifest that a host accepted last.
-const ACCEPTED: &str = "/manifests/current/manifest.yaml";
+const ACCEPTED: &str = "manifests/current/manifest.yaml";
 
 pub(super) fn refused_drops(status: &Status, found: &mut Vec<Finding>) {
     let force = match &status.manifest {
@@ -251,19 +262,18 @@ pub(super) fn refused_drops(status: &Status, found: &mut Vec<Finding>) {
     };
     found.extend(status.refused_drops.iter().map(|drop| {
         // An image that trusts other keys refuses what the one before accepted; that was not dropped anew.
-        let (what, remedy) = match drop.origin.ends_with(ACCEPTED) {
-            true => (
+        let (code, what, remedy) = match Path::new(&drop.origin).ends_with(ACCEPTED) { true => (Code::StoredManifestRefused,
                 format!("the manifest that was accepted here is refused now; {force}"),
                 "have a signer of this image sign it too ('quorate sign --append') and drop it again, or go back to the \
                  image before",
             ),
-            false => (
+            false => (Code::ManifestRefused,
                 format!("the manifest dropped in {} is refused; {force}", drop.origin),
                 "correct it ('quorate check FILE'), sign it again and replace the drop, or remove the drop",
             ),
         };
         let (part, why) = (Some(Part::Manifest), drop.why.clone());
-        Finding { verdict: Verdict::Refused, part, what, why, remedy: remedy.into() }
+        Finding { code, verdict: Verdict::Refused, part, what, why, remedy: remedy.into() }
     }));
 }
 
@@ -273,6 +283,7 @@ pub(super) fn blocked(status: &Status, hold: Hold, found: &mut Vec<Finding>) {
         Hold::Refused => Verdict::Refused,
     };
     found.extend(status.blocked.iter().filter(|blocked| blocked.hold == hold).map(|blocked| Finding {
+        code: blocked.code,
         verdict,
         part: Some(blocked.part),
         what: blocked.what.clone(),
@@ -284,6 +295,7 @@ pub(super) fn blocked(status: &Status, hold: Hold, found: &mut Vec<Finding>) {
 pub(super) fn no_manifest(status: &Status) -> Option<Finding> {
     let untold = status.refused_drops.is_empty() && status.blocked.is_empty();
     (status.phase == Phase::NoManifest && untold).then(|| Finding {
+        code: Code::NoManifest,
         verdict: Verdict::Waiting,
         part: Some(Part::Manifest),
         what: "no manifest was ever accepted here".into(),
@@ -296,7 +308,8 @@ pub(super) fn no_manifest(status: &Status) -> Option<Finding> {
 
 pub(super) fn warnings(status: &Status, found: &mut Vec<Finding>) {
     found.extend(status.warnings.iter().map(|warning| Finding {
-        verdict: if warning.what.starts_with(Conflict::HEADING) { Verdict::Degraded } else { Verdict::Fine },
+        code: warning.code,
+        verdict: if warning.code == Code::AddressConflict { Verdict::Degraded } else { Verdict::Fine },
         part: Some(warning.part),
         what: warning.what.clone(),
         why: String::new(),

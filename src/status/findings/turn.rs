@@ -1,6 +1,7 @@
 //! The master that is away on purpose, and for how long already.
 
 use super::{Finding, Verdict};
+use crate::code::Code;
 use crate::status::{Status, elapsed};
 use crate::turn::Purpose;
 use jiff::Timestamp;
@@ -43,6 +44,7 @@ pub(super) fn turn(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
         ),
     };
     found.push(Finding {
+        code: if late { Code::RebootLockOverdue } else { Code::RebootLockHeld },
         verdict: if late { Verdict::Degraded } else { Verdict::Fine },
         part: None,
         what,

@@ -1,6 +1,7 @@
 //! Units of this host that do not run although they should, as systemd told at the moment of looking.
 
 use super::{Finding, Verdict};
+use crate::code::Code;
 use crate::plan::Part;
 use crate::status::{MemberRole, Status};
 use crate::systemd::{TIMER, Unit, UnitState};
@@ -28,7 +29,7 @@ pub(super) fn units(status: &Status, found: &mut Vec<Finding>) {
         };
         let how = fallen(&seen.state)?;
         let what = format!("{} {how}", seen.unit);
-        Some(Finding { verdict: Verdict::Degraded, part, what, why: why.into(), remedy })
+        Some(Finding { code: Code::UnitDown, verdict: Verdict::Degraded, part, what, why: why.into(), remedy })
     }));
 }
 

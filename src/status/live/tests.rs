@@ -1,4 +1,5 @@
 use super::*;
+use crate::code::Code;
 use crate::ident::Digest;
 use crate::network::{Carrier, Link};
 use crate::status::findings::{Verdict, findings, verdict};
@@ -320,8 +321,7 @@ fn what_guards_this_host_is_told_as_the_daemon_says_it_now() {
 
 #[test]
 fn a_vip_that_is_held_from_a_former_address_is_not_down() {
-    let what = crate::etcd::change::MEMBERS;
-    let moving = Status { blocked: vec![crate::etcd::blocked(Hold::Waiting, what, "", "")], ..document() };
+    let moving = Status { blocked: vec![Code::MembersDiffer.waiting("", "", "")], ..document() };
     let mut lacks_address = moving.clone();
     lacks_address.blocked[0].part = Part::Network;
     let table = [

@@ -14,6 +14,7 @@ use crate::paths::Paths;
 use crate::tpm::Count;
 use crate::tpm::counter::{self, CounterError};
 use crate::untrusted::Place;
+use quorate_base::warning;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
@@ -38,7 +39,7 @@ pub fn path(paths: &Paths) -> PathBuf {
 pub fn look(paths: &Paths) -> Seen {
     let (noted, unreadable) = noted(paths).map_or_else(|why| (None, Some(why)), |noted| (noted, None));
     let tpm = counter::look(paths).unwrap_or_else(|error| {
-        tracing::warn!("whether this disk is an earlier one is not known: {}", chain(&error));
+        warning!(TpmUnusable, "whether this disk is an earlier one is not known: {}", chain(&error));
         None
     });
     Seen {
@@ -115,7 +116,7 @@ pub fn note(paths: &Paths, status: &LocalStatus) -> Result<(), DurableError> {
         Ok(()) => drop(std::fs::remove_file(paths.uncounted())),
         Err(CounterError::Durable(error)) => return Err(error),
         Err(error) => {
-            tracing::warn!("an earlier copy of this disk would not be noticed: {}", chain(&error));
+            warning!(TpmUnusable, "an earlier copy of this disk would not be noticed: {}", chain(&error));
             durable::replace(&paths.uncounted(), chain(&error).as_bytes(), 0o644, None)?;
         }
     }

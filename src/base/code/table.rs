@@ -1,0 +1,443 @@
+//! The table of codes, from which `quorate help CODE` and `docs/reference/codes.md` are made.
+//!
+//! A released name is never changed, removed or used for another cause.
+
+use crate::plan::Part;
+
+macro_rules! codes {
+    ($($part:expr => { $($(#[$default:meta])? $code:ident $name:literal $cause:literal $remedy:literal)* })*) => {
+        /// The cause of a blocked item, finding or warning.
+        #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum Code { $($(#[doc = $cause] $(#[$default])? $code,)*)* }
+
+        impl Code {
+            /// All codes, grouped by part.
+            pub const ALL: &[Self] = &[$($(Self::$code,)*)*];
+
+            /// Returns the name in JSON, the journal and `quorate help`.
+            pub fn name(self) -> &'static str {
+                match self { $($(Self::$code => $name,)*)* }
+            }
+
+            /// Returns the part, or none for a code that concerns the host or any part.
+            pub fn part(self) -> Option<Part> {
+                match self { $($(Self::$code)|* => $part,)* }
+            }
+
+            /// Returns the cause and the remedy.
+            pub fn explanation(self) -> (&'static str, &'static str) {
+                match self { $($(Self::$code => ($cause, $remedy),)*)* }
+            }
+        }
+    };
+}
+
+codes! {
+    None => {
+        #[default]
+        Unknown "unknown"
+            "The item comes from a version of quorate that has no codes, or has a code that this version lacks."
+            "Follow the item's own text, or run 'quorate status' on that master."
+        StatusStale "status-stale" "Reconcile has not written the status for three minutes."
+            "Run 'systemctl status quorate-reconcile.timer' and 'journalctl -u quorate-reconcile -n 50'."
+        DiskFull "disk-full" "A file system that quorate or etcd writes to has no space or inodes left."
+            "Free space or enlarge it. Do not delete the files of etcd or quorate."
+        DiskLow "disk-low" "A file system that quorate or etcd writes to is nearly full."
+            "Free space or enlarge it before etcd stops."
+        StepFailed "step-failed" "A step of the last reconcile run failed."
+            "Fix the error that status shows. The next run retries; 'quorate reconcile' retries now."
+        StepHeld "step-held" "A step began, then had to wait or was refused by its last safety check."
+            "Remove the cause that status shows. The next run retries."
+        StepNotTried "step-not-tried"
+            "'--try' applies only VRRP and network steps, because it cannot revert the others."
+            "Keep the manifest. The next run applies the rest."
+        SideTaskFailed "side-task-failed" "A task outside the plan failed, such as publishing this master's status."
+            "The next run retries. If the warning repeats, fix the error that it shows."
+        UnitDown "unit-down" "A systemd unit that should run is stopped, failed or masked."
+            "Read 'journalctl -u UNIT -n 50', then run 'quorate reconcile'. Start a timer with 'systemctl start'."
+        UnitChanging "unit-changing" "systemd is starting or stopping the unit."
+            "Wait. 'systemctl list-jobs' shows the job."
+        UnitMissing "unit-missing" "The unit is masked or not installed."
+            "Run 'systemctl unmask UNIT', or reinstall the package or image."
+        UnitUnknown "unit-unknown" "systemd did not answer on D-Bus."
+            "Run 'systemctl status dbus'."
+        RebootLockHeld "reboot-lock-held" "A master holds the reboot lock, so no other may reboot."
+            "Wait, or run 'quorate maintenance end' on the holder. 'quorate turn' there shows what it waits for."
+        RebootLockOverdue "reboot-lock-overdue"
+            "A master took the reboot lock over 15 minutes ago and has not released it."
+            "Check its console. If it is lost for good, run 'quorate turn release NAME --yes'."
+    }
+    Some(Part::Manifest) => {
+        NoManifest "no-manifest" "This host has no accepted manifest."
+            "Run 'quorate apply' on the workstation, or see 'quorate help genesis'."
+        ManifestRefused "manifest-refused" "A delivered manifest is invalid, unsafe or not signed by trusted keys."
+            "Run 'quorate check FILE', sign it and deliver it again, or remove it from the drop directory."
+        StoredManifestRefused "stored-manifest-refused"
+            "This image or version refuses the manifest that the host accepted earlier."
+            "Add a trusted signature with 'quorate sign --append' and deliver it, or boot the previous image."
+        ManifestWarning "manifest-warning" "The host noticed a problem with a manifest or trust file and carried on."
+            "Follow the message. 'quorate check FILE' shows a manifest's warnings with their lines."
+        SourceUnavailable "source-unavailable"
+            "A manifest source does not answer or is incomplete. The accepted manifest stays in force."
+            "Repair the source. 'systemctl start quorate-fetch' retries now."
+        GenerationsDiffer "generations-differ" "Another master reports a different generation."
+            "Deliver the newest generation to all masters with 'quorate apply'."
+        NotAMaster "not-a-master" "No entry in 'spec.masters' matches this host."
+            "Correct its address or identity in the next generation."
+        IdentityAmbiguous "identity-ambiguous" "Several entries in 'spec.masters' match this host."
+            "Give each master an identity that only one host has."
+        IdentityUnknown "identity-unknown" "A value that identifies this host cannot be read."
+            "Make it readable, or identify the master by another value."
+    }
+    Some(Part::Pki) => {
+        CertificateMissing "certificate-missing" "This master's key has no certificate yet."
+            "Print the request with 'quorate enrol', sign it with 'quorate pki sign' and deliver node.pem."
+        CertificateUnusable "certificate-unusable"
+            "The installed key or certificate is missing, damaged, revoked, out of date or from another CA."
+            "Check the clock. Then run 'quorate pki issue' and 'quorate apply' on the workstation."
+        CertificateExpiry "certificate-expiry" "This master's certificate has expired or expires soon."
+            "Run 'quorate pki issue' and 'quorate apply' on the workstation, or repair the renewal service."
+        CertificateLacksVip "certificate-lacks-vip" "This master's certificate does not list the VIP."
+            "Run 'quorate pki issue' and 'quorate apply' on the workstation."
+        RenewalFailed "renewal-failed" "The renewal service did not issue a certificate."
+            "Repair the service. The master retries every hour."
+        BundleRefused "bundle-refused" "A delivered node.pem does not fit this master."
+            "Replace it with this master's own from 'quorate pki issue', or remove it."
+        EnrolmentKeyUnreadable "enrolment-key-unreadable"
+            "The key for this master's certificate request cannot be read."
+            "Move the file away. The next run creates a new key and request."
+        KeyLeftInSource "key-left-in-source"
+            "A source that quorate cannot change still holds this master's private key."
+            "Delete the key there."
+        KeyNotSealed "key-not-sealed" "A key could not be sealed with the TPM as it should be."
+            "Read 'journalctl -u \"quorate-seal*\"'. Remove the TPM's owner password, if any, then run 'quorate reboot'."
+        TpmUnusable "tpm-unusable" "The TPM's counter cannot be used, so an older copy of this disk would go unnoticed."
+            "Remove the TPM's owner password, if any, then run 'quorate reboot'."
+        TpmLockout "tpm-lockout" "The TPM entered its dictionary attack lockout, usually after repeated power cuts."
+            "quorate ends the lockout if it can. Otherwise run 'tpm2_dictionarylockout --clear-lockout' with the \
+             lockout password."
+        CaExpiry "ca-expiry" "The cluster CA has expired or expires soon."
+            "Replace the CA; see 'quorate help trust'."
+        NewCaNotAccepted "new-ca-not-accepted" "Another master does not accept certificates from the new CA yet."
+            "Deliver the generation with both CAs in 'spec.pki.trust' to all masters."
+        OldCaStillNeeded "old-ca-still-needed" "A master may still use a certificate from the old CA."
+            "Deliver a certificate from the new CA to every master."
+        AddressChangePending "address-change-pending"
+            "The manifest gives this master an address that the host does not have."
+            "Configure that address, or correct it in the next generation."
+        ApiFilesNotInstalled "api-files-not-installed"
+            "The API server's certificate and key cannot be installed for its user."
+            "Create the user in 'spec.api.user', or deliver a new node.pem, as the message says."
+        ApiAdvertisesVip "api-advertises-vip" "An API server advertises the VIP, so pods reach only the VIP's holder."
+            "Set '--advertise-address' to the master's own address."
+        ApiCertificateExpiry "api-certificate-expiry" "The API server's certificate has expired or expires soon."
+            "Run 'kubeadm certs renew apiserver', or 'quorate pki issue' with 'spec.api.serving'."
+        ApiCertificateLacksVip "api-certificate-lacks-vip" "The API server's certificate does not list the VIP."
+            "Reissue it with the certSANs that 'quorate kubeadm' prints."
+        ApiCertificateForeign "api-certificate-foreign"
+            "The API server's certificate is not from the CA that clients trust."
+            "Start it with the certificate and key in /run/quorate/apiserver."
+        ApiPortTaken "api-port-taken" "A program without TLS listens on the API server's port."
+            "Find it with 'ss -ltnp' and stop it, or change 'spec.api.port'."
+    }
+    Some(Part::Network) => {
+        LinksUnknown "links-unknown" "The kernel did not list the network interfaces."
+            "Check 'ip link' and 'dmesg'. The next run retries."
+        InterfaceMissing "interface-missing" "No interface has the name or MAC address in the manifest."
+            "Correct 'spec.vip.interface', or set 'interface' for this master."
+        InterfaceAmbiguous "interface-ambiguous" "Several interfaces match the manifest."
+            "Use a name or MAC address that only one interface has."
+        LinkDown "link-down" "The interface is down or has no carrier."
+            "Check the cable, the switch port and 'networkctl'."
+        AddressMissing "address-missing" "No interface has this master's address."
+            "Configure the address, or correct it in 'spec.masters'."
+        HostIsolated "host-isolated" "This master has lost its link or address and cannot query the others."
+            "Check the cable, the switch port and 'networkctl'."
+        VipOutsideSubnet "vip-outside-subnet" "The VIP is in none of the interface's subnets."
+            "Choose a VIP in the masters' subnet, or another interface."
+        VipReserved "vip-reserved" "The VIP is a gateway, network, broadcast or anycast address."
+            "Choose a free host address."
+        NetworkChangePending "network-change-pending" "A change to 'spec.host.network' waits for its trial."
+            "Wait. The masters test it one at a time."
+        NetworkChangeReverted "network-change-reverted" "The new network failed its trial, and the old one is back."
+            "Correct 'spec.host.network' or the switch, then sign and apply a new generation."
+        HostSettingsFailed "host-settings-failed" "'spec.host' could not be applied."
+            "Correct the manifest, or install and enable the service that the message names."
+    }
+    Some(Part::Vrrp) => {
+        InMaintenance "in-maintenance" "This master is in maintenance and does not take the VIP."
+            "Run 'quorate maintenance end' on it."
+        NetworkTrial "network-trial" "This master is testing a network change and does not take the VIP."
+            "Wait for the trial to end."
+        VipNotMigrated "vip-not-migrated" "The previous VRRP service still manages the VIP."
+            "Run 'quorate migrate --all' on the workstation."
+        HostInUse "host-in-use" "Another cluster's etcd or data is on this host, so the VRRP daemon is not started."
+            "Resolve the etcd item in 'quorate status' first."
+        VrrpStateUnknown "vrrp-state-unknown" "The VRRP daemon's state is missing or unreadable."
+            "Run 'systemctl status quorate-vrrpd'."
+        VrrpNotReady "vrrp-not-ready" "The VRRP daemon lacks a link, a source address or permission to send."
+            "Read 'journalctl -u quorate-vrrpd'. Check the interface, and allow IP protocol 112."
+        VrrpChanged "vrrp-changed" "This master's VRRP state or network changed after the last reconcile run."
+            "Wait a minute, or run 'quorate reconcile'."
+        VrrpBadPacket "vrrp-bad-packet" "The VRRP daemon received an invalid or unexpected advertisement."
+            "Check the sender. Each virtual router on a network needs its own router id."
+        VrrpWarning "vrrp-warning" "An operation of the VRRP daemon failed, and the daemon carried on."
+            "Fix the error that 'journalctl -u quorate-vrrpd' shows."
+        VrrpCleanup "vrrp-cleanup" "The VRRP daemon ended abnormally, and its unit cleaned up after it."
+            "Read 'journalctl -u quorate-vrrpd' for the reason."
+        AddressConflict "address-conflict" "Another host answers for the VIP."
+            "Remove the address there. If it is a master, allow IP protocol 112; for proxy ARP, set 'detectConflicts: \
+             false'."
+        VipNoHolder "vip-no-holder" "No master is known to hold the VIP."
+            "Run 'systemctl status quorate-vrrpd', and allow IP protocol 112 between the masters."
+        VipHolderUnlisted "vip-holder-unlisted" "The VIP's holder uses an address that is not in the manifest."
+            "Finish the address change or the removal of that master."
+        VipMisplaced "vip-misplaced" "The addresses on this host do not match its VRRP state."
+            "Compare 'systemctl status quorate-vrrpd' with 'ip address show'."
+        VipFlapping "vip-flapping" "This master's VRRP state changes repeatedly."
+            "Look in 'journalctl -u quorate-vrrpd' for probe timeouts, packet loss or another sender."
+        VipConfiguredElsewhere "vip-configured-elsewhere" "Another program configures the VIP on this host."
+            "Remove it from the network configuration, then run 'systemctl reload quorate-vrrpd'."
+        FenceUnavailable "fence-unavailable" "The nftables rules that silence a stale VIP cannot be installed."
+            "Use a kernel with nftables. The VIP works without the rules."
+        NftablesRestored "nftables-restored"
+            "Another program changed quorate's nftables rules, and the daemon restored them."
+            "Remove 'flush ruleset' from the host's firewall configuration."
+        ProbeFailing "probe-failing" "A health probe fails, so another master is preferred for the VIP."
+            "Repair the probed service."
+        RouterState "router-state" "This note shows the state of a virtual router in 'spec.routers'."
+            "No action is needed."
+    }
+    Some(Part::Etcd) => {
+        NoQuorum "no-quorum" "A majority of etcd's voters cannot be reached."
+            "Bring masters back. If their data is lost, see 'quorate help recovery'."
+        NoSpare "no-spare" "etcd loses its quorum if one more master fails."
+            "Bring the missing masters back before any maintenance. Use at least three masters."
+        EtcdUnknown "etcd-unknown" "This host cannot determine the state of etcd."
+            "Run 'quorate status' on another master, and 'systemctl status quorate-etcd' here."
+        EtcdNotAsked "etcd-not-asked" "Status shows etcd as the last reconcile run saw it."
+            "Run 'quorate etcd members' as root."
+        EtcdNeedsCertificate "etcd-needs-certificate" "etcd cannot start without this master's key and certificate."
+            "Run 'quorate pki issue' and 'quorate apply' on the workstation."
+        EtcdInMaintenance "etcd-in-maintenance" "etcd was stopped during maintenance and stays stopped."
+            "Run 'quorate maintenance end'."
+        EtcdAuthEnabled "etcd-auth-enabled" "etcd's own authentication is enabled and locks quorate out."
+            "Run 'quorate etcd disable-auth' on a master."
+        EtcdPortTaken "etcd-port-taken" "A program that quorate does not manage uses etcd's ports."
+            "Stop it. To take over an existing cluster, start with 'quorate import'."
+        EtcdVersionFaulty "etcd-version-faulty" "A member runs an etcd version with a known fault."
+            "Upgrade etcd, one master at a time."
+        EtcdCannotJoin "etcd-cannot-join" "This master's etcd version cannot join the cluster."
+            "Install the version that the message names."
+        EtcdCannotOpenData "etcd-cannot-open-data" "The installed etcd cannot run on this master's data."
+            "Install the version that the message names. An image on trial falls back by itself."
+        EtcdAlarm "etcd-alarm" "etcd has raised an alarm other than NOSPACE."
+            "Run 'quorate etcd health'. For CORRUPT, see 'quorate help recovery'."
+        DatabaseFull "database-full" "etcd's database has reached its quota and refuses writes."
+            "quorate compacts it once all members answer. If it stays full, see 'quorate etcd size' and raise \
+             'spec.etcd.quota'."
+        QuotaTooSmall "quota-too-small" "The database is larger than the quota in the manifest."
+            "Raise 'spec.etcd.quota', or enlarge the disk."
+        RestartPending "restart-pending" "This member must restart for new settings. Members restart one at a time."
+            "Wait, and bring back any unhealthy member."
+        DefragmentPending "defragment-pending"
+            "This member is due for defragmentation. Members defragment one at a time."
+            "Wait, and bring back any unhealthy member."
+        MemberUnhealthy "member-unhealthy" "An etcd member does not answer or is unhealthy."
+            "Check that master's power and network, then 'journalctl -u quorate-etcd -n 50' there."
+        MemberAbsent "member-absent" "A master in the manifest is not a member of etcd."
+            "Run 'quorate status' on that master."
+        LearnerCatchingUp "learner-catching-up" "A new member is copying the data and has no vote yet."
+            "Wait. quorate promotes it."
+        MembersDiffer "members-differ" "etcd's member list does not match the manifest yet."
+            "Deliver the manifest to all masters and keep them healthy. Members change one at a time."
+        MembersLocked "members-locked" "The reboot lock blocks membership changes."
+            "'quorate turn' shows its holder. Finish that reboot or maintenance."
+        MembersNewer "members-newer" "A newer generation has already changed the member list."
+            "Deliver that generation to this master."
+        MemberChangeWaits "member-change-waits" "A membership change waits for another member."
+            "Bring up the master that the message names."
+        MemberChangeUnsafe "member-change-unsafe"
+            "A membership change would endanger the quorum or remove another master's member."
+            "Bring unhealthy members back, or change the manifest as the message says."
+        MemberChangeOutdated "member-change-outdated" "The member list changed after the step was planned."
+            "Wait for the next run."
+        MemberAddressTaken "member-address-taken" "Another etcd member uses this master's address."
+            "Switch off the other machine, or correct the address in the manifest."
+        MemberLeft "member-left" "This host is in neither the manifest nor the cluster."
+            "Switch it off, or add it to the manifest."
+        ManifestTooNew "manifest-too-new"
+            "This version cannot read the newest accepted manifest, so it changes no members."
+            "Upgrade quorate, or deliver a later generation that this version reads."
+        RecordUnreadable "record-unreadable" "One of quorate's records in etcd is damaged or from a newer version."
+            "Upgrade quorate on this master, or follow the message."
+        MarkerUnreadable "marker-unreadable" "This master's membership marker is damaged or from a newer version."
+            "Repair the storage or boot that version. Otherwise stop quorate-etcd and run 'quorate etcd archive --yes'."
+        HighWaterUnreadable "high-water-unreadable"
+            "The record of how far this member's log had reached cannot be read."
+            "Boot the version that wrote it, or run 'quorate etcd archive --yes' to rejoin."
+        HighWaterNeedsQuorum "high-water-needs-quorum"
+            "The local record of how far the log had reached cannot be read, and its copy in etcd is out of reach."
+            "Bring a majority of the other masters up."
+        DataUnavailable "data-unavailable" "etcd's data directory is unreadable, read-only or full."
+            "Mount the data partition, make it writable and free space."
+        DataUnmanaged "data-unmanaged" "The data directory holds a cluster that quorate did not create."
+            "Keep it. 'quorate import' starts a migration."
+        DataNotOwn "data-not-own" "etcd's data is incomplete or does not belong to this member."
+            "Put this master's own disk back, or run 'quorate etcd archive --yes' to rejoin."
+        DataOfOtherCluster "data-of-other-cluster"
+            "This master's data belongs to a different cluster than the manifest names."
+            "Deliver the right manifest, or run 'quorate etcd archive --yes' to join the named cluster."
+        DataRolledBack "data-rolled-back" "The disk is older than what this member has acknowledged."
+            "Bring a majority of the others up, and this master rejoins. Or put its newer disk back."
+        DataDamaged "data-damaged" "etcd's data on this master is damaged."
+            "Keep the other masters healthy. This one archives its data and rejoins."
+        DataDeleted "data-deleted" "etcd's files on this master were deleted or lost."
+            "Check the storage. The master rejoins if the others have a quorum; otherwise see 'quorate help recovery'."
+        DataDiffers "data-differs" "The members' data hashes differ."
+            "If a majority agrees, the odd member rejoins by itself. Otherwise run 'quorate etcd snapshot FILE' on \
+             each."
+        DataInSharedDirectory "data-in-shared-directory"
+            "etcd's data is in /var/lib/etcd, which 'kubeadm reset' empties."
+            "Run 'quorate etcd move-data'."
+        ClusterIdMismatch "cluster-id-mismatch" "The etcd cluster id in the manifest does not match the masters' data."
+            "Correct 'spec.etcd.formed.clusterId' as the message says."
+        TwoClusters "two-clusters" "The masters run different etcd clusters."
+            "Find out which has the current data, then see 'quorate help recovery'."
+        BootstrapMastersChanged "bootstrap-masters-changed" "The list of masters changed during bootstrap."
+            "Restore the list, or run 'quorate etcd reset --yes' on every master."
+        BootstrapUnrecorded "bootstrap-unrecorded"
+            "The cluster has just formed, and its bootstrap record is not in etcd yet."
+            "Wait for another master to write it."
+        ClusterNotSealed "cluster-not-sealed" "The manifest does not name the id of the running etcd cluster."
+            "Write the 'formed' block that status prints into the next generation."
+        TooSlowForEtcd "too-slow-for-etcd" "The disk or the network is too slow to start a new member."
+            "Use a faster disk, or raise 'spec.etcd.heartbeat' and 'spec.etcd.election' for a slow network."
+        DiskSlow "disk-slow" "Slow disk writes can cause leader elections."
+            "Use a faster disk, keep other load off it, or raise 'spec.etcd.election'."
+        NetworkSlow "network-slow" "The round trip to another master is long for etcd's timeouts."
+            "Raise 'spec.etcd.heartbeat' and 'spec.etcd.election'."
+        ClockSkew "clock-skew" "The clocks of two masters differ by over a second."
+            "Enable NTP on both; see 'timedatectl'."
+        FirewallPending "firewall-pending" "The firewall for etcd's ports is not installed yet."
+            "It needs the member list and nftables. Read 'journalctl -u quorate-vrrpd'."
+        FirewallBlocksMaster "firewall-blocks-master"
+            "This host reaches another master from an address that the firewall would drop."
+            "Correct the route's source, or add the address to 'spec.etcd.firewall.masters'."
+        MigrationUnfinished "migration-unfinished" "A migration has not finished."
+            "Run 'quorate migrate --all', then remove 'spec.migration' in the next generation."
+        RecoveryPending "recovery-pending" "A recovery waits for its source master or for the new cluster."
+            "Run 'quorate status' on the master in 'spec.etcd.recovery.from'."
+        RecoveryExpired "recovery-expired" "'spec.etcd.recovery' has expired."
+            "If you still need it, sign a new generation with a later 'expiresAt'."
+        RecoveryNotNeeded "recovery-not-needed" "A majority of the cluster to be recovered is running."
+            "Reconnect the masters, and replace 'recovery' with 'formed'."
+        RecoveryConflict "recovery-conflict"
+            "Another recovery may have begun, or the manifest contradicts the one under way."
+            "Sign the change that the message gives; see 'quorate help recovery'."
+        RecoveryNoData "recovery-no-data" "The recovery's source master has no usable data of the lost cluster."
+            "Name a master that has data, a snapshot or a backup."
+        BackupLate "backup-late" "No verified backup is recent enough."
+            "Read 'journalctl -u quorate-backup -n 50' on each master, then run 'quorate backup take'."
+        BackupFailing "backup-failing" "This master cannot take backups."
+            "Repair the store or its credentials, then run 'quorate backup take'."
+        BackupKeyReplaced "backup-key-replaced" "This master's own backup key could not be opened, and was replaced."
+            "Open earlier backups with a recipient's key from the manifest."
+        BackupCleanupFailed "backup-cleanup-failed" "Old backups could not be removed."
+            "Allow deletion in the store, or expire backups there."
+    }
+    Some(Part::Image) => {
+        ImageDownloading "image-downloading" "This master is downloading the image that the manifest names."
+            "Wait. 'journalctl -u quorate-image' shows the download."
+        ImageDownloadFailed "image-download-failed" "The image could not be downloaded or installed."
+            "Fix the error that status shows, then run 'systemctl start quorate-image'."
+        ImageWaiting "image-waiting" "The image update waits for another master, the image or its time window."
+            "Wait, or provide what the message names."
+        ImageRebooting "image-rebooting" "This master is rebooting into the new image."
+            "Wait. It falls back if the image fails."
+        ImageFailed "image-failed" "The new image failed on this master, which fell back."
+            "Read 'journalctl -b -1', then name a corrected image in the next generation."
+        ImageUpdateStopped "image-update-stopped" "The rolling image update has stopped."
+            "Follow the message. Usually the next generation must name a corrected image."
+    }
+}
+
+/// The remedy for each of [`RULES`].
+pub const RULE_REMEDY: &str = "Run 'quorate check FILE'. It shows the line, the reason and what to write instead.";
+
+/// The rules of `quorate check`, each with the cause of its finding.
+pub const RULES: &[(&str, &str)] = &[
+    ("address-in-cluster-range", "The VIP or a master's address is inside the pod or service range."),
+    ("advertise-interval", "VRRP cannot carry this advertisement interval."),
+    ("anchor", "The file uses a YAML anchor or alias."),
+    ("api-services", "A serving certificate is requested without the service range."),
+    ("backup-every", "The backup interval is too short or too long."),
+    ("backup-recipients", "Backups have no recipient key, or list one twice."),
+    ("backup-store", "Backups need exactly one store."),
+    ("directive", "The file has a %TAG or unknown YAML directive."),
+    ("duplicate-address", "Two masters have the same address."),
+    ("duplicate-identity", "One host could match two masters."),
+    ("duplicate-key", "A key appears twice."),
+    ("duplicate-name", "Two masters have the same name."),
+    ("edge-address", "An address looks like a network, broadcast or anycast address."),
+    ("empty", "The file is empty."),
+    ("empty-identity", "An identity has no values."),
+    ("etcd-compaction", "The compaction setting keeps too little or too much history."),
+    ("etcd-defragment", "Members would be defragmented constantly, or never."),
+    ("etcd-firewall", "The firewall admits every host, or lists too many networks."),
+    ("etcd-phase", "'spec.etcd' needs exactly one of 'phase', 'formed' and 'recovery'."),
+    ("etcd-quota", "The database quota is too small or too large."),
+    ("etcd-request", "The request size limit is too small or too large."),
+    ("etcd-timing", "etcd would not start with this heartbeat or election timeout."),
+    ("example-cluster-id", "The cluster id looks copied or typed, so another cluster may share it."),
+    ("expires-before-issued", "The manifest expires before it is issued."),
+    ("hidden-character", "The file has an invisible or text-reordering character."),
+    ("host-settings", "The masters cannot be given this host name or network."),
+    ("image-below-least", "The image would refuse the manifest that asks for it."),
+    ("image-canary", "The master to update first is not in the manifest."),
+    ("image-unvouched", "An image source and its digest must be given together."),
+    ("image-window", "The update window is too short for a reboot, or longer than a day."),
+    ("loopback-interface", "The loopback interface cannot carry the VIP."),
+    ("master-count", "This number of masters is unsafe; see 'quorate help tolerance'."),
+    ("merge-key", "The file uses a YAML merge key."),
+    ("migration", "A migration needs 'formed' and 'api', and excludes 'host' and 'image'."),
+    ("missing-key", "A required key is missing."),
+    ("no-ca", "The manifest does not pin the cluster CA."),
+    ("no-value", "A key has no value."),
+    ("no-vip", "The manifest has no VIP."),
+    ("not-utf8", "The file is not UTF-8."),
+    ("other-network", "A master seems to be outside the other masters' network."),
+    ("out-of-bounds", "A number is out of range, or could be read as octal."),
+    ("pki-renewal", "Renewal is configured for certificates that the masters do not have."),
+    ("pki-trust", "'spec.pki.trust' lacks the pinned CA, or lists a CA twice."),
+    ("preempt-delay", "The delay is set without preemption, or exceeds ten minutes."),
+    ("probe-at-master", "Every master would probe the same master."),
+    ("probe-at-vip", "Every master would probe the VIP's holder."),
+    ("probe-by-connection", "A TCP probe passes even when the API server hangs."),
+    ("probe-elsewhere", "A probe targets another host, so all masters would fail it together."),
+    ("probe-interval", "The probe interval is too short or too long."),
+    ("probe-other-port", "A probe uses a different port than the API server."),
+    ("probe-target", "A probe needs exactly one target."),
+    ("recovery-from", "The recovery's source is not one of the masters."),
+    ("recovery-instead", "'insteadOf' names the same master as 'from'."),
+    ("recovery-source", "A recovery names both a snapshot and a backup."),
+    ("recovery-window", "A recovery must expire within a day after it is issued."),
+    ("reserved-name", "A master's name would be read as localhost or as an address."),
+    ("routers", "Two virtual routers share an id or an address."),
+    ("second-document", "The file has more than one YAML document."),
+    ("succession", "Masters that have begun the bootstrap would refuse this change."),
+    ("syntax", "The file is not valid YAML."),
+    ("tag", "The file uses a YAML tag."),
+    ("too-deep", "The file nests more than 16 levels."),
+    ("too-large", "The file exceeds 256 KiB, or 5,000 keys and values."),
+    ("unicast-family", "With unicast, the masters and the VIP need the same address family."),
+    ("unknown-key", "A key is misspelled, misplaced or needs a newer version."),
+    ("unlikely-interface", "The value does not look like an interface name."),
+    ("unusable-address", "The address cannot belong to a single host."),
+    ("vip-family", "A VIP appears twice, or there are more than 16."),
+    ("vip-is-master", "The VIP is a master's own address."),
+    ("vip-outside", "The VIP seems to be outside the masters' network."),
+    ("vrrp-version", "VRRPv2 needs IPv4 and an interval in whole seconds."),
+    ("wrong-type", "A value has the wrong type."),
+    ("wrong-value", "A value is not one that the field allows."),
+];
