@@ -45,7 +45,7 @@ pub(super) fn is_repointed(text: &str) -> bool {
 }
 
 /// Returns the pod with quorate's etcd and certificates.
-pub(super) fn repointed(text: &str) -> Result<String> {
+pub fn repointed(text: &str) -> Result<String> {
     let mut pod = parse(text)?;
     let (at, _) = swap_flags(&mut pod, FLAGS.iter().map(|(flag, value)| json!(format!("{flag}={value}"))).collect())?;
     let add = |list: &mut Value, entry: Value| {

@@ -29,7 +29,7 @@ impl Dice {
 }
 
 /// Returns valid messages to begin with.
-fn seeds() -> Vec<(Version, IpAddr, Vec<u8>)> {
+pub fn seeds() -> Vec<(Version, IpAddr, Vec<u8>)> {
     let mut seeds = Vec::new();
     for (version, source, addresses) in [
         (Version::V3, "10.9.0.11", &["10.9.0.100"][..]),
@@ -57,7 +57,7 @@ fn seeds() -> Vec<(Version, IpAddr, Vec<u8>)> {
 }
 
 /// Makes the checksum right, which no mutation would do by chance.
-fn mend(message: &mut [u8], source: IpAddr) {
+pub fn mend(message: &mut [u8], source: IpAddr) {
     if message.len() < 8 {
         return;
     }
@@ -74,7 +74,7 @@ fn mend(message: &mut [u8], source: IpAddr) {
     message[6..8].copy_from_slice(&(!u16::try_from(sum).unwrap()).to_be_bytes());
 }
 
-fn encoded_again(advert: &Advert<'_>, source: IpAddr) -> Vec<u8> {
+pub fn encoded_again(advert: &Advert<'_>, source: IpAddr) -> Vec<u8> {
     let addresses: Vec<IpAddr> = advert.addresses().collect();
     let outgoing = Outgoing {
         version: advert.version,

@@ -34,7 +34,7 @@ pub struct Seen(Vec<u8>);
 impl Seen {
     /// Runs `target`, and says whether it reached what none before it did. Only one target runs at a time where there
     /// are counters, since they do not know who was counted.
-    pub fn news(&mut self, target: impl FnOnce()) -> bool {
+    pub fn news(&mut self, target: impl FnOnce() -> bool) -> bool {
         let counters = COUNTERS.lock().unwrap();
         let all = || {
             counters.iter().flat_map(|counters| {

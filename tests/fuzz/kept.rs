@@ -21,7 +21,7 @@ pub fn read(name: &str) -> Vec<Vec<u8>> {
 }
 
 /// Keeps of `found` what reaches something that neither `corpus` nor what was kept before does, the shortest first.
-pub fn add(name: &str, target: fn(&[u8]), corpus: &[Vec<u8>], mut found: Vec<Vec<u8>>) {
+pub fn add(name: &str, target: crate::Target, corpus: &[Vec<u8>], mut found: Vec<Vec<u8>>) {
     let mut seen = Seen::default();
     let before = read(name);
     for input in corpus.iter().chain(&before) {

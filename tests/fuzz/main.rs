@@ -24,12 +24,16 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+/// A reader with its assertions. It returns whether it accepted the input.
+type Target = fn(&[u8]) -> bool;
+
 /// A manifest is refused with a reason, or accepted with warnings only; each report can be shown.
-fn manifest(bytes: &[u8]) {
+fn manifest(bytes: &[u8]) -> bool {
     match parse("manifest.yaml", bytes) {
         Ok(parsed) => {
             assert!(parsed.warnings.list().iter().all(|finding| finding.weight == Weight::Warning));
             assert!(!parsed.manifest.masters.is_empty() && parsed.manifest.masters.len() <= 7);
+            true
         }
         Err(findings) => {
             assert!(matches!(findings.heaviest(), Some(Weight::Invalid | Weight::Unsafe)));
@@ -39,39 +43,38 @@ fn manifest(bytes: &[u8]) {
                 !findings.to_string().chars().any(|character| character.is_control() && character != '\n'),
                 "{shown}"
             );
+            false
         }
     }
 }
 
 /// A signature file that is read is written again as the same signatures.
-fn envelope(bytes: &[u8]) {
-    let Ok(text) = std::str::from_utf8(bytes) else { return };
-    if let Ok(envelopes) = Envelope::read_all(text) {
-        let again: String = envelopes.iter().map(|envelope| envelope.to_text().unwrap()).collect();
-        assert_eq!(Envelope::read_all(&again).unwrap(), envelopes);
-        for envelope in envelopes {
-            let _ =
-                (envelope.covers(b"other bytes"), envelope.presence(), envelope.algorithm(), envelope.fingerprint());
-        }
+fn envelope(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    let Ok(envelopes) = Envelope::read_all(text) else { return false };
+    let again: String = envelopes.iter().map(|envelope| envelope.to_text().unwrap()).collect();
+    assert_eq!(Envelope::read_all(&again).unwrap(), envelopes);
+    for envelope in envelopes {
+        let _ = (envelope.covers(b"other bytes"), envelope.presence(), envelope.algorithm(), envelope.fingerprint());
     }
+    true
 }
 
 /// Each line of a list of signers is used, or its reason is reported.
-fn allowed_signers(bytes: &[u8]) {
-    let Ok(text) = std::str::from_utf8(bytes) else { return };
+fn allowed_signers(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
     let keyring = Keyring::parse(text, Policy::default());
     // A line may begin with a carriage return, as for ssh-keygen, or with a byte order mark.
     let lines = text.lines().map(|line| line.trim_start_matches([' ', '\t', '\r', '\u{feff}']));
     let meant = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).count();
     assert_eq!(keyring.signers().len() + keyring.spoiled().len(), meant, "{text:?}");
+    !keyring.is_empty()
 }
 
 /// A policy is never weaker than one signature.
-fn trust_policy(bytes: &[u8]) {
-    let Ok(text) = std::str::from_utf8(bytes) else { return };
-    if let Ok(policy) = policy::parse("policy.yaml", text) {
-        assert!((1..=16).contains(&policy.threshold));
-    }
+fn trust_policy(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    policy::parse("policy.yaml", text).inspect(|policy| assert!((1..=16).contains(&policy.threshold))).is_ok()
 }
 
 #[test]
@@ -90,19 +93,55 @@ fn damaged_lists_of_signers_are_told() {
 }
 
 /// Whatever is imported stays text: the result is YAML, whether or not it is a valid manifest.
-fn keepalived_conf(bytes: &[u8]) {
+fn keepalived_conf(bytes: &[u8]) -> bool {
     use quorate::import::{keepalived, render, syntax};
     let text = String::from_utf8_lossy(bytes);
     let itself = |file: &Path, _: &str| Ok(vec![(file.to_owned(), text.to_string())]);
-    if let Ok(draft) =
+    let Ok(draft) =
         syntax::parse(Path::new("a"), &text, Some("m1"), &itself).and_then(|file| keepalived::draft(&[file]))
-    {
-        let manifest = render::manifest(&draft.for_new_hosts(), &"a".parse().unwrap(), "id", "now");
-        assert!(
-            quorate::migration::pod::parse(&manifest).is_ok_and(|read| read["spec"]["peerSync"] == true),
-            "{manifest}"
-        );
-    }
+    else {
+        return false;
+    };
+    let manifest = render::manifest(&draft.for_new_hosts(), &"a".parse().unwrap(), "id", "now");
+    assert!(quorate::migration::pod::parse(&manifest).is_ok_and(|read| read["spec"]["peerSync"] == true), "{manifest}");
+    true
+}
+
+/// An edited static pod can be read again and uses quorate's etcd, and editing it twice changes nothing more.
+fn static_pod(bytes: &[u8]) -> bool {
+    use quorate::migration::pod::{container, parse, repointed};
+    let text = String::from_utf8_lossy(bytes);
+    let Ok(before) = parse(&text) else { return false };
+    container(&before, "kube-apiserver");
+    let Ok(edited) = repointed(&text) else { return false };
+    let after = parse(&edited).unwrap();
+    assert_eq!(after["metadata"], before["metadata"], "{text}");
+    assert!(after["spec"]["containers"].to_string().contains("--etcd-servers=https://127.0.0.1:2379"), "{text}");
+    assert_eq!(parse(&repointed(&edited).unwrap()).unwrap(), after, "{text}");
+    true
+}
+
+#[test]
+fn damaged_static_pods_are_refused_or_edited() {
+    let pod = "kind: Pod
+metadata: { name: kube-apiserver, labels: { a: 'on', b: '010' } }
+spec:
+  containers:
+  - name: kube-apiserver
+    command: [kube-apiserver, --etcd-servers, 'https://10.0.0.1:2379', --etcd-cafile=/pki/ca.crt]
+    volumeMounts:
+    - { name: pki, mountPath: /pki, readOnly: true }
+  volumes:
+  - name: pki
+    hostPath: { path: /pki }
+";
+    fuzz("static_pod", static_pod, &[pod.into()]);
+}
+
+#[test]
+#[should_panic(expected = "accepts none of its seeds")]
+fn a_target_that_refuses_all_its_seeds_fails() {
+    fuzz("policy", trust_policy, &[b"threshold: 0\n".to_vec()]);
 }
 
 #[test]
@@ -134,12 +173,12 @@ fn corpus(directories: &[&str], suffix: &str) -> Vec<Vec<u8>> {
 const LEAST_RUNS: u64 = 100;
 
 /// Damages inputs until the time is over.
-fn fuzz(name: &str, target: fn(&[u8]), corpus: &[Vec<u8>]) {
+fn fuzz(name: &str, target: Target, corpus: &[Vec<u8>]) {
     fuzz_with(name, target, corpus, damage);
 }
 
 /// The same with a damage that knows the format.
-fn fuzz_with(name: &str, target: fn(&[u8]), corpus: &[Vec<u8>], damage: impl Fn(&mut Vec<u8>, &[u8], &mut Chance)) {
+fn fuzz_with(name: &str, target: Target, corpus: &[Vec<u8>], damage: impl Fn(&mut Vec<u8>, &[u8], &mut Chance)) {
     let number = |variable: &str| std::env::var(variable).ok().and_then(|text| text.parse::<u64>().ok());
     let limit = Duration::from_secs(number("QUORATE_FUZZ_SECONDS").unwrap_or(2));
     let clock = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_nanos();
@@ -152,6 +191,10 @@ fn fuzz_with(name: &str, target: fn(&[u8]), corpus: &[Vec<u8>], damage: impl Fn(
     for input in &pool {
         seen.news(|| target(input));
     }
+    assert!(
+        corpus.iter().any(|seed| target(seed)),
+        "{name} accepts none of its seeds, so damage would test only its first check"
+    );
     let given = pool.len();
     let started = Instant::now();
     // A busy machine gets the time that so many take.

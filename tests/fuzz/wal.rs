@@ -10,7 +10,7 @@ const NAME: &str = "0000000000000000-0000000000000000.wal";
 const NEXT: &str = "0000000000000001-0000000000000007.wal";
 
 /// Neither reader panics, and damage is found inside the segment.
-fn log(bytes: &[u8]) {
+fn log(bytes: &[u8]) -> bool {
     let examine = |place| Examiner::default().segment(NAME, bytes, place);
     let (inner, last) = (examine(Place::Inner), examine(Place::Last));
     if inner.is_ok() {
@@ -26,6 +26,7 @@ fn log(bytes: &[u8]) {
         examiner.segment(NAME, first, Place::Inner).and_then(|()| examiner.segment(NEXT, second, Place::Last));
     let _log = tail::read(bytes, 1);
     let _log = tail::read(bytes, u64::MAX);
+    last.is_ok()
 }
 
 #[test]
