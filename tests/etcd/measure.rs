@@ -3,13 +3,10 @@
 use crate::genesis::{assert_one_cluster, converge, hosts};
 use crate::host::{Ended, PATIENCE};
 use crate::world::{NEWEST, Partition, private_mounts, with_etcd};
-use quorate::etcd::measure::{self, Measured, disk, take};
-use std::collections::BTreeMap;
+use quorate::etcd::measure::{self, take};
 use std::fs;
-use std::io::{Seek, Write};
 use std::os::linux::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Writes to the disk in a second that the kernel lets this thread make: each takes more than a tenth of one.
 const WRITES: u32 = 8;
@@ -46,39 +43,6 @@ impl Drop for Slow {
         }
         let _left = fs::remove_dir(&self.group);
     }
-}
-
-/// Threads that write all the time beside what is measured.
-const BUSY: usize = 4;
-/// Measurements beside them.
-const STARTS: usize = 50;
-
-#[test]
-fn a_good_disk_on_a_busy_machine_is_not_refused() {
-    // Not in /tmp, which may be in memory.
-    let place = tempfile::tempdir_in(concat!(env!("CARGO_MANIFEST_DIR"), "/target")).unwrap();
-    let over = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        for _ in 0..BUSY {
-            scope.spawn(|| {
-                let mut file = tempfile::tempfile_in(place.path()).unwrap();
-                while !over.load(Ordering::Relaxed) {
-                    file.rewind().unwrap();
-                    file.write_all(&[1; 1 << 20]).unwrap();
-                    file.sync_data().unwrap();
-                }
-            });
-        }
-        let found: Vec<_> = (0..STARTS).map(|_| disk::quietest(place.path())).collect();
-        over.store(true, Ordering::Relaxed);
-        for sync in found {
-            let sync = sync.unwrap();
-            println!("{sync:?}");
-            let at = jiff::Timestamp::UNIX_EPOCH;
-            let measured = Measured { at, sync, free_mib: None, round_trip_us: BTreeMap::new() };
-            assert_eq!(measure::judge(&measured, &Default::default()), Ok(()));
-        }
-    });
 }
 
 #[test]

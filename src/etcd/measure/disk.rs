@@ -27,12 +27,19 @@ const ROUND: Duration = Duration::from_secs(5);
 #[expect(clippy::disallowed_methods, reason = "a driver: what it measures is time")]
 pub fn quietest(directory: &Path) -> io::Result<Option<SyncTime>> {
     let began = Instant::now();
+    quietest_of(|| one_round(directory), || began.elapsed())
+}
+
+fn quietest_of(
+    mut measure: impl FnMut() -> io::Result<Option<SyncTime>>,
+    elapsed: impl Fn() -> Duration,
+) -> io::Result<Option<SyncTime>> {
     let mut quietest: Option<SyncTime> = None;
     for round in 0..ROUNDS {
-        if round >= FEWEST && began.elapsed() > BEGUN_WITHIN {
+        if round >= FEWEST && elapsed() > BEGUN_WITHIN {
             break;
         }
-        quietest = quietest.into_iter().chain(one_round(directory)?).min();
+        quietest = quietest.into_iter().chain(measure()?).min();
         if quietest.is_some_and(is_good) {
             break;
         }
@@ -66,6 +73,29 @@ fn make_room(file: &File) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::etcd::measure::{Measured, judge};
+
+    /// Judges a disk by its rounds, each given as the usual time of a write and that of every tenth, in milliseconds.
+    fn is_accepted(rounds: &[(u64, u64)]) -> bool {
+        let (mut rounds, clock) = (rounds.iter().cycle(), std::cell::Cell::new(Duration::ZERO));
+        let measure = || {
+            let &(usual, stall) = rounds.next().unwrap();
+            let times: Vec<_> =
+                (0..WRITES).map(|at| Duration::from_millis(if at % 10 == 0 { stall } else { usual })).collect();
+            clock.set(clock.get() + times.iter().sum::<Duration>());
+            Ok(sync_time(times))
+        };
+        let (at, sync) = (jiff::Timestamp::UNIX_EPOCH, quietest_of(measure, || clock.get()).unwrap());
+        judge(&Measured { at, sync, free_mib: None, round_trip_us: Default::default() }, &Default::default()).is_ok()
+    }
+
+    #[test]
+    fn a_good_disk_on_a_busy_machine_is_not_refused() {
+        assert!(is_accepted(&[(2, 200)]), "stalls in every round");
+        assert!(is_accepted(&[(90, 400), (90, 400), (2, 5)]), "a long burst of load");
+        assert!(is_accepted(&[(12, 30), (12, 30), (12, 30), (8, 20), (12, 30)]), "one quieter round");
+        assert!(!is_accepted(&[(12, 30)]), "a disk that is always slow");
+    }
 
     #[test]
     fn a_disk_is_measured_and_nothing_stays_of_it() {
