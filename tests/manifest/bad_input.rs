@@ -77,6 +77,19 @@ fn every_bad_signature_is_explained() {
 }
 
 #[test]
+fn an_oversized_signature_is_refused_with_its_size() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, "\n".repeat(70_000)).unwrap();
+    let arguments =
+        ["verify", "manifest.yaml", "--signature", file.path().to_str().unwrap(), "--trust", "allowed_signers"];
+    assert_eq!(
+        transcript(&quorate(&here("tests/bad_input/signature"), &arguments)),
+        "quorate: not trusted: 'manifest.yaml': the signature cannot be read: it has 70000 bytes, signature files have \
+         at most 65536; deliver only the signatures\nexit code 5\n"
+    );
+}
+
+#[test]
 fn an_unsigned_manifest_is_not_trusted() {
     let output =
         quorate(&here("tests/bad_input/signature"), &["verify", "manifest.yaml", "--trust", "allowed_signers"]);
