@@ -18,17 +18,9 @@ pub fn private(text: &str) -> Vec<Range<usize>> {
             found.push(head(text, start)..behind(text, label.end));
             continue;
         }
-        let mut end = text.len();
-        let mut next = label.end;
-        while let Some((_, label, begins)) = marker(&upper, next) {
-            next = label.end;
-            if !begins {
-                end = behind(text, label.end);
-                break;
-            }
-        }
-        found.push(start..end);
-        at = end;
+        let mut later = std::iter::successors(marker(&upper, at), |(_, label, _)| marker(&upper, label.end));
+        at = later.find(|(.., begins)| !begins).map_or(text.len(), |(_, label, _)| behind(text, label.end));
+        found.push(start..at);
     }
     found.extend(putty(text));
     found

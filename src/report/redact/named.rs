@@ -19,7 +19,7 @@ pub fn values(text: &str) -> Vec<Range<usize>> {
         let name = if escaped { &name[1..] } else { name };
         // A full stop ends a sentence.
         let name = name.trim_end_matches('.');
-        let place = Place { text, start: end - text[start..end].len(), name_end: start + (end - start), flag };
+        let place = Place { text, start, name_end: end, flag };
         let neighbour = text.get(before.end..start).is_some_and(|gap| gap == " ");
         let last = if neighbour { &text[before.clone()] } else { "" };
         let value = name::level(name, last).and_then(|level| behind(&place, name, level));
@@ -41,21 +41,17 @@ fn part_of_name(letter: char) -> bool {
 fn behind(place: &Place<'_>, name: &str, level: Level) -> Option<Range<usize>> {
     if let Some(sign) = sign::sign(place) {
         let range = value::signed(place, &sign, name::takes_the_line(name), level == Level::Surely)?;
-        let text = &place.text[range.clone()];
-        let word = text.trim();
+        let word = place.text[range.clone()].trim();
+        let is_prose = look::prose(word.split(' ').next().unwrap_or_default());
         let secret = match level {
             _ if look::empty(word) => false,
             _ if sign.kind == Kind::Separator => look::unlike_prose(word) || look::hexadecimal(word),
             // "password[s]", "token[required]"
-            _ if sign.kind == Kind::Bracket
-                && (word.len() < 2 || look::prose(word.split(' ').next().unwrap_or_default())) =>
-            {
-                false
-            }
+            _ if sign.kind == Kind::Bracket && (word.len() < 2 || is_prose) => false,
             // "cannot read '/run/token': Permission denied"
-            Level::Surely if sign.after_a_path => !look::prose(word.split(' ').next().unwrap_or_default()),
+            Level::Surely if sign.after_a_path => !is_prose,
             Level::Surely => true,
-            Level::Key => !look::public(word) && !look::prose(word.split(' ').next().unwrap_or_default()),
+            Level::Key => !look::public(word) && !is_prose,
             Level::Perhaps => like_a_key(name, word),
         };
         return secret.then_some(range);
@@ -99,23 +95,11 @@ fn like_a_key(name: &str, word: &str) -> bool {
 const FUNCTION_WORDS: &[&str] = &["to", "and", "or", "with", "is", "for", "was", "in", "of", "the", "are", "has"];
 
 /// Programs whose flag with one letter takes a secret, or a user and a secret.
+#[rustfmt::skip]
 const PROGRAMS: &[(&str, &str)] = &[
-    ("curl", "-u"),
-    ("wget", "-u"),
-    ("sshpass", "-p"),
-    ("mysql", "-p"),
-    ("mysqldump", "-p"),
-    ("mariadb", "-p"),
-    ("mongo", "-p"),
-    ("docker", "-p"),
-    ("podman", "-p"),
-    ("ldapsearch", "-w"),
-    ("ldapmodify", "-w"),
-    ("ldapadd", "-w"),
-    ("ipmitool", "-P"),
-    ("mosquitto_pub", "-P"),
-    ("mosquitto_sub", "-P"),
-    ("snmpget", "-A"),
+    ("curl", "-u"), ("wget", "-u"), ("sshpass", "-p"), ("mysql", "-p"), ("mysqldump", "-p"), ("mariadb", "-p"),
+    ("mongo", "-p"), ("docker", "-p"), ("podman", "-p"), ("ldapsearch", "-w"), ("ldapmodify", "-w"), ("ldapadd", "-w"),
+    ("ipmitool", "-P"), ("mosquitto_pub", "-P"), ("mosquitto_sub", "-P"), ("snmpget", "-A"),
 ];
 
 /// Secrets behind flags that do not speak of one: `curl -u user:…`, `ipmitool -P …`.

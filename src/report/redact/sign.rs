@@ -115,17 +115,9 @@ fn argument(text: &str, closed: usize, at: usize) -> Option<Sign> {
     (!flag).then_some(Sign { end, kind: Kind::Equals, after_a_path: false })
 }
 
+#[rustfmt::skip]
 const SIGNS: &[(&str, Kind)] = &[
-    (":=", Kind::Equals),
-    ("=>", Kind::Equals),
-    ("->", Kind::Equals),
-    ("==", Kind::Equals),
-    (":", Kind::Colon),
-    ("=", Kind::Equals),
-    ("%3D", Kind::Equals),
-    ("%3d", Kind::Equals),
-    ("%3A", Kind::Colon),
-    ("\\u003d", Kind::Equals),
-    ("|", Kind::Equals),
-    ("→", Kind::Equals),
+    (":=", Kind::Equals), ("=>", Kind::Equals), ("->", Kind::Equals), ("==", Kind::Equals), (":", Kind::Colon),
+    ("=", Kind::Equals), ("%3D", Kind::Equals), ("%3d", Kind::Equals), ("%3A", Kind::Colon), ("\\u003d", Kind::Equals),
+    ("|", Kind::Equals), ("→", Kind::Equals),
 ];

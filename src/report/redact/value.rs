@@ -275,11 +275,9 @@ fn deeper(place: &Place<'_>, line_end: usize) -> Option<Range<usize>> {
 }
 
 /// Returns the end of lines that end with a backslash.
-fn continued(text: &str, end: usize) -> usize {
-    let mut end = end;
+fn continued(text: &str, mut end: usize) -> usize {
     for _ in 0..MOST_LINES {
-        let at_line_end = text[end..].starts_with('\n') || end == text.len();
-        if !at_line_end || end == text.len() || !text[..end].ends_with('\\') {
+        if !text[end..].starts_with('\n') || !text[..end].ends_with('\\') {
             break;
         }
         end = end_of_line(text, end + 1);
