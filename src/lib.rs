@@ -1,18 +1,9 @@
 //! quorate keeps every master of a BareOS cluster in the state that one signed manifest describes,
 //! and refuses what could cost the cluster its quorum.
 //!
-//! The floors, top to bottom; a module imports only from floors below its own, or from a neighbour
-//! that `tests/floors.rs` names:
+//! `spec/architecture.md` describes the layers and folders.
 //!
-//! | floor | modules | may do |
-//! |---|---|---|
-//! | 4 faces | `main`, `vrrp/main`, [`cli`] | parse arguments, print, exit |
-//! | 3 shells | [`reconcile`], [`quorate_vrrp::driver`] | drive decisions against the world |
-//! | 2 drivers | named for what they touch (`kernel`, `bus`, `store`, `socket`, …) | I/O, nothing to decide |
-//! | 1 decisions | every other file | pure: values and time in, values out |
-//! | 0 words | [`ident`], [`plan`], [`mod@file`], [`paths`], [`message`], [`version`] | name things |
-//!
-//! Words and services are the package `quorate-base`, re-exported here; the daemon is the package `quorate-vrrp`.
+//! Shared types and services are the package `quorate-base`, re-exported here; the daemon is the package `quorate-vrrp`.
 //!
 //! Masters run Linux, and what only they need is built there alone. The verbs of the workstation (`init`, `check`,
 //! `sign`, `verify`, `diff`, `pki`) build on every system.

@@ -12,7 +12,7 @@
 //! # Where to look
 //!
 //! A run goes [`observe`] → [`plan`] → [`driver`]; what was found is an [`Observed`], a step is an [`Action`]. Each
-//! folder has one subject, and none imports another that imports it (`tests/floors.rs`):
+//! folder has one subject, and none imports another that imports it (`tests/imports.rs`):
 //!
 //! | folder | subject |
 //! |---|---|
