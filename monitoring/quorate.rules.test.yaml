@@ -127,7 +127,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, instance: m1 }
             exp_annotations:
-              summary: "m1 changes its part in the virtual router again and again"
+              summary: "m1 changes its VRRP state again and again"
               description: "15 changes within 15 minutes. The reasons are in 'quorate status' and 'journalctl -u quorate-vrrpd'."
               runbook_url: "docs/alerts.md#quoratevipflapping"
 

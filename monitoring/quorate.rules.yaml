@@ -78,7 +78,7 @@ groups:
         expr: quorate_vrrp_recent_transitions > 6 unless on (instance) quorate:old
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} changes its part in the virtual router again and again"
+          summary: "{{ $labels.instance }} changes its VRRP state again and again"
           description: "{{ $value | humanize }} changes within 15 minutes. The reasons are in 'quorate status' and 'journalctl -u quorate-vrrpd'."
           runbook_url: "docs/alerts.md#quoratevipflapping"
 

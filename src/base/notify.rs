@@ -53,7 +53,7 @@ const SOCKET: &str = "NOTIFY_SOCKET";
 /// There is no systemd to keep it, or it does not take the message.
 pub fn keep(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
     let place = std::env::var_os(SOCKET)
-        .ok_or_else(|| io::Error::new(ErrorKind::NotFound, "systemd keeps nothing for this process"))?;
+        .ok_or_else(|| io::Error::new(ErrorKind::NotFound, "systemd offers this process no file descriptor store"))?;
     keep_at(&place, name, descriptor)
 }
 

@@ -34,7 +34,7 @@ pub enum ReadError {
     #[error("'{}' is, or lies behind, a symbolic link, which is not followed", foreign::path(.0))]
     Link(PathBuf),
     /// It is no regular file (or no directory, where one belongs).
-    #[error("'{}' is {kind}, which is not what belongs there", foreign::path(.path))]
+    #[error("'{}' is {kind}, which is the wrong file type there", foreign::path(.path))]
     Odd {
         /// The place where it lies.
         path: PathBuf,

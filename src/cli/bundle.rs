@@ -18,10 +18,10 @@ use std::time::Duration;
 /// Arguments of `quorate report`.
 #[derive(Debug, clap::Args)]
 pub struct ReportArgs {
-    /// File for the archive, '-' for standard output; a name with this host and the time by default
+    /// Output file, or '-' for standard output [default: named after this host and the time]
     #[arg(long, value_name = "FILE", conflicts_with = "all")]
     output: Option<PathBuf>,
-    /// Collect from the system below this directory; its units, journal and plan cannot be asked then
+    /// Collect from the system below this directory, without units, journal and plan
     #[arg(long, value_name = "DIRECTORY", default_value = "/")]
     root: PathBuf,
     #[command(flatten)]
@@ -47,7 +47,7 @@ pub fn run(args: &ReportArgs) -> Result<Exit> {
         entries.push(journal::journal());
         // It can take long, and a person at a terminal should know why.
         if std::io::stderr().is_terminal() {
-            warnln!("asking systemd, and the other masters for the plan: {} s at most", PATIENCE.as_secs());
+            warnln!("collecting unit states and the plan; this takes up to {} s", PATIENCE.as_secs());
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
         entries.extend(runtime.block_on(async { [units::units().await, plan(&paths).await] }));
@@ -68,7 +68,7 @@ pub fn run(args: &ReportArgs) -> Result<Exit> {
         tell(format!("  {:>8}  {}", entry.content().len(), entry.name()));
     }
     tell(format!(
-        "{}: keys and passwords are not in it; read it before it leaves this host all the same",
+        "{}: keys and passwords are left out; still, read it before you send it",
         if piped { "standard output".into() } else { foreign::path(&output) }
     ));
     Ok(Exit::Fine)

@@ -17,10 +17,10 @@ pub struct CheckArgs {
     /// The manifests, or '-' for standard input
     #[arg(value_name = "FILE", default_value = "manifest.yaml")]
     files: Vec<PathBuf>,
-    /// The manifest in force: also tell whether a host that has it would accept this one
+    /// The current manifest; also check that a host with it would accept the new one
     #[arg(long, value_name = "OLD")]
     against: Option<PathBuf>,
-    /// The form of the findings
+    /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text, conflicts_with = "json")]
     format: Format,
     /// The same as '--format json'
@@ -187,7 +187,7 @@ fn findings(file: &Path, against: Option<&Path>, verdict: Verdict) -> (Exit, Fin
                 place: 0..0,
                 what: may_not_follow(file, against),
                 why,
-                instead: "'quorate diff OLD NEW' tells what lies between the two".into(),
+                instead: "'quorate diff OLD NEW' shows the changes".into(),
                 related: Vec::new(),
             };
             (Exit::Refused, Findings::new(&foreign::path(file), &text, vec![finding]))

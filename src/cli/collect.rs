@@ -15,11 +15,10 @@ use std::time::Duration;
 /// Arguments of `quorate collect`.
 #[derive(Debug, clap::Args)]
 pub struct CollectArgs {
-    /// From where; from everywhere when nothing is named
+    /// Sources to read [default: all]
     #[arg(value_enum)]
     carriers: Vec<Carrier>,
-    /// Time to go on trying while the server is silent and nothing was fetched from it yet, as it is at boot before the
-    /// network is there: 90s, 5m
+    /// Longest time to retry the first download while the server does not answer: 90s, 5m
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = super::duration)]
     wait: Duration,
     /// Use the files below this directory in place of '/'
@@ -74,7 +73,7 @@ fn tell(narrator: &mut Narrator, Collected { origin, outcome }: &Collected) {
             narrator.note(Message::Done, Tone::Good, &format!("copy {} from {origin}", files.join(", ")));
         }
         Outcome::Unchanged => {
-            narrator.note(Message::Note, Tone::Faint, &format!("{origin}: it was copied before"));
+            narrator.note(Message::Note, Tone::Faint, &format!("{origin}: already copied"));
         }
         Outcome::Nothing => narrator.note(Message::Note, Tone::Faint, &format!("{origin}: it holds no manifest")),
         Outcome::Awaited(why) => narrator.note(Message::Waiting, Tone::Watch, &format!("{origin}: {why}")),

@@ -9,7 +9,7 @@ use clap_complete::Shell;
 /// Arguments of `quorate completions`.
 #[derive(Debug, clap::Args)]
 pub struct CompletionsArgs {
-    /// For which shell
+    /// The shell
     shell: Shell,
 }
 

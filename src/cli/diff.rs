@@ -24,11 +24,10 @@ pub struct DiffArgs {
     /// The manifest in force
     #[arg(value_name = "OLD")]
     old: PathBuf,
-    /// The manifest that shall follow it
+    /// The new manifest
     #[arg(value_name = "NEW")]
     new: PathBuf,
-    /// A file with the output of 'quorate status --json' on a master, which knows how long the last roll of an image
-    /// took [default: the account of this host, if it is a master]
+    /// Output of 'quorate status --json', to estimate how long an image update takes [default: this host's status]
     #[arg(long, value_name = "FILE")]
     status: Option<PathBuf>,
     /// Print JSON
@@ -66,7 +65,7 @@ pub fn run(args: &DiffArgs) -> Result<Exit> {
     match &last {
         Some(last) => sayln!("\nfor comparison: {last}"),
         None if is_roll(&before, &after) => {
-            sayln!("\nhow long the last roll took is not known here: '--status' takes it from a master");
+            sayln!("\nthe duration of the last image update is unknown; pass a master's status with '--status'");
         }
         None => {}
     }
@@ -106,7 +105,7 @@ fn read(file: &Path) -> Result<Status> {
     let text =
         crate::limited::read(file, MOST_STATUS_BYTES).with_context(|| format!("cannot read '{}'", file.display()))?;
     let is_none =
-        || format!("'{}' is no status document: 'quorate status --json' on a master prints one", file.display());
+        || format!("'{}' is not a status document: 'quorate status --json' on a master prints one", file.display());
     foreign::json(&text).with_context(is_none)
 }
 

@@ -29,7 +29,7 @@ pub fn run(args: &EnrolArgs) -> Result<Exit> {
     let paths = Paths::below(&args.root);
     let Some((file, request, text)) = request(&paths) else {
         return Err(anyhow!(
-            "this host asks for no certificate: it has one, or no manifest is in force yet ('quorate status' says which)"
+            "this host has no certificate request: it has a certificate, or no manifest yet; see 'quorate status'"
         ))
         .context(Exit::Refused);
     };

@@ -27,19 +27,19 @@ pub struct ImageArgs {
     root: PathBuf,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 done, nothing to do, or not possible now, which 'quorate status' shows; \
-                          1 its account cannot be written.";
+const EXIT_CODES: &str = "Exit codes: 0 done, nothing to do, or not possible now, which 'quorate status' shows; 1 its state file cannot be \
+     written.";
 
 /// The acts of this verb.
 #[derive(Debug, clap::Subcommand)]
 enum Act {
-    /// Fetch the version that the manifest in force names, and compare each file with what the signature vouches for
+    /// Download the image that the manifest names, and verify its checksums
     Fetch {
-        /// Time to go on trying while a server is away: 90s, 10m
+        /// Longest time to retry while the server does not answer: 90s, 10m
         #[arg(long, value_name = "TIME", default_value = "0s", value_parser = super::duration)]
         wait: Duration,
     },
-    /// Have systemd-sysupdate write what was fetched into the other slot
+    /// Install the downloaded image into the spare slot with systemd-sysupdate
     Install,
     /// Check that an earlier version can read what this master has stored; changes nothing
     #[command(
@@ -81,7 +81,7 @@ pub fn run(args: &ImageArgs) -> Result<Exit> {
     };
     match delivery.context(Exit::Failed)? {
         Some(delivery) => tell(&mut narrator, &delivery),
-        None => narrator.note(Message::Note, Tone::Faint, "there is nothing to bring into the other slot now"),
+        None => narrator.note(Message::Note, Tone::Faint, "no image needs to be installed now"),
     }
     Ok(Exit::Fine)
 }
@@ -90,7 +90,7 @@ fn tell(narrator: &mut Narrator, Delivery { errand, stage, trouble, .. }: &Deliv
     let version = &errand.version;
     match (stage, trouble) {
         (Stage::Failed, Some(trouble)) => {
-            let text = format!("image {version} did not come: {}; {}", trouble.what, trouble.remedy);
+            let text = format!("cannot fetch or install image {version}: {}; {}", trouble.what, trouble.remedy);
             narrator.note(Message::Failed, Tone::Bad, &text);
         }
         _ => narrator.note(Message::Done, Tone::Good, &format!("image {version}: {stage}")),

@@ -33,10 +33,10 @@ pub struct InitArgs {
     /// Name of the cluster
     #[arg(long, default_value = "prod-east")]
     name: String,
-    /// A cluster to try things out: 'environment: test'
+    /// Write 'environment: test', which allows 1 or 2 masters
     #[arg(long)]
     test: bool,
-    /// Directory of the cluster CA; when it is there already, the manifest pins it
+    /// Directory of the cluster CA; if it exists, the manifest pins that CA
     #[arg(long, value_name = "DIR", default_value = "pki")]
     dir: PathBuf,
     #[command(flatten)]
@@ -63,7 +63,7 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
     }
     let ca = pinned(CaDirectory::at(&args.dir))?;
     let text = starter(name.as_str(), masters, args.site.spec()?, environment, ca, &random_uuid()?, &now());
-    if let Err(findings) = parse("the manifest of these flags", text.as_bytes()) {
+    if let Err(findings) = parse("the generated manifest", text.as_bytes()) {
         return Ok(report::refuse(&findings, false));
     }
     say!("{text}");

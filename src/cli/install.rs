@@ -14,29 +14,29 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("trusted").required(true)))]
 pub struct InstallArgs {
-    /// The root directory of the tree.
+    /// Root directory of the tree
     #[arg(long, value_name = "ROOT")]
     root: PathBuf,
-    /// The allowed_signers file whose keys may sign manifests for this image.
+    /// The allowed_signers file whose keys may sign manifests for this image
     #[arg(long, value_name = "FILE", group = "trusted")]
     trust: Option<PathBuf>,
-    /// Place what a package or a system extension carries instead: a host trusts what it has in /etc/quorate/trust, and
-    /// 'systemctl enable --now quorate.target' turns quorate on.
+    /// Lay the files out for a package or system extension. The host keeps its signers in /etc/quorate/trust, and
+    /// 'systemctl enable --now quorate.target' turns quorate on
     #[arg(long, group = "trusted")]
     packaged: bool,
-    /// The program to place, of the same version, for a tree of another architecture; without it, this program.
+    /// The quorate program to install, of the same version, for another architecture [default: this program]
     #[arg(long, value_name = "PATH", requires = "vrrpd")]
     quorate: Option<PathBuf>,
-    /// The VRRP daemon to place; without it, the one beside this program.
+    /// The VRRP daemon to install [default: the one beside this program]
     #[arg(long, value_name = "PATH")]
     vrrpd: Option<PathBuf>,
-    /// Only compare: exit 0 when the tree is as it should be and has what the units need, 4 when it is not.
+    /// Change nothing; exit 0 if the tree is complete and current, otherwise 4
     #[arg(long)]
     check: bool,
-    /// Allow ROOT to be the running system, as in a container build.
+    /// Allow ROOT to be the running system, as in a container build
     #[arg(long)]
     yes: bool,
-    /// Report as JSON.
+    /// Print JSON
     #[arg(long)]
     json: bool,
 }
@@ -162,5 +162,5 @@ fn detail(content: &Content<'_>) -> String {
 fn summary(reports: &[Report]) -> String {
     let placed = reports.iter().filter(|report| report.placed).count();
     let same = reports.iter().filter(|report| report.found == EntryState::Same).count();
-    format!("{placed} placed, {same} unchanged, {} not as they should be", reports.len() - placed - same)
+    format!("{placed} placed, {same} unchanged, {} missing or different", reports.len() - placed - same)
 }

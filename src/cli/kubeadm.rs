@@ -16,7 +16,7 @@ pub struct KubeadmArgs {
     /// The manifest that names the masters and the VIP
     #[arg(value_name = "MANIFEST", default_value = "manifest.yaml")]
     manifest: PathBuf,
-    /// The port of the API servers; without it that of 'spec.api', or 6443
+    /// Port of the API servers [default: 'spec.api.port', or 6443]
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
 }

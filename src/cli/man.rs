@@ -97,12 +97,12 @@ fn daemon() -> Result<Vec<u8>> {
 
 /// Returns the page of the manifest: an example, and every field as the schema has it.
 fn manifest() -> Result<Vec<u8>> {
-    let mut roff = headed("quorate-manifest", "5", "the one document that a cluster is kept by");
+    let mut roff = headed("quorate-manifest", "5", "the signed description of a cluster");
     roff.control("SH", ["DESCRIPTION"]);
     roff.text([roman(
-        "A manifest and its signature, manifest.yaml and manifest.yaml.sig, lie in a drop directory: /run/quorate/drop, \
-         /etc/quorate/drop or /var/lib/quorate/drop. The highest generation that is trusted and valid comes into force. \
-         Unknown keys are errors.",
+        "A manifest and its signature, manifest.yaml and manifest.yaml.sig, go into a drop directory: \
+         /run/quorate/drop, /etc/quorate/drop or /var/lib/quorate/drop. The highest generation that is trusted and \
+         valid comes into force. Unknown keys are errors.",
     )]);
     roff.control("SH", ["EXAMPLE"]);
     roff.control("nf", []);

@@ -83,7 +83,7 @@ use crate::out;
 use clap::{FromArgMatches, Parser, Subcommand};
 use std::time::Duration;
 
-/// Keeps every master of a BareOS cluster as one signed manifest describes it, and refuses what could cost the quorum.
+/// Manages the VIP and etcd of BareOS masters from one signed manifest, and refuses changes that could cost the quorum.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate",
@@ -107,9 +107,9 @@ pub enum Verb {
     #[cfg(target_os = "linux")]
     /// Take the VIP and etcd over from the software that runs them, or give them back
     Migrate(migrate::MigrateArgs),
-    /// Check a manifest: format, meaning, quorum policy; offline
+    /// Validate a manifest offline
     Check(check::CheckArgs),
-    /// Tell what a new manifest will do to the cluster, in which order, and what it risks
+    /// Show the effects and risks of a new manifest
     Diff(diff::DiffArgs),
     /// Write each master's seed volume, or its cloud-init user-data
     Seed(seed::SeedArgs),
@@ -128,29 +128,29 @@ pub enum Verb {
     /// Print the JSON Schema of a manifest, a plan or a status
     Schema(schema::SchemaArgs),
     #[cfg(target_os = "linux")]
-    /// Put quorate into an operating system tree: the image build step
+    /// Install quorate into an operating system tree, when building an image
     Install(install::InstallArgs),
-    /// Make the cluster CA and the masters' certificates, on the workstation
+    /// Create the cluster CA and issue the masters' certificates
     Pki(pki::PkiArgs),
     #[cfg(target_os = "linux")]
-    /// Print this host's request for a certificate of the key that it made
+    /// Print this host's certificate signing request
     Enrol(enrol::EnrolArgs),
-    /// Print what kubeadm has to know about the VIP, the masters and etcd
+    /// Print a kubeadm configuration for the VIP and etcd
     Kubeadm(kubeadm::KubeadmArgs),
     #[cfg(target_os = "linux")]
     /// Print what reconcile would do on this host, what is blocked, and why; changes nothing
     Plan(plan::PlanArgs),
     #[cfg(target_os = "linux")]
-    /// Copy what volumes carry, and what the kernel command line names, to where reconcile looks
+    /// Fetch manifests from attached volumes and from the source on the kernel command line
     Collect(collect::CollectArgs),
     #[cfg(target_os = "linux")]
-    /// Bring this host to what the manifest in force says
+    /// Configure this host to match the manifest
     Reconcile(reconcile::ReconcileArgs),
     #[cfg(target_os = "linux")]
-    /// Show how this host and the cluster stand, and what to do about it
+    /// Show the health of this host and the cluster, with remedies
     Status(status::StatusArgs),
     #[cfg(target_os = "linux")]
-    /// Show who is away on purpose and whether this master may go, or take away a turn that is not given back
+    /// Show the reboot lock and whether this master may reboot, or release a stuck lock
     Turn(turn::TurnArgs),
     #[cfg(target_os = "linux")]
     /// Reboot this master as soon as the cluster can spare it
@@ -159,29 +159,29 @@ pub enum Verb {
     /// Keep the VIP and etcd's leadership away from this master during maintenance
     Maintenance(maintenance::MaintenanceArgs),
     #[cfg(target_os = "linux")]
-    /// Ask etcd for its members, their health, data and size; no etcdctl is needed
+    /// Inspect and maintain etcd, without etcdctl
     Etcd(etcd::EtcdArgs),
     #[cfg(target_os = "linux")]
     /// Take backups of etcd, and fetch, check, decrypt and rehearse them on the workstation
     Backup(backup::BackupArgs),
     #[cfg(target_os = "linux")]
-    /// On a master: fetch and install the version of the image that the manifest names
+    /// Download and install the manifest's image, or check a rollback
     Image(image::ImageArgs),
     #[cfg(target_os = "linux")]
     /// Create a support bundle: one archive about this host, without secrets
     Report(bundle::ReportArgs),
     /// Check a manifest and sign it, as 'ssh-keygen -Y sign -n quorate-manifest' does
     Sign(sign::SignArgs),
-    /// Tell whether a host with these trust files would accept a signed manifest
+    /// Check a manifest's signatures against a list of allowed signers
     Verify(verify::VerifyArgs),
-    /// Print how many masters may be lost for each count, and which counts are accepted
+    /// Show how many masters may fail for each cluster size
     Tolerance(tolerance::ToleranceArgs),
-    /// Explain a verb, or one of the topics tolerance, trust, genesis and recovery
+    /// Explain a command, a code, or a topic: tolerance, trust, genesis, recovery
     Help(help::HelpArgs),
     /// Print the completion script of a shell
     Completions(completions::CompletionsArgs),
     #[cfg(target_os = "linux")]
-    /// Write the manual pages of all verbs and topics into a directory
+    /// Write the manual pages into a directory
     Man(man::ManArgs),
     #[cfg(target_os = "linux")]
     /// Answer Varlink calls on standard input (quorate-varlink.socket)

@@ -30,10 +30,9 @@ pub struct PkiArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum PkiVerb {
-    /// Make the cluster CA, once per cluster, and pin it in the manifest
+    /// Create the cluster CA, once per cluster, and pin it in the manifest
     Init(InitArgs),
-    /// Issue a key and certificate to every master whose own is missing, ends soon, or is not what the manifest asks
-    /// for
+    /// Issue a key and certificate to each master whose certificate is missing, expiring or outdated
     Issue(IssueArgs),
     /// Sign the requests of masters that made their own keys ('quorate enrol' prints them there)
     Sign(sign::SignArgs),
@@ -41,13 +40,13 @@ enum PkiVerb {
 
 #[derive(Debug, clap::Args)]
 struct InitArgs {
-    /// Directory to keep it in; the private key stays there
+    /// Directory for the CA and its private key
     #[arg(long, value_name = "DIR", default_value = "pki")]
     dir: PathBuf,
-    /// The manifest to pin it in, when it is there and pins none yet
+    /// Manifest in which to pin the CA, if the file exists and pins none yet
     #[arg(long, value_name = "FILE", default_value = "manifest.yaml")]
     manifest: PathBuf,
-    /// Put its private key below a passphrase, asked for now and whenever it signs
+    /// Encrypt the CA's private key with a passphrase
     #[arg(long)]
     passphrase: bool,
 }
@@ -98,9 +97,12 @@ fn init(args: &InitArgs) -> Result<Exit> {
     }
     let key = foreign::path(&ca_directory.key(Signs::Cluster));
     if args.passphrase {
-        sayln!("whoever reads {key} and knows the passphrase can be any master; without it nothing can be signed");
+        sayln!(
+            "anyone with {key} and its passphrase can impersonate a master; without the passphrase you cannot issue \
+             certificates"
+        );
     } else {
-        sayln!("whoever reads {key} can be any master: keep it where no master is");
+        sayln!("anyone who reads {key} can impersonate a master: keep it off the masters");
     }
     Ok(Exit::Fine)
 }
@@ -181,16 +183,17 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
     }
     if bundles > 0 {
         sayln!("each file holds a private key; 'quorate seed' or 'quorate apply' takes it to its own master");
-        sayln!("beside it lies what the API server of that master shows to etcd: apiserver-etcd-client.crt and .key");
+        sayln!(
+            "apiserver-etcd-client.crt and .key, beside each bundle, are the API server's client certificate and key \
+             for etcd"
+        );
     }
     if let Some(shared) = shared {
         sign::say_where_to(&shared, bundles > 0);
     }
     if desk.serving.is_some() {
         let trusted = foreign::path(&desk.ca_directory.certificate(Signs::ApiServers));
-        sayln!(
-            "kubeconfigs trust {trusted} (certificate-authority): it signed what each API server shows to its clients"
-        );
+        sayln!("kubeconfigs trust {trusted} (certificate-authority): it signed each API server's serving certificate");
     }
     Ok(Exit::Fine)
 }
@@ -249,7 +252,7 @@ fn needs_one(
         _ => why.push("it came from another CA".into()),
     }
     if manifest.api.is_some() && (bundle.client().is_none() || bundle.client_fault().is_some()) {
-        why.push("it holds nothing that an API server can show to etcd".into());
+        why.push("it has no etcd client certificate for the API server".into());
     }
     why.extend(serving.and_then(|serving| serving.due(&bundle, manifest, master)));
     let lacking = bundle.lacks(&profile::node(manifest, master, now())).unwrap_or_default();
@@ -262,7 +265,7 @@ fn needs_one(
         fault => Some(fault.to_string()),
     }));
     let ends = bundle.validity().ok().filter(|validity| validity.is_due(now()));
-    why.extend(ends.map(|validity| format!("its certificate ends at {}", validity.not_after)));
+    why.extend(ends.map(|validity| format!("its certificate expires at {}", validity.not_after)));
     Ok((!why.is_empty()).then(|| why.join("; ")))
 }
 

@@ -28,14 +28,14 @@ use std::path::{Path, PathBuf};
 /// Arguments of `quorate plan`.
 #[derive(Debug, clap::Args)]
 pub struct PlanArgs {
-    /// Print JSON (its form: 'quorate schema plan')
+    /// Print JSON; see 'quorate schema plan'
     #[arg(long)]
     json: bool,
     /// Show what 'quorate reconcile --try' would do with this manifest, and what it would leave out
     #[arg(long = "try", value_name = "MANIFEST")]
     candidate: Option<PathBuf>,
-    /// Decide again what a host noted in FILE ('/run/quorate/decisions.jsonl', also in 'quorate report'), and say where
-    /// this version decides otherwise
+    /// Replay the decisions in FILE ('/run/quorate/decisions.jsonl', also in 'quorate report') and show where this
+    /// version differs
     #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "candidate"])]
     replay: Option<PathBuf>,
     /// Use the files below this directory in place of '/'
@@ -77,11 +77,11 @@ fn replay(path: &Path) -> Result<Exit> {
         .with_context(|| format!("cannot decide '{}' again", path.display()))
         .context(Exit::Usage)?;
     if otherwise.is_empty() {
-        sayln!("this version decides all {decisions} as the host did");
+        sayln!("this version repeats all {decisions} recorded decisions");
         return Ok(Exit::Fine);
     }
     otherwise.iter().for_each(|otherwise| sayln!("{}", foreign::sentence(&otherwise.to_string())));
-    bail!("this version decides {} of {decisions} otherwise", otherwise.len());
+    bail!("this version differs in {} of {decisions} recorded decisions", otherwise.len());
 }
 
 /// Returns the JSON form, for who prints it elsewhere.
@@ -118,7 +118,7 @@ async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
     let manifest = in_force.manifest;
     let source = Source::new(manifest.get(), &in_force.origin);
     let desired = match observe::desired(manifest, paths).await {
-        Ok(desired) => desired.context("the manifest lost this master")?,
+        Ok(desired) => desired.context("the manifest no longer lists this master")?,
         Err(error) => {
             let plan = Plan { steps: Vec::new(), blocked: vec![run::not_a_master(&error)] };
             let standing = match intake.change {

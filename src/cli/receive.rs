@@ -20,7 +20,7 @@ const MOST_BYTES: u64 = 4 << 20;
 /// Arguments of `quorate receive`.
 #[derive(Debug, clap::Args)]
 pub struct ReceiveArgs {
-    /// Only judge the delivery
+    /// Check the delivery without storing it
     #[arg(long)]
     check: bool,
 }
@@ -32,7 +32,8 @@ pub struct ReceiveArgs {
 pub fn run(args: &ReceiveArgs) -> Result<Exit> {
     let paths = Paths::default();
     let input = std::io::stdin().lock().take(MOST_BYTES);
-    let delivery: Delivery = serde_json::from_reader(input).context("the input is no delivery of 'quorate apply'")?;
+    let delivery: Delivery =
+        serde_json::from_reader(input).context("the input is not a delivery from 'quorate apply'")?;
     let staged = tempfile::tempdir_in(paths.run()).context("quorate is not turned on here")?;
     let file = staged.path().join(DROPPED_MANIFEST);
     write(&file, &delivery)?;

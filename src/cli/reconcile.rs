@@ -23,17 +23,17 @@ use std::time::Duration;
 /// Arguments of `quorate reconcile`.
 #[derive(Debug, clap::Args)]
 pub struct ReconcileArgs {
-    /// Longest time to stay while something named is on its way, such as the other masters: 90s, 10m
+    /// Longest time to wait for blocked steps, such as those that need other masters: 90s, 10m
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = super::duration)]
     wait: Duration,
-    /// Try MANIFEST for this long on the virtual router, and go back to the manifest in force (exit code 7) unless the
-    /// result verifies and, on a terminal, is confirmed; 60s is enough for the other masters to have their say
+    /// Apply MANIFEST's VRRP settings for this long, then revert (exit code 7) unless the checks pass and, on a
+    /// terminal, you confirm; 60s lets the other masters report
     #[arg(long = "try", value_name = "TIME", requires = "manifest", value_parser = limit)]
     limit: Option<Duration>,
     /// The manifest to try, with its signature beside it as MANIFEST.sig; not in a drop directory
     #[arg(requires = "limit")]
     manifest: Option<PathBuf>,
-    /// End as the unit has to that a boot is blessed by: for the image, not for what others brought and is refused
+    /// Use the exit codes of the boot check: fail only for faults of this image or host
     #[arg(long, hide = true, conflicts_with = "limit")]
     at_boot: bool,
     /// Print the status document at the end
@@ -51,7 +51,7 @@ const WAIT_AFTER_TRY: Duration = Duration::from_secs(30);
 
 fn limit(text: &str) -> Result<Duration, String> {
     let limit = super::duration(text)?;
-    if LIMITS.contains(&limit) { Ok(limit) } else { Err("a try takes from 5s to 5m".to_owned()) }
+    if LIMITS.contains(&limit) { Ok(limit) } else { Err("a trial must last from 5s to 5m".to_owned()) }
 }
 
 /// Runs the verb.
@@ -80,7 +80,7 @@ let mut narrator = Narrator::new(options.patience);
         let finished = tokio::select! {
             finished = run::run(&mut options, &mut hear) => finished,
             Ok(()) = async { match impatient { Some(signal) => signal.await, None => std::future::pending().await } } => {
-                bail!("interrupted on the way back; quorate-reconcile.service goes on with it");
+                bail!("interrupted while reverting; quorate-reconcile.service finishes the revert");
             }
         };
         if let Ok(finished) = &finished {
@@ -138,11 +138,11 @@ fn tell_trial(narrator: &mut Narrator, news: &News<'_>) {
                 narrator.note(Message::Note, Tone::Faint, &format!("not tried: {} ({})", blocked.what, blocked.why));
             });
             if *asked == Asked::Person {
-                let question = format!("Enter keeps it, Ctrl-C takes it back; so does no answer within {limit} s");
+                let question = format!("Enter keeps it; Ctrl-C, or no answer within {limit} s, reverts it");
                 narrator.note(Message::Note, Tone::Strong, &question);
             }
         }
-        News::Awaits(what, left) => narrator.awaits(&format!("{what}; taken back in {} s", left.as_secs())),
+        News::Awaits(what, left) => narrator.awaits(&format!("{what}; reverting in {} s", left.as_secs())),
     }
 }
 

@@ -7,7 +7,7 @@ use quorate_base::say;
 /// Arguments of `quorate schema`.
 #[derive(Debug, clap::Args)]
 pub struct SchemaArgs {
-    /// Of what
+    /// The document to describe
     #[arg(value_enum, default_value_t = Of::Manifest)]
     of: Of,
 }

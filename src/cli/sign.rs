@@ -27,7 +27,7 @@ pub struct SignArgs {
     /// OpenSSH private key (Ed25519, ECDSA P-256 or RSA), or the '.pub' of a key that ssh-agent holds
     #[arg(long, value_name = "KEY")]
     key: PathBuf,
-    /// FILE is a trust file ('kind: TrustRoot'): the keys in force and its own keys have to sign it
+    /// FILE is a trust file ('kind: TrustRoot'), which both the current and the new keys must sign
     #[arg(long)]
     trust_file: bool,
     /// Add a signature beside those of others
@@ -69,7 +69,7 @@ pub fn run(args: &SignArgs) -> Result<Exit> {
     let objections = dates::objections_of_time(manifest, &clock);
     if !objections.is_empty() {
         let why = anyhow!(
-            "'{}' is not signed, for no host would follow it: {}",
+            "'{}' is not signed, because no host would accept it: {}",
             foreign::path(&args.file),
             objections.join("; ")
         );

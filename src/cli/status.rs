@@ -43,16 +43,16 @@ const SYSTEMD_ANSWERS_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct StatusArgs {
-    /// Print JSON: the document with its verdict and findings (its form: 'quorate schema status')
+    /// Print JSON; see 'quorate schema status'
     #[arg(long, conflicts_with_all = ["watch", "html"])]
     json: bool,
-    /// Stay, redraw every second, and tell what changes
+    /// Redraw every second and list the changes
     #[arg(long, conflicts_with_all = ["html", "remote"])]
     watch: bool,
     /// With --watch, also show what identifies this host: MAC addresses, UUID, key fingerprints
     #[arg(long, requires = "watch")]
     console: bool,
-    /// Write one self-contained page, to be attached to an incident
+    /// Write a self-contained HTML page for an incident report
     #[arg(long, value_name = "FILE", conflicts_with = "remote")]
     html: Option<PathBuf>,
     /// Read the status of the system below this directory
@@ -62,8 +62,8 @@ pub struct StatusArgs {
     targets: super::forward::Targets,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 fine, 4 converging, 75 waiting, 9 degraded, 3 refused, 8 a step failed, \
-                          10 down (no quorum or no active master), 1 not known (no document, or an old one).";
+const EXIT_CODES: &str = "Exit codes: 0 fine, 4 converging, 75 waiting, 9 degraded, 3 refused, 8 a step failed, 10 down (no quorum or no \
+     active master), 1 unknown (the status file is missing or stale).";
 
 /// Shows the status in the asked-for form.
 ///

@@ -34,11 +34,10 @@ pub struct VarlinkArgs {
 /// Standard input is no connection.
 pub fn run(args: &VarlinkArgs) -> Result<Exit> {
     let socket = std::io::stdin().as_fd().try_clone_to_owned().context("cannot use standard input")?;
-    let client =
-        getsockopt(&socket, PeerCredentials).context("standard input is no connection").context(Exit::Usage)?;
+    let client = getsockopt(&socket, PeerCredentials).context("standard input is not a socket").context(Exit::Usage)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     runtime.block_on(async {
-        let stream = Stream::try_from(UnixStream::from(socket)).context("standard input is no connection")?;
+        let stream = Stream::try_from(UnixStream::from(socket)).context("standard input is not a socket")?;
         let host = Host { paths: Paths::below(&args.root), is_root: client.uid() == 0 };
         // A client that goes away or sends rubbish is no failure of this host.
         if let Err(error) = Server::new(ReadyListener::new(stream), host).run().await {

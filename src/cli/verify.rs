@@ -28,7 +28,7 @@ pub struct VerifyArgs {
     /// The list of allowed signers (ssh-keygen(1)) [default: that of this host's image]
     #[arg(long, value_name = "FILE")]
     trust: Option<PathBuf>,
-    /// Number of different keys that have to sign, at least
+    /// Minimum number of different keys that must have signed
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=16))]
     threshold: u8,
     /// Print JSON
@@ -98,11 +98,8 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
             return Ok(Exit::Refused);
         }
         report::print(&parsed.warnings);
-        return Err(anyhow!(
-            "'{file}' is signed by {}, and a host would not follow it: {why}",
-            signed.signers.join(", ")
-        ))
-        .context(Exit::Refused);
+        return Err(anyhow!("'{file}' is signed by {}, but a host would refuse it: {why}", signed.signers.join(", ")))
+            .context(Exit::Refused);
     }
     if args.json {
         report::print_json(&json!({

@@ -85,7 +85,7 @@ pub async fn run(paths: &Paths, console: bool) -> Result<Exit> {
             Some(terminal) => {
                 let ends = match (console, terminal.hears_keys()) {
                     (true, _) => "every 5 s; log in by SSH",
-                    (_, true) => "every second; q ends",
+                    (_, true) => "every second; q quits",
                     (_, false) => "every second; Ctrl-C ends",
                 };
                 out.write_all(frame(&view, now, size(), paint(), ends).as_bytes())
@@ -303,13 +303,13 @@ mod tests {
         view.see(Ok(document("quorum-lost")), at(1));
         view.see(Ok(document("active-master-dead")), at(2));
         for (columns, rows) in [(80, 24), (20, 6), (200, 100), (1, 1), (40, 0)] {
-            let frame = frame(&view, at(2), (columns, rows), Paint::Colour, "every second; q ends");
+            let frame = frame(&view, at(2), (columns, rows), Paint::Colour, "every second; q quits");
             assert!(frame.lines().count() <= rows.max(1), "{columns}×{rows}");
             assert!(rows < 24 || frame.contains("→"), "{columns}×{rows}: {frame}");
         }
-        let frame = frame(&view, at(2), (80, 24), Paint::Plain, "every second; q ends");
+        let frame = frame(&view, at(2), (80, 24), Paint::Plain, "every second; q quits");
         assert!(frame.contains("  do   "), "the remedy is on a small screen too: {frame}");
-        let low = super::frame(&view, at(2), (80, 12), Paint::Plain, "every second; q ends");
+        let low = super::frame(&view, at(2), (80, 12), Paint::Plain, "every second; q quits");
         assert!(low.contains("more lines"), "what is hidden is said: {low}");
     }
 

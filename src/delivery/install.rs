@@ -81,7 +81,7 @@ fn update(paths: &Paths, staging: &Staging, image: &Image, tell: &mut dyn FnMut(
         Slot::Ready => Ok(()),
         Slot::Absent | Slot::Failed | Slot::Unknown { .. } => {
             let (said, version) = (foreign::line(last), &image.version);
-            let said = format!("it ended well ('{said}'), and no kernel of {version} is on the boot partition");
+            let said = format!("it reported success ('{said}'), but no kernel of {version} is on the boot partition");
             Err(DeliveryError::NotInstalled { said })
         }
     }

@@ -33,7 +33,7 @@ pub enum DeliveryError {
     #[error(transparent)]
     Staging(#[from] staging::StagingError),
     /// The list of files is another one.
-    #[error("'{place}' has the SHA-256 {found}, and the manifest vouches for {expected}")]
+    #[error("'{place}' has the SHA-256 {found}, but the manifest expects {expected}")]
     OtherList {
         /// The place where it lies.
         place: String,
@@ -43,7 +43,7 @@ pub enum DeliveryError {
         expected: Digest,
     },
     /// The list cannot be used, although it is the signed one.
-    #[error("'{place}' is the list that the manifest vouches for, and cannot be used: {why}")]
+    #[error("the checksum list '{place}' matches the manifest but cannot be used: {why}")]
     Unusable {
         /// The place where it lies.
         place: String,
@@ -106,7 +106,7 @@ impl DeliveryError {
                 "put systemd-sysupdate into the image (Debian: systemd-container), or leave 'spec.image.source' out"
                     .into()
             }
-            DeliveryError::NotInstalled { .. } => "'journalctl -u quorate-image' has the whole of it".into(),
+            DeliveryError::NotInstalled { .. } => "'journalctl -u quorate-image' shows the full error".into(),
         }
     }
 }

@@ -36,7 +36,7 @@ pub enum SourceError {
     #[error(transparent)]
     Fetch(#[from] FetchError),
     /// No server can be trusted.
-    #[error("this image trusts no server of images: there is no usable CA in it ('{}')", path.display())]
+    #[error("this image has no usable CA for the image server ('{}')", path.display())]
     Authority {
         /// The place of the CA.
         path: PathBuf,
@@ -57,7 +57,7 @@ impl SourceError {
         match self {
             SourceError::File(ReadError::Absent(_)) => "mount it on this master, or put the files there".into(),
             SourceError::File(_) | SourceError::BrokeOff { .. } => "look at the directory on this master".into(),
-            SourceError::Fetch(error) if error.passes() => "see to the server and the way to it".into(),
+            SourceError::Fetch(error) if error.passes() => "check the server and the network path to it".into(),
             SourceError::Fetch(FetchError::Identity { .. }) => {
                 "the image's 'https-ca.pem' needs the CA of that server and of each server that it redirects to; or \
                  name a directory"

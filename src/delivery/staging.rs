@@ -42,9 +42,9 @@ impl StagingError {
     /// Returns what an administrator does about it.
     pub(super) fn remedy(&self) -> String {
         match self {
-            StagingError::File(_) => "'journalctl -u quorate-image-fetch' has the whole of it".into(),
+            StagingError::File(_) => "'journalctl -u quorate-image-fetch' shows the full error".into(),
             StagingError::Room { path, .. } => {
-                format!("free room at '{}', or install the image by hand (systemd-sysupdate)", path.display())
+                format!("free space at '{}', or install the image by hand (systemd-sysupdate)", path.display())
             }
         }
     }

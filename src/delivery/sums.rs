@@ -30,7 +30,7 @@ pub fn name(id: &str, version: &ImageVersion) -> String {
 /// # Errors
 /// Says which line is not as it should be.
 pub fn read(text: &[u8], id: &str, version: &ImageVersion) -> Result<Vec<Listed>, String> {
-    let text = std::str::from_utf8(text).map_err(|_| "it is no text".to_owned())?;
+    let text = std::str::from_utf8(text).map_err(|_| "it is not text".to_owned())?;
     let stem = format!("{id}_{version}.");
     let mut files: Vec<Listed> = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {

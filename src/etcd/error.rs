@@ -70,7 +70,7 @@ pub enum EtcdError {
     #[error("there is no user '{0}'; build the image with 'quorate install --root', which creates it")]
     NoUser(String),
     /// The kernel gave no random bytes.
-    #[error("no random bytes for a genesis nonce: {0}")]
+    #[error("cannot generate a random bootstrap id: {0}")]
     Random(String),
     /// etcd refused or did not answer.
     #[error("{what} failed")]

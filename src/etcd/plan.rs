@@ -47,7 +47,10 @@ pub fn plan(desired: &Desired, seen: &Observed) -> Plan<Action> {
     let may_form = seen.held == Held::Nothing && matches!(seen.data, DataDirectory::Absent | DataDirectory::Empty);
     if may_form && !desired.is_leaving() && is_to_be_noted(&seen.formers, &desired.phase, desired.generation) {
         let action = Action::NoteFormers { masters: desired.members.clone() };
-        plan.steps.insert(0, Step { action, why: "only the masters of the first generation form it".to_owned() });
+        plan.steps.insert(
+            0,
+            Step { action, why: "only the masters of the first generation may bootstrap the cluster".to_owned() },
+        );
     }
     plan
 }
@@ -232,9 +235,9 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
         if let Some(plan) = replaced::panicked(desired, seen, marker, log) {
             return plan;
         }
-        render(&mut plan, seen, [replaced::once_more(seen, log)], "etcd panicked at each start; it gets one more");
+        render(&mut plan, seen, [replaced::once_more(seen, log)], "etcd panicked at each start; trying once more");
     }
-    render(&mut plan, seen, key_files(&seen.places, material), "the unit reads its own copies");
+    render(&mut plan, seen, key_files(&seen.places, material), "etcd reads its own copy of the key and certificates");
     render(&mut plan, seen, revoked::file(&desired.settings.revoked, &seen.places, material), revoked::WHY);
     render_start(&mut plan, desired, seen, &Start::Existing, "an existing data directory needs no peers to start");
 
@@ -357,7 +360,7 @@ fn changing(desired: &Desired, seen: &Observed, view: &View, wanted: Wanted, why
         Ruling::Held(blocked) => plan.block(blocked),
         // The list is ahead of what was seen of the member. An empty plan would say that all is done.
         Ruling::Done => plan.block(Code::MemberChangeOutdated.waiting(
-            "members as in the manifest",
+            "the membership change is not finished",
             format!("{why}, and the member list shows that change already"),
             "this master's etcd having applied it",
         )),
@@ -398,7 +401,11 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
     };
     if view.cluster != status.cluster {
         let why = format!("etcd runs cluster {:x} here and {:x} on {}", status.cluster, view.cluster, view.from);
-        plan.block(Code::TwoClusters.refused(HEALTHY, why, "find out which of them holds the data that counts"));
+        plan.block(Code::TwoClusters.refused(
+            HEALTHY,
+            why,
+            "find out which cluster has the current data; see 'quorate help recovery'",
+        ));
         return plan;
     }
     if let Some(Marker::Joining { member, .. } | Marker::Formed { member, .. }) = marker
@@ -451,7 +458,7 @@ fn due_because(permit: &Permit) -> String {
             let minutes = EVICT_AFTER.as_secs() / 60;
             format!("it has made no progress for {minutes} minutes and its host does not answer")
         }
-        _ => "no master of the manifest is this member".into(),
+        _ => "the manifest does not list this member".into(),
     }
 }
 
@@ -480,7 +487,7 @@ fn render_start(plan: &mut Plan<Action>, desired: &Desired, seen: &Observed, sta
     render(plan, seen, [environment(&desired.me, desired.address, &seen.places, start, variables)], why);
     if matches!(seen.unit, UnitState::Inactive | UnitState::Failed { .. }) {
         let file = settings::record(&desired.settings, &seen.places, seen.material.as_ref().ok());
-        render(plan, seen, [file], "it says with which settings the member runs");
+        render(plan, seen, [file], "it records the settings that the member runs with");
     }
 }
 
@@ -517,8 +524,8 @@ pub const MIGRATE: &str =
 const OWN_DISK: &str = "put this master's own disk back";
 const GONE: &str = "the cluster no longer lists this member";
 const START: &str = "etcd is not started";
-const WENT_BACK: &str = "a majority of the others, beside whom it rejoins by itself; or its newer disk. If all masters went back to one \
-                         and the same moment: remove 'reached.json' from /var/lib/quorate/etcd on each";
+const WENT_BACK: &str = "a majority of the others running, so that this master can rejoin; or its newer disk. If all masters were \
+     restored to the same moment, remove 'reached.json' from /var/lib/quorate/etcd on each";
 const UNPROVEN: &str = "a majority of the others, who keep a copy. If this disk was never restored from an image: \
                         'mv /var/lib/quorate/etcd/reached.json /var/lib/quorate/etcd/reached.unreadable'";
 const DISABLE_AUTH: &str =

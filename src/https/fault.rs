@@ -9,7 +9,7 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// It is no URL.
-    #[error("'{0}' is no URL of a file on a server")]
+    #[error("'{0}' is not the URL of a file on a server")]
     Url(String),
     /// No connection.
     #[error("'{server}' cannot be reached")]
@@ -21,7 +21,7 @@ pub enum FetchError {
         source: io::Error,
     },
     /// The connection ended before the server was known.
-    #[error("'{server}' broke off before it proved who it is")]
+    #[error("'{server}' closed the connection during the TLS handshake")]
     HungUp {
         /// Host and port.
         server: String,
@@ -30,7 +30,7 @@ pub enum FetchError {
         source: io::Error,
     },
     /// It does not prove to be the server.
-    #[error("'{server}' does not prove who it is")]
+    #[error("the certificate of '{server}' cannot be verified")]
     Identity {
         /// Host and port.
         server: String,

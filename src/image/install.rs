@@ -41,8 +41,8 @@ pub enum InstallError {
     },
     /// Nothing in it says that it is an operating system.
     #[error(
-        "'{}' is no operating system tree, it has neither usr/lib/os-release nor etc/os-release, and no system extension, \
-         it has no usr/lib/extension-release.d/extension-release.NAME: name the root of the image",
+        "'{}' is neither an operating system tree (no usr/lib/os-release or etc/os-release) nor a system extension \
+         (no usr/lib/extension-release.d/extension-release.NAME): name the root of the image",
         root.display()
     )]
     NotATree {
@@ -83,7 +83,7 @@ pub enum InstallError {
         told_by: String,
     },
     /// The trust file would leave the image with fewer signers than it seems to name.
-    #[error("'{}' is no usable list of signers: {why}", path.display())]
+    #[error("'{}' is not a usable list of signers: {why}", path.display())]
     Trust {
         /// As named on the command line.
         path: PathBuf,
@@ -170,7 +170,7 @@ impl Payload {
         if layout::carried_by(&self.quorate) {
             return Ok(());
         }
-        let why = "it does not carry the units that this program places; both have to be of one version".to_owned();
+        let why = "its units differ from this program's; use the same version for both".to_owned();
         Err(InstallError::Program { what: "program", path: quorate.to_owned(), why })
     }
 }

@@ -150,8 +150,8 @@ pub fn judge(stock: &Stock, own: Machine) -> Needs {
     }
     if stock.kind == TreeKind::Extension {
         needs.notes.push(
-            "a .network file of the image that is extended needs 'KeepConfiguration=yes' for the link of the VIP; this \
-             tree does not have it to put it there"
+            "add 'KeepConfiguration=yes' to the .network file of the VIP's link in the base image; this tree does not \
+             contain that file"
                 .into(),
         );
     }

@@ -69,12 +69,17 @@ fn api(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         (was, Some(user)) => {
             let again = if was.is_none() { "issue and drop new bundles ('quorate pki issue'); " } else { "" };
             let then = format!("{again}each master puts it into /run/quorate/apiserver");
-            effects.add(Part::Pki, format!("an API server of user '{user}' gets what it shows to etcd"), &then, None);
+            effects.add(
+                Part::Pki,
+                format!("an API server of user '{user}' gets an etcd client certificate"),
+                &then,
+                None,
+            );
         }
         (_, None) => effects.add(
             Part::Pki,
-            "API servers get nothing to show to etcd any more".into(),
-            "what lies in /run/quorate/apiserver stays until the next boot, and is not renewed",
+            "API servers no longer get an etcd client certificate".into(),
+            "the files in /run/quorate/apiserver stay until the next boot, and are not renewed",
             Some("an API server that uses it cannot start after the next boot"),
         ),
     }
@@ -83,13 +88,13 @@ fn api(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         (was, is) if was == is => {}
         (_, Some(_)) => effects.add(
             Part::Pki,
-            "API servers get what they show to their clients".into(),
+            "API servers get a serving certificate".into(),
             "issue and drop new bundles ('quorate pki issue'); each master puts it into /run/quorate/apiserver",
             Some("clients have to trust pki/apiserver-ca.crt before API servers are started with it"),
         ),
         (_, None) => effects.add(
             Part::Pki,
-            "API servers get nothing to show to their clients any more".into(),
+            "API servers no longer get a serving certificate".into(),
             "apiserver.crt in /run/quorate/apiserver stays until the next boot, and is not renewed",
             Some("an API server that uses it cannot start after the next boot"),
         ),
@@ -109,19 +114,19 @@ fn paperwork(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         effects.add(
             Part::Manifest,
             format!("it is another cluster, {} instead of {}", after.cluster_id, before.cluster_id),
-            "a host changes its cluster only by being installed anew",
+            "a host changes its cluster only by being reinstalled",
             None,
         );
     }
     if before.name != after.name {
         let what = format!("the cluster is called '{}' instead of '{}'", after.name, before.name);
-        effects.add(Part::Manifest, what, "people see the new name", None);
+        effects.add(Part::Manifest, what, "status and metrics show the new name", None);
     }
     if before.environment != after.environment {
         effects.add(
             Part::Manifest,
             format!("the environment is {:?} instead of {:?}", after.environment, before.environment).to_lowercase(),
-            "the number of masters is judged by its rules",
+            "its rules for the number of masters apply",
             None,
         );
     }
@@ -139,7 +144,7 @@ fn paperwork(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             Part::Manifest,
             format!("the image has to be of version {least} or newer"),
             "hosts with an older image do not accept it until they are updated",
-            Some("until then they keep to the manifest before, beside masters that follow this one"),
+            Some("until then they keep the previous manifest, while other masters use this one"),
         ),
         (_, None) => effects.add(
             Part::Manifest,
@@ -152,7 +157,7 @@ fn paperwork(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         effects.add(
             Part::Manifest,
             "other risks are acknowledged".into(),
-            "the refusals that they concern are lifted or return",
+            "the matching safety checks are switched off or on",
             None,
         );
     }

@@ -34,7 +34,7 @@ pub fn objections_of_time(offer: &Manifest, clock: &Clock) -> Vec<String> {
         && order.expires_at <= clock.now
     {
         objections.push(format!(
-            "the recovery may not begin any more since {}; sign it again with a later 'recovery.expiresAt'",
+            "the recovery expired at {}; sign it again with a later 'recovery.expiresAt'",
             order.expires_at
         ));
     }
@@ -79,6 +79,6 @@ mod tests {
         let at = |now| Clock { now, trusted: true };
         assert_eq!(objections_of_time(&manifest, &at(manifest.issued_at)), Vec::<String>::new());
         let after = objections_of_time(&manifest, &at(order.expires_at));
-        assert!(after.concat().contains("the recovery may not begin any more"), "{after:?}");
+        assert!(after.concat().contains("the recovery expired at"), "{after:?}");
     }
 }

@@ -51,7 +51,7 @@ object! {
             required("hosts refuse to go back to an older generation"),
         /// The time when it was written, RFC 3339 with time zone. Hosts without a clock take it as the least the time
         /// can be.
-        "issuedAt" issued_at: jiff::Timestamp = required("hosts without a clock take it as the least the time can be"),
+        "issuedAt" issued_at: jiff::Timestamp = required("hosts with a wrong clock use it as the earliest possible time"),
         /// From then on it is not accepted as new input. A manifest in force stays in force.
         "expiresAt" expires_at: jiff::Timestamp = default("it never expires"),
         /// The least version of the image that may take it up, compared with IMAGE_VERSION of os-release(5).
@@ -301,9 +301,9 @@ object! {
     /// The one order to give up an etcd cluster and to carry its data over into a new one.
     Recovery, "'recovery'" {
         /// The etcd cluster id that is given up, as 'quorate status' showed it. A cluster is given up only once.
-        "lostClusterId" lost_cluster_id: HexId = required("a directive must not reach any other cluster than the one that is lost"),
+        "lostClusterId" lost_cluster_id: HexId = required("it limits the recovery to the lost cluster"),
         /// The master whose data is carried over; the others put theirs aside and join it.
-        "from" from: NodeName = required("only one master's data can go on, and only you can choose it"),
+        "from" from: NodeName = required("only one master's data can be kept, and only you can choose it"),
         /// SHA-256 of a snapshot in that master's /var/lib/quorate/etcd/snapshots, to be restored in place of its own
         /// data.
         "snapshot" snapshot: Digest = default("the data that 'from' has"),
@@ -314,7 +314,7 @@ object! {
         /// came of it: what it restored is put aside.
         "insteadOf" instead_of: NodeName = default("no earlier generation asked for a recovery of this cluster from another master"),
         /// From then on it is not begun any more; at most a day after 'issuedAt'.
-        "expiresAt" expires_at: jiff::Timestamp = required("an order to give up a cluster must not lie about for later"),
+        "expiresAt" expires_at: jiff::Timestamp = required("an old manifest must not be able to start a recovery"),
     }
 }
 
@@ -323,7 +323,7 @@ object! {
     Image, "'image'" {
         /// Its IMAGE_VERSION, in quotes. A master that runs another one restarts for it, in its turn, once this version
         /// is in its other slot.
-        "version" version: ImageVersion = required("without it nothing could roll"),
+        "version" version: ImageVersion = required("it names the image to update to"),
         /// The directory on each master, or the place on an HTTPS server, from which each master brings that version
         /// into its other slot: its files, and their list 'IMAGE_VERSION.SHA256SUMS'.
         "source" source: ImagePlace = default("'systemd-sysupdate update' on each master brings it there"),
@@ -341,7 +341,7 @@ object! {
     /// A backup that 'quorate backup decrypt' wrote.
     DroppedBackup, "'backup'" {
         /// SHA-256 of the decrypted backup, as 'quorate backup verify' prints it.
-        "sha256" sha256: Digest = required("no other backup than the one that is meant may become the cluster"),
+        "sha256" sha256: Digest = required("it ensures that the right backup is restored"),
         /// The time at which it was taken, as 'quorate backup verify' prints it: tells an older one from another.
         "takenAt" taken_at: jiff::Timestamp = default("not compared"),
     }

@@ -102,10 +102,10 @@ pub struct Refused {
 #[derive(Debug, thiserror::Error)]
 pub enum IntakeError {
     /// The image does not say whom to trust.
-    #[error("nothing can be trusted")]
+    #[error("cannot load the trusted keys")]
     Image(#[from] ImageError),
     /// The store of what this host accepted earlier cannot be read or added to.
-    #[error("the accepted manifests are out of reach")]
+    #[error("cannot access the accepted manifests")]
     Store(#[from] StoreError),
     /// An accepted trust file cannot be kept.
     #[error("the trust file cannot be stored")]
@@ -170,8 +170,8 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
     let known = accepted.and_then(|manifest| clock.not_before(manifest.issued_at));
     if let (Some(manifest), None) = (accepted, known) {
         notes.push(format!(
-            "generation {} says that it was issued at {}, and this host's clock says {}: that date is not believed; correct \
-             'metadata.issuedAt' in the next generation",
+            "generation {} says that it was issued at {}, and this host's clock says {}: that date is ignored; \
+             correct 'metadata.issuedAt' in the next generation",
             manifest.generation,
             manifest.issued_at,
             clock.now.strftime("%FT%TZ")
@@ -242,7 +242,7 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
         match offers.iter().position(|offer| offer.in_force.manifest.get().digest == in_force.manifest.get().digest) {
             Some(at) => in_force = keep(offers.swap_remove(at))?,
             None => notes.push(format!(
-                "the manifest in force was signed under version {} of the trust, {} is in force; sign it again",
+                "the manifest in force was signed under version {} of the trust file, {} is in force; sign it again",
                 kept.trust_version, roots.current.version
             )),
         }

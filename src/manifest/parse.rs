@@ -95,7 +95,7 @@ fn text<'a>(file: &str, bytes: &'a [u8]) -> Result<&'a str, Findings> {
         return Err(refused(
             "too-large",
             format!("the file has more than {MOST_BYTES} bytes"),
-            "it is read before anything in it can be believed, so there is a bound",
+            "the file is read before its signature is checked, so its size is limited",
             "check that this is the manifest; the largest sensible one has a few kilobytes",
             "",
             0..0,

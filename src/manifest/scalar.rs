@@ -54,7 +54,7 @@ ident_scalar! {
         "^(?=.{1,63}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?([.][a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
     ClusterName: "a cluster name", "prod-east" "", "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
     LinkLabel: "an interface label", "eth0" "", "^[!-.0-~]{1,127}$";
-    ClusterId: "a cluster id", "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10" " with digits of its own: 'uuidgen' draws one",
+    ClusterId: "a cluster id", "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10" " that is unique: 'uuidgen' generates one",
         "^[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12}$", str::to_ascii_lowercase;
     MachineId: "a machine id", "0b7e5ac0ffee40d1a1b2c3d4e5f60718" ", as /etc/machine-id has it", "^[0-9A-Fa-f]{32}$",
         str::to_ascii_lowercase;
@@ -183,7 +183,7 @@ impl Scalar for Milliseconds {
                 "m" | "min" => 60_000,
                 "h" => 3_600_000,
                 "d" => 86_400_000,
-                "" if !amount.is_empty() => return Err("a number without a unit could be anything".to_owned()),
+                "" if !amount.is_empty() => return Err("the number needs a unit".to_owned()),
                 _ => return Err("it is a positive number with the unit ms, s, m, h or d".to_owned()),
             };
             let (part, exact) = size::scaled(amount, unit).ok_or("its number is malformed or too large")?;

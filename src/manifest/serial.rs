@@ -50,7 +50,7 @@ impl Scalar for CertificateSerial {
             octets.filter(|_| digits.len().is_multiple_of(2) && !digits.contains('+')).map(|octets| Self::new(&octets));
         serial
             .filter(|serial| (1..=OCTETS).contains(&serial.0.len()))
-            .ok_or_else(|| format!("it is no number of 2 to {} hexadecimal digits", 2 * OCTETS))
+            .ok_or_else(|| format!("it is not a number of 2 to {} hexadecimal digits", 2 * OCTETS))
     }
 
     fn schema() -> Json {

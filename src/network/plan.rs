@@ -56,13 +56,13 @@ fn named<'a>(desired: &Desired, links: &'a [Link]) -> Result<&'a Link, Blocked> 
             Code::InterfaceMissing,
             Hold::Refused,
             &format!("interface '{}' does not exist here", desired.label),
-            format!("no link here answers to '{}'; there are: {}", desired.label, listed(links)),
+            format!("no interface here matches '{}'; there are: {}", desired.label, listed(links)),
             "name a link of this host in spec.vip.interface, or override it with 'interface' on this master",
         )),
         several => Err(obstacle(
             Code::InterfaceAmbiguous,
             Hold::Refused,
-            &format!("interface '{}' is not one link", desired.label),
+            &format!("interface '{}' is ambiguous", desired.label),
             format!(
                 "{} links answer to '{}': {}",
                 several.len(),
@@ -84,7 +84,7 @@ fn passes_frames(link: &Link) -> Option<Blocked> {
         Code::LinkDown,
         Hold::Waiting,
         &what,
-        "no frame passes it".into(),
+        "the link cannot send or receive".into(),
         "the carrier returns: check the cable, the switch port and the network service",
     ))
 }
@@ -200,7 +200,7 @@ mod tests {
             found,
             [(
                 Hold::Refused,
-                "no link here answers to 'bond0'; there are: eth0 [52:54:00:00:00:01] =alt-eth0 up 10.20.0.11/24"
+                "no interface here matches 'bond0'; there are: eth0 [52:54:00:00:00:01] =alt-eth0 up 10.20.0.11/24"
                     .into()
             )]
         );
@@ -249,7 +249,7 @@ mod tests {
             let mut down = link("eth0", addresses);
             down.carrier = Carrier::Absent;
             let found = reasons(&desired("eth0", "10.20.0.100"), vec![down]);
-            assert_eq!(found, [(Hold::Waiting, "no frame passes it".to_owned())]);
+            assert_eq!(found, [(Hold::Waiting, "the link cannot send or receive".to_owned())]);
         }
     }
 

@@ -117,24 +117,24 @@ pub enum Fault {
     #[error("its certificate does not cover {0}")]
     Covers(String),
     /// The part for the API server is of no use there.
-    #[error("what it holds for the API server cannot be handed over: {0}")]
+    #[error("its certificate for the API server cannot be installed: {0}")]
     Client(String),
     /// It is no request for certificates, or a damaged one.
-    #[error("it is no whole request of a master: {0}; 'quorate enrol' on the master prints it anew")]
+    #[error("it is not a complete certificate request: {0}; 'quorate enrol' on the master prints it again")]
     Request(String),
     /// The answer of a service that should have renewed it.
     #[error("its answer cannot be used: {0}")]
     Answer(String),
     /// A service renewed it for too short a time.
-    #[error("the new certificate ends at {0}, when it would have to be renewed again at once")]
+    #[error("the new certificate expires at {0}, so it is already due for renewal")]
     Short(Timestamp),
     /// Certificates without a key, none of them for a key of this host; each with its name and its first moment.
     #[error("it holds certificates of {}, and none that this host asked for", names_of(.0))]
     OfOthers(Vec<(String, Timestamp)>),
     /// The same, and one is for this master by name.
     #[error(
-        "its certificate for '{0}' belongs to a key that this host does not have: another host asked for it, or this one \
-         before it was installed anew"
+        "its certificate for '{0}' belongs to a key that this host does not have: another host asked for it, or this \
+         one before it was reinstalled"
     )]
     OtherKey(String),
     /// It may not act as server and client.
@@ -232,8 +232,7 @@ impl Bundle {
         match bundle.also.len() {
             0 => Ok(bundle),
             more => Err(Fault::Form(format!(
-                "it holds {} certificates of CAs; what counts beside the CA of a bundle stands in the manifest \
-                 (spec.pki.trust)",
+                "it holds {} CA certificates; list additional CAs in the manifest (spec.pki.trust)",
                 more + 1
             ))),
         }

@@ -100,7 +100,7 @@ impl Certificates {
             }
             match validity(&issued.pem) {
                 Ok(validity) if !validity.is_due(now) => {}
-                Ok(validity) => why.push(format!("its certificate ends at {}", validity.not_after)),
+                Ok(validity) => why.push(format!("its certificate expires at {}", validity.not_after)),
                 Err(fault) => why.push(fault.to_string()),
             }
             if !self.issuer(&issued.pem).is_ok_and(|issuer| fingerprint(&issuer) == fingerprint(ca)) {

@@ -98,7 +98,7 @@ pub(super) fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
         Ok(keys) => keys.as_ref(),
         Err(fault) => {
             plan.block(Code::EnrolmentKeyUnreadable.refused(
-                "the key that waits for this master's certificate cannot be read",
+                "the key for this master's certificate request cannot be read",
                 fault.to_string(),
                 format!("'mv {0} {0}.old'; the next run makes another one", seen.keys_file.display()),
             ));
@@ -143,7 +143,7 @@ fn need(desired: &Desired, observed: &Observed) -> Option<String> {
     let ends = bundle.validity().ok().filter(|validity| validity.is_due(observed.at));
     match (fault, ends) {
         (Some(fault), _) => Some(fault.to_string()),
-        (None, Some(validity)) => Some(format!("its certificate ends at {}", validity.not_after)),
+        (None, Some(validity)) => Some(format!("its certificate expires at {}", validity.not_after)),
         (None, None) if Keys::of(bundle).count() < desired.keys => Some("its API server has no certificate yet".into()),
         (None, None) => None,
     }
@@ -177,7 +177,7 @@ pub(super) fn cleared(observed: &Observed) -> Plan<Action> {
     let mut plan = Plan::default();
     for dropped in in_force(observed).filter(|dropped| dropped.key == DroppedKey::Removable) {
         let files = vec![dropped.origin.clone()];
-        plan.step(Action::Remove { files }, "its private key is in force here, and a copy of it helps only a thief");
+        plan.step(Action::Remove { files }, "its private key is installed, and a spare copy could be stolen");
     }
     plan
 }

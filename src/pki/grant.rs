@@ -56,14 +56,12 @@ pub enum Refusal {
     #[error("there are two requests of '{0}' with different keys; leave out the one that is not from it")]
     Twice(NodeName),
     /// The master has certificates for other keys.
-    #[error(
-        "'{0}' is enrolled with another key; if that is gone, because the master was installed anew, say so: '--anew {0}'"
-    )]
+    #[error("'{0}' is enrolled with another key; if the master was reinstalled, add '--anew {0}'")]
     Enrolled(NodeName),
     /// No fingerprint that an operator read on the master is its own.
     #[error(
-        "no fingerprint that was read on '{0}' is that of this request: it may come from another host; 'quorate enrol' on \
-         '{0}' shows the right one, for '--fingerprint'"
+        "the request of '{0}' matches no fingerprint that you gave, so it may come from another host; run 'quorate \
+         enrol' on '{0}' and pass its fingerprint with '--fingerprint'"
     )]
     Fingerprint(NodeName),
 }

@@ -129,7 +129,7 @@ pub fn plan(desired: &Desired, installed: &Installed, observed: &Observed) -> Pl
             Ok(Some(action)) => plan.step(action, "it is missing there, or another one is installed"),
             Ok(None) => {}
             Err((why, unblock)) => plan.block(Code::ApiFilesNotInstalled.refused(
-                &format!("user '{}' does not have what its API server shows to {share}", desired.user),
+                &format!("user '{}' lacks the API server's certificate for {share}", desired.user),
                 why,
                 unblock,
             )),
@@ -145,7 +145,8 @@ fn due(
     bundle: &Bundle,
     observed: &Observed,
 ) -> Result<Option<Action>, (String, String)> {
-    let again = || "'quorate pki issue' with this manifest on the workstation, and its 'node.pem' in a drop".to_owned();
+    let again =
+        || "run 'quorate pki issue' with this manifest on the workstation, and deliver the new 'node.pem'".to_owned();
     let Contents { files: contents, fault } =
         share.of(bundle).ok_or_else(|| ("the bundle in force was issued without it".to_owned(), again()))?;
     if let Some(fault) = fault {
@@ -178,10 +179,7 @@ fn due(
         match observed.files.get(name) {
             Some(Lying { file: ObservedFile::Unknown { why }, .. }) => {
                 let place = file.path.display();
-                return Err((
-                    format!("what lies at '{place}' cannot be looked at: {why}"),
-                    format!("'mv {place}' elsewhere"),
-                ));
+                return Err((format!("cannot read '{place}': {why}"), format!("'mv {place}' elsewhere")));
             }
             Some(lying) if lying.file.is(file) && lying.owner == Some(owner) => {}
             _ => missing = true,

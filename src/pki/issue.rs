@@ -32,7 +32,7 @@ pub enum IssueError {
     )]
     Unverified(String, String),
     /// A name that cannot stand in a certificate.
-    #[error("'{0}' cannot stand in a certificate")]
+    #[error("'{0}' is not allowed in a certificate")]
     Name(String, #[source] rcgen::Error),
     /// Key generation.
     #[error("cannot make a key")]

@@ -14,7 +14,7 @@ const ITERATIONS: u32 = 600_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LockError {
     /// It is no private key in PKCS #8.
-    #[error("it is no private key in PKCS #8")]
+    #[error("it is not a PKCS #8 private key")]
     Form,
     /// The passphrase is another one, or the file is damaged: the two look the same.
     #[error("the passphrase does not open it")]

@@ -272,7 +272,7 @@ impl fmt::Display for Action {
                 write!(f, "accept certificates of the CA {}", authorities.join(" and of the CA "))
             }
             Action::HandOver { share, user, .. } => {
-                write!(f, "give user '{user}' what its API server shows to {share}")
+                write!(f, "give user '{user}' the API server's certificate for {share}")
             }
         }
     }

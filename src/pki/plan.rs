@@ -59,7 +59,7 @@ fn next<'a>(installed: &Fitness, judged: &[(&'a Dropped, Fitness)]) -> Option<(&
     let why = match installed {
         Fitness::Good { since } if fitness.since() > Some(*since) => "it is newer than the one in force",
         Fitness::Good { .. } => return None,
-        Fitness::Missing | Fitness::Faulty { .. } => "nothing usable is in force",
+        Fitness::Missing | Fitness::Faulty { .. } => "no usable certificate is installed",
     };
     Some((dropped, dropped.bundle.as_ref().ok()?, why))
 }
@@ -249,7 +249,7 @@ fn headline(faults: &[Fault]) -> &'static str {
         Some(Fault::Expired(_)) => "the installed certificate has expired",
         Some(Fault::NotYet(_)) => "the installed certificate is not valid yet",
         Some(Fault::Revoked(_)) => "the installed key is revoked, and the other masters refuse it",
-        Some(Fault::Authority { .. }) => "the installed certificate is not of the CA that the manifest pins",
+        Some(Fault::Authority { .. }) => "the installed certificate is not from the CA that the manifest pins",
         _ => "the installed key and certificate cannot be used",
     }
 }

@@ -55,7 +55,7 @@ pub(super) fn trust(desired: &Desired, observed: &Observed, installed: &Bundle) 
     let mut kept = Vec::new();
     for (ca, pem) in leaving(desired, installed) {
         if let Some((why, until)) = needed(desired, observed, installed, ca) {
-            let what = format!("the CA {} still counts here", ca.short());
+            let what = format!("the CA {} is still trusted here", ca.short());
             plan.block(Code::OldCaStillNeeded.waiting(&what, why, until));
             kept.push(pem.to_owned());
         }
@@ -69,7 +69,7 @@ pub(super) fn trust(desired: &Desired, observed: &Observed, installed: &Bundle) 
         let why = if authorities.len() > before.len() {
             "the manifest names it (spec.pki.trust)"
         } else {
-            "the manifest names no other, and no master shows a certificate of another"
+            "the manifest lists no other CA, and no master uses one"
         };
         plan.step(Action::Trust { file, authorities }, why);
     }
@@ -114,13 +114,13 @@ fn is_overdue(desired: &Desired, installed: &Bundle) -> bool {
 /// Says who needs `ca` to count here, and until when.
 fn needed(desired: &Desired, observed: &Observed, installed: &Bundle, ca: Digest) -> Option<(String, String)> {
     if is_overdue(desired, installed) {
-        let why = format!("this master's own certificate is of the CA {}", short(installed.ca()));
+        let why = format!("this master's own certificate is from the CA {}", short(installed.ca()));
         return Some((why, "'node.pem' of the CA that 'spec.pki.ca' names, in a drop directory".into()));
     }
     let words = desired.others.iter().filter_map(|name| match observed.others.get(name) {
         Some(Met::Accepts { shows }) if *shows != ca => None,
-        Some(Met::Accepts { .. }) => Some(format!("{name} shows a certificate of it")),
-        Some(Met::Not { why }) => Some(format!("what {name} shows is unknown: {why}")),
+        Some(Met::Accepts { .. }) => Some(format!("{name} still uses a certificate from it")),
+        Some(Met::Not { why }) => Some(format!("the certificate of {name} is unknown: {why}")),
         None => Some(format!("{name} was not asked")),
     });
     let words: Vec<String> = words.collect();

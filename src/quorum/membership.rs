@@ -87,7 +87,7 @@ pub fn judge_change(members: Members, change: Change, acknowledged: &Acknowledge
             instead: "create a new cluster with 3 masters and move the data".into(),
         },
         Change::AddLearner | Change::GrowBack if learners > 0 => {
-            not_now("another member is still learning".into(), "that learner being promoted or removed")
+            not_now("another member is still a learner".into(), "that learner being promoted or removed")
         }
         // etcd itself refuses to add beside a dead voter (E8): the dead one goes first, so that the cluster never
         // grows while it can lose no further voter.
@@ -96,7 +96,7 @@ pub fn judge_change(members: Members, change: Change, acknowledged: &Acknowledge
             "every voter being healthy, or the dead one being replaced in the manifest and removed",
         ),
         Change::Promote | Change::PromoteBack if learners == 0 => {
-            not_now("no member is learning".into(), "a learner in sync")
+            not_now("no member is a learner".into(), "a learner in sync")
         }
         Change::AddLearner | Change::GrowBack | Change::Promote | Change::PromoteBack | Change::RemoveLearner => {
             Safety::Safe

@@ -98,9 +98,7 @@ pub(super) async fn attempt(
     let not_begun = |why: String| Ok(Ended::NotBegun { why });
     let file = asked_for.manifest.clone();
     let Some(in_force) = in_force(paths)? else {
-        return not_begun(
-            "no manifest is in force that a failure could go back to; a first manifest is dropped".into(),
-        );
+        return not_begun("there is no manifest to revert to; deliver the first one without '--try'".into());
     };
     let offered = intake_from(Where::Named(&file), paths, clock(), Mode::DryRun)?;
     let (Some(candidate), Change::Accepted { to, .. }) = (offered.in_force, offered.change) else {
@@ -114,7 +112,7 @@ pub(super) async fn attempt(
     let facts = facts(paths).await;
     let mine = |manifest: crate::trust::Verified<crate::manifest::Manifest>| {
         let me = identity::which(manifest.get(), &facts).map_err(|error| error.to_string())?.name.clone();
-        asked_of(&me, manifest, paths).ok_or_else(|| "the manifest lost this master".to_owned())
+        asked_of(&me, manifest, paths).ok_or_else(|| "the manifest no longer lists this master".to_owned())
     };
     let (before, desired) = match (mine(in_force.manifest), mine(candidate.manifest)) {
         (Ok(before), Ok(desired)) => (before, desired),
@@ -127,7 +125,7 @@ pub(super) async fn attempt(
         return not_begun(format!("{}: {}; unblocked by: {}", refused.what, refused.why, refused.unblock));
     }
     if let Err(why) = machine.queue_a_run().await {
-        return not_begun(format!("nothing would take it back should this process die: {why}"));
+        return not_begun(format!("the trial could not be reverted if this process died: {why}"));
     }
     tell(Told::Trial(News::Begun {
         generation: to,
@@ -163,7 +161,7 @@ pub(super) async fn attempt(
         let accepted = intake_from(Where::Named(&file), paths, clock(), Mode::Store)?;
         tell(Told::Intake(&accepted));
         if accepted.in_force.is_none_or(|in_force| in_force.manifest.get().digest != digest) {
-            return Ok(Ended::TakenBack { why: format!("'{}' is not what was tried any more", file.display()) });
+            return Ok(Ended::TakenBack { why: format!("'{}' changed during the trial", file.display()) });
         }
     }
     Ok(ended)

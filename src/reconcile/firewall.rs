@@ -71,7 +71,7 @@ fn decide(
         (Members::NotYet, _) => masters.clone(),
         (Members::Unknown, Some(firewall)) => masters | &hosts(firewall),
         (Members::Unknown, None) => {
-            let why = "the member list was not read yet, and no master that is in it may be shut out".to_owned();
+            let why = "the member list has not been read yet, so the firewall could shut a member out".to_owned();
             return (None, Some(Code::FirewallPending.waiting(NO_FIREWALL, why, "the member list, read with quorum")));
         }
     };

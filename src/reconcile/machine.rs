@@ -223,7 +223,7 @@ impl Machine {
         tokio::select! {
             ended = step => ended.map_err(|error| step_error(action, error)),
             () = dropped => {
-                Err(StepError::Held { hold: Hold::Waiting, why: "something was dropped; the run begins again with it".into() })
+                Err(StepError::Held { hold: Hold::Waiting, why: "a new file was delivered; the run restarts with it".into() })
             }
         }
     }

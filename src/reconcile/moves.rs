@@ -37,7 +37,7 @@ fn told(before: Told, after: &Told) -> Vec<String> {
     }
     if after.turn != before.turn {
         let ended = before.turn.filter(|turn| after.turn.as_ref().is_none_or(|after| after.holder != turn.holder));
-        news.extend(ended.map(|turn| format!("the turn of {} is over", turn.holder)));
+        news.extend(ended.map(|turn| format!("{} has released the reboot lock", turn.holder)));
         news.extend(after.turn.as_ref().map(ToString::to_string));
     }
     news
@@ -53,7 +53,7 @@ mod tests {
         let taken = || Told { turn: Some(turn(2, 1)), released: None };
         assert_eq!(told(Told::default(), &taken()).len(), 1);
         assert_eq!(told(taken(), &taken()), Vec::<String>::new());
-        assert_eq!(told(taken(), &Told::default()), ["the turn of m2 is over"]);
+        assert_eq!(told(taken(), &Told::default()), ["m2 has released the reboot lock"]);
         let released = Released { turn: turn(2, 1), by: name(3), at: at(9) };
         let news = told(taken(), &Told { turn: None, released: Some(released) });
         assert!(news[0].starts_with("an administrator on m3 took the turn away from m2"), "{news:?}");

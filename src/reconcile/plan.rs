@@ -27,7 +27,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
             plan.block(Code::ManifestTooNew.refused(
                 FROZEN,
                 format!("this version of quorate cannot read generation {newest}, which this host accepted"),
-                "the version that accepted it, or a later generation that this version reads",
+                "run the version that accepted it, or deliver a later generation that this version reads",
             ));
         }
     }
@@ -122,7 +122,7 @@ pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, role: VipRole) -> 
     if let Some(why) = seen.view.as_ref().and_then(|view| view.unreadable.as_ref())
         && plan.steps.iter().any(|step| changes_membership(&step.action))
     {
-        let unblock = "the version of quorate that wrote it; if it is damaged, its value from a backup";
+        let unblock = "run the version of quorate that wrote it; if it is damaged, restore its value from a backup";
         return Plan { steps: Vec::new(), blocked: vec![Code::RecordUnreadable.refused(FROZEN, why, unblock)] };
     }
     vip_first(plan, done_before(seen).as_deref(), role)

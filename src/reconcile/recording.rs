@@ -99,7 +99,7 @@ pub enum ReplayError {
         source: io::Error,
     },
     /// It is something else, or from a version that wrote it differently.
-    #[error("line {line} holds no decision as this version notes it: {why}")]
+    #[error("line {line} is not a decision that this version can read: {why}")]
     Foreign {
         /// From 1 on.
         line: usize,

@@ -108,7 +108,7 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
     durable::directory(&paths.run(), 0o755)?;
     let mut held = lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
     if let Err(error) = location::choose(paths, marker::store::read(paths) != marker::Held::Nothing) {
-        tell(Told::Ignored(&format!("etcd's data directory stays as it is: {}", chain(&error))));
+        tell(Told::Ignored(&format!("cannot choose the data directory of etcd: {}", chain(&error))));
     }
     let mut tried = None;
     if let Some(trial) = trial {
@@ -218,7 +218,7 @@ fn take_in(
         Ok(intake) => return Ok((intake, Vec::new())),
         Err(error) => error,
     };
-    let failed = FailedStep { step: "take in what was dropped".into(), error: chain(&error) };
+    let failed = FailedStep { step: "accept the delivered files".into(), error: chain(&error) };
     match intake_from(Where::Nowhere, paths, clock(), Mode::DryRun) {
         Ok(intake) if intake.in_force.is_some() => {
             tell(Told::NotTakenIn(&failed));
@@ -271,7 +271,7 @@ async fn pass(
         }
     };
     if let Err(error) = crate::migration::ports::remember(paths, desired.me().address) {
-        tell(Told::Ignored(&format!("cannot note the other etcd on this host: {}", chain(&error))));
+        tell(Told::Ignored(&format!("cannot record the other etcd on this host: {}", chain(&error))));
     }
     let patience = deadline.saturating_duration_since(Instant::now());
     let until = now().checked_add(patience).unwrap_or(Timestamp::MAX);
@@ -299,7 +299,7 @@ async fn pass(
     if let Some(status) = status.as_ref().filter(|status| matches!(status.etcd, EtcdStatus::Quorate { .. }))
         && let Err(error) = machine.publish(&desired, status).await
     {
-        tell(Told::Ignored(&format!("cannot tell the other masters how this one is: {error}, ignoring")));
+        tell(Told::Ignored(&format!("cannot publish this master's status in etcd: {error}; the next run tries again")));
     }
     let mut unproven = None;
     if let Some(status) = &status {
@@ -307,11 +307,11 @@ async fn pass(
             Ok(Some(TurnAtEnd::Settled(what))) => tell(Told::Turn(&what)),
             Ok(Some(TurnAtEnd::Unproven(what))) => unproven = Some(what),
             Ok(None) => {}
-            Err(error) => tell(Told::Ignored(&format!("the turn stays as it is: {error}"))),
+            Err(error) => tell(Told::Ignored(&format!("cannot check or release the reboot lock: {error}"))),
         }
         match machine.roll(&desired, status).await {
             Ok(came_to) => came_to.iter().for_each(|what| tell(Told::Turn(what))),
-            Err(error) => tell(Told::Ignored(&format!("the roll of the image stays where it is: {error}"))),
+            Err(error) => tell(Told::Ignored(&format!("cannot continue the image update: {error}"))),
         }
         hold_back(machine, Some(&desired), tell).await;
         moves::news(paths, status).iter().for_each(|what| tell(Told::Turn(what)));
@@ -346,7 +346,7 @@ pub fn no_manifest(paths: &Paths, refused: &[Refused]) -> Blocked {
 pub fn not_a_master(error: &IdentityError) -> Blocked {
     let (code, what, unblock) = match error {
         IdentityError::None { .. } => {
-            (Code::NotAMaster, "this host is no master", "a manifest that names this host exactly once")
+            (Code::NotAMaster, "this host is not a master", "a manifest that names this host exactly once")
         }
         IdentityError::Several(_) => (
             Code::IdentityAmbiguous,
@@ -356,7 +356,7 @@ pub fn not_a_master(error: &IdentityError) -> Blocked {
         IdentityError::Unknown { .. } => (
             Code::IdentityUnknown,
             "this host may be a master",
-            "what cannot be read, or a manifest that does not depend on it",
+            "make that value readable, or identify this master by another one",
         ),
     };
     code.refused(what, error.to_string(), unblock)

@@ -37,8 +37,8 @@ pub fn share(plan: Plan<Action>) -> (Plan<Action>, Vec<Blocked>) {
         hold: Hold::Waiting,
         what: step.action.to_string(),
         why: match step.action.part() {
-            Part::Etcd => "a step on the etcd member is never part of a try: nothing could take it back".into(),
-            _ => "a try leaves keys alone: they come from the drop directory, not from the manifest".into(),
+            Part::Etcd => "a trial makes no changes to etcd, because they cannot be reverted".into(),
+            _ => "a trial leaves keys alone: they come from the drop directory, not from the manifest".into(),
         },
         unblock: "the run that follows when the manifest is kept".into(),
     });
@@ -117,7 +117,7 @@ impl Trial {
         }
         if !matches!(look.role, VrrpRole::Active | VrrpRole::Backup) {
             self.stands = None;
-            return Judgement::Open("this master has no part in the virtual router yet".into());
+            return Judgement::Open("this master has not joined the VRRP election yet".into());
         }
         let since = match self.stands {
             Some((role, since)) if role == look.role => since,
@@ -201,9 +201,13 @@ pub fn decide(judgement: &Judgement, asked: Asked, answer: Option<&Answer>, left
         (_, Some(Answer::TakeBack(why))) => Decision::TakeBack(why.clone()),
         (Judgement::Broken(why), _) => Decision::TakeBack(why.clone()),
         (Judgement::Sound, _) if confirmed => Decision::Keep,
-        (Judgement::Sound, _) if left.is_zero() => Decision::TakeBack("it verified, and no confirmation came".into()),
+        (Judgement::Sound, _) if left.is_zero() => {
+            Decision::TakeBack("the checks passed, but nobody confirmed the change".into())
+        }
         (Judgement::Sound, _) => Decision::Wait("verified; it waits for your confirmation".into()),
-        (Judgement::Open(why), _) if left.is_zero() => Decision::TakeBack(format!("it did not verify in time: {why}")),
+        (Judgement::Open(why), _) if left.is_zero() => {
+            Decision::TakeBack(format!("the checks did not pass in time: {why}"))
+        }
         (Judgement::Open(why), _) => Decision::Wait(why.clone()),
     }
 }

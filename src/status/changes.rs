@@ -22,7 +22,7 @@ pub fn changes((before, read_before): (&Status, Timestamp), (after, read): (&Sta
     let active = |status: &Status| status.vip.as_ref().and_then(|vip| vip.active.clone());
     let (was_stormy, stormy) = (storm::goes_on(before, read_before), storm::goes_on(after, read));
     if stormy && !was_stormy {
-        lines.push("this host changes its part in the virtual router again and again".into());
+        lines.push("this host's VRRP state keeps changing".into());
     }
     match (active(before), active(after)) {
         // Each of a thousand moves would be a line.

@@ -245,7 +245,8 @@ fn away(awaited: &str) -> Warning {
         part: Part::Manifest,
         what: format!("a source does not answer: {awaited}"),
         remedy:
-            "quorate asks again every few minutes ('systemctl start quorate-fetch' asks now); what is in force stays"
+            "quorate asks again every few minutes ('systemctl start quorate-fetch' asks now); the accepted manifest \
+             stays in force"
                 .into(),
     }
 }
@@ -256,7 +257,7 @@ fn copied(place: &str) -> Warning {
         code: Code::KeyLeftInSource,
         part: Part::Pki,
         what: format!("'{place}' still holds this master's private key, and quorate may not remove it there"),
-        remedy: "remove it there: whoever reads it can be this master".into(),
+        remedy: "remove it there: whoever reads it can impersonate this master".into(),
     }
 }
 
@@ -338,8 +339,8 @@ pub(super) fn strangers(state: &ObservedState) -> Vec<Warning> {
     conflicts.chain(foreign).chain(restored).chain(firewall).chain(probes).chain(further).collect()
 }
 
-const REMEDY_OF_DAMAGE: &str = "keep 'nft flush ruleset' out of what loads this host's firewall (let it delete its own tables), \
-                                then 'systemctl restart quorate-vrrpd' forgets the count";
+const REMEDY_OF_DAMAGE: &str = "remove 'nft flush ruleset' from this host's firewall configuration; 'systemctl restart quorate-vrrpd' then \
+     resets the count";
 
 fn router(state: &ObservedState) -> Option<&RouterState> {
     match state {
@@ -460,7 +461,7 @@ fn api_server(manifest: &Manifest, seen: &Seen<'_>) -> Option<ApiServerStatus> {
 }
 
 fn etcd(summary: Option<&Summary>, hindrance: Option<&Hindrance>) -> EtcdStatus {
-    let Some(summary) = summary else { return EtcdStatus::Unknown { why: "not looked at yet".into() } };
+    let Some(summary) = summary else { return EtcdStatus::Unknown { why: "not checked yet".into() } };
     let not_asked = || {
         summary.members.iter().find_map(|member| match &member.health {
             Condition::NotAsked { why } => Some(why.clone()),

@@ -170,13 +170,13 @@ pub fn answer(status: &Status, verdict: Verdict, found: &[Finding]) -> String {
             "" => activity.step.clone(),
             progress => format!("{}; {progress}", activity.step),
         },
-        (Verdict::Converging, _, None) => "a run is at work".into(),
+        (Verdict::Converging, _, None) => "reconcile is running".into(),
         // For whom it waits is the answer, and so is what broke; both stand in the first line of the reason.
         (Verdict::Waiting | Verdict::Failed, _, Some(finding)) => {
             format!("{}: {}", finding.what, finding.why.lines().next().unwrap_or_default())
         }
         (_, _, Some(finding)) => finding.what.clone(),
-        (_, _, None) => "the last run did not end as it should".into(),
+        (_, _, None) => "the last reconcile run did not converge".into(),
     }
 }
 

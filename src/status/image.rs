@@ -45,7 +45,7 @@ impl ImageStatus {
                 Slot::Ready => format!(", has {wanted}"),
                 Slot::Absent => format!(", has no {wanted} yet"),
                 Slot::Failed => format!(", gave {wanted} up"),
-                Slot::Unknown { .. } => ", and cannot say what it has".into(),
+                Slot::Unknown { .. } => ", and its other slot is unknown".into(),
             };
             format!("{} runs {shown}{has}{}", master.name, if master.next { " and goes next" } else { "" })
         };
@@ -62,16 +62,16 @@ impl ImageStatus {
             Next::Brings { source, trouble: None, .. } => {
                 let far = self.delivery.as_ref().filter(|delivery| delivery.errand.version == *wanted);
                 let far = far.map_or_else(String::new, |delivery| format!(": {}", delivery.stage));
-                format!("this master brings image {wanted} from '{source}'{far}")
+                format!("this master fetches image {wanted} from '{source}'{far}")
             }
             Next::Brings { trouble: Some(trouble), again, .. } => {
                 let again = again
                     .map_or_else(|| "the next attempt is under way".into(), |at| format!("next attempt at {at:.0}"));
-                format!("image {wanted} did not come: {}; {}; {again}", trouble.what, trouble.remedy)
+                format!("cannot fetch or install image {wanted}: {}; {}; {again}", trouble.what, trouble.remedy)
             }
             Next::Waits { why, until } => format!("image {wanted} waits for {until} ({why})"),
             Next::Failed { why } => format!("image {wanted} failed here: {why}"),
-            Next::Stopped { why, instead } => format!("the roll of image {wanted} has stopped: {why}; {instead}"),
+            Next::Stopped { why, instead } => format!("the update to image {wanted} has stopped: {why}; {instead}"),
         }
     }
 }

@@ -47,10 +47,7 @@ impl Page {
         self.sample("build_info", &[("version", env!("CARGO_PKG_VERSION"))], 1)?;
         self.gauge("last_observation_timestamp_seconds", "When reconcile last looked at this host, in Unix time.")?;
         self.sample("last_observation_timestamp_seconds", &[], status.at.as_second())?;
-        self.gauge(
-            "valid_until_timestamp_seconds",
-            "Until when this file speaks for its host, in Unix time: what is older belongs to no alert but its own.",
-        )?;
+        self.gauge("valid_until_timestamp_seconds", "When this file becomes stale, in Unix time.")?;
         self.sample("valid_until_timestamp_seconds", &[], speaks_until(status).as_second())?;
         self.gauge("phase", "1 for the phase that this host is in, 0 for the others.")?;
         for (phase, word) in PHASES {
@@ -64,7 +61,7 @@ impl Page {
     }
 
     fn manifest(&mut self, status: &Status) -> fmt::Result {
-        self.gauge("refused_drops", "Dropped manifests that were refused and still lie there.")?;
+        self.gauge("refused_drops", "Dropped manifests that were refused and are still in a drop directory.")?;
         self.sample("refused_drops", &[], status.refused_drops.len())?;
         let Some(manifest) = &status.manifest else { return Ok(()) };
         self.gauge("manifest_generation", "Generation of the manifest in force.")?;
@@ -79,7 +76,7 @@ impl Page {
         self.sample("pending_steps", &[], status.pending.len())?;
         self.gauge("failed_steps", "Steps of the last run that failed.")?;
         self.sample("failed_steps", &[], status.failed.len())?;
-        self.gauge("blocked_items", "What the last plan did not plan, by part and by whether it ends by itself.")?;
+        self.gauge("blocked_items", "Blocked items of the last plan, by part and hold.")?;
         for part in PARTS {
             for (hold, word) in HOLDS {
                 let blocked = status.blocked.iter().filter(|blocked| blocked.part == part && blocked.hold == hold);
@@ -112,7 +109,7 @@ impl Page {
         if let Some(turn) = &status.turn {
             self.gauge(
                 "turn_taken_timestamp_seconds",
-                "When the master that is away on purpose took the turn, in Unix time; absent while no master has it.",
+                "When the holder took the reboot lock, in Unix time; absent while the lock is free.",
             )?;
             let labels = [("master", turn.holder.as_str()), ("purpose", &turn.purpose.to_string())];
             self.sample("turn_taken_timestamp_seconds", &labels, turn.since.as_second())?;
@@ -196,11 +193,11 @@ impl Page {
 
     fn host(&mut self, status: &Status) -> fmt::Result {
         if let Some(total) = status.vip.as_ref().and_then(|vip| vip.transitions_total) {
-            self.head("vrrp_transitions_total", "counter", "Changes of this host's part in the virtual router.")?;
+            self.head("vrrp_transitions_total", "counter", "Changes of this host's VRRP state.")?;
             self.sample("vrrp_transitions_total", &[], total)?;
         }
         if let Some(lately) = status.vip.as_ref().and_then(|vip| vip.lately) {
-            self.gauge("vrrp_recent_transitions", "Changes of this host's part in the last 15 minutes.")?;
+            self.gauge("vrrp_recent_transitions", "Changes of this host's VRRP state in the last 15 minutes.")?;
             self.sample("vrrp_recent_transitions", &[], lately.transitions)?;
         }
         if let Some(counters) = status.vip.as_ref().and_then(|vip| vip.counters.as_ref()) {

@@ -141,11 +141,7 @@ fn masters(out: &mut String, status: &Status) -> fmt::Result {
 
 fn transitions(out: &mut String, status: &Status) -> fmt::Result {
     let Some(vip) = status.vip.as_ref().filter(|vip| !vip.transitions.is_empty()) else { return Ok(()) };
-    writeln!(
-        out,
-        "<section><h2>This host's part in the virtual router, times in UTC</h2>\n{}",
-        picture::timeline(vip, status.at)
-    )?;
+    writeln!(out, "<section><h2>This host's VRRP state, times in UTC</h2>\n{}", picture::timeline(vip, status.at))?;
     writeln!(out, "<table id=\"transitions\"><thead><tr><th>when<th>from<th>to<th>why</tr></thead><tbody>")?;
     for moved in vip.transitions.iter().rev() {
         let ((from, _), (to, tone)) = (human::vrrp(moved.from), human::vrrp(moved.to));

@@ -25,8 +25,7 @@ impl Protection {
         let word = |known: Option<bool>, yes, no| known.map(|known| (if known { yes } else { no }, known));
         let boot = word(secure_boot, "Secure Boot on", "Secure Boot off");
         let image = word(verity, "image verified by dm-verity", "image not verified");
-        let ports =
-            word(firewall, "etcd's ports closed to strangers", "firewall of etcd's ports not known to be in force");
+        let ports = word(firewall, "etcd's ports firewalled", "firewall of etcd's ports not known to be in force");
         boot.into_iter().chain(image).chain(ports).collect()
     }
 }

@@ -46,7 +46,7 @@ pub(super) fn finding(status: &Status, now: Timestamp) -> Option<Finding> {
         verdict: Verdict::Degraded,
         part: Some(Part::Vrrp),
         what: format!(
-            "this host changed its part in the virtual router {transitions} times within {}",
+            "this host changed its VRRP state {transitions} times within {}",
             elapsed::words(within_s.into())
         ),
         why,
@@ -100,7 +100,7 @@ mod tests {
             status.vip.as_mut().unwrap().active = None;
             let found = findings(&status, at(3));
             assert_eq!(found.len(), 1, "{found:?}");
-            assert_eq!(found[0].what, "this host changed its part in the virtual router 5065 times within 15 min");
+            assert_eq!(found[0].what, "this host changed its VRRP state 5065 times within 15 min");
             assert_eq!(found[0].why, format!("the last one 3 s ago; mostly because {cause}"));
             assert!(found[0].remedy.contains("tcpdump -eni eth0 proto 112"), "{found:?}");
             assert_eq!(verdict(&status, at(3)), Verdict::Degraded);

@@ -34,10 +34,10 @@ pub enum BusError {
         executed: bool,
     },
     /// The system is not rebooted.
-    #[error("this host is not rebooted")]
+    #[error("cannot reboot this host")]
     Reboot(#[source] zbus::Error),
     /// A unit could not be queued.
-    #[error("systemd does not start or reload {unit}")]
+    #[error("systemd could not start or reload {unit}")]
     Queue {
         /// The one that is meant.
         unit: &'static str,
@@ -46,7 +46,7 @@ pub enum BusError {
         source: zbus::Error,
     },
     /// The job is still running.
-    #[error("systemd has not finished to {action} after {} s; see 'systemctl list-jobs'", waited.as_secs())]
+    #[error("systemd did not {action} within {} s; see 'systemctl list-jobs'", waited.as_secs())]
     Deadline {
         /// The request.
         action: UnitAction,

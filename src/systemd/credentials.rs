@@ -108,7 +108,7 @@ struct Content {
 /// systemd does not answer, or seals nothing here.
 pub fn seal(socket: &Path, name: &str, text: &str) -> Result<String, CredentialError> {
     let call = Call { method: "io.systemd.Credentials.Encrypt", parameters: Question::Encrypt { name, text } };
-    ask(socket, &call)?.blob.ok_or_else(|| CredentialError::Refused("without what it sealed".into()))
+    ask(socket, &call)?.blob.ok_or_else(|| CredentialError::Refused("without the sealed data".into()))
 }
 
 /// Returns what was sealed under `name`.
@@ -119,7 +119,7 @@ pub fn open(socket: &Path, name: &str, blob: &str) -> Result<Zeroizing<Vec<u8>>,
     let call = Call { method: "io.systemd.Credentials.Decrypt", parameters: Question::Decrypt { name, blob } };
     let data = ask(socket, &call)?.data.map(Zeroizing::new);
     let opened = data.and_then(|data| Base64::decode_vec(&data).ok());
-    opened.map(Zeroizing::new).ok_or_else(|| CredentialError::Refused("without what it opened".into()))
+    opened.map(Zeroizing::new).ok_or_else(|| CredentialError::Refused("without the unsealed data".into()))
 }
 
 fn ask(socket: &Path, call: &Call<'_>) -> Result<Content, CredentialError> {
@@ -158,7 +158,7 @@ fn judge(error: &str, errno: Option<Errno>) -> CredentialError {
         (_, Some(Errno::ENOENT)) => CredentialError::Elsewhere("this installation has no secret".into()),
         // The word of systemd 257 for a key of another TPM, and for one that fails. Who asks for another key because of
         // this goes back to its own once that can be opened.
-        (_, Some(Errno::ENOTRECOVERABLE)) => CredentialError::Elsewhere("the TPM does not open it".into()),
+        (_, Some(Errno::ENOTRECOVERABLE)) => CredentialError::Elsewhere("the TPM cannot unseal it".into()),
         ("TPMInDictionaryLockout", _) | (_, Some(Errno::ENOLCK)) => CredentialError::Locked,
         (_, Some(errno)) => CredentialError::Refused(format!("'{}'", errno.desc())),
         (_, None) => CredentialError::Refused(format!("'{word}'")),
@@ -212,7 +212,7 @@ mod tests {
             (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":37}}\0", "dictionary attack lockout"),
             (b"{\"error\":\"io.systemd.Credentials.TimeMismatch\"}\0", "answers 'TimeMismatch'"),
             (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":2}}\0", "another machine"),
-            (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":131}}\0", "the TPM does not open it"),
+            (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":131}}\0", "the TPM cannot unseal it"),
             (b"{\"error\":\"io.systemd.System\",\"parameters\":{\"errno\":95}}\0", "not supported"),
             (b"{\"parameters\"", "does not answer"),
         ];

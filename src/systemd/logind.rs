@@ -21,10 +21,10 @@ type Row = (String, String, String, String, u32, u32);
 #[derive(Debug, thiserror::Error)]
 pub enum LogindError {
     /// There is none on this host: nothing that it could hold back passes through it.
-    #[error("no systemd-logind runs here, so nothing holds a shutdown back; 'quorate reboot' asks first")]
+    #[error("systemd-logind is not running, so nothing inhibits an unsafe shutdown; use 'quorate reboot'")]
     Absent,
     /// It refused.
-    #[error("systemd-logind does not {what}")]
+    #[error("systemd-logind could not {what}")]
     Refused {
         /// The thing that was asked for.
         what: &'static str,

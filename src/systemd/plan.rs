@@ -22,7 +22,7 @@ pub fn running(unit: Unit, state: &UnitState, part: Part, why: &str) -> Plan<Uni
                 Code::UnitChanging,
                 Hold::Waiting,
                 "it is changing state".into(),
-                "the end of the systemd job that is at work".into(),
+                "the running systemd job finishing".into(),
             );
         }
         UnitState::Missing => block(

@@ -32,7 +32,7 @@ pub fn sealed(paths: &Paths, name: &str, key: &str) -> Zeroizing<Vec<u8>> {
         Err(_) if !paths.credentials().exists() => clear(),
         // Noted for this boot: else every run would try again, and none would have converged.
         Err(error) => {
-            warning!(KeyNotSealed, "'{name}' lies in clear on the disk: {}", chain(&error));
+            warning!(KeyNotSealed, "'{name}' is stored unencrypted: {}", chain(&error));
             let _ignored = durable::replace(&paths.unsealable(), chain(&error).as_bytes(), 0o644, None);
             clear()
         }

@@ -12,10 +12,10 @@ use std::io;
 #[derive(Debug, thiserror::Error)]
 pub enum CounterError {
     /// The device.
-    #[error("the TPM cannot be asked")]
+    #[error("cannot reach the TPM")]
     Device(#[from] io::Error),
     /// The TPM.
-    #[error("the TPM does not count: {0}")]
+    #[error("cannot use the TPM's counter: {0}")]
     Refused(#[from] Refusal),
     /// A file that has to be on disk before it counts.
     #[error(transparent)]

@@ -109,10 +109,10 @@ fn definition(identity: Digest) -> Vec<u8> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// It has no such counter.
-    #[error("it has no counter of quorate")]
+    #[error("quorate's counter does not exist")]
     Absent,
     /// The counter was made and never incremented.
-    #[error("its counter has not begun to count")]
+    #[error("the counter is not initialised")]
     Unbegun,
     /// Another program's index lies there.
     #[error("its index 0x{INDEX:08x} holds something else than quorate's counter")]
@@ -121,7 +121,7 @@ pub enum Refusal {
     #[error("it answers with error 0x{0:03x}")]
     Code(u32),
     /// It answers with something else.
-    #[error("its answer is none")]
+    #[error("its response is malformed")]
     Form,
 }
 

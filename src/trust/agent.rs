@@ -49,7 +49,7 @@ pub enum AgentError {
     #[error("ssh-agent refused to sign")]
     Refused,
     /// It answered something else.
-    #[error("ssh-agent gave an answer that makes no sense")]
+    #[error("ssh-agent sent a malformed response")]
     Nonsense,
 }
 

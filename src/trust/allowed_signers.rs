@@ -74,7 +74,7 @@ fn principals(field: &str) -> Result<&str, String> {
             ));
         }
         if principal.starts_with('!') {
-            return Err(format!("'{shown}' says who it is not; name the signers themselves, for example 'ops@site'"));
+            return Err(format!("'{shown}' is a negated pattern; name the signers themselves, for example 'ops@site'"));
         }
         if principal.trim().is_empty() || principal.contains('"') {
             return Err(
@@ -151,7 +151,7 @@ fn read_options(text: &str, signer: &mut Signer, objections: &mut Vec<String>) -
             value
                 .and_then(|value| value.strip_prefix('"')?.strip_suffix('"'))
                 .filter(|value| !value.contains('"'))
-                .ok_or_else(|| format!("the value of '{name}' has to stand in double quotes"))
+                .ok_or_else(|| format!("the value of '{name}' must be in double quotes"))
         };
         let once = |taken: bool| if taken { Err(format!("'{name}' is written twice")) } else { Ok(()) };
         match name.to_ascii_lowercase().as_str() {

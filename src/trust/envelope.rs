@@ -64,7 +64,7 @@ pub enum EnvelopeError {
     #[error("it has more than {MOST_BLOCKS} signatures; deliver only those that are needed")]
     TooMany,
     /// Something stands between or around the blocks.
-    #[error("line {line} is no part of a signature; a signature file has only blocks from '{BEGIN}' to '{END}'")]
+    #[error("line {line} is not part of a signature; a signature file has only blocks from '{BEGIN}' to '{END}'")]
     Stray {
         /// Counted from 1.
         line: usize,

@@ -35,7 +35,7 @@ pub enum ImageError {
     #[error("the trust files or the os-release of the image cannot be read")]
     Read(#[from] ReadError),
     /// An accepted trust file does not follow the one before it.
-    #[error("the accepted trust file '{}' cannot be used; restore it, or boot an image with a newer trust", path.display())]
+    #[error("the accepted trust file '{}' cannot be used; restore it, or boot an image with a newer trust file", path.display())]
     Rotation {
         /// The one that is meant.
         path: PathBuf,

@@ -113,8 +113,8 @@ pub enum RollbackError {
     },
     /// A manifest of another cluster.
     #[error(
-        "the manifest is for cluster {offered}, this host belongs to {pinned}; drop it on a host of that cluster \
-         (a host changes its cluster only by being installed anew)"
+        "the manifest is for cluster {offered}, this host belongs to {pinned}; drop it on a host of that cluster (a \
+         host changes its cluster only by being reinstalled)"
     )]
     OtherCluster {
         /// The cluster in the manifest.

@@ -32,7 +32,7 @@ pub enum Key {
 #[derive(Debug, thiserror::Error)]
 pub enum SigningError {
     /// The text is no key.
-    #[error("it is no OpenSSH key; give the private key, or its '.pub' if ssh-agent holds the private one")]
+    #[error("it is not an OpenSSH key; give the private key, or its '.pub' if ssh-agent holds the private one")]
     NotAKey,
     /// The file holds several keys.
     #[error("it holds several keys; give a file with only the key that shall sign")]

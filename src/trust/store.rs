@@ -85,7 +85,7 @@ pub struct Record {
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// A file cannot be read.
-    #[error("what this host accepted cannot be read")]
+    #[error("cannot read this host's accepted manifests")]
     Read(#[from] ReadError),
     /// The mark is there and says nothing usable. It is never taken for absent.
     #[error("the high-water mark '{}' is damaged; restore it, or remove it together with '{}'", path.display(), manifests.display())]

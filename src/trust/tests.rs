@@ -57,7 +57,7 @@ fn every_reason_not_to_trust_has_its_own_words() {
         (String::new(), allowed.clone(), "the signature cannot be read: it is empty; sign with 'quorate sign' or 'ssh-keygen -Y sign -n quorate-manifest'".into()),
         (cut.into(), allowed.clone(), "the signature cannot be read: signature 1 has no end: the file was cut off; deliver it again, or sign again".into()),
         (damaged, allowed.clone(), "the signature cannot be read: signature 1 is damaged (format encoding error); deliver it again, or sign again".into()),
-        (format!("{good}garbage\n"), allowed.clone(), "the signature cannot be read: line 7 is no part of a signature; a signature file has only blocks from '-----BEGIN SSH SIGNATURE-----' to '-----END SSH SIGNATURE-----'".into()),
+        (format!("{good}garbage\n"), allowed.clone(), "the signature cannot be read: line 7 is not part of a signature; a signature file has only blocks from '-----BEGIN SSH SIGNATURE-----' to '-----END SSH SIGNATURE-----'".into()),
         (
             sign(&theirs, MANIFEST_NAMESPACE, BYTES),
             allowed.clone(),
@@ -157,7 +157,7 @@ fn a_line_that_is_not_understood_is_not_used() {
     let blob = public.split_whitespace().nth(1).unwrap();
     let table = [
         (format!("ops cert-authority {public}"), "a certificate authority does not sign manifests, only keys do"),
-        (format!("ops namespaces=git {public}"), "the value of 'namespaces' has to stand in double quotes"),
+        (format!("ops namespaces=git {public}"), "the value of 'namespaces' must be in double quotes"),
         (format!("ops namespaces=\"git {public}"), "a quote is not closed"),
         (format!("ops namespaces=\"a\",namespaces=\"b\" {public}"), "'namespaces' is written twice"),
         (format!("ops namespaces=\"a\", {public}"), "'' is not an option"),
@@ -287,7 +287,7 @@ fn a_signature_file_begins_with_its_mark() {
     for text in [signature.replace('\n', "\r\n"), format!("\u{feff}\n{signature}"), signature.replace('\n', " \n  ")] {
         assert!(outcome(&text, &format!("\u{feff}{allowed}"), 1, at(NOW)).is_ok(), "{text:?}");
     }
-    assert!(refused(&format!("signed:\n{signature}")).contains("line 1 is no part of a signature"));
+    assert!(refused(&format!("signed:\n{signature}")).contains("line 1 is not part of a signature"));
     assert!(refused(" \n\n").contains("it is empty"));
 }
 

@@ -44,12 +44,12 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
             }
         }
         ObservedState::Absent => {
-            plan.block(blocked(Code::VrrpStateUnknown, "it has not written its state yet", "its state document"))
+            plan.block(blocked(Code::VrrpStateUnknown, "quorate-vrrpd has not written its state yet", "its state file"))
         }
         ObservedState::Unknown { why } => {
             plan.block(blocked(
                 Code::VrrpStateUnknown,
-                &format!("its state cannot be read: {why}"),
+                &format!("the state of quorate-vrrpd cannot be read: {why}"),
                 "a state document that can be read",
             ));
         }
@@ -71,17 +71,17 @@ fn waiting(router: &RouterState) -> Option<Blocked> {
             ("there is no usable link-local IPv6 address on", "a link-local address that passed duplicate detection")
         }
         Some(machine::Obstacle::NoSocket) => (
-            "the kernel gives no socket, for the reason in the daemon's log, on",
+            "quorate-vrrpd cannot open a socket (its journal has the reason) on",
             "a socket; the daemon tries every second",
         ),
         Some(machine::Obstacle::CannotSend) => {
             ("the kernel refuses to send advertisements on", "an output policy that lets IP protocol 112 out")
         }
         Some(machine::Obstacle::SourceMissing) => (
-            "this host does not have the address that the manifest gives it, and its peers would discard another one, on",
+            "this master's address from the manifest, which its peers expect, is missing on",
             "the address of this master in spec.masters",
         ),
-        None => ("the daemon is only starting on", "its first look at the link"),
+        None => ("the daemon is only starting on", "its first check of the link"),
     };
     Some(blocked(Code::VrrpNotReady, &format!("{why} '{}'", router.link), awaited))
 }

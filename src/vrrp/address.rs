@@ -167,7 +167,7 @@ pub fn strangers(
 pub fn take_off(route: &mut Route, found: Found) -> Result<(), NetlinkError> {
     let mut message = host_address(found.index, found.address);
     message.header.prefix_len = found.prefix;
-    let attempt = "take a stranger's VIP off";
+    let attempt = "remove a VIP that another program added";
     match route.change(attempt, RouteNetlinkMessage::DelAddress(message.clone()), 0) {
         Err(error) if error.is(libc::EADDRNOTAVAIL) && all(route)?.contains(&found) => {
             // It has another end ('ip addr add VIP peer …'), by which the kernel looks for it as well.

@@ -23,10 +23,10 @@ pub struct Arguments {
     /// Run the daemon with this configuration
     #[arg(long, value_name = "FILE", group = "what", requires = "state")]
     pub config: Option<PathBuf>,
-    /// File in which the daemon says how it is
+    /// File to which the daemon writes its state
     #[arg(long, value_name = "FILE", requires = "config")]
     pub state: Option<PathBuf>,
-    /// Append to this file what happens to each virtual router and what it does; it grows by some 100 KB a minute
+    /// Append each virtual router's events and actions to this file, about 100 KB a minute
     #[arg(long, value_name = "FILE", requires = "config")]
     pub record: Option<PathBuf>,
     /// Validate a configuration and explain what it means
@@ -35,16 +35,16 @@ pub struct Arguments {
     /// Print the nftables rules that fence the addresses, for `nft -f -`
     #[arg(long, value_name = "FILE", group = "what")]
     pub fence: Option<PathBuf>,
-    /// After the daemon ended: take its nftables tables away
+    /// Remove the nftables tables of a stopped daemon
     #[arg(long, value_name = "FILE", group = "what")]
     pub unfence: Option<PathBuf>,
-    /// After a daemon that died: take its addresses off and resign in its name
+    /// Remove a dead daemon's addresses and send its resignation
     #[arg(long, value_name = "FILE", group = "what")]
     pub release: Option<PathBuf>,
-    /// Decide again what --record wrote, and say whether it comes out the same
+    /// Replay a file from --record and compare the decisions
     #[arg(long, value_name = "FILE", group = "what")]
     pub replay: Option<PathBuf>,
-    /// Started by the daemon itself: wait for its end, then do as --release
+    /// Internal: wait for the daemon to exit, then act as --release
     #[arg(long, value_name = "FILE", group = "what", hide = true)]
     pub guard: Option<PathBuf>,
 }

@@ -322,8 +322,8 @@ impl ClientWorker {
 
     fn warn(&mut self, kind: &'static str, text: String) {
         if self.warned.insert(kind) {
-            let lead = "clients of a master that vanishes have to find out by themselves";
-            self.notes.tell(Note::Warning(format!("{lead}, this one cannot have {text}")));
+            let lead = "clients of a failed master must wait for their own timeouts";
+            self.notes.tell(Note::Warning(format!("{lead}, because this master cannot use {text}")));
         }
     }
 }

@@ -260,7 +260,7 @@ fn claim_host(notes: &Notes) -> Result<Option<OwnedFd>, DriverError> {
     let unnoticed = match claim() {
         Ok(Claim::Ours(name)) => return Ok(Some(name)),
         Ok(Claim::Daemon(pid)) => return Err(DriverError::Taken { pid }),
-        Ok(Claim::Stranger(uid)) => format!("user {uid} sits on its name"),
+        Ok(Claim::Stranger(uid)) => format!("user {uid} holds its socket name"),
         Err(error) => error.to_string(),
     };
     notes.tell(Note::Warning(format!("a second quorate-vrrpd on this host would not be noticed: {unnoticed}")));
@@ -271,7 +271,7 @@ fn claim_host(notes: &Notes) -> Result<Option<OwnedFd>, DriverError> {
 fn open_clients(notes: &Notes) -> Clients {
     let (clients, problem) = Clients::open();
     if let Some(problem) = problem {
-        let text = "clients that are connected to a VIP when it moves are not reset and have to find out by themselves";
+        let text = "connections to a VIP are not reset when it moves, so clients must wait for their own timeouts";
         notes.tell(Note::Warning(format!("{text}: {}", chain(&problem))));
     }
     clients

@@ -129,7 +129,7 @@ fn release_all(path: &Path) -> ExitCode {
         );
     }
     if released.reset > 0 {
-        warning!(VrrpCleanup, "{} connections to what it held are reset", released.reset);
+        warning!(VrrpCleanup, "{} connections to its addresses are reset", released.reset);
     }
     if released.resigned > 0 {
         warning!(VrrpCleanup, "resigned for {} virtual routers", released.resigned);
@@ -150,7 +150,7 @@ fn unfence(path: &Path) -> ExitCode {
     if let Some(found) = stays {
         warning!(
             VipConfiguredElsewhere,
-            "{found} was configured here by something else: the fence stays, so that it is not answered for"
+            "{found} was configured here by something else: the fence stays, so that this host does not answer for it"
         );
         return ExitCode::SUCCESS;
     }

@@ -212,7 +212,7 @@ impl Reporter {
                 let news = complaints != draft.unhealthy;
                 if news && let Some(more) = draft.limiter.admits("changes of health", moment()) {
                     match complaints.as_slice() {
-                        [] => tracing::info!("every probe is content{more}"),
+                        [] => tracing::info!("every probe passes{more}"),
                         complaints => warning!(
                             ProbeFailing,
                             "unhealthy: {}{more}",
@@ -262,11 +262,10 @@ impl Reporter {
                 let Some(more) = draft.limiter.admits("resets of clients", moment()) else { return };
                 let at = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
                 match error {
-                    None => tracing::info!("{reset} connections to {at} are reset: the address is let go{more}"),
+                    None => tracing::info!("{reset} connections to {at} are reset: the address is released{more}"),
                     Some(error) => warning!(
                         VrrpWarning,
-                        "{reset} connections to {at} are reset, others find out by themselves that the address is gone: \
-                         {}{more}",
+                        "{reset} connections to {at} are reset, the others must time out: {}{more}",
                         chain(&error)
                     ),
                 }
@@ -274,7 +273,8 @@ impl Reporter {
             Note::ClientsTold { vrid, clients } => {
                 if let Some(more) = draft.limiter.admits("clients of another master", moment()) {
                     tracing::info!(
-                        "virtual router {vrid}: {clients} clients of the master that fell silent are made to connect anew{more}"
+                        "virtual router {vrid}: {clients} clients of the master that fell silent are made to \
+                         reconnect{more}"
                     );
                 }
             }
@@ -317,7 +317,7 @@ impl Reporter {
         match parsed {
             Ok((config, digest)) => self.event_queue.tell(Fact::Config { config, digest }),
             Err(error) => {
-                tracing::error!("'{}' is not taken over, running the old one: {error}", self.config_path.display());
+                tracing::error!("cannot load '{}', keeping the old configuration: {error}", self.config_path.display());
                 notify(&[ForSystemd::Ready]);
             }
         }
@@ -354,7 +354,7 @@ impl Reporter {
             // An old one would tell what was; and on a full disk it takes the place of the next one.
             let _ = std::fs::remove_file(&self.state_path);
             if let Some(more) = draft.limiter.admits("failures to write the state", moment()) {
-                tracing::error!("the state is not to be seen until it can be written again: {error}{more}");
+                tracing::error!("cannot write the state file, so status is out of date: {error}{more}");
             }
         }
         for (kind, lines) in draft.limiter.unwritten(moment()) {
@@ -366,7 +366,7 @@ impl Reporter {
         {
             warning!(
                 VrrpWarning,
-                "{} notes were lost, because writing could not keep up{more}",
+                "{} log messages were lost, because writing could not keep up{more}",
                 lost - draft.lost_seen
             );
             draft.lost_seen = lost;
@@ -395,10 +395,10 @@ impl Draft {
             let done = match (removed, error) {
                 (true, _) => "it is taken off".to_owned(),
                 (false, None) => {
-                    "it stays, because the link would lose its own address with it, and only the fence is between"
+                    "it stays, because removing it would remove the link's own address; only the fence silences it"
                         .to_owned()
                 }
-                (false, Some(error)) => format!("it stays, and only the fence is between: {}", chain(error)),
+                (false, Some(error)) => format!("it stays, and only the fence silences it: {}", chain(error)),
             };
             let link = &foreign.link;
             warning!(

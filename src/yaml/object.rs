@@ -39,7 +39,7 @@ pub(crate) fn entries<'a>(node: &'a Node, what: &str, keys: &[Key], reader: &mut
         let instead = format!("write its keys below it, for example '{}: …'", keys.first()?.name);
         // A key names its object already: "'spec.vip' has to be 'vip'" would say nothing.
         let wanted = if what.starts_with('\'') { "a mapping" } else { what };
-        reader.wrong_type(node, wanted, "its parts have names", instead);
+        reader.wrong_type(node, wanted, "this field has named keys", instead);
         return None;
     };
     let mut found: Vec<Entry<'_>> = Vec::new();
@@ -82,7 +82,7 @@ pub(crate) fn entries<'a>(node: &'a Node, what: &str, keys: &[Key], reader: &mut
                 "unknown-key",
                 &key.place,
                 format!("{what} has no '{}'", shown(name)),
-                "a key that is not understood would be ignored without a word",
+                "otherwise a misspelled key would be silently ignored",
                 instead,
             );
             continue;

@@ -144,7 +144,7 @@ impl Reader {
     pub(super) fn wrong_type(&mut self, node: &Node, wanted: &str, why: &str, instead: String) {
         let subject = if self.path.is_empty() { "the document".to_owned() } else { format!("'{}'", self.path) };
         let (what, why) = match node.value {
-            Value::Null => (format!("{subject} has no value"), "a key without a value says nothing"),
+            Value::Null => (format!("{subject} has no value"), "this key needs a value"),
             _ => (format!("{subject} has to be {wanted}, this is {}", node.value.kind()), why),
         };
         self.report("wrong-type", &node.place, what, why, instead);
@@ -241,7 +241,7 @@ impl<T: Scalar> Read for T {
         let (Value::Text(text) | Value::Number(text)) = &node.value else {
             // Where one word is known, that word may be what must not be written here.
             let instead = T::remedy().map_or_else(|| format!("write it like {}{}", T::EXAMPLE, T::NOTE), str::to_owned);
-            reader.wrong_type(node, T::WHAT, "it is one value", instead);
+            reader.wrong_type(node, T::WHAT, "this field takes a single value", instead);
             return None;
         };
         match T::from_text(text) {
@@ -316,7 +316,7 @@ impl<B: Bounds> Read for Bounded<B> {
             Value::Number(text) => text,
             Value::Text(text) if number(text).is_some() => text,
             _ => {
-                reader.wrong_type(node, "a number", "only a number can say it", format!("write {example}"));
+                reader.wrong_type(node, "a number", "this field takes a number", format!("write {example}"));
                 return None;
             }
         };
@@ -351,7 +351,7 @@ impl<T: Read> Read for Vec<T> {
                 Value::Text(text) | Value::Number(text) => format!("write [{}]", shown(text)),
                 _ => "write one line per entry, each beginning with '- '".to_owned(),
             };
-            reader.wrong_type(node, "a list", "one entry is a list of one", instead);
+            reader.wrong_type(node, "a list", "this field takes a list, even for one entry", instead);
             return None;
         };
         let read = |(at, item): (usize, &Node)| reader.within(&format!("[{at}]"), |reader| T::read(item, reader));

@@ -47,7 +47,7 @@ pub(super) fn visible(part: &str, offset: usize, is_comment: bool) -> Result<(),
     Err(Fault {
         place: offset + at..offset + at + character.len_utf8(),
         rule: "hidden-character",
-        what: format!("U+{:04X} is not seen, or reorders what is seen", u32::from(character)),
+        what: format!("U+{:04X} is invisible, or reorders the text", u32::from(character)),
         why: "a person who reads the document before signing it would read something else than the hosts".into(),
         instead: "remove the character; it often comes with text that was copied from a web page".into(),
     })
@@ -90,7 +90,7 @@ pub(super) fn stray(text: &str, place: &Place) -> Option<Fault> {
     let mut at = start;
     let mut found = None;
     for line in text[start..end].split_inclusive('\n') {
-        let marks = [("```", "the fence of a code block"), ("<<<<<<<", "a mark of a merge that was not finished")];
+        let marks = [("```", "the fence of a code block"), ("<<<<<<<", "a merge conflict marker")];
         if let Some((mark, what)) = marks.iter().find(|(mark, _)| line.starts_with(mark)) {
             return Some(fault(at..at + mark.len(), format!("'{mark}' is {what}"), "remove such lines"));
         }
@@ -104,12 +104,12 @@ pub(super) fn stray(text: &str, place: &Place) -> Option<Fault> {
     let (at, character) = found.or_else(|| indentation(text))?;
     let place = at..at + character.len_utf8();
     let what = match character.is_whitespace() {
-        true => format!("U+{:04X} looks like a blank and is none", u32::from(character)),
+        true => format!("U+{:04X} looks like a space but is another character", u32::from(character)),
         false => format!("U+{:04X} is a control character", u32::from(character)),
     };
     let instead = match character {
         '\0' => "save the file as UTF-8",
-        _ if character.is_whitespace() => "write an ordinary blank in its place",
+        _ if character.is_whitespace() => "replace it with an ordinary space",
         _ => "remove it",
     };
     Some(fault(place, what, instead))
@@ -156,11 +156,11 @@ mod tests {
     #[test]
     fn what_came_with_copying_explains_a_syntax_fault() {
         for (text, what) in [
-            ("a: 1\nb:\u{a0}2\nc: 3\n", "U+00A0 looks like a blank and is none"),
-            ("a: 1\n\u{3000}b: 2\n c: 3", "U+3000 looks like a blank and is none"),
-            ("a:\n  b: 1\n\u{a0}\u{a0}c: 2\n  d: 3\n", "U+00A0 looks like a blank and is none"),
+            ("a: 1\nb:\u{a0}2\nc: 3\n", "U+00A0 looks like a space but is another character"),
+            ("a: 1\n\u{3000}b: 2\n c: 3", "U+3000 looks like a space but is another character"),
+            ("a:\n  b: 1\n\u{a0}\u{a0}c: 2\n  d: 3\n", "U+00A0 looks like a space but is another character"),
             ("```yaml\na: 1\n```\n", "'```' is the fence of a code block"),
-            ("a: 1\n<<<<<<< HEAD\nb: 2\n", "'<<<<<<<' is a mark of a merge that was not finished"),
+            ("a: 1\n<<<<<<< HEAD\nb: 2\n", "'<<<<<<<' is a merge conflict marker"),
             ("a: 1\n\u{1a}", "U+001A is a control character"),
         ] {
             assert_eq!(super::super::document(text).unwrap_err().what, what, "{text:?}");

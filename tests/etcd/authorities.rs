@@ -107,7 +107,7 @@ fn a_cluster_ca_takes_the_place_of_another_and_no_write_fails_for_it() {
             }
             converge(&mut hosts).await;
             let why = waits(&certify(&hosts[0], &new, &[]).await);
-            assert_eq!(why, "m3 shows a certificate of it");
+            assert_eq!(why, "m3 still uses a certificate from it");
             assert_eq!(certify(&hosts[2], &new, &both).await.steps.len(), 1);
             converge(&mut hosts).await;
             assert_eq!(pids(&hosts), third);
@@ -120,7 +120,7 @@ fn a_cluster_ca_takes_the_place_of_another_and_no_write_fails_for_it() {
             hosts[2].signal_etcd(nix::sys::signal::Signal::SIGSTOP);
             let why = waits(&certify(&hosts[0], &new, &[]).await);
             hosts[2].signal_etcd(nix::sys::signal::Signal::SIGCONT);
-            assert!(why.starts_with("what m3 shows is unknown: "), "{why}");
+            assert!(why.starts_with("the certificate of m3 is unknown: "), "{why}");
             converge(&mut hosts).await;
             let before = pids(&hosts);
             for host in &hosts {

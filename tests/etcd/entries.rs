@@ -138,7 +138,7 @@ fn fault_16_the_next_master_is_replaced_only_after_the_first_replacement_votes()
             accept(&world, &mut hosts, &[1, 4, 5], 3);
             // m2 gets its time to leave by itself, and is needed even after that.
             let learning =
-                |plan: &Plan<Action>| plan.blocked.first().is_some_and(|held| held.why.contains("is still learning"));
+                |plan: &Plan<Action>| plan.blocked.first().is_some_and(|held| held.why.contains("is still a learner"));
             let plan = hosts[0].plan_that("that waits for the learner", learning).await;
             assert!(plan.steps.is_empty(), "{plan:?}");
             assert_eq!(entry(&mut hosts[0], 2).await.role, Role::Voter);

@@ -49,12 +49,12 @@ fn a_member_whose_data_differs_is_replaced_by_its_own_master_under_writes() {
             note(&world, &hosts[2]);
             converge(&mut hosts).await;
             let did = |host: &Host, what: &str| host.log.iter().any(|line| line.contains(what));
-            assert!(did(&hosts[2], "put the dead data directory aside"), "{:?}", hosts[2].log);
+            assert!(did(&hosts[2], "move the old data directory to"), "{:?}", hosts[2].log);
             assert!(!hosts[..2].iter().any(|host| did(host, "aside")), "the others are as they were");
         })
         .await;
         assert_one_cluster(&mut hosts).await;
-        assert!(ask(&world, &["hash"], 0).contains("3 members hold the same at revision"));
+        assert!(ask(&world, &["hash"], 0).contains("3 members hold the same data at revision"));
         let archived = hosts[2].paths.etcd_data().join("archive");
         assert_eq!(fs::read_dir(archived).unwrap().count(), 1, "the odd data is kept");
     });
@@ -108,18 +108,18 @@ fn the_alarm_of_corrupt_data_is_ended_once_that_data_is_put_aside() {
         converge(&mut hosts).await;
         let view = hosts[0].view().await;
         let third = view.members.iter().find(|listed| listed.name == "m3").unwrap().id;
-        assert!(ask(&world, &["disarm", "m3", "--yes"], 75).contains("no alarm CORRUPT of m3"));
+        assert!(ask(&world, &["disarm", "m3", "--yes"], 75).contains("no CORRUPT alarm for m3"));
         let mut options = AlarmOptions::new();
         options.with_member(third);
         client(&world, 1).await.alarm(AlarmAction::Activate, AlarmType::Corrupt, Some(options)).await.unwrap();
         sleep(Duration::from_millis(300)).await;
-        assert!(ask(&world, &["disarm", "m3", "--yes"], 75).contains("m3 answers, and its data would be read again"));
+        assert!(ask(&world, &["disarm", "m3", "--yes"], 75).contains("m3 still answers and would serve corrupt data"));
         // As 'quorate help recovery' has it.
         hosts[2].kill_etcd();
         let data = hosts[2].paths.etcd_data();
         fs::create_dir_all(data.join("archive/corrupt")).unwrap();
         fs::rename(data.join("member"), data.join("archive/corrupt/member")).unwrap();
-        assert!(ask(&world, &["disarm", "m3"], 75).contains("say '--yes'"));
+        assert!(ask(&world, &["disarm", "m3"], 75).contains("add '--yes'"));
         assert!(ask(&world, &["disarm", "m3", "--yes"], 0).contains("the alarm of m3 is ended"));
         converge(&mut hosts).await;
         assert_one_cluster(&mut hosts).await;

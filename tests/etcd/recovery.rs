@@ -181,7 +181,7 @@ fn a_directive_is_refused_when_it_expired_or_the_cluster_lives() {
         hosts[1].wipe();
         direct(&mut hosts[2], 3, lost, "2026-01-01T00:00:00Z");
         let why = refusal(&mut hosts[2]).await;
-        assert!(why.contains("the directive ended at"), "{why}");
+        assert!(why.contains("'spec.etcd.recovery' expired at"), "{why}");
         direct(&mut hosts[2], 3, lost ^ 1, NEVER_EXPIRES);
         let ended = hosts[2].reconcile(WHILE).await;
         assert!(matches!(ended, Ended::Blocked(_)), "another cluster's directive: {ended:?}");

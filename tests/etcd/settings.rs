@@ -113,7 +113,7 @@ fn a_change_of_settings_takes_one_master_away_at_a_time_and_no_write() {
             // A master asks again for a claim that another one was faster with.
             let stops = |lines: &[String]| lines.iter().filter(|line| line.starts_with("stop ")).count();
             let after_claim =
-                |pair: &&[String]| pair[0].starts_with("claim the right to restart") && stops(&pair[1..]) == 1;
+                |pair: &&[String]| pair[0].starts_with("claim the lock for restarting") && stops(&pair[1..]) == 1;
             assert_eq!((stops(&host.log), host.log.windows(2).filter(after_claim).count()), (1, 1), "{:?}", host.log);
         }
         assert_set(&world, &hosts).await;

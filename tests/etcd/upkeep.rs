@@ -250,7 +250,7 @@ fn on_call_asks_etcd_with_the_masters_own_certificate_and_without_etcdctl() {
         let shown = ask(&world, &["members"], 0);
         assert!(shown.lines().count() == 4 && shown.contains("leader") && shown.contains("m3"), "{shown}");
         assert!(ask(&world, &["health"], 0).starts_with("quorum: held\n"));
-        assert!(ask(&world, &["hash"], 0).contains("3 members hold the same at revision"));
+        assert!(ask(&world, &["hash"], 0).contains("3 members hold the same data at revision"));
         let size = ask(&world, &["size"], 0);
         assert!(size.contains("MiB in use") && size.contains("'/quorate/"), "{size}");
         let keys = ask(&world, &["get", "/quorate/", "--keys-only"], 0);

@@ -166,10 +166,10 @@ fn a_step_that_skips_a_minor_version_is_refused_and_changes_nothing() {
             hosts[2].publish().await;
             hosts[2].crash();
             hosts[2].take_image(&after);
-            refused(&mut hosts[2], "etcd skips no minor version").await;
+            refused(&mut hosts[2], "etcd cannot skip a minor version").await;
             // A host of an older quorate has no note of what ran; its log shows it.
             std::fs::remove_file(hosts[2].paths.markers().join("version")).unwrap();
-            refused(&mut hosts[2], "entries of etcd 3.5 lie behind its newest snapshot").await;
+            refused(&mut hosts[2], "entries of etcd 3.5 after its newest snapshot").await;
             hosts[2].take_image(&next);
             converge(&mut hosts).await;
             // Nor does a reinstalled master join members that are two minor versions behind it.

@@ -51,7 +51,7 @@ fn rolls(image: &mut Image) -> anyhow::Result<()> {
     let refused = || {
         std::thread::sleep(LEISURE);
         let (status, _) = image.machine.ask("quorate status")?;
-        ensure!(status.contains("image 2 does not come to this master"), "{status}");
+        ensure!(status.contains("this master cannot fetch or install image 2"), "{status}");
         Ok(())
     };
     wait::until("the refusal of a false digest", LIMIT, |_, _| {}, refused)?;

@@ -145,7 +145,7 @@ fn a_manifest_whose_dates_every_host_refuses_is_not_signed() {
         let signed = workstation.quorate(&["sign", "manifest.yaml", "--key", "ed25519"]);
         let told = String::from_utf8(signed.stderr).unwrap();
         assert_eq!(signed.status.code(), Some(3), "{told}");
-        assert!(told.contains("is not signed, for no host would follow it") && told.contains(why), "{told}");
+        assert!(told.contains("is not signed, because no host would accept it") && told.contains(why), "{told}");
         assert!(!workstation.place.path().join("manifest.yaml.sig").exists());
     }
 }
@@ -173,7 +173,7 @@ fn a_newcomer_is_led_from_nothing_to_a_signed_manifest() {
     let advised = said(&["check"]);
     assert!(advised.starts_with("warning[no-ca]: ") && advised.matches("warning[").count() == 1, "{advised}");
     assert!(said(&["sign", "--key", "manifest.yaml"]).ends_with(
-        "cannot use 'manifest.yaml': it is no OpenSSH key; give the private key, or its '.pub' if ssh-agent holds the \
+        "cannot use 'manifest.yaml': it is not an OpenSSH key; give the private key, or its '.pub' if ssh-agent holds the \
          private one\n"
     ));
     keygen(&["-q", "-t", "ecdsa", "-b", "521", "-N", "", "-f", path("large").to_str().unwrap()]);

@@ -278,7 +278,7 @@ pub const MUTANTS: &[Mutant] = &[
     etcd(
         "a second round replaces the one that is prepared for",
         "src/etcd/genesis/machine.rs",
-        "refuse(\"this master is prepared for another round\")",
+        "refuse(\"this master is prepared for another bootstrap round\")",
         "Answer::Persist(Marker::Prepared { round: request.round.clone() })",
         "etcd::genesis",
     ),

@@ -180,7 +180,7 @@ impl Scene {
             assert_eq!(usize::from(who), successor);
         }
         until_true("it to be told", || {
-            self.lab.hosts[successor].log().contains("clients of the master that fell silent are made to connect anew")
+            self.lab.hosts[successor].log().contains("clients of the master that fell silent are made to reconnect")
         });
     }
 

@@ -49,7 +49,7 @@ fn a_broken_configuration_is_refused_and_the_old_one_runs_on() {
         lab.hosts[0].comes_to(State::Active);
         std::fs::write(&lab.hosts[0].config, "{").unwrap();
         lab.hosts[0].signal(Signal::SIGHUP);
-        until_true("the refusal in the log", || lab.hosts[0].log().contains("is not taken over"));
+        until_true("the refusal in the log", || lab.hosts[0].log().contains("keeping the old configuration"));
         lab.hosts[0].comes_to(State::Active);
         assert!(lab.hosts[0].has(VIP));
     });
@@ -195,7 +195,7 @@ fn the_state_is_right_after_a_stalled_disk_has_lost_notes() {
         disk.write_all(&text).unwrap();
         drop(disk);
 
-        until_true("the warning", || host.log().contains("notes were lost"));
+        until_true("the warning", || host.log().contains("log messages were lost"));
         until_true("the second reload", || host.state().is_some_and(|state| state.config_digest != digest));
         until_true("255 routers without a link", || all(&lab, 0, State::Initialize));
         for router in host.state().unwrap().routers {

@@ -78,7 +78,7 @@ fn a_manifest_is_fetched_from_a_server_that_the_image_the_line_or_a_key_vouches_
         assert!(code == 0 && said.contains(&copied), "{line}: {said}");
         assert_eq!(fs::read(host.named().join("manifest.yaml")).unwrap(), b"a manifest");
         assert_eq!(fs::read(host.named().join("manifest.yaml.sig")).unwrap(), b"its signature");
-        assert!(host.quorate(COLLECT).1.contains("it was copied before"), "{line}");
+        assert!(host.quorate(COLLECT).1.contains("already copied"), "{line}");
     }
 }
 

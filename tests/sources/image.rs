@@ -108,7 +108,7 @@ fn an_image_comes_from_a_directory_if_every_file_is_what_the_signature_vouches_f
     // Another list, and one that is not there.
     fs::write(place.join(LIST), "x").unwrap();
     let said = master.says(FETCH);
-    assert!(said.contains("has the SHA-256") && said.contains("the manifest vouches for"), "{said}");
+    assert!(said.contains("has the SHA-256") && said.contains("the manifest expects"), "{said}");
     fs::remove_file(place.join(LIST)).unwrap();
     assert!(master.says(FETCH).contains("bareos_2.SHA256SUMS' does not exist"));
     fs::write(place.join(LIST), content(LIST)).unwrap();
@@ -119,7 +119,7 @@ fn an_image_comes_from_a_directory_if_every_file_is_what_the_signature_vouches_f
     fs::write(place.join(KERNEL), content(KERNEL)).unwrap();
     fs::write(place.join(ROOT), &content(ROOT)[..1_000_000]).unwrap();
     assert!(master.says(FETCH).contains(".raw' has the SHA-256"));
-    assert!(master.says(INSTALL).contains("nothing to bring"), "what is not whole is not installed");
+    assert!(master.says(INSTALL).contains("no image needs to be installed"), "what is not whole is not installed");
     fs::write(place.join(ROOT), content(ROOT)).unwrap();
     let said = master.says(FETCH);
     assert!(said.contains("image 2: all of it is here, and is what the manifest vouches for"), "{said}");
@@ -134,7 +134,7 @@ fn an_image_comes_from_a_directory_if_every_file_is_what_the_signature_vouches_f
     assert!(master.staged(KERNEL).exists(), "what came is kept until it is installed");
     // An older version than the one that runs.
     master.put("usr/lib/os-release", b"IMAGE_ID=bareos\nIMAGE_VERSION=3\n");
-    assert!(master.says(FETCH).contains("nothing to bring"));
+    assert!(master.says(FETCH).contains("no image needs to be installed"));
     master.put("usr/lib/os-release", b"IMAGE_ID=bareos\nIMAGE_VERSION=1\n");
     // The source is gone: nothing that is here is lost.
     fs::rename(&place, place.with_extension("away")).unwrap();
@@ -151,7 +151,7 @@ fn half_a_download_goes_on_where_it_broke_off_and_a_server_may_be_away_false_or_
     let mut master = Master::new();
     master.asks("2", &server.url("/bareos/"), &content(LIST));
     let said = master.says(FETCH);
-    assert!(said.contains("this image trusts no server of images") && said.contains("https-ca.pem"), "{said}");
+    assert!(said.contains("no usable CA for the image server") && said.contains("https-ca.pem"), "{said}");
     master.put("usr/lib/quorate/trust/https-ca.pem", server.ca_pem.as_bytes());
     let (root, path) = (content(ROOT), format!("/bareos/{ROOT}"));
     let head =
@@ -178,7 +178,7 @@ fn half_a_download_goes_on_where_it_broke_off_and_a_server_may_be_away_false_or_
     assert!(master.says(FETCH).contains("is answered with '404 Not Found'"));
     drop(server);
     let said = master.says(FETCH);
-    assert!(said.contains("cannot be reached") && said.contains("see to the server"), "{said}");
+    assert!(said.contains("cannot be reached") && said.contains("check the server"), "{said}");
 }
 
 #[test]
@@ -238,7 +238,7 @@ fn a_disk_without_room_takes_no_image_and_keeps_what_etcd_needs() {
         println!("SKIPPED a_disk_without_room_takes_no_image_and_keeps_what_etcd_needs: no mount can be made here");
         return;
     }
-    assert!(said.contains("MiB left") && said.contains("free room at"), "{said}");
+    assert!(said.contains("MiB left") && said.contains("free space at"), "{said}");
     assert!(said.contains("left: \n"), "something is left: {said}");
 }
 

@@ -51,7 +51,7 @@ fn whole_pairs_are_copied_from_every_kind_of_volume_for_root_alone() {
         assert_eq!(mode(&host.copy("QUORATE").join("node.pem")) & 0o7777, 0o600);
         // A second run writes nothing.
         let (code, said) = host.quorate(COLLECT);
-        assert!(code == 0 && said.contains("it was copied before"), "{writer:?}: {said}");
+        assert!(code == 0 && said.contains("already copied"), "{writer:?}: {said}");
     }
 }
 
@@ -294,10 +294,10 @@ fn damaged_volumes_are_refused_and_say_what_is_damaged() {
 fn what_is_no_block_device_is_not_read() {
     let host = Host::new();
     nix::unistd::mkfifo(&host.labels().join("QUORATE"), nix::sys::stat::Mode::S_IRUSR).unwrap();
-    assert_eq!(refusal(&host), "it cannot be read: it is no block device");
+    assert_eq!(refusal(&host), "it cannot be read: it is not a block device");
     fs::remove_file(host.labels().join("QUORATE")).unwrap();
     symlink("/dev/zero", host.labels().join("QUORATE")).unwrap();
-    assert_eq!(refusal(&host), "it cannot be read: it is no block device");
+    assert_eq!(refusal(&host), "it cannot be read: it is not a block device");
 }
 
 #[test]

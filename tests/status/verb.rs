@@ -185,7 +185,7 @@ fn watching_in_a_terminal_redraws_and_gives_the_window_back() {
     let root = host(&named("converged").status, 0);
     let log = root.path().join("log");
     let Some(script) = in_a_terminal(root.path(), &log) else { return };
-    await_word(&log, "q ends");
+    await_word(&log, "q quits");
     put(root.path(), &named("active-master-dead").status, 0);
     let text = await_word(&log, "the VIP moved from m1 to m2");
     assert!(text.contains(TAKEN), "the window is taken over: {text:?}");
@@ -214,7 +214,7 @@ fn however_a_watch_ends_the_terminal_reads_keys_as_before() {
         let log = root.path().join("log");
         let Some(script) = in_a_terminal(root.path(), &log) else { return };
         let mut keys = script.0.stdin.as_ref().unwrap();
-        await_word(&log, "q ends");
+        await_word(&log, "q quits");
         let before = await_word(&root.path().join("before"), "\n");
         keys.write_all(typed).unwrap();
         if let Some(signal) = sent {

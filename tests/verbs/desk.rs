@@ -81,7 +81,7 @@ fn certificates_that_the_manifest_outgrew_are_issued_anew() {
     assert_eq!(issued(), [&moved.replace("10.20.0.23, ", ""), &moved.replace("10.20.0.23, ", ""), moved]);
     let named = manifest.replace("10.20.0.13", "10.20.0.23").replace("\nspec:\n", "\nspec:\n  api: {}\n");
     fs::write(at.join("manifest.yaml"), named).unwrap();
-    assert_eq!(issued(), ["issued   (it holds nothing that an API server can show to etcd)"; 3]);
+    assert_eq!(issued(), ["issued   (it has no etcd client certificate for the API server)"; 3]);
     assert_eq!(issued(), ["kept   "; 3]);
     // What API servers show to their clients comes of a CA of its own, which is made once.
     let served = |vip: &str| {
@@ -90,7 +90,7 @@ fn certificates_that_the_manifest_outgrew_are_issued_anew() {
         fs::write(at.join("manifest.yaml"), named.replace("\nspec:\n", &format!("\nspec:\n{serving}"))).unwrap();
     };
     served("10.20.0.100");
-    assert_eq!(issued(), ["issued   (it holds nothing that an API server can show to its clients)"; 3]);
+    assert_eq!(issued(), ["issued   (it has no serving certificate for the API server)"; 3]);
     assert_eq!(issued(), ["kept   "; 3]);
     let trusted = fs::read(at.join("pki/apiserver-ca.crt")).unwrap();
     served("10.20.0.200");

@@ -209,7 +209,7 @@ fn requests_that_are_not_what_they_say_are_refused_and_nothing_is_signed() {
     let [own, others] = fingerprints.each_ref().map(String::as_str);
     let sign = |more: &[&str]| site.refused(&[&["pki", "sign", "m1.csr"], more].concat());
     // Nobody read its fingerprint; and one that another host made, in the place of m1's.
-    assert!(sign(&[]).contains("no fingerprint that was read on 'm1'"));
+    assert!(sign(&[]).contains("the request of 'm1' matches no fingerprint"));
     assert!(sign(&["--fingerprint", others]).contains("it may come from another host"));
     // A name that the manifest has not.
     let manifest = fs::read_to_string(site.at("manifest.yaml")).unwrap();
@@ -224,7 +224,7 @@ fn requests_that_are_not_what_they_say_are_refused_and_nothing_is_signed() {
     let text = fs::read_to_string(site.at("m3.csr")).unwrap();
     fs::write(site.at("damaged.csr"), text.replacen("MII", "MIJ", 1)).unwrap();
     let said = sign(&["damaged.csr", "--fingerprint", own, "--fingerprint", others]);
-    assert!(said.contains("'damaged.csr' is not signed, and no other"), "{said}");
+    assert!(said.contains("'damaged.csr' is refused, so no request was signed"), "{said}");
     assert!(!site.at("pki/nodes").exists() && !site.at("pki/node.pem").exists(), "nothing was signed");
 
     // A second request for a name that is enrolled: the host was installed anew, or it is another one.
@@ -298,7 +298,7 @@ fn a_certificate_that_ends_soon_is_renewed_without_a_key_that_travels() {
     let path = ca_directory.keep_bundle(&m3.name, &bundle).unwrap();
     site.put("m3", &path, "node.pem");
     let said = site.run("m3");
-    assert!(said.contains("its private key is in force here"), "{said}");
+    assert!(said.contains("its private key is installed"), "{said}");
     assert!(!site.has("m3", &format!("{DROP}/node.pem")), "the copy of the key is gone: {said}");
     let key = site.installed("m3", "node.key").unwrap();
 
@@ -359,7 +359,7 @@ fn the_key_of_the_ca_lies_below_a_passphrase_that_is_asked_for() {
     };
     let init = ["pki", "init", "--passphrase"];
     let (code, said) = at_terminal("open sesame,open simsim", &init);
-    assert!(code == Some(2) && said.contains("the two are not the same"), "{said}");
+    assert!(code == Some(2) && said.contains("the passphrases differ"), "{said}");
     assert!(!desk.path().join("pki").exists(), "nothing was made");
     let (code, said) = at_terminal("open sesame,open sesame", &init);
     assert!(code == Some(0) && !said.contains("sesame"), "it is not shown: {said}");

@@ -31,7 +31,7 @@ pub enum ChangeError {
         source: io::Error,
     },
     /// A file that has another name somewhere: whoever owns one owns the other.
-    #[error("'{}' has a second name elsewhere, so its owner is not changed", foreign::path(.0))]
+    #[error("'{}' has a second hard link, so its owner is not changed", foreign::path(.0))]
     Linked(PathBuf),
 }
 
@@ -157,9 +157,9 @@ mod tests {
         let linked = plant(&|| symlink(at("precious"), at("data/restored/member/snap")).unwrap());
         assert!(linked.contains("is, or lies behind, a symbolic link"), "{linked}");
         let hard = plant(&|| fs::hard_link(at("precious"), at("data/restored/member/snap")).unwrap());
-        assert!(hard.contains("has a second name elsewhere"), "{hard}");
+        assert!(hard.contains("has a second hard link"), "{hard}");
         let fifo = plant(&|| nix::unistd::mkfifo(&at("data/restored/member/snap"), Mode::S_IRWXU).unwrap());
-        assert!(fifo.contains("which is not what belongs there"), "{fifo}");
+        assert!(fifo.contains("which is the wrong file type there"), "{fifo}");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use serde_json::json;
 pub struct DisarmArgs {
     /// The member that the alarm names
     member: String,
-    /// Its data was put aside, as 'quorate help recovery' says
+    /// Confirm that the member's data is archived; see 'quorate help recovery'
     #[arg(long)]
     yes: bool,
 }
@@ -27,7 +27,10 @@ pub(super) async fn run(inspector: &Inspector, args: &DisarmArgs, json: bool) ->
             if json {
                 out::json(&json!({ "done": true, "member": format!("{member:x}") }));
             } else {
-                sayln!("the alarm of {} is ended; go on there: systemctl start quorate-reconcile", args.member);
+                sayln!(
+                    "the alarm of {} is cleared; on that master, run: systemctl start quorate-reconcile",
+                    args.member
+                );
             }
             Ok(Exit::Fine)
         }

@@ -36,29 +36,29 @@ pub struct EtcdArgs {
     root: PathBuf,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 fine, 9 a member is missing, full or holds other data, 10 no quorum, 75 not now, \
-                          8 this master's own member does not answer.";
+const EXIT_CODES: &str = "Exit codes: 0 fine, 9 a member is missing, full or holds other data, 10 no quorum, 75 try again later, 8 this \
+     master's own member does not answer.";
 
 /// The verbs below `quorate etcd`.
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// List the members: who votes, who leads, where each is, and how it is
+    /// List the members with their roles, addresses and health
     Members,
-    /// Tell whether the cluster has its quorum and each member is healthy
+    /// Check the quorum and each member's health
     Health,
-    /// Compare what the members hold, by a hash at one revision
+    /// Compare the members' data by its hash at one revision
     Hash,
     /// Show how large each database is, how much of it is free, and what fills it
     Size,
     /// List keys, never their values
     Get(upkeep::GetArgs),
-    /// Have this master's member give freed space back to the disk; it answers no client meanwhile
+    /// Defragment this master's member; it serves no requests meanwhile
     Defrag,
-    /// End the CORRUPT alarm of a member whose data was put aside
+    /// Clear the CORRUPT alarm of a member whose data is archived
     Disarm(disarm::DisarmArgs),
     /// Turn off etcd's own authentication; reads the password of etcd's user root
     DisableAuth,
-    /// Write a snapshot of the database, checked, to a file on this host
+    /// Write a verified snapshot of the database to a local file
     Snapshot(upkeep::SnapshotArgs),
     /// Move this master's data to /var/lib/quorate-etcd, out of reach of 'kubeadm reset'
     MoveData(move_data::MoveArgs),
@@ -174,7 +174,7 @@ async fn health(inspector: &Inspector, json: bool) -> Result<Exit> {
     }
     match &look.leader {
         Ok(_) => sayln!("quorum: held"),
-        Err(why) => sayln!("quorum: lost, or not to be seen from here ({why})"),
+        Err(why) => sayln!("quorum: lost, or not reachable from here ({why})"),
     }
     for found in &look.members {
         sayln!("{:<12}  {}", shown_name(found), why(&found.condition).unwrap_or("healthy"));
@@ -206,7 +206,7 @@ async fn hash(inspector: &Inspector, json: bool) -> Result<Exit> {
     }
     let revision = hashes.revision;
     match &hashes.verdict {
-        Comparison::Alike { members } => sayln!("{members} members hold the same at revision {revision}"),
+        Comparison::Alike { members } => sayln!("{members} members hold the same data at revision {revision}"),
         Comparison::Differ { odd, agreed: true } => {
             sayln!(
                 "{} differs from the others at revision {revision}; its master replaces the data once its daily \
@@ -219,7 +219,7 @@ async fn hash(inspector: &Inspector, json: bool) -> Result<Exit> {
                 "the members differ at revision {revision}, and no majority agrees: change nothing, take a snapshot of each"
             );
         }
-        Comparison::Unknown { why } => sayln!("nothing can be said: {why}"),
+        Comparison::Unknown { why } => sayln!("cannot compare the members: {why}"),
     }
     Ok(ended)
 }
@@ -252,7 +252,7 @@ async fn size(inspector: &Inspector, json: bool) -> Result<Exit> {
                 let (database, used) = (mib(database), mib(used));
                 sayln!("{:<12}  {database} MiB on disk, {used} MiB in use, {share} % free in it", shown_name(found));
             }
-            None => sayln!("{:<12}  {}", shown_name(found), why(&found.condition).unwrap_or("it does not say")),
+            None => sayln!("{:<12}  {}", shown_name(found), why(&found.condition).unwrap_or("size unknown")),
         }
     }
     sayln!("{}", largest(counts));

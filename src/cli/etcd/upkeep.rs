@@ -14,7 +14,7 @@ use std::path::PathBuf;
 /// Arguments of `quorate etcd get`.
 #[derive(Debug, clap::Args)]
 pub struct GetArgs {
-    /// Keys that begin with this text; every key without it
+    /// Key prefix [default: all keys]
     prefix: Option<String>,
     /// Values are never shown: they hold the cluster's secrets
     #[arg(long, required = true)]

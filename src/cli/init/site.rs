@@ -118,7 +118,7 @@ impl Site {
             let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
             for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
                 // The line is not shown: it may be part of a private key.
-                let wrong = |why| anyhow!("line {number} of '{shown}' is no public key: {why}; name a .pub file");
+                let wrong = |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; name a .pub file");
                 SshKey::from_text(line).map_err(wrong).context(Exit::Usage)?;
                 keys.push(line.split_whitespace().collect::<Vec<_>>().join(" "));
             }

@@ -25,7 +25,7 @@ pub(super) fn chosen() -> Result<Zeroizing<String>> {
             .context(Exit::Usage);
     }
     if ask("the same again: ")? != first {
-        return Err(anyhow!("the two are not the same; nothing was made")).context(Exit::Usage);
+        return Err(anyhow!("the passphrases differ; no CA was created")).context(Exit::Usage);
     }
     Ok(first)
 }

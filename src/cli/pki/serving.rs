@@ -45,7 +45,7 @@ impl Serving {
     /// Returns why what a bundle holds of it has to be made anew.
     pub(super) fn due(&self, bundle: &Bundle, manifest: &Manifest, master: &Master) -> Option<String> {
         let Some(served) = bundle.server() else {
-            return Some("it holds nothing that an API server can show to its clients".into());
+            return Some("it has no serving certificate for the API server".into());
         };
         if let Some(fault) = bundle.server_fault() {
             return Some(fault.to_string());
@@ -58,6 +58,6 @@ impl Serving {
             return Some(format!("its API server's certificate does not cover {}", lacking.join(", ")));
         }
         let ends = bundle.server_validity().filter(|validity| validity.is_due(now()))?;
-        Some(format!("its API server's certificate ends at {}", ends.not_after))
+        Some(format!("its API server's certificate expires at {}", ends.not_after))
     }
 }

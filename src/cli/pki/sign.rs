@@ -33,7 +33,7 @@ pub(super) struct SignArgs {
     /// terminal. A renewal needs none
     #[arg(long, value_name = "FINGERPRINT")]
     fingerprint: Vec<String>,
-    /// This master was installed anew, and its earlier key is gone
+    /// Accept a new key for this master, because it was reinstalled
     #[arg(long, value_name = "MASTER")]
     anew: Vec<NodeName>,
     /// Report as JSON
@@ -96,7 +96,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
 }
 
 fn refused(file: &Path, why: &impl std::fmt::Display) -> anyhow::Error {
-    anyhow!("'{}' is not signed, and no other: {why}", file.display())
+    anyhow!("'{}' is refused, so no request was signed: {why}", file.display())
 }
 
 /// Asks for the fingerprints that are missing, where only those are. It does not show what the request has: who copies

@@ -34,12 +34,15 @@ impl fmt::Display for CareStep {
             CareStep::Give { claim } => ("give back", claim),
             CareStep::Defragment => return f.write_str("defragment this master's member"),
             CareStep::MakeRoom { margin } => {
-                return write!(f, "compact etcd but for {margin} revisions, defragment each member, and end the alarm");
+                return write!(
+                    f,
+                    "compact etcd to its last {margin} revisions, defragment each member, and clear the alarm"
+                );
             }
         };
         match claim.work {
-            Work::Restart => write!(f, "{verb} the right to restart this master's member"),
-            Work::Defragment => write!(f, "{verb} the right to defragment this master's member"),
+            Work::Restart => write!(f, "{verb} the lock for restarting this master's member"),
+            Work::Defragment => write!(f, "{verb} the lock for defragmenting this master's member"),
         }
     }
 }

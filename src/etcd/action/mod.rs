@@ -90,19 +90,19 @@ impl fmt::Display for Action {
         match self {
             Action::NoteFormers { masters } => {
                 let masters: Vec<_> = masters.keys().map(NodeName::as_str).collect();
-                write!(f, "note that {} form the etcd cluster", masters.join(", "))
+                write!(f, "record that {} bootstrap the etcd cluster", masters.join(", "))
             }
             Action::FormCluster { with } => {
                 let with: Vec<_> = with.iter().map(NodeName::as_str).collect();
                 write!(f, "form the etcd cluster together with {}", with.join(", "))
             }
-            Action::Measure => f.write_str("measure the disk under etcd's data and the paths to the other masters"),
-            Action::AwaitFormation => f.write_str("stay until the new etcd cluster has its quorum"),
-            Action::WriteMarker { marker } => write!(f, "note that this master is {marker}"),
+            Action::Measure => f.write_str("measure disk latency and the round trips to the other masters"),
+            Action::AwaitFormation => f.write_str("wait until the new etcd cluster has its quorum"),
+            Action::WriteMarker { marker } => write!(f, "record that this master is {marker}"),
             Action::Render { file } => write!(f, "write '{}'", file.path.display()),
             Action::Rescue { member, .. } => write!(f, "take a snapshot, and report member {member:x} as unhealthy"),
             Action::Members(permit) => permit.fmt(f),
-            Action::ArchiveData { name } => write!(f, "put the dead data directory aside as 'archive/{name}'"),
+            Action::ArchiveData { name } => write!(f, "move the old data directory to 'archive/{name}'"),
             Action::RecordFormed { etcd, member, .. } => {
                 write!(f, "record that etcd cluster {etcd:x} exists with this master as member {member:x}")
             }

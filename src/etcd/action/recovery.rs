@@ -45,7 +45,7 @@ impl fmt::Display for RecoveryStep {
             }
             RecoveryStep::Restore { begun } => write!(f, "restore 'archive/{}' as a new etcd cluster", begun.archive()),
             RecoveryStep::Record { etcd, begun, .. } => {
-                write!(f, "record that etcd cluster {etcd:x} follows {:x}, which is given up", begun.lost)
+                write!(f, "record that etcd cluster {etcd:x} replaces the lost cluster {:x}", begun.lost)
             }
         }
     }

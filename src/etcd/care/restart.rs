@@ -67,7 +67,7 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
     plan.step(unit(Verb::Stop), WHY);
     plan.step(
         etcd::Action::Render { file: record(&desired.settings, &seen.places, seen.material.as_ref().ok()) },
-        "it says with which settings the member runs",
+        "it records the settings that the member runs with",
     );
     plan.step(unit(Verb::Start), WHY);
     plan

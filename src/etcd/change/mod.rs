@@ -69,7 +69,8 @@ pub fn due(facts: Facts<'_>, watched: &Watched) -> Due {
         // Nothing is due only when nothing is left; who acts is not known as long as no member answers.
         let left = foreign.first().copied().or(stuck.as_ref().map(|(learner, _)| *learner));
         let unblock = "a master of the manifest that answers as a healthy voter";
-        return left.map_or(Due::Nothing, |left| wait(format!("member {} is to go", left.label()), unblock.into()));
+        return left
+            .map_or(Due::Nothing, |left| wait(format!("member {} must be removed", left.label()), unblock.into()));
     };
     if let Some(target) = foreign.first() {
         let why = format!("member {} is not in the manifest", target.label());
@@ -81,7 +82,7 @@ pub fn due(facts: Facts<'_>, watched: &Watched) -> Due {
                 held(&why, blocked)
             }
             Ruling::Permitted(_) if lives && !watched.still_for(target.id, LEAVE_WITHIN) => {
-                wait(why, "it leaving by itself".into())
+                wait(why, "that member removing itself".into())
             }
             Ruling::Permitted(permit) if *turn == desired.me => Due::Change(permit),
             Ruling::Permitted(_) | Ruling::Held(_) => wait(why, format!("{turn} removing it")),
@@ -92,7 +93,7 @@ pub fn due(facts: Facts<'_>, watched: &Watched) -> Due {
         format!("the learner {} has made no progress for {} minutes", learner.label(), EVICT_AFTER.as_secs() / 60);
     // Its own master gives it up and joins anew, or on-call looks why that does not happen.
     if watched.answering.contains(&owner) {
-        return wait(why, format!("{owner} joining anew; its host answers"));
+        return wait(why, format!("{owner} rejoining; its host answers"));
     }
     if *turn != desired.me {
         return wait(why, format!("{turn} removing it"));

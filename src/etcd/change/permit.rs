@@ -158,17 +158,17 @@ fn allowed(wanted: &Wanted, facts: Facts<'_>) -> Result<(), Blocked> {
         Wanted::RemoveMember { entry, .. } => match facts.view.member(entry.id) {
             // What was decided was about this id at this URL under this name (M5).
             Some(listed) if (&listed.name, &listed.peer_urls) != (&entry.name, &entry.peer_urls) => {
-                refused(MEMBERS, format!("member {} has changed meanwhile", listed.label()), "the next look")
+                refused(MEMBERS, format!("member {} has changed meanwhile", listed.label()), "the next run")
             }
             Some(listed) => removal(facts, listed),
             None => Ok(()),
         },
         Wanted::EvictLearner { entry, applied, .. } => match facts.view.member(entry.id) {
             Some(listed) if listed.role != Role::Learner => {
-                refused(EVICT, format!("member {} votes by now", listed.label()), "nothing: it is in order")
+                refused(EVICT, format!("member {} has become a voter", listed.label()), "no action is needed")
             }
             Some(listed) if facts.applied.get(&entry.id).copied() > *applied => {
-                refused(EVICT, format!("member {} moves again", listed.label()), "nothing: it is in order")
+                refused(EVICT, format!("member {} makes progress again", listed.label()), "no action is needed")
             }
             _ => judge(facts, Change::RemoveLearner, EVICT),
         },
@@ -198,7 +198,7 @@ fn removal(facts: Facts<'_>, target: &Listed) -> Result<(), Blocked> {
     let whose = fit(desired, target);
     match &whose {
         Fit::Master(name) if *name != desired.me => {
-            let why = format!("it is {name}'s, and a listed master is never removed by another one");
+            let why = format!("it belongs to {name}, and only that master may remove its own member");
             return Err(Code::MemberChangeUnsafe.refused(&what, why, "a manifest that replaces it"));
         }
         Fit::Master(_) | Fit::Foreign => {}
@@ -232,10 +232,10 @@ fn removal(facts: Facts<'_>, target: &Listed) -> Result<(), Blocked> {
     // Fault 16: one that the manifest names and that does not vote yet. An orphan is no reason to wait.
     let joining = |listed: &&Listed| listed.role == Role::Learner && matches!(fit(desired, listed), Fit::Master(_));
     if let Some(learner) = view.members.iter().find(joining) {
-        return Err(wait(format!("{} is still learning", learner.label()), "that learner becoming a voter"));
+        return Err(wait(format!("{} is still a learner", learner.label()), "that learner becoming a voter"));
     }
     if let Some(newcomer) = newcomer(facts, target).filter(|_| lives && whose == Fit::Foreign) {
-        let why = format!("it works, and {newcomer} has no vote yet: the cluster keeps it until then");
+        let why = format!("it is healthy, and stays until {newcomer} has a vote");
         return Err(wait(why, &format!("{newcomer} joining and getting its vote")));
     }
     judge(facts, Change::Remove { healthy: lives }, &what)
@@ -333,8 +333,8 @@ pub fn first(permit: &Permit, facts: Facts<'_>) -> First {
             (Some(leader), Some(own)) => {
                 wait(format!("it is {} entries behind", leader.saturating_sub(*own)), "the learner catching up")
             }
-            (None, _) => wait("the leader does not say how far it is".into(), "the leader answering"),
-            (_, None) => wait("the learner does not say how far it is".into(), "the learner answering"),
+            (None, _) => wait("the leader's log position is unknown".into(), "the leader answering"),
+            (_, None) => wait("the learner's log position is unknown".into(), "the learner answering"),
         },
         _ => First::Nothing,
     }

@@ -62,13 +62,13 @@ impl Alarm {
         match &self.kind {
             Kind::NoSpace => (
                 format!("NOSPACE: the database of {who} has reached its quota, and etcd refuses writes"),
-                "nothing: as soon as every member answers, the reconciler compacts, defragments each and ends the alarm; \
-                 'quorate etcd size' shows what fills the database",
+                "wait: once every member answers, quorate compacts, defragments and clears the alarm; 'quorate etcd \
+                 size' shows what fills the database",
             ),
             Kind::Corrupt => (
                 format!("CORRUPT: the data of {who} differs from that of the others, and etcd refuses everything"),
-                "on its master put the data aside, then end the alarm on another one by 'quorate etcd disarm'; \
-                 'quorate help recovery' has each command",
+                "archive the data on that master, then run 'quorate etcd disarm' on another; 'quorate help recovery' \
+                 has each command",
             ),
             Kind::Other(text) => (
                 format!("etcd has an alarm: {text}"),
@@ -86,15 +86,15 @@ impl Alarm {
 pub fn may_be_disarmed(name: &str, id: u64, alarms: &[String], answers: bool, put_aside: bool) -> Result<(), String> {
     let is_its = |text: &String| Alarm::read(text) == Alarm { member: id, kind: Kind::Corrupt };
     if !alarms.iter().any(is_its) {
-        return Err(format!("etcd has no alarm CORRUPT of {name}; 'quorate etcd health' shows what it has"));
+        return Err(format!("etcd has no CORRUPT alarm for {name}; 'quorate etcd health' lists the alarms"));
     }
     if answers {
         return Err(format!(
-            "{name} answers, and its data would be read again: put it aside first ('quorate help recovery')"
+            "{name} still answers and would serve corrupt data: archive its data first ('quorate help recovery')"
         ));
     }
     if !put_aside {
-        return Err(format!("say '--yes' once the data is put aside on {name} ('quorate help recovery')"));
+        return Err(format!("add '--yes' once the data on {name} is archived ('quorate help recovery')"));
     }
     Ok(())
 }
@@ -123,11 +123,11 @@ mod tests {
         let corrupt = alarms("memberID:3 alarm:CORRUPT");
         let table = [
             (&corrupt, false, true, None),
-            (&corrupt, false, false, Some("say '--yes'")),
+            (&corrupt, false, false, Some("add '--yes'")),
             (&corrupt, true, true, Some("m3 answers")),
-            (&alarms("memberID:2 alarm:CORRUPT"), false, true, Some("no alarm CORRUPT of m3")),
-            (&alarms("memberID:3 alarm:NOSPACE"), false, true, Some("no alarm CORRUPT of m3")),
-            (&Vec::new(), false, true, Some("no alarm CORRUPT of m3")),
+            (&alarms("memberID:2 alarm:CORRUPT"), false, true, Some("no CORRUPT alarm for m3")),
+            (&alarms("memberID:3 alarm:NOSPACE"), false, true, Some("no CORRUPT alarm for m3")),
+            (&Vec::new(), false, true, Some("no CORRUPT alarm for m3")),
         ];
         for (alarms, answers, put_aside, refused) in table {
             let judged = may_be_disarmed("m3", 3, alarms, answers, put_aside);

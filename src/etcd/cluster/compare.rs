@@ -48,7 +48,7 @@ pub fn compare(told: &[(String, Result<Hash, String>)]) -> Comparison {
     };
     let compared: Vec<_> = comparable(compacted).collect();
     if compared.len() < 2 {
-        let why = "fewer than two members told a hash behind the same compaction; ask again in a moment";
+        let why = "fewer than two members reported a hash for the same compaction; try again in a moment";
         return Comparison::Unknown { why: why.into() };
     }
     let like = |wanted: u32| compared.iter().filter(move |(_, hash)| hash.hash == wanted).count();
@@ -89,15 +89,14 @@ impl Comparison {
             Comparison::Differ { odd, agreed: true } => Some(Advice {
                 code: Code::DataDiffers,
                 what: format!("the data of {} differs from that of the other members", odd.join(", ")),
-                remedy:
-                    "nothing, while all run one version of etcd: its master compares again at its next run, and then \
-                         takes the data of the others ('quorate etcd hash' compares now)"
-                        .into(),
+                remedy: "wait: if all run the same etcd version, that master compares again at its next run and then \
+                     copies the others' data ('quorate etcd hash' compares now)"
+                    .into(),
             }),
             Comparison::Differ { odd, agreed: false } => Some(Advice {
                 code: Code::DataDiffers,
                 what: format!("the data of {} differ, and no majority agrees", odd.join(", ")),
-                remedy: "change nothing, and keep what each has ('quorate etcd snapshot FILE' on each)".into(),
+                remedy: "change nothing, and run 'quorate etcd snapshot FILE' on each master".into(),
             }),
         }
     }

@@ -75,7 +75,7 @@ pub(crate) fn judge(place: Option<(&View, &Listed)>, answer: &Result<Answer, Str
         Ok((status, _)) if is_alarmed(status) => unhealthy(&status.alarms.join(", ")),
         // A member that was removed and is there again, or a voter that is a learner again (fault 18); and for a moment
         // one that has not applied the last change.
-        Ok((_, Some(members))) if seats(members) != seats(&view.members) => unhealthy("its list has other members"),
+        Ok((_, Some(members))) if seats(members) != seats(&view.members) => unhealthy("its member list differs"),
         Ok(_) => answer.as_ref().map_or_else(|why| unhealthy(why), Answer::by_its_read),
     }
 }

@@ -62,10 +62,11 @@ impl Task<'_> {
                 Next::Await(blocked) => return Ok(blocked.into()),
                 Next::Snapshot => {
                     let taken = self.node.save_snapshot(endpoint, view.cluster).await;
-                    let path = taken.map_err(|error| Attempt::Wait(format!("a snapshot before it: {error}")))?;
+                    let path =
+                        taken.map_err(|error| Attempt::Wait(format!("a snapshot before the change: {error}")))?;
                     (self.patience.progress)(&format!("{}: snapshot in '{}'", self.what, path.display()));
                     snapshot.get_or_init(|| path);
-                    return Ok(Attempt::Wait("another look after the snapshot".into()));
+                    return Ok(Attempt::Wait("a new check after the snapshot".into()));
                 }
                 Next::HandOn { leader, to } => {
                     self.hand_on(&leader, to).await?;

@@ -162,13 +162,13 @@ pub fn next(desired: &Desired, own: &Attestation, heard: &BTreeMap<NodeName, Hea
         _ => {
             let nonces: Vec<_> = rounds.iter().map(|round| round.nonce.to_string()).collect();
             return Move::Refuse {
-                why: format!("the masters are prepared for different rounds: {}", nonces.join(", ")),
+                why: format!("the masters are prepared for different bootstrap rounds: {}", nonces.join(", ")),
             };
         }
     };
     let leader = leader(desired);
     if *leader != desired.me {
-        return Move::Wait { on: BTreeMap::from([(leader.clone(), "it leads the first formation".to_owned())]) };
+        return Move::Wait { on: BTreeMap::from([(leader.clone(), "it leads the bootstrap".to_owned())]) };
     }
     if mine != Some(&round) {
         return Move::Persist(Marker::Prepared { round });
@@ -196,7 +196,7 @@ fn no_correction<'a>(
         if formers::is_correction(first, desired.generation, &desired.members, has_note) {
             return None;
         }
-        let why = format!("knows {} as its formers; {}", formers::in_words(first), formers::WAY_OUT);
+        let why = format!("has recorded {} as the bootstrap masters; {}", formers::in_words(first), formers::WAY_OUT);
         Some(if witness.node == own.node {
             Move::Refuse { why: format!("this master {why}") }
         } else {
@@ -209,13 +209,13 @@ fn no_correction<'a>(
 pub fn prepare(desired: &Desired, own: &Attestation, from: &NodeName, request: &Prepare) -> Answer {
     let refuse = |why: &str| Answer::Refuse(why.to_owned());
     if from != leader(desired) {
-        return refuse("only the lowest-named master leads the first formation");
+        return refuse("only the lowest-named master leads the bootstrap");
     }
     if (request.generation, request.digest) != (desired.generation, desired.digest) {
         return refuse("this master runs another manifest");
     }
     if !request.round.fits(&desired.cluster, &desired.members) {
-        return refuse("the round is not for the masters of this manifest");
+        return refuse("the bootstrap round is not for the masters of this manifest");
     }
     if let Some(obstacle) = data_obstacle(&own.data) {
         return Answer::Refuse(format!("the data directory {obstacle}"));
@@ -226,7 +226,7 @@ pub fn prepare(desired: &Desired, own: &Attestation, from: &NodeName, request: &
     match &own.held {
         Held::Marker(Marker::Prepared { round }) if *round == request.round => Answer::Held,
         Held::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => {
-            refuse("this master is prepared for another round")
+            refuse("this master is prepared for another bootstrap round")
         }
         Held::Marker(Marker::Prepared { round }) => Answer::Refuse(format!("this master {}", other_round(round))),
         Held::Nothing => Answer::Persist(Marker::Prepared { round: request.round.clone() }),
@@ -285,7 +285,9 @@ fn not_in(
     let others = desired.members.keys().filter(|name| **name != desired.me);
     let obstacle = |name: &NodeName| match heard.get(name) {
         Some(Heard::Attested(peer)) if peer.node == *name && round_of(&peer.held) == Some(round) => None,
-        Some(Heard::Attested(_)) => Some(format!("{committer} committed a round that it does not attest")),
+        Some(Heard::Attested(_)) => {
+            Some(format!("{committer} committed a bootstrap round that its own state does not show"))
+        }
         Some(Heard::Silent { why }) => Some(why.clone()),
         None => Some("not asked yet".to_owned()),
     };

@@ -40,7 +40,7 @@ impl Task<'_> {
     /// The deadline, a refusal with its fact, or a marker that could not be written.
     pub async fn converse(&self) -> Result<(), EtcdError> {
         let Patience { until, progress } = self.patience;
-        let what = || "the first formation of the etcd cluster".to_owned();
+        let what = || "the bootstrap of the etcd cluster".to_owned();
         let mut said = String::new();
         let mut calm_polls = 0;
         loop {
@@ -94,10 +94,10 @@ impl Task<'_> {
     async fn attestation(&self, name: &NodeName) -> Result<Attestation, String> {
         let answer = self.send(name, Request::get("/attestation"), Bytes::new()).await?;
         if answer.status() != StatusCode::OK {
-            return Err(format!("it does not attest to this master: {}", foreign::bytes(answer.body())));
+            return Err(format!("it refuses to report its bootstrap state: {}", foreign::bytes(answer.body())));
         }
         let attestation: Attestation = foreign::json(answer.body())
-            .map_err(|error| format!("it attests in words that this version does not know: {error}"))?;
+            .map_err(|error| format!("this version of quorate cannot read its bootstrap state: {error}"))?;
         if attestation.node != *name {
             return Err(format!("it calls itself {}", attestation.node));
         }
@@ -120,7 +120,7 @@ impl Task<'_> {
     }
 
     async fn send(&self, name: &NodeName, request: Builder, body: Bytes) -> Reply {
-        let to = *self.desired.members.get(name).ok_or("it is no master")?;
+        let to = *self.desired.members.get(name).ok_or("it is not a master")?;
         let request = request.header("host", SocketAddr::new(to, AGENT_PORT).to_string()).body(body);
         self.network.agent(self.desired.address, name, to, request.map_err(|error| error.to_string())?).await
     }

@@ -73,7 +73,9 @@ pub fn vouch(formers: &Formers, generation: Generation, masters: &Masters) -> Vo
         Formers::Unknown { why } => Vouch::Against { why: why.clone() },
         Formers::Of { masters: first } if first == masters => Vouch::Same,
         Formers::Of { masters: first } if generation > FIRST && first.len() == masters.len() => Vouch::Changed,
-        Formers::Of { masters: first } => Vouch::Against { why: format!("knows {} as its formers", in_words(first)) },
+        Formers::Of { masters: first } => {
+            Vouch::Against { why: format!("has recorded {} as the bootstrap masters", in_words(first)) }
+        }
         Formers::NotSeen if generation == FIRST => Vouch::Same,
         Formers::NotSeen => Vouch::Unknown,
     }

@@ -68,7 +68,7 @@ pub fn read_formers(paths: &Paths, cluster: &ClusterId) -> Formers {
     match crate::record::read::<Note>(&bytes) {
         Ok(note) if note.cluster == *cluster => Formers::Of { masters: note.masters },
         Ok(note) => unknown(format!("it is about cluster {}", note.cluster)),
-        Err(error) => unknown(format!("it says nothing usable: {error}")),
+        Err(error) => unknown(format!("it is damaged: {error}")),
     }
 }
 

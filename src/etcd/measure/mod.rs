@@ -100,8 +100,8 @@ pub fn judge(measured: &Measured, settings: &EtcdSettings) -> Result<(), Unfit> 
     if let Some(sync) = measured.sync.filter(|sync| sync.p99_us > WORST_US && sync.median_us > GOOD_US) {
         return Err(Unfit {
             why: format!(
-                "the disk under etcd's data takes {} for a small write (99 of 100; half of them {}), and no member begins \
-                 above {}: etcd asks for {}",
+                "the disk under etcd's data takes {} for a small write (99th percentile; median {}); no new member \
+                 starts above {}, and etcd recommends {}",
                 words(sync.p99_us),
                 words(sync.median_us),
                 words(WORST_US),
@@ -129,10 +129,11 @@ pub fn judge(measured: &Measured, settings: &EtcdSettings) -> Result<(), Unfit> 
 /// Names what works and is near a bound.
 pub fn advice(measured: &Measured, settings: &EtcdSettings) -> Vec<Advice> {
     let is_near = |sync: &SyncTime| !is_good(*sync) && sync.median_us > GOOD_US / 2;
-    let slow = measured.sync.filter(is_near).map(|sync| Advice { code: Code::DiskSlow,
+    let slow = measured.sync.filter(is_near).map(|sync| Advice {
+        code: Code::DiskSlow,
         what: format!(
-            "the disk under etcd's data took {} for a small write (99 of 100) when this master's member began, and etcd asks \
-             for {}",
+            "the disk under etcd's data took {} for a small write (99th percentile) when this master joined; etcd \
+             recommends {}",
             words(sync.p99_us),
             words(GOOD_US)
         ),
@@ -151,9 +152,11 @@ pub fn advice(measured: &Measured, settings: &EtcdSettings) -> Vec<Advice> {
         ),
         remedy: longer_timing(fitting_heartbeat_ms(trip_us)),
     });
-    let tight = measured.sync.filter(|sync| sync.p99_us * GOOD_SYNCS > election_us).map(|sync| Advice { code: Code::DiskSlow,
+    let tight = measured.sync.filter(|sync| sync.p99_us * GOOD_SYNCS > election_us).map(|sync| Advice {
+        code: Code::DiskSlow,
         what: format!(
-            "the disk under etcd's data took {} for a small write (99 of 100), which can cause elections at a timeout of {}",
+            "the disk under etcd's data took {} for a small write (99th percentile), which can cause elections at a \
+             timeout of {}",
             words(sync.p99_us),
             words(election_us)
         ),

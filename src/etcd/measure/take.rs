@@ -47,7 +47,7 @@ impl Task<'_> {
             join_all(asked).await.into_iter().filter_map(|(name, time)| Some((name, time?))).collect();
         let measured = Measured { at: now(), sync, free_mib: storage::free_mib(self.paths), round_trip_us };
         if let Some(sync) = sync {
-            told(format!("99 of 100 small writes take {} us, half of them {} us", sync.p99_us, sync.median_us));
+            told(format!("small writes take {} us (99th percentile) and {} us (median)", sync.p99_us, sync.median_us));
         }
         durable::directory(&self.paths.markers(), 0o700)?;
         let text = serde_json::to_vec_pretty(&measured).unwrap_or_default();

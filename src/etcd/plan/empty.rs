@@ -60,7 +60,7 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
         (Some(Marker::Committed { .. }), EtcdPhase::Genesis, _) => {
             plan.block(Code::BootstrapMastersChanged.refused(
                 START,
-                "the masters of the manifest changed while the first formation was under way",
+                "the masters of the manifest changed during bootstrap",
                 WAY_OUT,
             ));
             plan
@@ -73,18 +73,18 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
         ),
         (_, EtcdPhase::Formed { cluster_id }, Evidence::None) => wait(
             Code::NoQuorum,
-            format!("etcd cluster {cluster_id:x} exists by the manifest, and no other master that it names runs etcd"),
+            format!("the manifest names etcd cluster {cluster_id:x}, but no other master in it runs etcd"),
             "their etcd running again; if the members are former masters, a generation that names one of them; if all \
              data is lost for good, a signed recovery",
         ),
         (_, EtcdPhase::Formed { cluster_id }, _) => wait(
             Code::NoQuorum,
-            format!("etcd cluster {cluster_id:x} exists by the manifest, and none of its members can be read"),
+            format!("the manifest names etcd cluster {cluster_id:x}, but none of its members can be read"),
             "a majority of its members being up; if their data is lost for good, a signed recovery",
         ),
         (_, EtcdPhase::Recovery(order), _) => wait(
             Code::RecoveryPending,
-            format!("etcd cluster {:x} is given up, and no cluster that follows it can be read", order.lost),
+            format!("etcd cluster {:x} is declared lost, and the recovered cluster cannot be reached", order.lost),
             "a majority of the members of the new cluster being up",
         ),
         (None | Some(Marker::Prepared { .. }), EtcdPhase::Genesis, _) => {
@@ -144,7 +144,7 @@ fn beside(
             if let Some(round) = round_of(marker, view) {
                 if matches!(marker, Some(Marker::Prepared { .. })) {
                     let marker = Marker::Committed { round: round.clone() };
-                    plan.step(Action::WriteMarker { marker }, "the cluster records this very genesis");
+                    plan.step(Action::WriteMarker { marker }, "the cluster's bootstrap record matches this master's");
                 }
                 plan.extend(start_new(desired, seen, material, round));
             }
@@ -152,8 +152,8 @@ fn beside(
         Some(entry) if is_first(entry) && matches!(marker, Some(Marker::Prepared { .. })) && view.genesis.is_none() => {
             plan.block(Code::BootstrapUnrecorded.waiting(
                 START,
-                "the cluster was formed a moment ago and does not say yet by which consent",
-                "another master recording that",
+                "the cluster has just formed, and its bootstrap record is not in etcd yet",
+                "another master writing that record",
             ));
         }
         Some(entry) if entry.role == Role::Learner && entry.name.is_empty() => match unaware(seen, entry) {
@@ -226,7 +226,7 @@ fn unmeasured(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
             Err(unfit) => plan.block(Code::TooSlowForEtcd.refused(START, unfit.why, unfit.remedy)),
         },
         Some((_, Recent::No)) | None => {
-            plan.step(Action::Measure, "no member begins on a disk that it cannot live with");
+            plan.step(Action::Measure, "a new member needs a disk and a network that are fast enough");
         }
     }
     Some(plan)
@@ -263,7 +263,7 @@ fn starting(
     why: &str,
 ) -> Plan<Action> {
     let mut plan = Plan::default();
-    render(&mut plan, seen, key_files(&seen.places, material), "the unit reads its own copies");
+    render(&mut plan, seen, key_files(&seen.places, material), "etcd reads its own copy of the key and certificates");
     render(&mut plan, seen, revoked::file(&desired.settings.revoked, &seen.places, material), revoked::WHY);
     render_start(&mut plan, desired, seen, start, why);
     let unit = systemd::plan::running(Unit::Etcd, &seen.unit, Part::Etcd, why).map(Action::Unit);

@@ -44,11 +44,7 @@ pub(super) fn leave(desired: &Desired, seen: &Observed, material: &Material, mar
     };
     if let Some(cluster) = cluster.filter(|cluster| *cluster != view.cluster) {
         let why = format!("its data is of etcd cluster {cluster:x}, the masters run {:x}", view.cluster);
-        plan.block(Code::MemberLeft.refused(
-            LEAVE,
-            why,
-            "nothing: this host is no member of their cluster; switch it off",
-        ));
+        plan.block(Code::MemberLeft.refused(LEAVE, why, "switch this host off; it is not a member of their cluster"));
         return plan;
     }
     let Some(entry) = entry(desired, view, member) else {
@@ -93,9 +89,9 @@ fn gone(seen: &Observed, ended: &Ended, marker: Option<&Marker>) -> Plan<Action>
 fn left(desired: &Desired) -> Plan<Action> {
     let mut plan = Plan::default();
     plan.block(Code::MemberLeft.refused(
-        "this host is no member of etcd",
+        "this host is not a member of etcd",
         format!("generation {} does not name this master, and the cluster does not list it", desired.generation),
-        "nothing: switch it off, or name it in a manifest and it joins as a new member",
+        "switch it off, or add it to the manifest and it joins as a new member",
     ));
     plan
 }

@@ -119,7 +119,7 @@ pub(super) fn odd(desired: &Desired, seen: &Observed, view: &View, marker: Optio
             plan.block(Code::DataDiffers.blocked(
                 held.hold,
                 HEALTHY,
-                format!("{why}; it goes on for now: {}", held.why),
+                format!("{why}; it keeps running for now: {}", held.why),
                 held.unblock,
             ));
             Some(plan)

@@ -18,16 +18,16 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
     let Some(recovery) = &seen.recovery else {
         return Some(Code::RecoveryPending.waiting(
             RECOVER,
-            "the time and etcd's own port were not looked at",
-            "the next look",
+            "the clock and the local etcd port have not been checked yet",
+            "the next run",
         ));
     };
     if recovery.now >= order.expires_at {
-        let why = format!("the directive ended at {}", order.expires_at);
+        let why = format!("'spec.etcd.recovery' expired at {}", order.expires_at);
         return Some(Code::RecoveryExpired.refused(
             RECOVER,
             why,
-            "sign a new generation with a later 'expiresAt', if it still holds",
+            "sign a new generation with a later 'expiresAt', if you still need the recovery",
         ));
     }
     if let Some(blocked) = another_may_be_under_way(desired, seen, order) {
@@ -37,7 +37,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
     let (up, voters) = running(desired, order.lost, ports);
     (up >= quorum(voters)).then(|| {
         let why = format!("{up} of {voters} voters of etcd cluster {:x} run: that is a majority", order.lost);
-        Code::RecoveryNotNeeded.refused(RECOVER, why, "let them find each other; the cluster is not lost")
+        Code::RecoveryNotNeeded.refused(RECOVER, why, "restore the network between them; the cluster is not lost")
     })
 }
 
@@ -51,9 +51,10 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
         Earlier::From { generation, master } => {
             return refused(
                 format!(
-                    "generation {generation} asked {master} to recover etcd cluster {lost:x}, and no directive ended that"
+                    "generation {generation} asked {master} to recover etcd cluster {lost:x}, and no later generation \
+                     cancelled that"
                 ),
-                format!("the directive signed again with 'insteadOf: {master}', or from {master}"),
+                format!("sign the recovery again with 'insteadOf: {master}', or with 'from: {master}'"),
             );
         }
         // Every machine is new: what this host cannot remember, the others show by having no etcd that runs.
@@ -65,27 +66,28 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
         Earlier::Nothing => {
             return refused(
                 format!(
-                    "this host accepted no generation before the directive, so it cannot know whether one of them asked another \
-                     master to recover etcd cluster {lost:x}"
+                    "this host accepted no generation before this recovery, so it cannot know whether one of them \
+                     asked another master to recover etcd cluster {lost:x}"
                 ),
                 format!(
-                    "the directive signed again with that master in 'insteadOf'; if no master was asked before, a generation \
-                     with 'formed: {{ clusterId: \"{lost:016x}\" }}' dropped here, and after it the directive signed again"
+                    "sign the recovery again with that master in 'insteadOf'; if there was no earlier recovery, first \
+                     deliver a generation with 'formed: {{ clusterId: \"{lost:016x}\" }}' here, then sign the \
+                     recovery again"
                 ),
             );
         }
         Earlier::Unknown { why } => {
             return refused(
-                format!("what this host accepted before the directive cannot be read: {why}"),
-                "the directive signed again with 'insteadOf', which names the master that was asked before; or the file put back"
+                format!("the manifests that this host accepted before the recovery cannot be read: {why}"),
+                "restore the file, or sign the recovery again with the earlier recovery's master in 'insteadOf'"
                     .to_owned(),
             );
         }
         Earlier::NotAsked => {
             return Some(Code::RecoveryPending.waiting(
                 RECOVER,
-                "what this host accepted before was not looked up",
-                "the next look",
+                "this host's earlier manifests have not been checked yet",
+                "the next run",
             ));
         }
     }
@@ -94,7 +96,7 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
         PeerSeen::Members { cluster, .. } if *cluster != lost => Some(Code::RecoveryConflict.waiting(
             RECOVER,
             format!("{name} runs etcd cluster {cluster:x}, which may have come out of another recovery of {lost:x}"),
-            format!("{name} with this manifest; if its data is to be given up, the directive with 'insteadOf: {name}'"),
+            format!("{name} receiving this manifest; to discard its data, sign the recovery with 'insteadOf: {name}'"),
         )),
         _ => None,
     })
@@ -108,15 +110,15 @@ fn not_alone(seen: &Observed) -> Option<Blocked> {
             PeerSeen::Members { cluster, .. } => (
                 format!("{name} runs etcd cluster {cluster:x}: not every master is gone"),
                 format!(
-                    "the other members of {cluster:x}, beside which this master joins; if their data is to be given up, the \
-                     directive with 'insteadOf: {name}'"
+                    "a quorum in cluster {cluster:x}, which this master then joins; to discard its data, sign the \
+                     recovery with 'insteadOf: {name}'"
                 ),
             ),
             PeerSeen::Silent { why } => (
                 format!("{name} does not show whether it runs etcd ({why}): it may have restored the cluster already"),
                 format!(
-                    "{name} switched on; or a generation with 'formed' and the lost cluster's id dropped here, and after it the \
-                     directive signed again"
+                    "{name} being switched on; or deliver a generation with 'formed' and the lost cluster's id here, \
+                     then sign the recovery again"
                 ),
             ),
         };
@@ -179,7 +181,7 @@ pub fn is_newest(
     revisions: &BTreeMap<NodeName, i64>,
 ) -> Result<(), (Hold, String)> {
     let me = &desired.me;
-    let own = revisions.get(me).ok_or_else(|| (Hold::Waiting, "etcd here telling its revision".to_owned()))?;
+    let own = revisions.get(me).ok_or_else(|| (Hold::Waiting, "the local etcd reporting its revision".to_owned()))?;
     if let Some((name, newest)) =
         revisions.iter().filter(|(_, revision)| *revision > own).max_by_key(|(_, revision)| **revision)
     {

@@ -36,7 +36,7 @@ pub fn judge(named: &DroppedBackup, cluster: &ClusterId, digest: Digest, label: 
     let wanted = format!("the manifest names the one with SHA-256 {}", named.digest);
     let Some(label) = label else {
         return Err(format!(
-            "has the SHA-256 {digest}, and {wanted}; drop that one, or sign the directive with this digest"
+            "has the SHA-256 {digest}, and {wanted}; drop that one, or sign the recovery with this digest"
         ));
     };
     let Label { cluster: whose, taken_at, by, snapshot } = label;
@@ -58,7 +58,7 @@ pub fn judge(named: &DroppedBackup, cluster: &ClusterId, digest: Digest, label: 
                 named.digest
             )
         }
-        _ => format!("{taken}, and {wanted}: drop that one, or sign the directive with 'sha256: {digest}'"),
+        _ => format!("{taken}, and {wanted}: drop that one, or sign the recovery with 'sha256: {digest}'"),
     })
 }
 
@@ -87,7 +87,7 @@ mod tests {
         let rows = [
             ("the one that is named", None, named, None, None),
             ("whatever its label says", None, named, Some(label(foreign, other)), None),
-            ("no label", None, other, None, Some("sign the directive with this digest")),
+            ("no label", None, other, None, Some("sign the recovery with this digest")),
             ("another cluster's", None, other, Some(label(foreign, other)), Some("a backup of cluster 4f0c")),
             ("another cluster's, damaged", None, other, Some(label(foreign, named)), Some("a backup of cluster 4f0c")),
             ("a flipped bit", newer, other, Some(label(OURS, named)), Some("is damaged")),

@@ -31,9 +31,7 @@ pub fn turn(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Turn
         (Some(Marker::Recovering { begun, .. }), _, _) => under_way(desired, seen, marker, begun),
         (Some(Marker::Removed { .. }), DataDirectory::HasWal, _) => Turn::Ordinary,
         (_, DataDirectory::HasWal, phase) => match (given_up(desired, seen, marker), phase) {
-            (Some(ended), _) => {
-                Turn::Instead(put_aside(seen, &ended, marker, "its cluster was given up by a recovery"))
-            }
+            (Some(ended), _) => Turn::Instead(put_aside(seen, &ended, marker, "a recovery replaced its cluster")),
             (None, _) if let Some(ended) = superseded(desired, seen, marker) => {
                 Turn::Instead(put_aside(seen, &ended, marker, SUPERSEDED))
             }
@@ -62,7 +60,7 @@ fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Marker>, begun:
                 seen,
                 &ended,
                 marker,
-                "another recovery of the same cluster came out first",
+                "another recovery of the same cluster finished first",
             ));
         }
         let why = format!("etcd cluster {:x} came out of another recovery", view.cluster);
@@ -85,7 +83,7 @@ fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Marker>, begun:
         }
         (Stage::Aside, DataDirectory::HasWal) => match &seen.local {
             Local::Answers(status) if status.cluster == begun.lost => refuse(
-                format!("etcd runs the cluster {:x} that is given up", begun.lost),
+                format!("etcd runs cluster {:x}, which is declared lost", begun.lost),
                 "find out who put its data back",
             ),
             _ => Turn::Ordinary,
@@ -111,7 +109,7 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
         // What it restored ends by the directive; the old data is kept until the other cluster is there to be joined.
         EtcdPhase::Recovery(order) if order.instead_of.as_ref() == Some(&desired.me) => match restored(seen) {
             Some(ended) if has_restored => Some(Turn::Instead(put_aside(seen, &ended, marker, INSTEAD))),
-            _ => wait(INSTEAD.to_owned(), format!("{} carrying its data over into a new cluster", order.from)),
+            _ => wait(INSTEAD.to_owned(), format!("{} restoring its data as a new cluster", order.from)),
         },
         EtcdPhase::Recovery(order) => Some(refuse(
             format!(
@@ -119,8 +117,8 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
                 begun.lost
             ),
             &format!(
-                "sign the directive again with 'lostClusterId: \"{:016x}\"' and 'from: {}' to finish it, or add 'insteadOf: \
-                 {}' to the one from {} to end it; the old data is untouched or in the archive",
+                "sign the recovery again with 'lostClusterId: \"{:016x}\"' and 'from: {}' to finish it, or add \
+                 'insteadOf: {}' to the one from {} to end it; the old data is untouched or in the archive",
                 begun.lost, desired.me, desired.me, order.from
             ),
         )),
@@ -129,12 +127,16 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
             if begun.stage == Stage::Affirmed && seen.data == DataDirectory::HasWal && begun.member != 0 {
                 let cluster = desired.cluster.clone();
                 let marker = Marker::Formed { cluster, etcd: begun.lost, member: begun.member };
-                let why = "its cluster is not given up, and its data is untouched";
+                let why = "the recovery was cancelled, and this master's data is untouched";
                 return Some(Turn::Instead(one(Action::WriteMarker { marker }, why)));
             }
             if seen.view.as_ref().is_some_and(|view| view.cluster == begun.lost) && !has_restored {
                 let ended = Ended { etcd: begun.lost, member: begun.member };
-                return Some(Turn::Instead(removed(desired, &ended, "its cluster is not given up; it joins anew")));
+                return Some(Turn::Instead(removed(
+                    desired,
+                    &ended,
+                    "the recovery was cancelled; this master rejoins",
+                )));
             }
             wait(
                 format!(
@@ -142,8 +144,8 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
                     begun.lost
                 ),
                 format!(
-                    "the other members of {:016x}, beside which it joins anew; if they are lost, the directive signed again \
-                     with 'from: {}'",
+                    "a quorum in cluster {:016x}, which this master then rejoins; if it is lost, sign the recovery \
+                     again with 'from: {}'",
                     begun.lost, desired.me
                 ),
             )
@@ -157,17 +159,17 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
             Some(ended) if ended.etcd != *cluster_id => Some(refuse(
                 format!("this master restored etcd cluster {:x}, the manifest names {cluster_id:x}", ended.etcd),
                 &format!(
-                    "correct 'formed.clusterId', or add 'follows: \"{:016x}\"' to say that {cluster_id:016x} goes on in place \
-                     of what was restored here",
+                    "correct 'formed.clusterId', or add 'follows: \"{:016x}\"' to say that {cluster_id:016x} replaces \
+                     the cluster that was restored here",
                     begun.lost
                 ),
             )),
             None if !has_restored => wait(
                 format!(
-                    "a recovery of etcd cluster {:x} was begun here, and another cluster came out of one",
+                    "a recovery of etcd cluster {:x} was begun here, but another recovery has finished",
                     begun.lost
                 ),
-                format!("a majority of the members of {cluster_id:016x}, beside which it joins as a new member"),
+                format!("a majority of the members of {cluster_id:016x}, which this master then joins"),
             ),
             _ => None,
         },
@@ -250,7 +252,7 @@ fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Optio
         return Turn::Beside(Code::RecoveryNoData.waiting(
             RECOVER,
             format!("etcd does not run here as a member of etcd cluster {:x}", order.lost),
-            "etcd running on its data; if it cannot, a directive that names a snapshot",
+            "etcd running on its data; if it cannot, a recovery that names a snapshot",
         ));
     }
     Turn::Instead(affirm(order, own_member(desired, seen, marker)))
@@ -282,16 +284,21 @@ fn without_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Op
     }) {
         return only(Code::DataDeleted.waiting(
             RECOVER,
-            format!("the directive was carried out before, this master is {marker}, and its data is gone"),
+            format!("the recovery was carried out before, this master is {marker}, and its data is gone"),
             "the other members of that cluster",
         ));
     }
     if order.snapshot.is_none() {
         // Either it was named by mistake, or it did this, was wiped, and its new cluster is away.
-        return only(Code::RecoveryNoData.waiting(RECOVER, format!(
-                "this master has no data of etcd cluster {:x}, and no cluster that follows it can be read",
+        return only(Code::RecoveryNoData.waiting(
+            RECOVER,
+            format!(
+                "this master has no data of etcd cluster {:x}, and no recovered cluster can be reached",
                 order.lost
-            ), "the other members, if the new cluster exists; else a directive that names a master with data, or a snapshot"));
+            ),
+            "the other members, if the new cluster exists; otherwise a recovery that names a master with data, or \
+                 a snapshot",
+        ));
     }
     match begin::hindrance(desired, seen, order) {
         Some(blocked) => only(blocked),
@@ -338,7 +345,7 @@ fn not_lost(lost: u64) -> Blocked {
 }
 
 fn unrecorded(view: &View, order: &Recovery) -> Blocked {
-    let why = format!("etcd cluster {:x} does not record that it follows {:x}", view.cluster, order.lost);
+    let why = format!("etcd cluster {:x} has no record that it was recovered from {:x}", view.cluster, order.lost);
     Code::RecoveryPending.waiting(
         RECOVER,
         why,
@@ -347,8 +354,8 @@ fn unrecorded(view: &View, order: &Recovery) -> Blocked {
 }
 
 fn awaits(order: &Recovery) -> Blocked {
-    let why = format!("etcd cluster {:x} is given up, and no cluster has followed it yet", order.lost);
-    Code::RecoveryPending.waiting(RECOVER, why, format!("{} carrying its data over into a new one", order.from))
+    let why = format!("etcd cluster {:x} is declared lost and has not been recovered yet", order.lost);
+    Code::RecoveryPending.waiting(RECOVER, why, format!("{} restoring its data as a new cluster", order.from))
 }
 
 fn refuse(why: String, unblock: &str) -> Turn {
@@ -372,8 +379,8 @@ fn one(action: Action, why: impl Into<String>) -> Plan<Action> {
     plan
 }
 
-const INSTEAD: &str = "the directive in force ends the recovery that was begun here";
-const SUPERSEDED: &str = "the signed manifest goes on with the cluster of another recovery";
+const INSTEAD: &str = "the manifest cancels the recovery that began here";
+const SUPERSEDED: &str = "the manifest names the cluster from another recovery";
 
 #[cfg(test)]
 mod tests;

@@ -74,7 +74,7 @@ impl Restore<'_> {
                 if let Some(log) = highwater::mark::log(&data, &member).filter(|log| log.last > log.commit) {
                     let (from, to) = (log.commit + 1, log.last);
                     (self.task.patience.progress)(&format!(
-                        "entries {from} to {to} of the log are not carried over: this master never heard that a majority had them"
+                        "entries {from} to {to} of the log are not carried over: this master never saw them committed"
                     ));
                 }
                 let database = member.join("snap/db");
@@ -161,7 +161,7 @@ impl Restore<'_> {
                 Ok(file) => file,
                 Err(ReadError::Absent(_)) => continue,
                 Err(error) => {
-                    refusal = Some(format!("what is dropped as a backup cannot be used: {}", chain(&error)));
+                    refusal = Some(format!("the delivered backup cannot be used: {}", chain(&error)));
                     continue;
                 }
             };

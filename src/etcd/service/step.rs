@@ -48,19 +48,20 @@ impl Programs {
             && (own.0 != ran.0 || own.1 > ran.1 + 1)
         {
             return Err(Refusal {
-                why: format!("etcd {version} would go on with data of {before}, and etcd skips no minor version"),
+                why: format!("etcd {version} would open data of {before}, but etcd cannot skip a minor version"),
                 remedy: format!("boot an image with etcd {}.{} on each master first", ran.0, ran.1 + 1),
             });
         }
         self.ran.iter().try_for_each(|ran| upgrade(ran, version))?;
         if self.old_requests && self.minds_old_requests() {
-            let does = if ends_from_old_entries(version) { "ends at each start from" } else { "may skip 3.6 with" };
+            let does = if ends_from_old_entries(version) { "exits at each start from" } else { "may skip 3.6 with" };
             return Err(Refusal {
-                why: format!("etcd {version} {does} this log: entries of etcd 3.5 lie behind its newest snapshot"),
-                remedy: "boot the image with etcd 3.6 again ('bootctl' or the boot menu), and come back once its data \
-                         directory's 'member/snap' has a '.snap' file that is newer than its first start, after 100 writes at the latest; \
-                         or put the data aside and let this master join anew"
-                    .into(),
+                why: format!("etcd {version} {does} this log: it has entries of etcd 3.5 after its newest snapshot"),
+                remedy:
+                    "boot the image with etcd 3.6 again ('bootctl' or the boot menu), and upgrade once it has written \
+                     a new '.snap' file in 'member/snap', after 100 writes at the latest; or archive the data and let \
+                     this master rejoin"
+                        .into(),
             });
         }
         Ok(())
@@ -98,14 +99,17 @@ impl Programs {
         if own.0 != major || own.1 > minor + 1 {
             return Err(Refusal {
                 why: format!(
-                    "etcd {version} would join members of etcd {major}.{minor}, and etcd skips no minor version"
+                    "etcd {version} would join members of etcd {major}.{minor}, but etcd cannot skip a minor version"
                 ),
                 remedy: format!("an image with etcd {major}.{minor} or {major}.{} on this master", minor + 1),
             });
         }
         if own < oldest {
             return Err(Refusal {
-                why: format!("etcd {version} would join members of etcd {major}.{minor}, and etcd does not go back"),
+                why: format!(
+                    "etcd {version} would join members of etcd {major}.{minor}, but an older etcd cannot join a newer \
+                     cluster"
+                ),
                 remedy: format!("an image with etcd {major}.{minor} on this master"),
             });
         }
@@ -166,7 +170,7 @@ mod tests {
             assert_eq!(programs(own, ran).may_start().is_ok(), may, "{ran} to {own}");
         }
         let refusal = programs("3.7.3", "3.5.30").may_start().unwrap_err();
-        assert!(refusal.why.contains("etcd 3.7.3 would go on with data of 3.5.30"), "{refusal:?}");
+        assert!(refusal.why.contains("etcd 3.7.3 would open data of 3.5.30"), "{refusal:?}");
         assert_eq!(refusal.remedy, "boot an image with etcd 3.6 on each master first");
     }
 

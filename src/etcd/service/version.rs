@@ -58,7 +58,7 @@ const fn fault(kind: Kind, from: Number, mended: Number, what: &'static str) -> 
 
 /// In each series the gravest first.
 const FAULTS: [Fault; 23] = [
-    fault(Kind::Harmful, (0, 0, 0), (3, 4, 0), "it knows no learners"),
+    fault(Kind::Harmful, (0, 0, 0), (3, 4, 0), "it does not support learners"),
     fault(
         Kind::Membership,
         (3, 4, 0),
@@ -98,11 +98,11 @@ const LEARNER_FORGOTTEN: &str =
     "'etcdctl member update' on a learner makes it look like a voter that it is not (etcd#21694)";
 const SNAPSHOT_LOST: &str =
     "a member that loses its power right after it received a snapshot may not start again (etcd#22401)";
-const OLD_ENTRIES: &str = "a member that joins can end at each start, while the logs of the others go back to etcd 3.5";
+const OLD_ENTRIES: &str = "a joining member can exit at each start while the others' logs have entries of etcd 3.5";
 /// The first version of 3.7 that reads what members up to 3.5 wrote of themselves into the log.
 const READS_OLD_ENTRIES: Number = (3, 7, 4);
 const STALE_READS: &str =
-    "after a change of the leader, or a pause, a read with quorum can be an old one (etcd#21387, etcd#21421)";
+    "after a change of the leader, or a pause, a read with quorum can return stale data (etcd#21387, etcd#21421)";
 const DEFRAGMENTED: &str =
     "a database that is defragmented while a snapshot of another member arrives can be damaged (etcd#20271)";
 const HANDSHAKES: &str = "whoever reaches ports 2379 or 2380 can fill its memory with TLS handshakes that never end \

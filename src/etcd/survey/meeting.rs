@@ -24,7 +24,7 @@ pub async fn meet(desired: &Desired, shown: &Bundle) -> BTreeMap<NodeName, Met> 
             };
             let issuer = met.and_then(|certificate| {
                 let issuer = bundle::issuer_of(&certificate, shown.authorities());
-                issuer.ok_or_else(|| "its certificate is of a CA that is not known here".to_owned())
+                issuer.ok_or_else(|| "its certificate is from an unknown CA".to_owned())
             });
             let met = match issuer {
                 Ok(shows) => Met::Accepts { shows },

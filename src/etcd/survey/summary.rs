@@ -143,7 +143,7 @@ fn skewed(name: &NodeName, skew_ms: i64) -> Option<Advice> {
     (skew_ms.abs() > SKEW_LIMIT_MS).then(|| Advice {
         code: Code::ClockSkew,
         what: format!("the clock of {name} is {seconds}.{thousandths:03} s {side} this master's"),
-        remedy: "set both by NTP ('timedatectl')".into(),
+        remedy: "synchronise both with NTP ('timedatectl')".into(),
     })
 }
 

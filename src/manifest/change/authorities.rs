@@ -20,8 +20,8 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             None => effects.add(
                 Part::Pki,
                 "no service renews the masters' certificates any more".into(),
-                "issue them with 'quorate pki issue' before they end, and drop them on every master",
-                Some("those of a service are short: 'quorate status' counts their days"),
+                "issue them with 'quorate pki issue' before they expire, and drop them on every master",
+                Some("certificates from a service are short-lived; 'quorate status' shows the days left"),
             ),
         }
     }
@@ -58,16 +58,16 @@ fn trust(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     for ca in missing(after, before) {
         effects.add(
             Part::Pki,
-            format!("certificates of the CA {ca} count as well"),
-            "etcd reads that when it starts: one master after the other starts its member again",
+            format!("certificates of the CA {ca} are trusted as well"),
+            "the etcd members restart one at a time to load it",
             None,
         );
     }
     for ca in missing(before, after) {
         effects.add(
             Part::Pki,
-            format!("certificates of the CA {ca} count no longer"),
-            "a master lets it go once no other shows a certificate of it, and starts its member again, one after the other",
+            format!("certificates of the CA {ca} are no longer trusted"),
+            "each master removes it once no other uses a certificate from it; the members restart one at a time",
             Some("whoever else speaks to etcd with such a certificate is refused from then on"),
         );
     }
@@ -104,9 +104,9 @@ mod tests {
             [manifest(&old, &[]), manifest(&old, &[&old, &new]), manifest(&new, &[&old, &new]), manifest(&new, &[])];
         let [old, new] = [&old, &new].map(|ca| ca.fingerprint().short());
         let expected = [
-            (format!("certificates of the CA {new} count as well"), false),
+            (format!("certificates of the CA {new} are trusted as well"), false),
             (format!("new certificates have to come from the CA {new}"), false),
-            (format!("certificates of the CA {old} count no longer"), true),
+            (format!("certificates of the CA {old} are no longer trusted"), true),
         ];
         for (pair, expected) in generations.windows(2).zip(expected) {
             assert_eq!(told(&pair[0], &pair[1]), [expected]);

@@ -18,19 +18,19 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         }
         (None, Some(is)) => {
             let what = format!("a backup is taken every {} to '{}'", Period(is.every), is.to);
-            let then = "one healthy follower takes it; it counts once that master has restored it on a spare path";
+            let then = "one healthy follower takes it and verifies it with a test restore";
             return add(what, then, None);
         }
         (Some(was), Some(is)) => (was, is),
     };
     if was.every != is.every {
         let what = format!("a backup is taken every {} instead of {}", Period(is.every), Period(was.every));
-        add(what, "each master judges by it from its next look on", None);
+        add(what, "each master applies it at its next run", None);
     }
     if was.to != is.to {
         let what = format!("backups go to '{}' instead of '{}'", is.to, was.to);
         let then = "the first one there is taken at once; what was written before stays where it is";
-        add(what, then, Some("retention ends in the store before: remove what is there by hand when it is not wanted"));
+        add(what, then, Some("the old store is no longer pruned; remove its backups by hand"));
     }
     if was.keep != is.keep {
         let kept = |backup: &Backup| {
@@ -42,16 +42,12 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         add(
             what,
             "at the next backup",
-            shrinks.then_some("what exceeds it is removed then, the newest proven one never"),
+            shrinks.then_some("older backups are removed then, but never the newest verified one"),
         );
     }
     if was.recipients != is.recipients {
         let what =
             format!("backups are encrypted to {} recipients instead of {}", is.recipients.len(), was.recipients.len());
-        add(
-            what,
-            "from the next backup on",
-            Some("backups that exist keep their recipients: who was one can still read those, a new one cannot"),
-        );
+        add(what, "from the next backup on", Some("existing backups stay readable by their old recipients only"));
     }
 }

@@ -5,13 +5,13 @@ use crate::manifest::Manifest;
 use crate::manifest::image::{Image, Window};
 use crate::plan::Part;
 
-const ROLL: &str = "each master restarts for it in its turn, Backups first, the leader of etcd and the Active last; \
-                    the first failure stops it ('quorate plan' tells how far it is)";
+const ROLL: &str = "the masters reboot one at a time, etcd's leader and the VIP's holder last; the first failure stops the update \
+     ('quorate plan' shows its progress)";
 
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     let Some(image) = &after.image else {
         if before.image.is_some() {
-            let then = "no master restarts for another one from here on; one that is away comes back";
+            let then = "no further master reboots for an image; a reboot under way finishes";
             effects.add(Part::Image, "each master keeps the image that it runs".into(), then, None);
         }
         return;
@@ -22,8 +22,8 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             effects.add(Part::Image, what, "a master that has it in its other slot already keeps it", None);
         }
         if before.canary != image.canary || before.window != image.window {
-            let what = format!("masters go for image {} {}", image.version, way(image));
-            effects.add(Part::Image, what, "each master judges by it from its next run on", None);
+            let what = format!("masters reboot for image {} {}", image.version, way(image));
+            effects.add(Part::Image, what, "each master applies it at its next run", None);
         }
         return;
     }
@@ -33,7 +33,8 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         format!("the masters run image {}, {}", image.version, way(image)),
         &format!("it comes {}; then {ROLL}", carrier(image)),
         back.then_some(
-            "a boot loader starts the highest version: a master that runs a higher one stays where it is and says so",
+            "a boot loader starts the highest version: a master that runs a higher one keeps it, and status reports \
+             that",
         ),
     );
 }
@@ -42,10 +43,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
 fn carrier(image: &Image) -> String {
     match &image.source {
         Some(source) => {
-            format!(
-                "from '{}' into the other slot of each master, if it is what the signature vouches for",
-                source.place
-            )
+            format!("from '{}' into the other slot of each master, if it matches the signed checksums", source.place)
         }
         None => "into the other slot of each master by other means ('systemd-sysupdate update')".into(),
     }

@@ -57,7 +57,7 @@ fn one_at_a_time(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         effects.add(
             Part::Etcd,
             format!("'{name}' ({}) joins", at(&seats_after, name)),
-            "it learns without a vote and is promoted once it is in sync; the next one waits for it",
+            "it joins as a learner and is promoted once it is in sync; the next one waits for it",
             risk.as_deref(),
         );
     }
@@ -91,7 +91,7 @@ fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         (EtcdPhase::Genesis, EtcdPhase::Formed { cluster_id }) => effects.add(
             Part::Etcd,
             format!("the etcd cluster is {cluster_id:016x} and exists"),
-            "no master ever forms one again, whatever it has lost",
+            "no master bootstraps a cluster again, even after losing its data",
             None,
         ),
         (_, EtcdPhase::Recovery(Recovery { lost, from, snapshot, expires_at, .. })) if before.etcd != after.etcd => effects.add(
@@ -130,7 +130,7 @@ fn second_recovery(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     }
     effects.add(
         Part::Etcd,
-        format!("the recovery of etcd cluster {lost:016x} from '{instead}' ends, whatever came of it"),
+        format!("the recovery of etcd cluster {lost:016x} from '{instead}' is cancelled, even if it has finished"),
         &format!("'{instead}' stops etcd, archives what it restored, and joins the cluster that '{from}' makes"),
         Some("every write that a cluster restored on that master accepted since is gone from the running cluster"),
     );

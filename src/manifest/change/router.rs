@@ -20,7 +20,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             ),
         );
     }
-    const NO_LINK: &str = "if the label matches no link there, this master stops standing in for the virtual IP";
+    const NO_LINK: &str = "if no interface matches there, this master cannot hold the virtual IP";
     let moved: Vec<(&Master, &LinkLabel, &LinkLabel)> = both(before, after)
         .into_iter()
         .map(|(was, is)| (is, before.interface_of(was), after.interface_of(is)))

@@ -16,7 +16,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             "a member is defragmented when {} and {} of its database are free, instead of {} and {}",
             is.defragment.share, is.defragment.size, was.defragment.share, was.defragment.size
         );
-        effects.add(Part::Etcd, what, "each master judges by it from its next run on; no member restarts", None);
+        effects.add(Part::Etcd, what, "each master applies it at its next run; no member restarts", None);
     }
     firewall(before, after, effects);
     revoked(&was.revoked, &is.revoked, effects);
@@ -27,7 +27,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
     };
     if was.quota != is.quota {
         let quota = |quota: Option<Size>| {
-            quota.map_or_else(|| "what the disk suggests (8GiB at most)".to_owned(), |size| size.to_string())
+            quota.map_or_else(|| "a size that fits the disk (8GiB at most)".to_owned(), |size| size.to_string())
         };
         let shrinks = is.quota.is_some_and(|is| is < was.quota.unwrap_or(Size(8 << 30)));
         add(
@@ -46,7 +46,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         Some("until the last master has it they differ: one with a short election may stand for election often");
     changed("etcd's leader sends a heartbeat every", &ms(was.heartbeat), &ms(is.heartbeat), MIXED);
     changed("an election begins without a heartbeat for", &ms(was.election), &ms(is.election), MIXED);
-    changed("etcd takes a snapshot every so many log entries:", &was.snapshot_count, &is.snapshot_count, None);
+    changed("the number of log entries between etcd's snapshots is", &was.snapshot_count, &is.snapshot_count, None);
     let lost = matches!(is.auto_compaction, Keeping::For(_));
     changed(
         "etcd compacts by itself and keeps the history of:",
@@ -66,7 +66,7 @@ fn revoked(was: &[CertificateSerial], is: &[CertificateSerial], effects: &mut Ef
     }
     for serial in was.iter().filter(|serial| !is.contains(serial)) {
         let risk = "whoever has its key speaks to etcd again";
-        effects.add(Part::Pki, format!("the certificate {serial} is taken again"), ROLL, Some(risk));
+        effects.add(Part::Pki, format!("the certificate {serial} is accepted again"), ROLL, Some(risk));
     }
 }
 

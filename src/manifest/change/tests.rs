@@ -60,12 +60,12 @@ fn every_change_is_told_in_the_order_of_its_execution() {
         (
             "\nspec:\n",
             "\nspec:\n  api: { user: kube-apiserver }\n",
-            "pki: an API server of user 'kube-apiserver' gets what it shows to etcd",
+            "pki: an API server of user 'kube-apiserver' gets an etcd client certificate",
         ),
         (
             "\nspec:\n",
             "\nspec:\n  api: { serving: true }\n  networks: { services: [10.96.0.0/12] }\n",
-            "pki: API servers get what they show to their clients",
+            "pki: API servers get a serving certificate",
         ),
         ("environment: production", "environment: test", "manifest: the environment is test instead of production"),
     ];

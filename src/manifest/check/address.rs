@@ -21,7 +21,7 @@ pub(super) fn unusable(address: IpAddr) -> Option<&'static str> {
     if address.is_unspecified() {
         Some("the unspecified address")
     } else if address.is_loopback() {
-        Some("a loopback address: it is another host's own on every host")
+        Some("a loopback address: other hosts cannot reach it")
     } else if address.is_multicast() {
         Some("a multicast address: it belongs to no single host")
     } else if address == IpAddr::V4(Ipv4Addr::BROADCAST) {

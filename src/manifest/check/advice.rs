@@ -32,7 +32,7 @@ fn shared_id(id: &str) -> Option<&'static str> {
     } else if SHOWN.contains(&id) || name_space {
         Some("this cluster id is an example that many have copied")
     } else {
-        (!drawn).then_some("this cluster id was typed and not drawn")
+        (!drawn).then_some("this cluster id does not look random")
     }
 }
 
@@ -46,7 +46,7 @@ pub(super) fn document(document: &Document, found: &mut Found<'_>) {
             &id.place,
             what.into(),
             "two clusters with one id accept each other's manifests and share a virtual router id",
-            "write the id that 'quorate init' draws, or the output of 'uuidgen' in lower case",
+            "write the id that 'quorate init' generates, or the output of 'uuidgen' in lower case",
         );
     }
     let Some(spec) = document.spec.as_ref() else { return };
@@ -56,7 +56,7 @@ pub(super) fn document(document: &Document, found: &mut Found<'_>) {
             "spec.pki.ca",
             &spec.place,
             "the manifest does not name the cluster CA".into(),
-            "each host then keeps to the CA of the first bundle that reaches it, whoever brought it",
+            "each host then trusts the CA of the first bundle that it receives, from anyone",
             "add 'pki: { ca: \"sha256:…\" }' with the fingerprint that 'quorate pki init' prints",
         );
     }

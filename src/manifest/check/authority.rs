@@ -15,7 +15,7 @@ pub(super) fn renewal(spec: &Spec, found: &mut Found<'_>) {
             "pki-renewal",
             "spec.pki.renewal.servingUrl",
             &url.place,
-            "it renews what API servers show to their clients".to_owned(),
+            "it renews the API servers' serving certificates".to_owned(),
             "'spec.api.serving' is not set, so the masters have no such certificate, and whoever signs it renews it",
             "add 'serving: true' to 'spec.api', or leave 'servingUrl' out",
         );
@@ -32,17 +32,17 @@ pub(super) fn trust(spec: &Spec, found: &mut Found<'_>) {
                 "pki-trust",
                 &format!("spec.pki.trust[{at}]"),
                 &ca.place,
-                format!("the certificate sha256:{} stands here twice", ca.value.fingerprint()),
-                "the old CA and the new one are meant, and this is one of them only",
+                format!("the certificate sha256:{} is listed twice", ca.value.fingerprint()),
+                "'spec.pki.trust' needs the old CA and the new CA, but both entries are the same certificate",
                 "write the text of the other CA's 'ca.crt'",
             );
-            found.see(&first.place, "it stands here as well");
+            found.see(&first.place, "it is also listed here");
         }
     }
     if !trust.value.is_empty() && !trust.value.iter().any(|ca| Some(ca.value.fingerprint()) == pinned) {
         let what = match pinned {
             Some(pinned) => format!("the CA sha256:{} (spec.pki.ca) is not among them", pinned.short()),
-            None => "'spec.pki.ca' does not say of which of them the bundles are".to_owned(),
+            None => "'spec.pki.ca' does not say which of them issues the bundles".to_owned(),
         };
         found.invalid(
             "pki-trust",

@@ -24,7 +24,7 @@ pub(super) fn backup(backup: &Written<Backup>, found: &mut Found<'_>) {
             "spec.backup.to",
             &to.place,
             "'to' has one of 'directory' and 's3'".into(),
-            "the age of the newest backup and what is kept are judged by one store",
+            "scheduling and retention work on exactly one store",
             "write '{ directory: /mnt/backup }', or '{ s3: { endpoint: https://…, bucket: … } }'",
         );
     }
@@ -36,8 +36,8 @@ pub(super) fn backup(backup: &Written<Backup>, found: &mut Found<'_>) {
             "spec.backup.every",
             &every.place,
             format!("a backup every {}", every.value),
-            "each one is read back and restored before it counts, which takes a large database minutes; what is older than a \
-             week is a backup of another cluster in all but name",
+            "each backup gets a test restore, which can take minutes; a backup older than a week is too stale to rely \
+             on",
             "write 15min to 168h, for example 1h",
         );
     }
@@ -72,7 +72,7 @@ pub(super) fn backup(backup: &Written<Backup>, found: &mut Found<'_>) {
                 "spec.backup.recipients",
                 &recipient.place,
                 "the same key twice".into(),
-                "most likely another one was meant: with one key less a lost key costs more than it should",
+                "you probably meant another key, as a spare in case one is lost",
                 "write each key once",
             );
             found.see(&first, "first written here");

@@ -15,7 +15,7 @@ pub(super) fn image(metadata: Option<&Metadata>, spec: &Spec, found: &mut Found<
             "image-below-least",
             "spec.image.version",
             &version.place,
-            format!("the masters shall run version {}", version.value),
+            format!("the masters are to run version {}", version.value),
             &format!("'metadata.minImageVersion' demands {}: a master that runs this version would refuse this very manifest", least.value),
             "write a version that is at least that, or lower 'minImageVersion'",
         );
@@ -28,16 +28,16 @@ pub(super) fn image(metadata: Option<&Metadata>, spec: &Spec, found: &mut Found<
             "image-unvouched",
             "spec.image.source",
             &source.place,
-            format!("masters shall bring the image from '{}'", source.value),
-            "nothing says which files are meant, so whoever can write there could replace the masters' system",
+            format!("the masters download the image from '{}'", source.value),
+            "without a checksum, whoever can write there could replace the masters' system",
             "add 'sha256' with what 'sha256sum' prints for the list of files there",
         ),
         (None, Some(sha256)) => found.invalid(
             "image-unvouched",
             "spec.image.sha256",
             &sha256.place,
-            "a list of files is vouched for".to_owned(),
-            "nothing says from where masters shall bring it",
+            "'sha256' is set without 'source'".to_owned(),
+            "the masters do not know where to download the image",
             "add 'source', or leave 'sha256' out",
         ),
         _ => {}
@@ -51,7 +51,7 @@ pub(super) fn image(metadata: Option<&Metadata>, spec: &Spec, found: &mut Found<
             "spec.image.canary",
             &canary.place,
             format!("'{}' shall go first", canary.value),
-            "no master of this manifest has that name, so none would ever go",
+            "no master of this manifest has that name, so the update would never start",
             "write the name of a master, or leave 'canary' out",
         );
         found.see(&masters.place, "the masters");

@@ -52,7 +52,7 @@ pub(super) fn masters(spec: &Spec, found: &mut Found<'_>) {
             let Some((text, place)) = written else { continue };
             if let Some(first) = taken.get(&(key, text.clone())) {
                 let (rule, why) = match key {
-                    "name" => ("duplicate-name", "etcd tells members apart by name, and people do"),
+                    "name" => ("duplicate-name", "etcd identifies members by name"),
                     "address" => {
                         ("duplicate-address", "two masters with one address are one master: the quorum is an illusion")
                     }

@@ -30,7 +30,7 @@ pub(super) fn migration(spec: &Spec, found: &mut Found<'_>) {
         (
             spec.host.is_some() || spec.image.is_some(),
             "a migration together with 'spec.host' or 'spec.image'",
-            "they would take masters away in the middle of it",
+            "they would interrupt masters during the migration",
             "add them in a generation after the migration",
         ),
     ];

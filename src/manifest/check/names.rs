@@ -12,7 +12,7 @@ pub(super) fn reserved(name: &str) -> Option<&'static str> {
         || last.strip_prefix("0x").is_some_and(|hex| hex.bytes().all(|byte| byte.is_ascii_hexdigit()));
     match name {
         "localhost" | "localhost.localdomain" | "ip6-localhost" | "ip6-loopback" | "broadcasthost" => {
-            Some("every host calls itself that, so others reach themselves by it")
+            Some("that name resolves to each host's own loopback")
         }
         // inet_aton(3) and every program that uses it.
         _ if number => Some("programs read a number in place of a host as an IPv4 address"),
@@ -42,7 +42,7 @@ pub(super) fn unlikely(spec: &Spec, found: &mut Found<'_>) {
         let separated = digits.len() == 12 && text.chars().all(|it| it.is_ascii_hexdigit() || "-.:".contains(it));
         let (why, instead) = match text.parse::<Mac>() {
             Ok(Mac(octets)) if octets[0] & 1 == 1 => {
-                ("it is the MAC address of a group of stations", "write the one that 'ip link' shows".to_owned())
+                ("it is a multicast MAC address", "write the one that 'ip link' shows".to_owned())
             }
             Ok(_) => continue,
             Err(_) if separated && digits != text => {
@@ -50,7 +50,7 @@ pub(super) fn unlikely(spec: &Spec, found: &mut Found<'_>) {
                 ("a MAC address has colons here", format!("write '{}'", pairs.join(":").to_lowercase()))
             }
             Err(_) if text.contains(':') => (
-                "what stands before the colon is a link, and the whole is the label of one of its addresses",
+                "this is an address label; the interface name is the part before the colon",
                 format!("write '{}'", text.split(':').next().unwrap_or_default()),
             ),
             Err(_) => continue,

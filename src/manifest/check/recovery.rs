@@ -36,7 +36,7 @@ pub(super) fn check(
             "spec.etcd.recovery.from",
             &from.place,
             format!("'{}' is none of the masters", from.value),
-            "the master whose data goes on becomes the first member of the new cluster",
+            "the master whose data is kept becomes the first member of the new cluster",
             "write the name of a listed master that still has its data",
         );
         found.see(&masters.place, "the masters");
@@ -48,7 +48,7 @@ pub(super) fn check(
             &backup.place,
             "both 'snapshot' and 'backup' are named".into(),
             "one of them becomes the cluster",
-            "keep the one that is meant: 'snapshot' lies on 'from' already, 'backup' is dropped there",
+            "keep one: 'snapshot' for a file that is already on the 'from' master, 'backup' for one that you deliver",
         );
         found.see(&snapshot.place, "the snapshot");
     }
@@ -60,8 +60,8 @@ pub(super) fn check(
             "spec.etcd.recovery.insteadOf",
             &instead.place,
             format!("'{}' is named by 'from' as well", instead.value),
-            "it ends the recovery from another master; one from the same master is only signed again",
-            "leave 'insteadOf' out, or name in 'from' the master whose data goes on now",
+            "'insteadOf' cancels another master's recovery; to repeat one from the same master, sign it again",
+            "leave 'insteadOf' out, or name in 'from' the master whose data you want to keep",
         );
     }
     if let (Some(expires), Some(issued)) = (&recovery.expires_at, issued) {
@@ -72,7 +72,7 @@ pub(super) fn check(
                 "spec.etcd.recovery.expiresAt",
                 &expires.place,
                 format!("the recovery may begin until {}", expires.value),
-                "an order to give up a cluster is for now, and must do nothing when it turns up later",
+                "a recovery discards data, so an old manifest must not be able to start one",
                 "write a time after 'issuedAt', and within a day of it",
             );
             found.see(&issued.place, "issued");

@@ -65,7 +65,7 @@ fn preempt_delay(vrrp: &Vrrp, found: &mut Found<'_>) {
             "spec.vrrp.preemptDelay",
             &delay.place,
             format!("{} before a preferred master takes over", delay.value),
-            "who wants to wait longer wants it not to happen by itself",
+            "for a longer wait, turn preemption off",
             "write at most 10min, or 'preempt: false'",
         );
     } else if !vrrp.preempt.as_ref().is_some_and(|written| written.value) {
@@ -73,7 +73,7 @@ fn preempt_delay(vrrp: &Vrrp, found: &mut Found<'_>) {
             "preempt-delay",
             "spec.vrrp.preemptDelay",
             &delay.place,
-            "a delay before something that does not happen".to_owned(),
+            "'preemptDelay' is set, but preemption is off".to_owned(),
             "without 'preempt: true' a working master is left alone however long a preferred one is back",
             "write 'preempt: true' with it, or leave it out",
         );

@@ -48,7 +48,7 @@ pub(super) fn settings(etcd: &Etcd, found: &mut Found<'_>) {
             "spec.etcd.autoCompaction",
             &keep.place,
             format!("a history of {}", keep.value),
-            "a watch that breaks off goes on from the history; a history without end fills the database",
+            "interrupted watches resume from the history, but unlimited history fills the database",
             "write 5min to 168h, for example 1h, or 'off'",
         );
     }
@@ -63,7 +63,7 @@ fn firewall(etcd: &Etcd, found: &mut Found<'_>) {
     for (name, list) in [("masters", &written.masters), ("clients", &written.clients)] {
         let Some(list) = list else { continue };
         let field = format!("spec.etcd.firewall.{name}");
-        let why = "what it admits is what a stranger can try";
+        let why = "every admitted host can connect to etcd's ports";
         if list.value.len() > MOST_NETWORKS {
             let what = format!("{} networks", list.value.len());
             let instead = format!("name at most {MOST_NETWORKS}, larger ones");
@@ -74,7 +74,7 @@ fn firewall(etcd: &Etcd, found: &mut Found<'_>) {
                 "etcd-firewall",
                 &format!("{field}[{at}]"),
                 &network.place,
-                "a network that is every address".into(),
+                "this network includes every address".into(),
                 why,
                 "name the networks of the clients, or leave 'firewall' out",
             );
@@ -121,9 +121,13 @@ fn timing(etcd: &Etcd, found: &mut Found<'_>) {
             "spec.etcd.heartbeat",
             &written.place,
             format!("a heartbeat every {}", written.value),
-            "it should be about the longest round trip between two masters: oftener keeps them busy, more seldom finds a \
-             dead leader late",
-            &format!("write {} to {}; 'ping' between the masters tells the round trip", ms(LEAST_HEARTBEAT), ms(most_heartbeat)),
+            "it should be about the longest round trip between two masters: a shorter one adds load, a longer one \
+             detects a dead leader late",
+            &format!(
+                "write {} to {}; 'ping' between the masters tells the round trip",
+                ms(LEAST_HEARTBEAT),
+                ms(most_heartbeat)
+            ),
         );
         return;
     }

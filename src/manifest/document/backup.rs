@@ -14,7 +14,7 @@ object! {
         /// The number of backups that are kept.
         "keep" keep: KeepBackups = default("the defaults of its fields"),
         /// The store that they are written to.
-        "to" to: BackupTarget = required("a backup on the masters' own disks burns with them"),
+        "to" to: BackupTarget = required("a backup on the masters' own disks is lost with them"),
         /// The public keys of whoever may read them, beside this cluster's own: ssh-ed25519, or one of age-keygen(1).
         "recipients" recipients: Vec<Written<Recipient>> =
             required("when every master is gone, only the key of a recipient opens a backup"),
@@ -50,7 +50,7 @@ object! {
         /// The server.
         "endpoint" endpoint: Endpoint = required("it says which server has the bucket"),
         /// The bucket; it has to exist.
-        "bucket" bucket: BucketName = required("a server has many"),
+        "bucket" bucket: BucketName = required("a server can have many buckets"),
         /// The beginning of the names of all objects, where the bucket serves others as well.
         "prefix" prefix: ObjectPrefix = default("none"),
         /// The region that requests are signed for.

@@ -95,14 +95,14 @@ fn belongs(here: &Criteria<'_>, all: &[Offered<'_>], offer: &Offered<'_>) -> Res
     let (own, attached) = (clusters(false), clusters(true));
     let mine = &offer.manifest.cluster_id;
     if offer.attached && here.provisioning_awaited {
-        let why = "this host's provisioning names a manifest that is not here yet, and comes before a volume; it is \
-                   looked for again";
+        let why = "this host's provisioning names a manifest that has not arrived and takes precedence over a volume; \
+             quorate keeps trying";
         return Err((Class::Awaited, why.into()));
     }
     let among = if own.is_empty() { &attached } else { &own };
     if among.len() > 1 {
         let why = format!(
-            "manifests of {} clusters lie on this host, which belongs to none yet; leave only those of its own cluster",
+            "manifests of {} clusters are on this host, which belongs to none yet; leave only those of its own cluster",
             among.len()
         );
         return Err((Class::Unsafe, why));

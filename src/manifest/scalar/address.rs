@@ -43,7 +43,7 @@ impl Scalar for Mac {
         };
         let mac: Mac = text.parse().map_err(|_| "it is six pairs of hexadecimal digits with colons".to_owned())?;
         if mac.0[0] & 1 == 1 || mac.0 == [0; 6] {
-            return Err("it names a group of stations or none, not one interface".to_owned());
+            return Err("it is a multicast or all-zero address".to_owned());
         }
         Ok(mac)
     }

@@ -27,7 +27,7 @@ impl Scalar for Period {
     fn from_text(text: &str) -> Result<Self, String> {
         match Keeping::from_text(text)? {
             Keeping::For(time) => Ok(Period(time)),
-            Keeping::Off => Err("leave out what should not be".to_owned()),
+            Keeping::Off => Err("'every' cannot be 'off'; remove 'backup' to take no backups".to_owned()),
         }
     }
 

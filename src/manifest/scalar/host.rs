@@ -18,7 +18,7 @@ impl Scalar for HostName {
     fn from_text(text: &str) -> Result<Self, String> {
         let text = text.strip_suffix('.').unwrap_or(text);
         if text == "localhost" || text.starts_with("localhost.") {
-            return Err("a host without a name of its own is called that".to_owned());
+            return Err("that is the default name of an unnamed host".to_owned());
         }
         let label = |label: &str| label.to_ascii_lowercase().parse::<NodeName>().is_ok();
         if text.len() <= 253 && text.split('.').all(label) {

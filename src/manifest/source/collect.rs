@@ -300,7 +300,11 @@ fn open(place: &Path) -> io::Result<File> {
     let device = OpenOptions::new().read(true).custom_flags(flags).open(place)?;
     let kind = device.metadata()?.file_type();
     // An image file stands for a device where there is none, as in a test.
-    if kind.is_block_device() || kind.is_file() { Ok(device) } else { Err(io::Error::other("it is no block device")) }
+    if kind.is_block_device() || kind.is_file() {
+        Ok(device)
+    } else {
+        Err(io::Error::other("it is not a block device"))
+    }
 }
 
 #[cfg(test)]

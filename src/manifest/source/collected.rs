@@ -118,7 +118,7 @@ pub fn look(paths: &Paths) -> (Vec<Copy>, Vec<Complaint>) {
         });
         if let Some((slot, lack)) = complaint {
             let words = words(&path).unwrap_or_default();
-            let (origin, why) = words.split_once('\n').unwrap_or((name, "its complaint cannot be read"));
+            let (origin, why) = words.split_once('\n').unwrap_or((name, "its recorded error cannot be read"));
             complaints.push(Complaint { slot, lack, origin: origin.into(), why: why.trim_end().into() });
         } else if let Some(slot) = Slot::named(name) {
             let origin = words(&path.join(ORIGIN)).unwrap_or_else(|| path.display().to_string());

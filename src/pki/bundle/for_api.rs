@@ -72,7 +72,7 @@ impl Bundle {
         // A peer's key is for root alone.
         let is_client = |found: &ExtendedKeyUsage<'_>| found.client_auth && !found.server_auth;
         let foreign = "its certificate was not issued by the cluster CA";
-        let misused = "its certificate is not that of a client and nothing else";
+        let misused = "its certificate must allow client authentication only";
         examined([key, certificate, &self.ca], foreign, misused, is_client).err().map(Fault::Client)
     }
 
@@ -81,7 +81,7 @@ impl Bundle {
         let Served { key, certificate, ca } = self.server()?;
         let is_server = |found: &ExtendedKeyUsage<'_>| found.server_auth && !found.client_auth;
         let foreign = "its certificate was not issued by the CA beside it";
-        let misused = "its certificate is not that of a server and nothing else";
+        let misused = "its certificate must allow server authentication only";
         examined([key, certificate, ca], foreign, misused, is_server).err().map(Fault::Client)
     }
 

@@ -109,7 +109,7 @@ fn nothing_is_written_where_it_could_not_be_used_or_over_what_cannot_be_looked_a
     assert!(refused(&plan(&desired(), &whole, &unknown)).ends_with("user 'kube-apiserver': EIO"));
     let odd = Lying { file: ObservedFile::Unknown { why: "it is a link".into() }, owner: None };
     let odd = plan(&desired(), &whole, &observed([(CLIENT_KEY, odd)].into()));
-    let why = "what lies at '/run/quorate/apiserver/apiserver-etcd-client.key' cannot be looked at: it is a link";
+    let why = "cannot read '/run/quorate/apiserver/apiserver-etcd-client.key': it is a link";
     assert_eq!(refused(&odd), why);
 }
 
@@ -122,10 +122,10 @@ fn no_key_is_handed_over_that_opens_more_than_a_client_port_or_nothing() {
     let table = [
         (torn, "its private key does not belong to its certificate"),
         (desk.node().with_client(&other.client()), "its certificate was not issued by the cluster CA"),
-        (desk.node().with_client(&desk.node()), "its certificate is not that of a client and nothing else"),
+        (desk.node().with_client(&desk.node()), "its certificate must allow client authentication only"),
         (
             desk.node().with_client(&desk.authority.issue(&server).unwrap()),
-            "its certificate is not that of a client and nothing else",
+            "its certificate must allow client authentication only",
         ),
     ];
     for (bundle, why) in table {
@@ -167,7 +167,7 @@ fn what_is_shown_to_clients_is_handed_over_where_the_manifest_asks_and_fails_by_
     let torn = Bundle::new(desk.node().key().into(), server.certificate().into(), server.ca().into());
     let table = [
         (desk.whole(), "the bundle in force was issued without it"),
-        (desk.whole().with_server(&both), "its certificate is not that of a server and nothing else"),
+        (desk.whole().with_server(&both), "its certificate must allow server authentication only"),
         (desk.whole().with_server(&stranger), "its certificate was not issued by the CA beside it"),
         (desk.whole().with_server(&torn), "its private key does not belong to its certificate"),
     ];

@@ -249,7 +249,7 @@ fn the_first_accepted_ca_is_kept_until_a_signed_manifest_names_another() {
     let seen = observed(installed(), vec![]);
     assert!(usable(&pins(foreign), &seen), "a pin without its bundle stops nothing that runs");
     let told = plan(&pins(foreign), &seen);
-    assert_eq!(told.blocked[0].what, "the installed certificate is not of the CA that the manifest pins");
+    assert_eq!(told.blocked[0].what, "the installed certificate is not from the CA that the manifest pins");
     // The wrong one came first and is younger: the right one follows as soon as the manifest says which that is.
     let wrong = Installed::Present(desk.foreign("m1", "2026-11-01T00:00:00Z"));
     let right = plan(&pins(ours), &observed(wrong, vec![Ok(desk.ours("m1", "2026-06-01T00:00:00Z"))]));

@@ -15,7 +15,7 @@ pub fn certificates(body: &[u8]) -> Result<Vec<Vec<u8>>, Fault> {
     let text: String = body.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).map(char::from).collect();
     let message = Base64::decode_vec(&text).map_err(|_| none("it is no Base64"))?;
     let found =
-        signed_data(&message).and_then(certificates_of).ok_or_else(|| none("it is no message of certificates"))?;
+        signed_data(&message).and_then(certificates_of).ok_or_else(|| none("it is not a PKCS #7 certificate list"))?;
     if found.is_empty() { Err(none("it holds no certificate")) } else { Ok(found) }
 }
 

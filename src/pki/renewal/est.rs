@@ -31,7 +31,7 @@ enum EstError {
     #[error(transparent)]
     Fetch(#[from] FetchError),
     /// It wants to think about it.
-    #[error("it has taken the request and not decided yet")]
+    #[error("the request is still pending")]
     Undecided(Option<Duration>),
     /// It refuses.
     #[error("it answers '{status}'{said}")]
@@ -132,7 +132,7 @@ async fn post(renewal: &Renewal, question: &Question, now: Timestamp) -> Result<
     let issued = answer::certificates(&body)?;
     let own = super::request::key_of(&question.request)?;
     let own = issued.into_iter().find(|certificate| super::request::has_key(certificate, &own));
-    own.ok_or_else(|| Fault::Answer("it holds no certificate for the key that asked".into()).into())
+    own.ok_or_else(|| Fault::Answer("it holds no certificate for the requesting key".into()).into())
 }
 
 /// Returns the body of an answer that holds certificates.

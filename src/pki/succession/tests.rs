@@ -174,7 +174,7 @@ fn who_is_waited_for_is_named() {
     let (_, waits) = ends(&desk.generation(2), &seen(&desk.between(), Some(&desk.news()), &others));
     assert_eq!(waits, ["m2 does not accept it: no TLS with 10.20.0.12:2380: received fatal alert: UnknownCA"]);
     let (_, waits) = ends(&desk.generation(3), &seen(&desk.changed(), None, &others));
-    let told = "what m2 shows is unknown: no TLS with 10.20.0.12:2380: received fatal alert: UnknownCA; m3 shows a \
+    let told = "the certificate of m2 is unknown: no TLS with 10.20.0.12:2380: received fatal alert: UnknownCA; m3 shows a \
                 certificate of it";
     assert_eq!(waits, [told]);
 }
@@ -214,5 +214,5 @@ fn a_renewal_takes_no_ca_away() {
 fn no_bundle_brings_a_second_ca() {
     let desk = Desk::make();
     let read = Bundle::read(desk.between().to_pem().as_bytes()).unwrap_err().to_string();
-    assert!(read.contains("it holds 2 certificates of CAs; what counts beside the CA of a bundle stands in"), "{read}");
+    assert!(read.contains("it holds 2 CA certificates; list additional CAs in"), "{read}");
 }

@@ -52,13 +52,13 @@ async fn what_nobody_confirms_or_verifies_is_taken_back_when_the_time_is_up() {
     let mut host = converged().await;
     let start = Instant::now();
     let why = held(&mut host, Asked::Person, None).await.unwrap_err();
-    assert_eq!(why, "it verified, and no confirmation came");
+    assert_eq!(why, "the checks passed, but nobody confirmed the change");
     assert!(start.elapsed() >= LIMIT, "it was not given its time");
     back(&mut host).await;
 
     host.talkative = false;
     let why = held(&mut host, Asked::NoPerson, None).await.unwrap_err();
-    assert!(why.starts_with("it did not verify in time: waiting for m2, m3 to report"), "{why}");
+    assert!(why.starts_with("the checks did not pass in time: waiting for m2, m3 to report"), "{why}");
     back(&mut host).await;
 }
 

@@ -81,5 +81,5 @@ fn what_is_no_recording_is_refused_with_its_line_and_a_line_without_an_end_is_le
     assert_eq!(replay(&b""[..]).unwrap().decisions, 0);
     assert_eq!(replay(&b"{\"at\":"[..]).unwrap().decisions, 0);
     let said = replay(&b"{}\n"[..]).unwrap_err().to_string();
-    assert!(said.starts_with("line 1 holds no decision as this version notes it: missing field"), "{said}");
+    assert!(said.starts_with("line 1 is not a decision that this version can read: missing field"), "{said}");
 }

@@ -49,7 +49,7 @@ fn the_word_of_every_other_master_decides() {
         (look(Active, &[("m3", Some((41, Backup)))]), "sound"),
         (look(Active, &[]), "open: no other master's etcd member answers, so none can tell who holds the VIP"),
         (Look { open: Some("reload is still to be done".into()), ..old(Backup) }, "open: reload is still to be done"),
-        (look(VrrpRole::Initialize, &[]), "open: this master has no part in the virtual router yet"),
+        (look(VrrpRole::Initialize, &[]), "open: this master has not joined the VRRP election yet"),
     ];
     for (after, expected) in table {
         assert_eq!(judged(&old(after.role), &after), expected, "{after:?}");
@@ -87,14 +87,14 @@ fn it_is_kept_only_when_it_verifies_and_whoever_is_asked_confirms() {
         (&Judgement::Sound, NoPerson, None, 30, Decision::Keep),
         (&Judgement::Sound, NoPerson, None, 0, Decision::Keep),
         (&Judgement::Sound, Person, None, 30, wait(confirm)),
-        (&Judgement::Sound, Person, None, 0, back("it verified, and no confirmation came")),
+        (&Judgement::Sound, Person, None, 0, back("the checks passed, but nobody confirmed the change")),
         (&Judgement::Sound, Person, Some(&yes), 30, Decision::Keep),
         (&Judgement::Sound, Person, Some(&no), 30, back("no")),
         (&Judgement::Sound, NoPerson, Some(&no), 30, back("no")),
         (&open, NoPerson, None, 30, wait("m2 is silent")),
         (&open, Person, Some(&yes), 30, wait("m2 is silent")),
-        (&open, Person, Some(&yes), 0, back("it did not verify in time: m2 is silent")),
-        (&open, NoPerson, None, 0, back("it did not verify in time: m2 is silent")),
+        (&open, Person, Some(&yes), 0, back("the checks did not pass in time: m2 is silent")),
+        (&open, NoPerson, None, 0, back("the checks did not pass in time: m2 is silent")),
         (&broken, Person, Some(&yes), 30, back("two hold it")),
         (&broken, NoPerson, None, 30, back("two hold it")),
     ];

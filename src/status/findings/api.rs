@@ -19,14 +19,15 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
             Code::ApiAdvertisesVip,
             Verdict::Fine,
             format!("an API server advertises the VIP {} as its own address", vips.join(" and ")),
-            "the endpoints of the 'kubernetes' service lack its master, so pods reach the one that holds the VIP alone"
+            "that master is missing from the endpoints of the 'kubernetes' service, so pods reach only the VIP's \
+             holder"
                 .into(),
             "start each API server with '--advertise-address' of its own master (kubeadm: \
              'localAPIEndpoint.advertiseAddress')",
         );
     }
     let renew = if *signed_here {
-        "'quorate pki issue' where the cluster CA is kept, and the new node.pem of this master in a drop here"
+        "run 'quorate pki issue' on the workstation, and deliver this master's new node.pem"
     } else {
         "renew it where it is signed ('kubeadm certs renew apiserver'), or have quorate make it ('spec.api.serving')"
     };
@@ -67,8 +68,8 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
                 add(
                     Code::ApiCertificateForeign,
                     Verdict::Degraded,
-                    "the certificate of this master's API server is not of the CA that clients trust".into(),
-                    "it is another one than reconcile has put into /run/quorate/apiserver, or an older one".into(),
+                    "the certificate of this master's API server is not from the CA that clients trust".into(),
+                    "it differs from the current one in /run/quorate/apiserver".into(),
                     "start the API server with --tls-cert-file=/run/quorate/apiserver/apiserver.crt and \
                      --tls-private-key-file=/run/quorate/apiserver/apiserver.key",
                 );
@@ -77,7 +78,7 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
         Seen::NoTls { why } => add(
             Code::ApiPortTaken,
             Verdict::Degraded,
-            format!("port {port} of this master is taken by something that is no API server"),
+            format!("port {port} of this master is taken by a program that is not an API server"),
             why.clone(),
             &format!(
                 "'ss -ltnp sport = :{port}' names it; stop it, or give the API server another port ('spec.api.port')"
@@ -116,7 +117,7 @@ mod tests {
             told("2027-11-22T20:00:00Z", &["10.20.0.100", "fd00:20::100"], false),
             of(Verdict::Degraded, lacking)
         );
-        let foreign = "is not of the CA that clients trust";
+        let foreign = "is not from the CA that clients trust";
         assert_eq!(told("2027-11-22T20:00:00Z", &[], true), of(Verdict::Degraded, foreign));
         for (shown, count) in [(Seen::NoTls { why: "x".into() }, 1), (Seen::Unknown { why: "x".into() }, 0)] {
             status.api = Some(ApiServerStatus { port: 6443, signed_here: true, shown, advertised: Vec::new() });

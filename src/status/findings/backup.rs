@@ -12,10 +12,10 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
     let age = elapsed::words(elapsed::seconds(state.stands_since(), now));
     let what = match &state.newest {
         Some(_) => format!("the newest proven backup is {age} old"),
-        None => format!("no backup is proven, for {age}"),
+        None => format!("no backup has passed its test restore for {age}"),
     };
     let every = elapsed::words(i64::try_from(state.every_s).unwrap_or(i64::MAX));
-    let lost = format!("when every master is gone, what was written since is lost; one is due every {every}");
+    let lost = format!("if all masters are lost, so are all later writes; a backup is due every {every}");
     let finding =
         |code, verdict, what, why, remedy| Finding { code, verdict, part: Some(Part::Etcd), what, why, remedy };
     match (&state.trouble, state.is_late(now)) {
@@ -40,7 +40,7 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
         (Some(trouble), false) => found.push(finding(
             Code::BackupFailing,
             Verdict::Degraded,
-            "this master can take no backup".into(),
+            "this master cannot take backups".into(),
             trouble.what.clone(),
             trouble.remedy.clone(),
         )),
@@ -117,11 +117,15 @@ mod tests {
     fn late_backups_and_a_store_that_takes_none_are_findings_with_what_to_do() {
         let rows = [
             (status(Some(0), false), 119, None),
-            (status(Some(0), false), 121, Some(("the newest proven backup is 2 h", "what was written since is lost"))),
+            (status(Some(0), false), 121, Some(("the newest proven backup is 2 h", "so are all later writes"))),
             (status(None, false), 30, None),
-            (status(None, false), 121, Some(("no backup is proven, for 2 h", "what was written since is lost"))),
-            (status(Some(0), true), 10, Some(("this master can take no backup", "is full"))),
-            (status(Some(0), true), 121, Some(("the newest proven backup is 2 h", "is full; when every master"))),
+            (
+                status(None, false),
+                121,
+                Some(("no backup has passed its test restore for 2 h", "so are all later writes")),
+            ),
+            (status(Some(0), true), 10, Some(("this master cannot take backups", "is full"))),
+            (status(Some(0), true), 121, Some(("the newest proven backup is 2 h", "is full; if all masters"))),
         ];
         for (status, minute, expected) in rows {
             let mut found = Vec::new();

@@ -83,7 +83,7 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
             Code::VrrpStateUnknown,
             Verdict::Degraded,
             "this host does not know which master holds the VIP",
-            "the VRRP daemon of this host says nothing",
+            "the VRRP daemon of this host reports no state",
         ),
     };
     Some(Finding {
@@ -148,8 +148,8 @@ pub(super) fn masters(status: &Status, found: &mut Vec<Finding>) {
                 format!("{name} does not answer"),
                 format!("its etcd member was asked at {}", master.address),
                 format!(
-                    "look after {name} (power, network, 'quorate status' there); it rejoins by itself. \
-                     Gone for good: 'quorate help recovery'"
+                    "check {name} (power, network, 'quorate status' there); it rejoins by itself. Gone for good: \
+                     'quorate help recovery'"
                 ),
             ),
             _ => continue,
@@ -174,7 +174,7 @@ pub(super) fn generations(status: &Status, found: &mut Vec<Finding>) {
             verdict: Verdict::Waiting,
             part: Some(Part::Manifest),
             what: format!("{} runs generation {theirs}, this master {here}", master.name),
-            why: "each master tells the others at the end of a run; a change takes a while to reach all".into(),
+            why: "each master reports its generation at the end of a run; a change takes a while to reach all".into(),
             remedy,
         });
     }

@@ -38,7 +38,7 @@ pub(super) fn hindered(hindrance: &Hindrance) -> Finding {
         verdict: Verdict::Degraded,
         part: Some(hindrance.part),
         what: hindrance.what.clone(),
-        why: "this master can ask no other, so it knows nothing of them".into(),
+        why: "this master cannot query the others, so their state is unknown".into(),
         remedy: remedy.into(),
     }
 }
@@ -51,8 +51,8 @@ pub(super) fn stale(status: &Status, now: Timestamp) -> Option<Finding> {
         part: None,
         what: format!("reconcile has not reported for {}", elapsed::words(age_s)),
         why: match status.asked {
-            Some(Asked::Yes { .. }) => "its timer comes at least once a minute; etcd's members were asked just now",
-            _ => "its timer comes at least once a minute; everything else on this screen is as old as that",
+            Some(Asked::Yes { .. }) => "its timer fires at least once a minute; etcd's members were asked just now",
+            _ => "its timer fires at least once a minute; everything else on this screen is as old as that",
         }
         .into(),
         remedy: "'systemctl status quorate-reconcile.timer quorate-reconcile.service', \
@@ -159,12 +159,12 @@ fn freed(volume: &Volume, mount: &str) -> String {
     };
     if place.starts_with(JOURNAL) {
         return format!(
-            "free space there: 'journalctl --vacuum-size=200M' ends old journals, '{shown} {word}' shows them"
+            "free space there: 'journalctl --vacuum-size=200M' removes old journals, '{shown} {word}' shows them"
         );
     }
     let is_own = |own: &&str| Path::new(own).starts_with(place) || Path::new(place).starts_with(own);
     let own = if OWN.iter().any(is_own) {
-        " (leave what etcd and quorate keep: where that fills it, enlarge the file system)"
+        " (do not delete the files of etcd or quorate; if they fill it, enlarge the file system)"
     } else {
         ""
     };
@@ -187,7 +187,10 @@ fn cure(error: &str) -> &'static str {
     const CURES: [(&str, &str); 4] = [
         ("No space left on device", "free space on that file system ('df -h', 'df -i')"),
         ("Read-only file system", "make that file system writable ('findmnt', 'dmesg' for why it is not)"),
-        ("Permission denied", "see what confines quorate ('systemctl cat quorate-reconcile')"),
+        (
+            "Permission denied",
+            "check the file's permissions and the unit's sandbox ('systemctl cat quorate-reconcile')",
+        ),
         ("Input/output error", "replace the storage ('dmesg')"),
     ];
     CURES.iter().find(|(words, _)| error.contains(words)).map_or("remove the cause", |(_, cure)| cure)
@@ -207,8 +210,8 @@ pub(super) fn certificates(status: &Status, now: Timestamp, found: &mut Vec<Find
         let (name, remedy) = match seen.certificate {
             Certificate::Node if seen.not_renewed.is_some() => (
                 "this master's certificate",
-                "see to that service, this master asks it again every hour; or have the request that 'quorate enrol' prints here \
-                 signed ('quorate pki sign'), and drop what comes of it",
+                "repair the renewal service, which this master retries every hour; or run 'quorate enrol' here, sign \
+                 the request with 'quorate pki sign' and deliver node.pem",
             ),
             Certificate::Node => (
                 "this master's certificate",
@@ -262,12 +265,15 @@ pub(super) fn refused_drops(status: &Status, found: &mut Vec<Finding>) {
     };
     found.extend(status.refused_drops.iter().map(|drop| {
         // An image that trusts other keys refuses what the one before accepted; that was not dropped anew.
-        let (code, what, remedy) = match Path::new(&drop.origin).ends_with(ACCEPTED) { true => (Code::StoredManifestRefused,
+        let (code, what, remedy) = match Path::new(&drop.origin).ends_with(ACCEPTED) {
+            true => (
+                Code::StoredManifestRefused,
                 format!("the manifest that was accepted here is refused now; {force}"),
-                "have a signer of this image sign it too ('quorate sign --append') and drop it again, or go back to the \
-                 image before",
+                "have a signer of this image sign it too ('quorate sign --append') and drop it again, or go back to \
+                 the previous image",
             ),
-            false => (Code::ManifestRefused,
+            false => (
+                Code::ManifestRefused,
                 format!("the manifest dropped in {} is refused; {force}", drop.origin),
                 "correct it ('quorate check FILE'), sign it again and replace the drop, or remove the drop",
             ),
@@ -300,8 +306,8 @@ pub(super) fn no_manifest(status: &Status) -> Option<Finding> {
         part: Some(Part::Manifest),
         what: "no manifest was ever accepted here".into(),
         why: "none of the drop directories holds one".into(),
-        remedy: "manifest.yaml, manifest.yaml.sig and this master's node.pem lie in /etc/quorate/drop \
-                 ('quorate help genesis')"
+        remedy: "manifest.yaml, manifest.yaml.sig and this master's node.pem are in /etc/quorate/drop ('quorate help \
+             genesis')"
             .into(),
     })
 }

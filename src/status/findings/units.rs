@@ -11,7 +11,7 @@ pub(super) fn units(status: &Status, found: &mut Vec<Finding>) {
         let (part, why, remedy) = if seen.unit == TIMER {
             (
                 None,
-                "no run of reconcile comes by itself: nothing mends this host, and all that only a run asks gets older",
+                "reconcile no longer runs by itself, so this host is not repaired and its status goes stale",
                 restart(&seen.state, TIMER, &format!("'systemctl start {TIMER}'")),
             )
         } else {
@@ -21,7 +21,7 @@ pub(super) fn units(status: &Status, found: &mut Vec<Finding>) {
             }
             let (part, why) = match unit {
                 Unit::Vrrpd => (Part::Vrrp, "this host neither holds the VIP nor can take it over"),
-                Unit::Etcd => (Part::Etcd, "the member of this host has a vote and does not cast it"),
+                Unit::Etcd => (Part::Etcd, "etcd is missing this master's vote"),
             };
             let name = unit.name().trim_end_matches(".service");
             let act = format!("'journalctl -u {name} -n 50' says why; 'quorate reconcile' starts it");
@@ -59,7 +59,7 @@ pub fn fallen(state: &UnitState) -> Option<String> {
 
 fn restart(state: &UnitState, name: &str, act: &str) -> String {
     match state {
-        UnitState::Missing => format!("'systemctl status {name}' says which; 'systemctl unmask {name}' ends a mask"),
+        UnitState::Missing => format!("'systemctl status {name}' says which; 'systemctl unmask {name}' unmasks it"),
         _ => act.to_owned(),
     }
 }

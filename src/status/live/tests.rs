@@ -288,7 +288,7 @@ fn in_a_storm_the_moment_is_no_event() {
     let network = links(Carrier::Present, &[own(&document)]);
     let status = overlay(document, &Live { vrrp: ObservedState::Present(state), network, ..live() }, at(41));
     let told = told(&status, at(41));
-    assert_eq!(told, ["this host changed its part in the virtual router 5065 times within 15 min"]);
+    assert_eq!(told, ["this host changed its VRRP state 5065 times within 15 min"]);
 }
 
 #[test]

@@ -88,13 +88,13 @@ fn each_observation_leads_to_its_steps_or_says_why_not() {
             &[],
             "the kernel refuses to send advertisements on 'eth0'",
         ),
-        (written(), UnitState::Active, ObservedState::Absent, &[], "it has not written its state yet"),
+        (written(), UnitState::Active, ObservedState::Absent, &[], "quorate-vrrpd has not written its state yet"),
         (
             written(),
             UnitState::Active,
             ObservedState::Unknown { why: "torn".into() },
             &[],
-            "its state cannot be read: torn",
+            "the state of quorate-vrrpd cannot be read: torn",
         ),
     ];
     for (config_file, unit, state, steps, why) in table {

@@ -78,8 +78,8 @@ fn a_probe_that_could_never_pass_is_refused() {
     assert!(probe(serde_json::json!({ "https": "https://127.0.0.1:6443/livez" })).is_ok());
     let table = [
         (serde_json::json!({ "https": "https://10.9.0.12:6443/livez" }), "loopback"),
-        (serde_json::json!({ "http": "http://kubernetes/healthz" }), "no URL with an address"),
-        (serde_json::json!({ "tcp": "kubernetes:6443" }), "no address with a port"),
+        (serde_json::json!({ "http": "http://kubernetes/healthz" }), "not a URL with an address"),
+        (serde_json::json!({ "tcp": "kubernetes:6443" }), "not an address with a port"),
     ];
     for (target, expected) in table {
         let error = probe(target.clone()).unwrap_err().to_string();

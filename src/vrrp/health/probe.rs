@@ -104,7 +104,7 @@ fn status(
         Some(code) if expect.contains(&code) => Ok(()),
         Some(200..=299) if expect.is_empty() => Ok(()),
         Some(401) => Err(io::Error::other(
-            "it answers 401: a probe shows no certificate, so open its path to every client, or count the code ('expect')",
+            "it answers 401: probes send no certificate, so allow anonymous access to its path, or add 401 to 'expect'",
         )),
         Some(code) => Err(io::Error::other(format!("it answers {code}"))),
         None if line.is_empty() => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "it closes without an answer")),

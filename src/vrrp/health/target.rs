@@ -34,7 +34,7 @@ pub fn endpoint(target: &Target) -> Result<Endpoint<'_>, String> {
     match target {
         Target::Tcp(socket) => {
             let address =
-                socket.parse().map_err(|_| "it is no address with a port, such as 127.0.0.1:6443".to_owned())?;
+                socket.parse().map_err(|_| "it is not an address with a port, such as 127.0.0.1:6443".to_owned())?;
             Ok(Endpoint { address, request: None })
         }
         Target::Http(url) => located(url, "http://", HTTP_PORT),
@@ -83,7 +83,7 @@ fn over_https(url: &str) -> Result<Endpoint<'_>, String> {
 }
 
 fn located<'a>(url: &'a str, scheme: &str, port: u16) -> Result<Endpoint<'a>, String> {
-    let bad = || format!("it is no URL with an address as its host, such as {scheme}127.0.0.1/healthz");
+    let bad = || format!("it is not a URL with an address as its host, such as {scheme}127.0.0.1/healthz");
     let rest = url.strip_prefix(scheme).ok_or_else(bad)?;
     let (host, path) = rest.find('/').map_or((rest, "/"), |at| rest.split_at(at));
     let address = match host.strip_prefix("localhost") {

@@ -50,12 +50,12 @@ pub fn expected(tables: &[Table], seen: &Seen) -> Result<(), String> {
                 return Err(format!("the chain '{family} {table} {name}' is not on '{link}'"));
             }
             if seen.rules.get(&key).map_or(0, BTreeSet::len) != rules.len() {
-                return Err(format!("the chain '{family} {table} {name}' has not the rules it should have"));
+                return Err(format!("the chain '{family} {table} {name}' has the wrong rules"));
             }
         }
         let there: BTreeSet<IpAddr> = seen.set(*family, Set::Fenced).copied().collect();
         if there != fenced.clone().unwrap_or_default() {
-            return Err(format!("the sets of '{family} {table}' have not the addresses they should have"));
+            return Err(format!("the sets of '{family} {table}' have the wrong addresses"));
         }
     }
     Ok(())

@@ -37,7 +37,7 @@ pub enum ReplayError {
         source: io::Error,
     },
     /// It is something else, or from a version that wrote it differently.
-    #[error("line {line} is not of a recording that this version writes")]
+    #[error("line {line} is not in this version's recording format")]
     Foreign {
         /// From 1 on.
         line: u64,
@@ -173,7 +173,7 @@ mod tests {
                 .contains("by the same events this version does InstallVip")
         );
         assert!(wrong(&without("began").collect::<String>()).starts_with("line 1 is about a virtual router whose"));
-        assert!(wrong("{}\n").starts_with("line 1 is not of a recording"));
+        assert!(wrong("{}\n").starts_with("line 1 is not in this version's recording format"));
         let cut = replay(&text.as_bytes()[..text.len() - 1]).unwrap();
         assert_eq!(cut.actions, replayed.actions - 1, "a killed daemon leaves half a line");
     }

@@ -78,7 +78,7 @@ fn brought_back(lab: &Lab, lost: &str, file: &str) -> anyhow::Result<()> {
     super::recovery::carried_over(lab, lost, WITNESS)?;
     lab.holder().context("no master holds the VIP")?;
     let hashes = lab.masters[0].must("quorate", &["etcd", "hash"])?;
-    ensure!(hashes.contains("3 members hold the same at revision"), "{hashes}");
+    ensure!(hashes.contains("3 members hold the same data at revision"), "{hashes}");
     Ok(())
 }
 

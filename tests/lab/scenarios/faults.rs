@@ -157,7 +157,7 @@ pub fn a_manifest_that_does_not_fit_the_host_is_refused_and_the_vip_stays(lab: &
     let manifest = String::from_utf8(manifest.clone())?;
     let own = format!("hostname: {} ", master.name);
     let misfits = [
-        ("interface: eth0", "interface: eth7", "no link here answers to 'eth7'; there are: "),
+        ("interface: eth0", "interface: eth7", "no interface here matches 'eth7'; there are: "),
         ("[10.20.0.100]", "[10.99.0.100]", "the VIP 10.99.0.100 is in the subnet of no address of eth0"),
         (own.as_str(), "hostname: nobody ", "this host is none of the masters of cluster 'lab'"),
     ];

@@ -51,7 +51,7 @@ fn one_that_shows_what_no_client_takes(master: &Master) -> anyhow::Result<()> {
         master,
         &[
             "the certificate of this master's API server has expired",
-            "is not of the CA that clients trust",
+            "is not from the CA that clients trust",
             &format!("an API server advertises the VIP {VIP} as its own address"),
         ],
     )
@@ -81,7 +81,7 @@ fn one_whose_port_is_taken(master: &Master) -> anyhow::Result<()> {
     master.put_file("/run/systemd/system/taker@.service", speaks.as_bytes())?;
     master.must("systemctl", &["daemon-reload"])?;
     master.must("systemctl", &["start", "taker.socket"])?;
-    let named = names(master, &["port 6443 of this master is taken by something that is no API server"]);
+    let named = names(master, &["port 6443 of this master is taken by a program that is not an API server"]);
     master.must("systemctl", &["stop", "taker.socket"])?;
     named
 }

@@ -62,13 +62,13 @@ pub fn status_names_a_dead_master(lab: &mut Lab) -> anyhow::Result<()> {
         lab.masters[watcher].command("sh", &["-c", &watch])?.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
     let mut watching = watching?;
     // Status is live, so a watch that opens after the cut has no change to show.
-    super::safety::eventually("the first screen", || lab.masters[watcher].must("grep", &["q ends", log]).map(drop))?;
+    super::safety::eventually("the first screen", || lab.masters[watcher].must("grep", &["q quits", log]).map(drop))?;
     lab.masters[dead].cut_power()?;
     let name = lab.masters[dead].name.clone();
     for master in lab.masters.iter().filter(|master| master.is_on()) {
         let address = lab.masters[dead].address;
         let (first, why) = (format!("degraded: {name} does not answer"), format!("was asked at {address}"));
-        Says { first: &first, why: &why, action: &format!("look after {name} (power, network") }.shown_on(master)?;
+        Says { first: &first, why: &why, action: &format!("check {name} (power, network") }.shown_on(master)?;
     }
     wait::until(
         "the watch to show it",
@@ -175,7 +175,7 @@ pub fn status_names_a_wrong_interface_and_a_refused_manifest(lab: &mut Lab) -> a
     put(generation + 1, "interface: eth0", "interface: eth7")?;
     Says {
         first: "refused: interface 'eth7' does not exist here: the VIP cannot be held",
-        why: "no link here answers to 'eth7'; there are: ",
+        why: "no interface here matches 'eth7'; there are: ",
         action: "name a link of this host in spec.vip.interface",
     }
     .shown_on(master)?;

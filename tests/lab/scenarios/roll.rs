@@ -189,7 +189,8 @@ fn comes(lab: &mut Lab, disks: &[Loop]) -> anyhow::Result<()> {
         for master in &lab.masters {
             let status = master.ask("quorate", &["status"])?;
             let text = String::from_utf8_lossy(&status.stdout).into_owned();
-            let told = text.contains("image 2 does not come to this master") && text.contains("the signed list says");
+            let told =
+                text.contains("this master cannot fetch or install image 2") && text.contains("the signed list says");
             ensure!(told && status.status.code() == Some(9), "{}: {}: {text}", master.name, status.status);
         }
         Ok(())

@@ -79,7 +79,7 @@ pub fn a_wrong_seed_is_named_and_the_right_one_still_works(lab: &mut Lab) -> any
         lab.boot_all()?;
         let says =
             |master: &Master, text| Ok(String::from_utf8(master.ask("quorate", &["status"])?.stdout)?.contains(text));
-        until("the refusal of another cluster's seed", || says(&lab.masters[0], "this host is no master"))?;
+        until("the refusal of another cluster's seed", || says(&lab.masters[0], "this host is not a master"))?;
         until("the refusal of another master's seed", || says(&lab.masters[1], "'m3'"))?;
         let stored = lab.masters[0].must("find", &["/var/lib/quorate", "-type", "f", "!", "-name", "own-directory"])?;
         ensure!(stored.is_empty(), "the wrong seed left files: {stored}");

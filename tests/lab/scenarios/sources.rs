@@ -49,7 +49,7 @@ pub fn masters_get_their_manifest_on_volumes_and_converge(lab: &mut Lab) -> anyh
         ensure!(result == "success", "{}: quorate-volume.service: {result}", master.name);
         let refused = master.ask("quorate", &["collect", "volume"])?;
         let said = String::from_utf8_lossy(&refused.stderr);
-        ensure!(said.contains("it was copied before"), "{}: {said}", master.name);
+        ensure!(said.contains("already copied"), "{}: {said}", master.name);
     }
     lab.masters.iter_mut().for_each(|master| master.fit(Fittings::default()));
     lab.wipe_all()

@@ -122,17 +122,17 @@ fn a_recovery_is_not_begun_on_any_doubt() {
         Observed { recovery, peers, ..survivor() }
     };
     let table = [
-        ("the directive ended", Observed { recovery: late, ..survivor() }),
+        ("'spec.etcd.recovery' expired", Observed { recovery: late, ..survivor() }),
         ("2 of 3 voters", Observed { peers: two_up, ..survivor() }),
         ("it is not lost", Observed { view: view([voter(1), voter(2), voter(3)]), ..survivor() }),
         (
-            "does not record that it follows",
+            "has no record that it was recovered from",
             Observed { view: view([voter(1)]).map(|view| View { cluster: NEW, ..view }), ..survivor() },
         ),
         ("does not run here as a member", no_port(survivor())),
         ("does not run here as a member", Observed { peers: survivor().peers, ..beside(foreign.clone()) }),
         ("m1 runs etcd cluster f0110", beside(foreign)),
-        ("not looked at", Observed { recovery: None, ..survivor() }),
+        ("not been checked", Observed { recovery: None, ..survivor() }),
     ];
     for (expected, seen) in table {
         assert!(!outline(&order, &seen).contains("affirm"), "{expected}");
@@ -196,7 +196,7 @@ fn without_data_the_named_master_needs_a_snapshot() {
 fn fault_24_the_others_keep_their_data_until_the_new_cluster_records_that_it_follows() {
     let order = directive(2, false);
     let mine = |view| Observed { view, ..survivor() };
-    assert!(why(&order, &mine(None)).contains("no cluster has followed it yet"));
+    assert!(why(&order, &mine(None)).contains("has not been recovered yet"));
     assert!(!outline(&order, &mine(None)).contains("archive"));
     let unrecorded = view([voter(2)]).map(|view| View { cluster: NEW, ..view });
     assert!(!outline(&order, &mine(unrecorded)).contains("archive"));
@@ -351,10 +351,10 @@ fn a_recovery_that_nothing_asks_for_any_longer_has_the_ways_out_that_its_words_n
 fn a_recovery_is_not_begun_while_another_one_of_the_same_cluster_may_be_under_way() {
     let table = [
         (Earlier::Clear, "affirm", ""),
-        (Earlier::Nothing, "REFUSE", "no generation before the directive"),
+        (Earlier::Nothing, "REFUSE", "no generation before this recovery"),
         (Earlier::From { generation: Generation(2), master: name(2) }, "REFUSE", "generation 2 asked m2"),
         (Earlier::Unknown { why: "torn".into() }, "REFUSE", "torn"),
-        (Earlier::NotAsked, "WAIT", "not looked up"),
+        (Earlier::NotAsked, "WAIT", "not been checked"),
     ];
     for (earlier, decision, words) in table {
         for (snapshot, seen) in [(true, wiped(Held::Nothing)), (true, survivor()), (false, survivor())] {
@@ -366,7 +366,7 @@ fn a_recovery_is_not_begun_while_another_one_of_the_same_cluster_may_be_under_wa
             let begun = Observed { held: begun(Stage::Affirmed), unit: UnitState::Inactive, ..survivor() };
             assert_eq!(outline(&order, &begun), "archive");
             let other = Desired { earlier: earlier.clone(), ..directive(2, snapshot) };
-            assert!(why(&other, &seen).contains("no cluster has followed it yet"), "{}", why(&other, &seen));
+            assert!(why(&other, &seen).contains("has not been recovered yet"), "{}", why(&other, &seen));
         }
     }
     let remedy = |earlier| {

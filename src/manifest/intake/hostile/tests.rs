@@ -109,7 +109,7 @@ fn a_host_of_no_cluster_believes_its_provisioning_before_what_can_be_attached() 
         }
         let (elsewhere, refused) = accepted(&host);
         assert_eq!((elsewhere, refused.len()), (None, 2), "{refused:?}");
-        assert!(refused.iter().all(|one| one.why.contains("manifests of 2 clusters lie on this host")), "{refused:?}");
+        assert!(refused.iter().all(|one| one.why.contains("manifests of 2 clusters are on this host")), "{refused:?}");
     }
     // Provisioning that is on its way is awaited.
     let host = Host::new();
@@ -153,7 +153,7 @@ fn one_date_in_the_future_stops_nothing_and_there_is_a_way_back() {
     host.drop(&expiring(2));
     let next = intake(&host, alone);
     assert_eq!(in_force(&next), Some(2), "{:?}", next.refused);
-    assert!(next.notes.iter().any(|note| note.contains("that date is not believed")), "{:?}", next.notes);
+    assert!(next.notes.iter().any(|note| note.contains("that date is ignored")), "{:?}", next.notes);
     // Within the bound it is believed, until the clock is synchronised or a later manifest corrects it.
     let next_year = |number: u64| generation(number).replace("2026-11-22T20:00:00Z", "2027-11-22T20:00:00Z");
     for way_back in ["synchronised", "corrected"] {

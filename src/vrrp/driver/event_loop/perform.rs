@@ -98,7 +98,7 @@ impl Loop {
         let lease = machine::lease(router.config.advert_interval_cs);
         let patience = pause.filter(|_| self.fence == Fence::Lease).map(|pause| Patience { pause, lease, ended });
         let leave = Leave { vrid: router.config.vrid, place, addresses, patience };
-        self.hand_over(at, Work::Leave(leave), "let the addresses go");
+        self.hand_over(at, Work::Leave(leave), "release the addresses");
     }
 
     /// A claim that finds no room is one that the kernel is not keeping up with; the lease runs out then, as it should.
@@ -126,7 +126,7 @@ impl Loop {
     fn hand_over(&self, at: usize, work: Work, what: &str) {
         if let Err(TrySendError::Full(_)) = self.commands.try_send(work) {
             let vrid = self.routers[at].config.vrid;
-            self.notes.tell(Note::Warning(format!("virtual router {vrid}: too much is waiting to {what}")));
+            self.notes.tell(Note::Warning(format!("virtual router {vrid}: the work queue is full; cannot {what}")));
         }
     }
 }
