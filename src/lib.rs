@@ -19,6 +19,7 @@
 #[cfg(target_os = "linux")]
 pub mod backup;
 pub mod cli;
+mod clock;
 #[cfg(target_os = "linux")]
 pub mod delivery;
 #[cfg(target_os = "linux")]

@@ -6,6 +6,7 @@
 mod console;
 
 use super::colour;
+use crate::clock::now;
 use crate::code::Code;
 use crate::foreign::sentence;
 use crate::journal::{self, Log, chain};
@@ -206,11 +207,6 @@ impl Narrator {
             Sink::Kept(text) => writeln!(text.borrow_mut(), "{line}"),
         };
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a face: it tells when waiting ends")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }
 
 /// Shows text in `systemctl status` while a unit works. Outside a unit systemd does not listen, which is no error.

@@ -6,6 +6,7 @@ mod serving;
 mod sign;
 
 use super::{Exit, report};
+use crate::clock::now;
 use crate::foreign;
 use crate::ident::Digest;
 use crate::manifest::{Manifest, Master};
@@ -14,7 +15,6 @@ use crate::pki::ca_directory::{CaDirectory, Signs};
 use crate::pki::issue::Authority;
 use crate::pki::profile;
 use anyhow::{Context, Result};
-use jiff::Timestamp;
 use pin::Pinning;
 use quorate_base::sayln;
 use serde_json::json;
@@ -267,9 +267,4 @@ fn needs_one(
     let ends = bundle.validity().ok().filter(|validity| validity.is_due(now()));
     why.extend(ends.map(|validity| format!("its certificate expires at {}", validity.not_after)));
     Ok((!why.is_empty()).then(|| why.join("; ")))
-}
-
-#[expect(clippy::disallowed_methods, reason = "a face: it hands the time to the profiles")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }

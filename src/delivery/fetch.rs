@@ -4,6 +4,7 @@ use super::source::{Source, SourceError};
 use super::staging::{Staging, StagingError};
 use super::sums::{self, Listed};
 use super::{DeliveryError, here};
+use crate::clock::now;
 use crate::durable::{self, DurableError};
 use crate::foreign;
 use crate::https::FetchError;
@@ -13,7 +14,6 @@ use crate::manifest::image::Image;
 use crate::paths::Paths;
 use crate::trust;
 use crate::turn::roll::delivery::{Delivery, Errand, Stage, Trouble};
-use jiff::Timestamp;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -168,9 +168,4 @@ async fn file(
             }
         }
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a shell: it dates its account")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }

@@ -57,7 +57,6 @@ use crate::ident::{ClusterId, Digest, Generation, NodeName};
 use crate::manifest::earlier::Earlier;
 use crate::manifest::settings::EtcdSettings;
 use crate::manifest::{EtcdPhase, Manifest, Master};
-use crate::plan::Blocked;
 use crate::quorum::policy::Acknowledgements;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -28,7 +28,7 @@ use super::{Action, DataDirectory, Desired, Local, LocalStatus, Observed, Recove
 use crate::code::Code;
 use crate::file::RenderedFile;
 use crate::manifest::EtcdPhase;
-use crate::plan::{Blocked, Hold, Part, Plan, Step};
+use crate::plan::{Blocked, Part, Plan, Step};
 use crate::systemd::{self, Unit, UnitState};
 
 /// Returns what is done next for this host's member, and what is not done and why.

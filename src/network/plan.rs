@@ -3,7 +3,7 @@
 use super::{Carrier, Desired, Link, Observed};
 use crate::code::Code;
 use crate::manifest::host::AUTO_INTERFACE;
-use crate::plan::{Blocked, Hold, Part};
+use crate::plan::{Blocked, Hold};
 use ipnet::IpNet;
 use std::net::IpAddr;
 

@@ -10,7 +10,7 @@ use super::keys::{Fingerprint, Keys};
 use super::request::{Asker, Request};
 use super::{Action, Desired, DroppedKey, Installed, Observed, plan, renewal};
 use crate::code::Code;
-use crate::plan::{Blocked, Hold, Part, Plan};
+use crate::plan::Plan;
 use std::fmt;
 use std::path::PathBuf;
 

@@ -10,7 +10,7 @@ use super::bundle::{Bundle, Fault, Served};
 use super::{Action, CA, CLIENT_CERTIFICATE, CLIENT_KEY, Installed, SERVER_CA, SERVER_CERTIFICATE, SERVER_KEY};
 use crate::code::Code;
 use crate::file::{ObservedFile, Owner, RenderedFile};
-use crate::plan::{Blocked, Hold, Part, Plan};
+use crate::plan::Plan;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;

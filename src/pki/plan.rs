@@ -11,7 +11,7 @@ use super::{
 use crate::code::Code;
 use crate::file::{Owner, RenderedFile};
 use crate::ident::Digest;
-use crate::plan::{Blocked, Hold, Part, Plan};
+use crate::plan::{Blocked, Plan};
 use jiff::Timestamp;
 use std::collections::BTreeSet;
 

@@ -10,7 +10,7 @@ use super::{Action, CA, Desired, Installed, Met, Observed};
 use crate::code::Code;
 use crate::file::{Owner, RenderedFile};
 use crate::ident::Digest;
-use crate::plan::{Blocked, Hold, Part, Plan};
+use crate::plan::{Blocked, Plan};
 use std::path::Path;
 
 /// Returns what this master shows to the others when a step depends on their answer, with every CA that it could meet.

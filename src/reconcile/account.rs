@@ -3,6 +3,7 @@
 use super::apply::{Ending, Event, Failure};
 use super::{Desired, Observed};
 use crate::backup::take;
+use crate::clock::now;
 use crate::downtime::roll;
 use crate::durable::{self, DurableError};
 use crate::foreign;
@@ -191,9 +192,4 @@ fn cluster<'a>(desired: &'a Desired, observed: &'a Observed) -> Cluster<'a> {
     };
     let me = (!desired.is_leaving()).then(|| desired.me());
     Cluster { manifest: desired.manifest(), me, seen: Some(seen) }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a shell: it dates the document it writes")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }

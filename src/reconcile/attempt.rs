@@ -9,6 +9,7 @@ use super::observe::{asked_of, facts};
 use super::run::{RunError, Told};
 use super::trial::{self, Answer, Asked, Decision, Look, Trial};
 use super::{Desired, Observed, plan};
+use crate::clock::now;
 use crate::durable::DurableError;
 use crate::ident::{Generation, NodeName};
 use crate::journal::chain;
@@ -211,11 +212,6 @@ pub(super) async fn hold<H: Host>(
         }
         tokio::time::sleep_until((Instant::now() + LOOK_AGAIN).min(deadline)).await;
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a shell: it dates what it begins")]
-fn now() -> jiff::Timestamp {
-    jiff::Timestamp::now()
 }
 
 #[cfg(test)]

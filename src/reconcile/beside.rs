@@ -7,7 +7,7 @@ use crate::etcd::marker::Held;
 use crate::etcd::{self, DataDirectory};
 use crate::manifest::migration::UNFINISHED;
 use crate::migration::{Progress, Stage};
-use crate::plan::{Blocked, Hold, Part, Plan};
+use crate::plan::{Blocked, Plan};
 
 /// Returns whether the manifest asks for a migration, or one was or may have been left half done.
 pub(super) fn is_migrating(desired: &Desired, observed: &Observed) -> bool {
@@ -69,6 +69,7 @@ mod tests {
     use super::super::host::Host as _;
     use super::super::sim::{self, SimHost};
     use super::*;
+    use crate::plan::Part;
 
     #[tokio::test(start_paused = true)]
     async fn unreadable_progress_holds_back_a_new_master_and_leaves_a_member_its_vip() {

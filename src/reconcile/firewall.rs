@@ -11,7 +11,7 @@ use crate::etcd::marker::{Held, Marker};
 use crate::etcd::{AGENT_PORT, CLIENT_PORT, PEER_PORT};
 use crate::ident::Digest;
 use crate::manifest::{self, EtcdPhase};
-use crate::plan::{Blocked, Hold, Part};
+use crate::plan::Blocked;
 use quorate_vrrp::firewall::{Admitted, Firewall, Net};
 use quorate_vrrp::state::{ObservedState, State};
 use std::collections::{BTreeMap, BTreeSet};

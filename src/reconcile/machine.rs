@@ -4,6 +4,7 @@ use super::host::{Fault, Host, StepError};
 use super::input::Drops;
 use super::storage::Looks;
 use super::{Action, Desired, Observed, cautions, consult, observe};
+use crate::clock::now;
 use crate::delivery::here;
 use crate::downtime::host::maintenance;
 use crate::downtime::roll;
@@ -364,11 +365,6 @@ async fn told_when_slow<T>(mut work: Pin<&mut impl Future<Output = T>>, tell: im
             work.await
         }
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a driver: it dates what it observes")]
-fn now() -> jiff::Timestamp {
-    jiff::Timestamp::now()
 }
 
 #[cfg(test)]

@@ -6,11 +6,11 @@
 use super::Desired;
 use super::apply::Event;
 use super::decided::{Decided, Otherwise};
+use crate::clock::now;
 use crate::durable::{DurableError, failed};
 use crate::foreign;
 use crate::paths::Paths;
 use crate::plan::Plan;
-use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::fs::{self, OpenOptions};
@@ -134,11 +134,6 @@ pub fn replay(recording: impl BufRead) -> Result<Replayed, ReplayError> {
         replayed.otherwise.extend(decided.again().err().map(|otherwise| *otherwise));
     }
     Ok(replayed)
-}
-
-#[expect(clippy::disallowed_methods, reason = "a shell: it dates what it notes")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::host::{Fault, Host};
 use super::machine::Machine;
 use super::recording::Recorder;
 use super::{Desired, configure, moves, observe};
+use crate::clock::now;
 use crate::code::Code;
 use crate::downtime::TurnAtEnd;
 use crate::downtime::shutdown::{self, HoldBackError};
@@ -20,7 +21,7 @@ use crate::manifest::identity::{self, IdentityError};
 use crate::manifest::intake::{Change, Class, Intake, IntakeError, Mode, Refused, intake, intake_from};
 use crate::manifest::source::{Origin, Where};
 use crate::paths::Paths;
-use crate::plan::{Blocked, Hold, Part};
+use crate::plan::Blocked;
 use crate::status::compose::Cluster;
 use crate::status::{EtcdStatus, FailedStep, Phase, RefusedDrop, Status};
 use crate::systemd::logind::LogindError;
@@ -360,11 +361,6 @@ pub fn not_a_master(error: &IdentityError) -> Blocked {
         ),
     };
     code.refused(what, error.to_string(), unblock)
-}
-
-#[expect(clippy::disallowed_methods, reason = "a shell: it hands the time to the intake")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }
 
 /// Returns what an intake changed, in words.

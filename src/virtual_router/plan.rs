@@ -7,7 +7,7 @@
 use super::{Action, Desired, Observed};
 use crate::code::Code;
 use crate::file::ObservedFile;
-use crate::plan::{Blocked, Hold, Part, Plan};
+use crate::plan::{Blocked, Part, Plan};
 use crate::systemd::{Unit, UnitAction, UnitState, Verb, plan::running};
 use quorate_vrrp::machine;
 use quorate_vrrp::state::{ObservedState, RouterState};

@@ -39,6 +39,7 @@ fn the_reference_page_matches_the_table() {
 
 /// Also fails if a name is used twice, or by a command or topic.
 #[test]
+#[expect(clippy::disallowed_methods, reason = "it runs the program")]
 fn help_explains_every_code_and_rule() {
     let codes = Code::ALL.iter().map(|code| (code.name(), code.explanation()));
     for (name, (cause, remedy)) in codes.chain(RULES.iter().map(|(rule, cause)| (*rule, (*cause, RULE_REMEDY)))) {

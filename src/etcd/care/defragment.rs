@@ -10,7 +10,7 @@ use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::version;
 use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
 use crate::manifest::settings::Defragment;
-use crate::plan::{Hold, Plan};
+use crate::plan::Plan;
 use std::time::Duration;
 
 /// A member that was defragmented is left alone for so long, whatever it says of its size: each time costs it a moment

@@ -10,7 +10,7 @@ use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::settings::{quota_bytes, record};
 use crate::etcd::{self, CareStep, Desired, Observed};
 use crate::manifest::scalar::Size;
-use crate::plan::{Hold, Plan};
+use crate::plan::Plan;
 use crate::systemd::{Unit, UnitAction, Verb};
 
 /// Returns whether the running member was started with other settings than the manifest names, or it is not known with

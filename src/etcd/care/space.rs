@@ -10,7 +10,7 @@ use crate::etcd::cluster::list::Listed;
 use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
 use crate::ident::NodeName;
 use crate::manifest::scalar::Size;
-use crate::plan::{Hold, Plan};
+use crate::plan::Plan;
 
 /// Revisions that a compaction leaves: a watch that is this little behind goes on, and one that is further behind
 /// begins anew, as after each compaction of an API server.

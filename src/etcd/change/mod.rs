@@ -17,7 +17,7 @@ use super::cluster::list::Listed;
 use super::cluster::{Condition, View};
 use crate::code::Code;
 use crate::ident::NodeName;
-use crate::plan::{Blocked, Hold};
+use crate::plan::Blocked;
 use std::collections::BTreeMap;
 use watch::{EVICT_AFTER, LEAVE_WITHIN, Watched};
 

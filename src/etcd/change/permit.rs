@@ -13,7 +13,7 @@ use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::{Desired, Role};
 use crate::ident::NodeName;
-use crate::plan::{Blocked, Hold};
+use crate::plan::Blocked;
 use crate::quorum::membership::{Change, Members, Safety, judge_change};
 use crate::quorum::policy::Acknowledgements;
 use crate::turn::permission::may_change_members;

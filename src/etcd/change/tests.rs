@@ -2,6 +2,7 @@ use super::*;
 use crate::etcd::cluster::fit::own;
 use crate::etcd::peer_url;
 use crate::ident::Generation;
+use crate::plan::Hold;
 use crate::quorum::policy::Acknowledgements;
 use std::net::{IpAddr, Ipv4Addr};
 

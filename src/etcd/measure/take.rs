@@ -2,6 +2,7 @@
 //! one.
 
 use super::{Measured, disk};
+use crate::clock::now;
 use crate::durable;
 use crate::etcd::local::storage;
 use crate::etcd::task::Task;
@@ -9,7 +10,6 @@ use crate::etcd::{EtcdError, PEER_PORT};
 use crate::ident::NodeName;
 use crate::paths::Paths;
 use futures_util::future::join_all;
-use jiff::Timestamp;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -68,11 +68,6 @@ async fn round_trip(address: IpAddr) -> Option<u64> {
         shortest = shortest.into_iter().chain([began.elapsed()]).min();
     }
     shortest.and_then(|time| u64::try_from(time.as_micros()).ok())
-}
-
-#[expect(clippy::disallowed_methods, reason = "a driver: it dates what it measures")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }
 
 fn path(paths: &Paths) -> PathBuf {

@@ -14,7 +14,7 @@ use crate::etcd::service::{Start, key_files, revoked};
 use crate::etcd::{Action, Desired, Observed, Recent, Role, client_url, measure, peer_url};
 use crate::ident::NodeName;
 use crate::manifest::EtcdPhase;
-use crate::plan::{Blocked, Hold, Part, Plan};
+use crate::plan::{Blocked, Part, Plan};
 use crate::systemd::{self, Unit, UnitState};
 
 /// Decides the rows without data: genesis, a start that was committed, joining, or waiting. Never `new` on a guess.

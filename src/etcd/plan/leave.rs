@@ -12,7 +12,7 @@ use crate::etcd::cluster::list::Listed;
 use crate::etcd::marker::Marker;
 use crate::etcd::service::material::Material;
 use crate::etcd::{Action, DataDirectory, Desired, Observed, peer_url};
-use crate::plan::{Hold, Plan};
+use crate::plan::Plan;
 use crate::systemd::UnitState;
 
 /// Returns what a leaving master does next. First match wins.

@@ -17,6 +17,7 @@ use crate::etcd::measure::{Measured, SyncTime};
 use crate::etcd::{Places, Recent, client_url, peer_url};
 use crate::file::ObservedFile;
 use crate::ident::{Digest, Generation, NodeName};
+use crate::plan::Hold;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;

@@ -10,7 +10,7 @@ use crate::etcd::cluster::{PeerSeen, View};
 use crate::etcd::marker::{Begun, Marker, Stage};
 use crate::etcd::{Action, DataDirectory, Desired, Local, Observed, RecoveryStep as Step, peer_url};
 use crate::manifest::{EtcdPhase, Recovery};
-use crate::plan::{Blocked, Hold, Plan};
+use crate::plan::{Blocked, Plan};
 use crate::systemd::{Unit, UnitAction, UnitState, Verb};
 
 /// The master whose turn it is.

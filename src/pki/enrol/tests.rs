@@ -3,6 +3,7 @@ use crate::manifest::serial::CertificateSerial;
 use crate::pki::Dropped;
 use crate::pki::issue::Authority;
 use crate::pki::profile;
+use crate::plan::Hold;
 use jiff::Timestamp;
 
 fn now() -> Timestamp {

@@ -2,6 +2,7 @@ use super::*;
 use crate::pki::bundle::Fault;
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, Profile, Purpose};
+use crate::plan::Hold;
 
 struct Desk {
     authority: Authority,

@@ -2,6 +2,7 @@ use super::*;
 use crate::pki::DroppedKey;
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, Profile, Purpose};
+use crate::plan::Hold;
 use crate::plan::Step;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -4,6 +4,7 @@ use crate::manifest::authority::CaCertificate;
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, Profile, Purpose};
 use crate::pki::{Dropped, DroppedKey, Pinned, enrol, plan};
+use crate::plan::Hold;
 use crate::yaml::read::Scalar;
 use std::collections::BTreeMap;
 
