@@ -48,7 +48,7 @@ pub struct Held {
 pub fn judge(taken: &Taken, restored: &Restored, held: &Held, at: Timestamp) -> Result<Proven, String> {
     let Restored { snapshot, revision, keys, hash } = restored;
     if *snapshot != taken.snapshot {
-        return Err(format!("what was read back has the SHA-256 {snapshot}, and etcd sent {}", taken.snapshot));
+        return Err(format!("the stored snapshot has the SHA-256 {snapshot}, and etcd sent {}", taken.snapshot));
     }
     let (least, most) = taken.revisions;
     if !(least..=most).contains(revision) {

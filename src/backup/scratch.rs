@@ -74,7 +74,7 @@ pub enum ScratchError {
         why: String,
     },
     /// It does not answer.
-    #[error("the restored member was asked in vain")]
+    #[error("the test etcd with the restored backup does not answer")]
     Silent(#[from] ClientError),
 }
 

@@ -60,10 +60,19 @@ impl StoreError {
         match self {
             StoreError::Directory(error) => error.remedy(),
             StoreError::Bucket(error) => error.remedy(),
-            StoreError::Taken(_) => "the next look takes another one".into(),
+            StoreError::Taken(_) => "the next attempt uses another name".into(),
             StoreError::File { path, .. } => format!("free room at '{}'", path.parent().unwrap_or(path).display()),
         }
     }
+}
+
+/// A backup whose record exists and cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("the backup record '{stem}{RECORD}' is unreadable: {why}")]
+pub struct Unreadable {
+    /// The backup's name, which begins with its time.
+    pub stem: String,
+    why: String,
 }
 
 /// The backups of one cluster.
@@ -128,18 +137,20 @@ impl Store {
         })
     }
 
-    /// Returns the records of all backups whose encrypted file is there, oldest first. What is not read as one was not
-    /// written by quorate, or not to its end.
+    /// Returns the records of all backups whose encrypted file is there, oldest first, and the unreadable ones.
     ///
     /// # Errors
     /// The store cannot be listed or read.
-    pub async fn records(&self) -> Result<Vec<Record>, StoreError> {
-        let mut records = Vec::new();
+    pub async fn records(&self) -> Result<(Vec<Record>, Vec<Unreadable>), StoreError> {
+        let (mut records, mut unreadable) = (Vec::new(), Vec::new());
         for stem in stems(&self.names().await?) {
-            records.extend(self.read(&stem).await?);
+            match self.read(&stem).await? {
+                Ok(record) => records.extend(record),
+                Err(why) => unreadable.push(Unreadable { stem: crate::foreign::line(&stem), why }),
+            }
         }
         records.sort_by_key(|record| record.taken_at);
-        Ok(records)
+        Ok((records, unreadable))
     }
 
     /// Returns the newest proven backup by `now`, and reads as few records as that takes: each master asks every few
@@ -149,7 +160,8 @@ impl Store {
     /// The store cannot be listed or read.
     pub async fn newest(&self, now: Timestamp) -> Result<Option<Record>, StoreError> {
         for stem in stems(&self.names().await?).iter().rev() {
-            let record = self.read(stem).await?;
+            // An unreadable record proves nothing, so the next backup is due sooner.
+            let record = self.read(stem).await?.unwrap_or(None);
             let speaks = |record: &Record| record.proven.is_some() && record.taken_at <= now;
             if record.as_ref().is_some_and(speaks) {
                 return Ok(record);
@@ -158,14 +170,19 @@ impl Store {
         Ok(None)
     }
 
-    async fn read(&self, stem: &str) -> Result<Option<Record>, StoreError> {
+    /// Reads a record. The inner error is a fault of that file alone.
+    async fn read(&self, stem: &str) -> Result<Result<Option<Record>, String>, StoreError> {
         let name = format!("{stem}{RECORD}");
         let bytes = match &self.files {
-            Files::Directory(directory) => directory.read(&name, MOST_RECORD_BYTES)?,
+            Files::Directory(directory) => directory.read(&name, MOST_RECORD_BYTES),
             Files::Bucket(bucket) => bucket.read(&name, MOST_RECORD_BYTES).await?,
         };
-        let record: Option<Record> = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        Ok(record.filter(|record| record.cluster == self.cluster && record.stem() == stem))
+        let decode = |bytes: Vec<u8>| match crate::record::read::<Record>(&bytes) {
+            Ok(record) if record.cluster == self.cluster && record.stem() == stem => Ok(record),
+            Ok(_) => Err("it describes another backup".into()),
+            Err(error) => Err(crate::foreign::line(&error.to_string())),
+        };
+        Ok(bytes.and_then(|bytes| bytes.map(decode).transpose()))
     }
 
     /// Returns a new file for the backup `stem`: in a directory under a name that no reader takes for one, and for a
@@ -308,6 +325,7 @@ fn stems(names: &[String]) -> Vec<String> {
     let objects: BTreeSet<&str> = names.iter().filter_map(|name| name.strip_suffix(OBJECT)).collect();
     let recorded = names.iter().filter_map(|name| name.strip_suffix(RECORD));
     let mut stems: Vec<String> = recorded.filter(|stem| objects.contains(stem)).map(str::to_owned).collect();
+    stems.retain(|stem| jiff::fmt::strtime::BrokenDownTime::parse_prefix("%Y%m%dT%H%M%SZ-", stem).is_ok());
     stems.sort();
     stems
 }

@@ -46,7 +46,7 @@ pub enum TakeError {
     #[error("no snapshot was read")]
     Etcd(#[from] EtcdError),
     /// It cannot be asked.
-    #[error("this master's member cannot be asked")]
+    #[error("cannot query this master's etcd member")]
     Inspect(#[from] InspectError),
     /// It does not answer.
     #[error("this master's member does not answer")]
@@ -96,10 +96,10 @@ impl TakeError {
                 )
             }
             TakeError::Seal(_) | TakeError::Durable(_) | TakeError::Scratch(_) => {
-                "'journalctl -u quorate-backup -n 50' has the whole of it; 'quorate backup take' tries again".into()
+                "'journalctl -u quorate-backup -n 50' has the details; 'quorate backup take' tries again".into()
             }
             TakeError::Etcd(_) | TakeError::Inspect(_) | TakeError::Silent(_) => {
-                "'quorate status' says how the member is; the next look tries again".into()
+                "'quorate status' shows the member's health; the backup timer tries again".into()
             }
         }
     }
@@ -195,7 +195,7 @@ impl Taker<'_> {
         if let Some(interrupted) = read_json(&self.paths.backup_pending()) {
             store.adopt(&interrupted).await?;
         }
-        let mut records = store.records().await?;
+        let (mut records, _never_removed) = store.records().await?;
         looked.state.cleanup_error = store.sweep(&inspector.me).await.err().map(|error| chain(&error));
         // Before the new one, so that a store that is nearly full takes it.
         self.forget(&store, &mut records, looked).await;
@@ -314,7 +314,7 @@ impl Taker<'_> {
         // What came out of a bucket is not needed any more, and its room is.
         let _gone = paced::remove(&scratch.sealed());
         let (_, read_back) = checked.end();
-        let read_back = read_back.ok_or_else(|| unproven("what was read back is no whole snapshot".into()))?;
+        let read_back = read_back.ok_or_else(|| unproven("the stored snapshot is incomplete".into()))?;
         let tools = Tools { etcd: self.paths.etcd(), etcdutl: self.paths.etcdutl() };
         let (copy, restored) = scratch.restore(&tools, read_back.digest).await?;
         let before = taken.revisions.0.min(restored.revision);

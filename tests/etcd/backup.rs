@@ -93,7 +93,7 @@ impl Store {
     }
 
     async fn records(&self, manifest: &Manifest) -> Vec<Record> {
-        Backups::in_directory(&self.place, &manifest.cluster_id).records().await.unwrap()
+        Backups::in_directory(&self.place, &manifest.cluster_id).records().await.unwrap().0
     }
 
     /// Returns every name in it, those that no reader takes for a backup as well.

@@ -138,7 +138,7 @@ fn a_bucket_takes_large_files_through_cuts_and_says_who_is_wrong() {
         other.issue(&other.place.path().join("pki"), "s3", "127.0.0.1".parse().unwrap());
         let ca = fs::read_to_string(other.place.path().join("pki/ca.crt")).unwrap();
         let error = open(&world, &server.0.target_at(SERVER, &ca), KEY).names().await.unwrap_err();
-        assert!(error.to_string().ends_with("cannot be verified"), "{error}");
+        assert!(error.to_string().ends_with("has an untrusted TLS certificate"), "{error}");
     });
 }
 

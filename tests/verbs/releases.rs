@@ -89,6 +89,26 @@ fn the_backups_of_every_release_open() {
 }
 
 #[test]
+fn an_unreadable_backup_record_is_named_and_no_older_backup_is_fetched_in_its_place() {
+    let place = unpack(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/ba6152c"));
+    let run = |script: &str| {
+        let output = Command::new("sh").args(["-ec", script, CURRENT]).current_dir(&place).output().unwrap();
+        (output.status.code(), String::from_utf8(output.stderr).unwrap())
+    };
+    // Root reads a file of any mode, so a directory and a link stand in for an I/O error.
+    for damage in ["echo '{' >", "truncate -s 100K", "mkdir", "ln -s gone"] {
+        for (stem, fetched) in [("20010101T000000Z-m1", 0), ("20990101T000000Z-m1", 8)] {
+            assert_eq!(run(&format!("cd backups/quorate-*; touch {stem}.age; {damage} {stem}.json")).0, Some(0));
+            for (verb, expected) in [("list", 8), ("fetch", fetched)] {
+                let (code, errors) = run(&format!("\"$0\" backup {verb} backups"));
+                assert_eq!((code, errors.contains(stem)), (Some(expected), expected != 0), "{damage}: {errors}");
+            }
+            assert_eq!(run(&format!("\"$0\" backup fetch backups --name *.age; rm -r backups/*/{stem}.*")).0, Some(0));
+        }
+    }
+}
+
+#[test]
 fn the_status_of_every_release_gives_the_same_series() {
     let series = |text: &str| -> BTreeSet<String> {
         // The labels of this one hold the version of the program.

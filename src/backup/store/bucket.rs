@@ -151,14 +151,17 @@ impl Bucket {
         Ok(names.map(str::to_owned).collect())
     }
 
-    /// Returns a small file; none when it is gone, or larger.
+    /// Returns a small file; none if it does not exist, and an inner error if it is too large.
     ///
     /// # Errors
     /// It cannot be read.
-    pub async fn read(&self, name: &str, most_bytes: usize) -> Result<Option<Vec<u8>>, BucketError> {
+    pub async fn read(&self, name: &str, most_bytes: usize) -> Result<Result<Option<Vec<u8>>, String>, BucketError> {
         match self.explained(async { self.s3.get(&self.object(name)).await?.bytes().await }.await) {
-            Ok(body) => Ok((body.len() <= most_bytes).then(|| body.into())),
-            Err(BucketError { fault: Fault::Missing(_) | Fault::TooLarge(_), .. }) => Ok(None),
+            Ok(body) if body.len() <= most_bytes => Ok(Ok(Some(body.into()))),
+            Ok(_) | Err(BucketError { fault: Fault::TooLarge(_), .. }) => {
+                Ok(Err(format!("it exceeds {most_bytes} bytes")))
+            }
+            Err(BucketError { fault: Fault::Missing(_), .. }) => Ok(Ok(None)),
             Err(error) => Err(error),
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::durable;
 use crate::ident::NodeName;
+use crate::journal::chain;
 use crate::paths::Paths;
 use crate::untrusted;
 use std::fs::{self, File};
@@ -63,7 +64,7 @@ impl DirectoryError {
                 format!("give '{place}' more room, or lower 'backup.keep'; the last proven backup is not removed")
             }
             DirectoryError::File { path, .. } => {
-                format!("'stat {}' and the log of its server say why; root writes there", path.display())
+                format!("check 'stat {}' and the file server's log; root needs write access", path.display())
             }
         }
     }
@@ -123,14 +124,16 @@ impl Directory {
         names.collect::<io::Result<_>>().map_err(failed)
     }
 
-    /// Returns a small file; none for what is gone, larger, or no file.
+    /// Returns a small file; none if it does not exist.
     ///
     /// # Errors
-    /// The directory cannot be opened.
-    pub fn read(&self, name: &str, most_bytes: usize) -> Result<Option<Vec<u8>>, DirectoryError> {
-        let failed = |error| DirectoryError::of("open", &self.place, io::Error::other(error));
-        let place = untrusted::Place::open(&self.place).map_err(failed)?;
-        Ok(place.read(Path::new(name), most_bytes as u64).ok())
+    /// It cannot be read, or is too large.
+    pub fn read(&self, name: &str, most_bytes: usize) -> Result<Option<Vec<u8>>, String> {
+        let place = untrusted::Place::open(&self.place).map_err(|error| chain(&error))?;
+        match place.read(name, most_bytes as u64) {
+            Err(untrusted::ReadError::Absent(_)) => Ok(None),
+            read => read.map(Some).map_err(|error| chain(&error)),
+        }
     }
 
     /// Writes a small file, in place of an earlier one.

@@ -38,13 +38,13 @@ pub enum Fault {
     #[error("needs a key: {0}")]
     Key(String),
     /// No CA vouches for it.
-    #[error("has no CA that vouches for it: {0}")]
+    #[error("has no trusted CA: {0}")]
     Authority(String),
     /// No connection.
     #[error("cannot be reached")]
     Unreachable(#[source] Arc<io::Error>),
     /// It does not prove to be the server.
-    #[error("does not prove who it is")]
+    #[error("has an untrusted TLS certificate")]
     Identity(#[source] Arc<io::Error>),
     /// The exchange broke off.
     #[error("broke off")]
@@ -70,7 +70,7 @@ pub enum Fault {
     #[error("is full")]
     Full,
     /// The key does not open it.
-    #[error("does not let the key '{id}' in: {said}")]
+    #[error("rejects the key '{id}': {said}")]
     Denied {
         /// The name of the key.
         id: String,
@@ -120,13 +120,13 @@ impl BucketError {
             Fault::Authority(_) | Fault::Identity(_) => {
                 "write the certificate of the server's CA under 'backup.to.s3.ca'".into()
             }
-            Fault::Clocks { .. } => "'timedatectl' says whether this host's clock is in step".into(),
+            Fault::Clocks { .. } => "'timedatectl' says whether this host's clock is synchronized".into(),
             Fault::Full => {
                 "give the bucket more room, or lower 'backup.keep'; the last proven backup is not removed".into()
             }
             Fault::File { path, .. } => format!("free room at '{}'", path.parent().unwrap_or(path).display()),
             Fault::Unreachable(_) | Fault::BrokeOff(_) | Fault::Slow(_) | Fault::Unable(_) | Fault::Missing(_) => {
-                "the next look tries again; the log of the server says more".into()
+                "the backup timer tries again; see the server's log".into()
             }
             Fault::Refused(_) | Fault::TooLarge(_) | Fault::Other(_) => "compare 'backup.to.s3' with what the server has: bucket, region, endpoint, virtualHost".into(),
         }

@@ -38,13 +38,13 @@ async fn a_store_lists_what_is_whole_and_ours_and_removes_nothing_else() {
     let (unfinished, _) = store.begin("20261122T190000Z-m2", Path::new("/none")).await.unwrap();
     let (others, _) = store.begin("20261122T190000Z-m3", Path::new("/none")).await.unwrap();
 
-    assert_eq!(store.records().await.unwrap(), [first.clone(), second]);
+    assert_eq!(store.records().await.unwrap().0, [first.clone(), second]);
     assert_eq!(Store::clusters(place.path()).unwrap(), std::slice::from_ref(&first.cluster));
     store.sweep(&"m2".parse().unwrap()).await.unwrap();
     assert!(!unfinished.exists() && others.exists(), "m3 may be at work on its own");
     store.remove(&first.stem()).await.unwrap();
     store.remove(&first.stem()).await.unwrap();
-    assert_eq!(store.records().await.unwrap().len(), 1);
+    assert_eq!(store.records().await.unwrap().0.len(), 1);
     assert!(folder.join("notes.txt").exists() && folder.join("copy.json").exists());
 }
 
@@ -56,7 +56,7 @@ async fn a_backup_is_never_written_over() {
     written(&store, &proven).await;
     let taken = |begun| matches!(begun, Err(StoreError::Taken(_)));
     assert!(taken(store.begin(&proven.stem(), Path::new("/none")).await));
-    assert_eq!(store.records().await.unwrap(), std::slice::from_ref(&proven));
+    assert_eq!(store.records().await.unwrap().0, std::slice::from_ref(&proven));
     let (under_way, _file) = store.begin("20261122T200001Z-m2", Path::new("/none")).await.unwrap();
     assert!(taken(store.begin("20261122T200001Z-m2", Path::new("/none")).await));
     assert!(under_way.exists() && fs::read_dir(folder).unwrap().count() == 3, "nothing else is left");

@@ -96,7 +96,7 @@ fn open(args: &StoreArgs) -> Result<Store> {
     let parsed = report::in_force(&args.store)?;
     let Ok(Manifest { cluster_id, backup, .. }) = parsed.map(|parsed| parsed.manifest) else {
         let path = args.store.display();
-        bail!(anyhow!("'{path}' is no manifest that holds; 'quorate check {path}' says why").context(Exit::Usage));
+        bail!(anyhow!("'{path}' is not a valid manifest; 'quorate check {path}' says why").context(Exit::Usage));
     };
     match backup.map(|backup| backup.to) {
         None => bail!(anyhow!("'{}' has no 'backup'", args.store.display()).context(Exit::Usage)),
@@ -135,10 +135,12 @@ fn runtime() -> Result<tokio::runtime::Runtime> {
 
 pub(super) fn list(args: &StoreArgs, json: bool) -> Result<Exit> {
     let store = open(args)?;
-    let records = runtime()?.block_on(store.records()).context(Exit::Failed)?;
+    let (records, unreadable) = runtime()?.block_on(store.records()).context(Exit::Failed)?;
+    unreadable.iter().for_each(|record| quorate_base::warnln!("quorate: {record}"));
+    let exit = if unreadable.is_empty() { Exit::Fine } else { Exit::Failed };
     if json {
         out::json(&records);
-        return Ok(Exit::Fine);
+        return Ok(exit);
     }
     for record in &records {
         let mib = record.bytes.div_ceil(1 << 20);
@@ -148,16 +150,23 @@ pub(super) fn list(args: &StoreArgs, json: bool) -> Result<Exit> {
         };
         sayln!("{}  {}  {mib} MiB  {proven}", record.object_name(), record.taken_at);
     }
-    Ok(Exit::Fine)
+    Ok(exit)
 }
 
 pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
     let (store, runtime) = (open(&args.from)?, runtime()?);
-    let records = runtime.block_on(store.records()).context(Exit::Failed)?;
+    let (records, unreadable) = runtime.block_on(store.records()).context(Exit::Failed)?;
     let chosen = match &args.name {
         Some(name) => records.iter().find(|record| record.object_name() == *name || record.stem() == *name),
         None => newest_proven(&records, now()),
     };
+    let may_be_meant = |stem: &String| match &args.name {
+        Some(name) => name.trim_end_matches(".age") == stem,
+        None => chosen.is_none_or(|record| *stem > record.stem()),
+    };
+    if let Some(record) = unreadable.iter().rfind(|record| may_be_meant(&record.stem)) {
+        bail!(anyhow!("{record}; repair it, or choose another backup with '--name'").context(Exit::Failed));
+    }
     let Some(record) = chosen else {
         let wanted = args.name.as_ref().map_or("proven backup".to_owned(), |name| format!("backup '{name}'"));
         bail!(anyhow!("the store has no {wanted}; 'quorate backup list' shows what it has").context(Exit::Failed));
@@ -218,7 +227,7 @@ fn record_of(file: &Path) -> Result<Option<Record>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error).with_context(|| format!("cannot read '{}'", path.display())).context(Exit::Failed),
         Ok(bytes) => crate::record::read(&bytes)
-            .with_context(|| format!("'{}' is no record of a backup", path.display()))
+            .with_context(|| format!("'{}' is not a backup record", path.display()))
             .context(Exit::Refused),
     }
 }
@@ -285,9 +294,9 @@ pub(super) fn verify(args: &FileArgs, json: bool) -> Result<Exit> {
                 None => sayln!("never restored: 'quorate backup rehearse' does it"),
             }
         }
-        None => sayln!("its record is not beside it: whose it is and when it was taken is not known"),
+        None => sayln!("its '.json' record is missing, so its cluster and time are unknown"),
     }
-    sayln!("a manifest that brings it back has:");
+    sayln!("to restore it, put this into the manifest:");
     directive(record.as_ref(), &written);
     Ok(Exit::Fine)
 }
@@ -356,7 +365,7 @@ pub(super) fn rehearse(args: &RehearseArgs, json: bool) -> Result<Exit> {
         return Ok(Exit::Fine);
     }
     bail!(
-        anyhow!("this is not what it was when the cluster proved it: keep the file, and use another backup")
+        anyhow!("the restored data differs from the test result recorded with this backup; keep the file and use another backup")
             .context(Exit::Refused)
     )
 }

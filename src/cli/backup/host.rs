@@ -14,7 +14,7 @@ use std::path::Path;
 /// Arguments of `quorate backup take`.
 #[derive(Debug, clap::Args)]
 pub struct TakeArgs {
-    /// Only when one is due and it is this master's to take, as the timer asks
+    /// Take one only if it is due on this master, as the timer does
     #[arg(long)]
     due: bool,
 }
@@ -58,7 +58,7 @@ fn tell(looked: &Looked) {
         match (&looked.state.newest, looked.not_before) {
             (Some(newest), _) => sayln!("nothing is due here; the newest proven backup is {}", newest.object),
             (None, Some(_)) => sayln!("nothing is due here; another master takes the first one"),
-            (None, None) => sayln!("this master's member is not fit to give a backup"),
+            (None, None) => sayln!("this master takes no backup: its etcd member is not a healthy voter"),
         }
     }
 }

@@ -22,23 +22,23 @@ pub struct BackupArgs {
     root: PathBuf,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 done, or nothing to do; 3 this is not the backup that it says; 8 it could not be taken, \
+const EXIT_CODES: &str = "Exit codes: 0 done, or nothing to do; 3 the backup fails verification; 8 it could not be taken, \
                           read or restored.";
 
 /// The things that can be done with backups.
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// On a master: take a backup, restore it on a spare path, and count it once both agree
+    /// On a master: take a backup and test it by a restore
     Take(host::TakeArgs),
     /// List the backups in a store
     List(desk::StoreArgs),
     /// Copy a backup from a store, the newest proven one unless another is named
     Fetch(desk::FetchArgs),
-    /// Tell whether a backup is whole, and what the recovery in a manifest names it by
+    /// Verify a backup, and print the manifest lines that restore it
     Verify(desk::FileArgs),
     /// Decrypt a backup into backup.db and backup.json, to be dropped on a master
     Decrypt(desk::DecryptArgs),
-    /// Restore a backup into an etcd of its own that has no other client, and tell what it holds and how long it took
+    /// Restore a backup into a temporary etcd, and report its contents and the time taken
     Rehearse(desk::RehearseArgs),
 }
 
