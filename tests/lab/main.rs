@@ -15,6 +15,7 @@ use harness::runner::{Named, scenarios};
 /// Masters that change between a release and this tree: `make test-upgrade`.
 const UPGRADES: &[Named<Lab>] = scenarios![
     upgrade::the_last_release_is_upgraded_and_rolled_back_without_losing_a_write,
+    upgrade::the_second_release_is_upgraded_and_rolled_back,
     upgrade::the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps,
     upgrade::masters_of_different_releases_form_one_cluster,
     upgrade::a_manifest_that_only_the_newer_version_reads_costs_no_master,

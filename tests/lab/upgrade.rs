@@ -17,11 +17,16 @@ use std::fs;
 use std::time::Duration;
 
 const FIRST: &str = "b981ddc";
-const LAST: &str = "ba6152c";
+const SECOND: &str = "ba6152c";
+const LAST: &str = "5cdbffd5";
 const LIMIT: Duration = Duration::from_secs(120);
 
 pub fn the_last_release_is_upgraded_and_rolled_back_without_losing_a_write(lab: &mut Lab) -> Result<()> {
     there_and_back(lab, LAST, |_, _| Ok(()))
+}
+
+pub fn the_second_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+    there_and_back(lab, SECOND, |_, _| Ok(()))
 }
 
 /// Needs those steps, because the first release cannot open a sealed key.
@@ -75,13 +80,13 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
 
 /// m1 leads the formation, so each version leads once.
 pub fn masters_of_different_releases_form_one_cluster(lab: &mut Lab) -> Result<()> {
-    for commit in [FIRST, LAST] {
+    for commit in [FIRST, LAST, SECOND] {
         let (old, new) = (lab.release(commit)?, lab.current());
         form(lab, [&old, &new, &new]).with_context(|| format!("{commit} leads"))?;
         form(lab, [&new, &old, &old]).with_context(|| format!("{commit} follows"))?;
     }
     // m1 never ran a release, and has its data where none looks.
-    let (old, before) = (lab.release(LAST)?, members(lab)?);
+    let (old, before) = (lab.release(SECOND)?, members(lab)?);
     follow_refusal(&lab.masters[0], &old)?;
     lab.await_converged()?;
     check_rollback(&lab.masters[0], &old, 0)?;
@@ -91,7 +96,7 @@ pub fn masters_of_different_releases_form_one_cluster(lab: &mut Lab) -> Result<(
 }
 
 pub fn a_manifest_that_only_the_newer_version_reads_costs_no_master(lab: &mut Lab) -> Result<()> {
-    let (old, new) = (lab.release(LAST)?, lab.current());
+    let (old, new) = (lab.release(SECOND)?, lab.current());
     form(lab, [&old; 3])?;
     let newer = generation(lab, 2)?.replace("  etcd:", "  etcd:\n    maxRequestBytes: 1.5Mi");
 
@@ -159,7 +164,7 @@ fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
     lab.desk.prepare_edited(|starter| {
         // The releases' own 'init' wrote no heartbeat, and the first one does not know the field.
         let starter: String = starter.split_inclusive('\n').filter(|line| !line.contains("heartbeat:")).collect();
-        match (all(FIRST), all(LAST)) {
+        match (all(FIRST), all(SECOND) || all(LAST)) {
             // Forms that the first release accepted and the second refused.
             (true, _) => format!("%YAML 1.2\n---\n# \u{1f9d1}\u{200d}\u{1f692}\n{starter}"),
             (_, true) => format!("{starter}{backup}"),
