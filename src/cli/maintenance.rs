@@ -7,8 +7,7 @@ use crate::downtime::host::end_maintenance;
 use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
-use crate::systemd::{Unit, UnitAction, Verb};
-use crate::turn::Purpose;
+use crate::turn::Owner;
 use anyhow::{Context, Result};
 use quorate_base::{sayln, warnln};
 use std::path::PathBuf;
@@ -27,16 +26,16 @@ pub struct MaintenanceArgs {
 /// The acts of this verb.
 #[derive(Debug, clap::Subcommand)]
 enum Act {
-    /// Take the turn and give VIP and leadership to others, until 'end'
+    /// Take the reboot lock and hand over the VIP and etcd leadership, until 'end'
     Begin {
-        /// Longest time to wait for the turn: 0s, 90s, 30m
+        /// Longest time to wait for the reboot lock: 0s, 90s, 30m
         #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
         wait: Duration,
-        /// Reason, in words that the others see
+        /// Reason to show on the other masters
         #[arg(long, value_name = "TEXT", default_value = "")]
         reason: String,
     },
-    /// Let this master take part again; it gives the turn back once it is in order
+    /// Return this master to service; it releases the reboot lock once it is healthy
     End,
 }
 
@@ -61,27 +60,19 @@ pub fn run(args: &MaintenanceArgs) -> Result<Exit> {
 async fn begin(paths: &Paths, wait: Duration, reason: &str) -> Result<Exit> {
     let absence = observe::absence(paths).await.map_err(classed)?;
     let mut tell = |what: &str| sayln!("{what}");
-    match absence.ask(Purpose::Maintenance, reason, wait, &mut tell).await.map_err(classed)? {
+    match absence.ask(Owner::Maintenance, reason, wait, &mut tell).await.map_err(classed)? {
         Asked::Ruled(ruling) => {
             sayln!("{}", in_words(&ruling));
             Ok(exit_of(&ruling))
         }
         Asked::Taken(turn, lock) => {
-            absence.begin_maintenance(&turn).map_err(classed)?;
-            match absence.hand_on().await {
-                Ok(Some(to)) => sayln!("{to} leads etcd now"),
-                Ok(None) => {}
-                Err(why) => warnln!("quorate: the leadership stays here for now: {why}"),
-            }
-            // The administrator may pull a cable as soon as this command returns.
-            let stop = UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop };
-            if *paths == Paths::default()
-                && let Err(why) = async { Bus::connect().await?.execute(stop, Duration::from_secs(30)).await }.await
-            {
-                warnln!("quorate: the VIP may still be here: {why}");
-            }
+            // The administrator may pull a cable as soon as this command succeeds.
+            let left = absence.leave(&turn).await;
             drop(lock);
             queue_a_run().await;
+            left.map_err(classed).inspect_err(|_| {
+                warnln!("quorate: do not take this master down; repeat this command, or run 'quorate maintenance end'");
+            })?;
             sayln!("{turn}; the VIP stays away until 'quorate maintenance end'");
             Ok(Exit::Fine)
         }
@@ -91,7 +82,7 @@ async fn begin(paths: &Paths, wait: Duration, reason: &str) -> Result<Exit> {
 async fn end(paths: &Paths) -> Result<Exit> {
     if end_maintenance(paths).map_err(classed)? {
         queue_a_run().await;
-        sayln!("maintenance is over; the turn is given back once this master is in order ('quorate turn')");
+        sayln!("maintenance is over; this master releases the reboot lock once it is healthy ('quorate turn')");
     } else {
         sayln!("this master is not in maintenance");
     }
@@ -105,6 +96,6 @@ async fn queue_a_run() {
         Err(error) => Err(error),
     };
     if let Err(error) = queued {
-        warnln!("quorate: the next run carries it out, within a minute: {error}");
+        warnln!("quorate: cannot start reconcile now; its timer does within a minute: {error}");
     }
 }

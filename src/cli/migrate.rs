@@ -90,17 +90,20 @@ fn on_all(args: &MigrateArgs) -> Result<()> {
 
 async fn here(args: &MigrateArgs) -> Result<()> {
     let paths = Paths::default();
-    let no_master = "this host is no master with a manifest in force; on the workstation, add '--all'";
+    let no_master = "this host is not a master with a manifest in force; on the workstation, add '--all'";
     let in_force = intake::in_force(&paths).context(no_master)?.context(no_master).context(Exit::Usage)?;
     let desired = observe::desired(in_force.manifest, &paths).await?.context(no_master)?;
     let (member, name) = (desired.etcd(), &desired.me().name);
     let lock = crate::lock::take(&paths.run().join("migrate.lock"), Duration::ZERO, |_| {}).await;
-    let _lock = lock.ok().context("another 'quorate migrate' runs on this master").context(Exit::Waiting)?;
+    if matches!(lock, Err(crate::lock::LockError::Held { .. })) {
+        return Err(anyhow!("another 'quorate migrate' runs on this master").context(Exit::Waiting));
+    }
+    let _lock = lock.context(Exit::Failed)?;
     let direction = if args.back { Direction::Back } else { Direction::Forward };
-    let run = Run::open(&paths, desired.manifest(), &member, direction).map_err(classed)?;
+    let run = Run::open(&paths, desired.manifest(), &member, direction).await.map_err(classed)?;
     let mut tell = |line: &str| sayln!("{name}  {line}");
     if args.dry_run {
-        return run.outline().await.map(|lines| lines.iter().for_each(|line| tell(line))).map_err(classed);
+        return run.outline().map(|lines| lines.iter().for_each(|line| tell(line))).map_err(classed);
     }
     run.advance(&mut tell).await.map_err(classed)?;
     // Brings status up to date.

@@ -6,9 +6,9 @@ use crate::downtime::Asked;
 use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
-use crate::turn::Purpose;
+use crate::turn::Owner;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::sayln;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -16,13 +16,13 @@ use std::time::Duration;
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct RebootArgs {
-    /// Longest time to wait for the turn: 0s, 90s, 30m
+    /// Longest time to wait for the reboot lock: 0s, 90s, 30m
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
     wait: Duration,
-    /// Go without the turn and past what holds a reboot back, at once; may cost the quorum
+    /// Reboot at once, ignoring the reboot lock and inhibitors; may cost the quorum
     #[arg(long, conflicts_with_all = ["wait", "reason", "all"])]
     force: bool,
-    /// Reason, in words that the others see
+    /// Reason to show on the other masters
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
     /// Use the files below this directory in place of '/'
@@ -54,17 +54,16 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
         let absence = observe::absence(&Paths::below(&args.root)).await.map_err(classed)?;
         is_running(args)?;
         // Before the turn is taken: a host that cannot be rebooted does not keep the others.
-        let bus = Bus::connect().await.context("cannot have this host rebooted").context(Exit::Failed)?;
+        let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
         let mut tell = |what: &str| sayln!("{what}");
-        match absence.ask(Purpose::Reboot, &args.reason, args.wait, &mut tell).await.map_err(classed)? {
+        match absence.ask(Owner::Reboot, &args.reason, args.wait, &mut tell).await.map_err(classed)? {
             Asked::Ruled(ruling) => {
                 sayln!("{}", in_words(&ruling));
                 Ok(exit_of(&ruling))
             }
             Asked::Taken(turn, _lock) => {
                 sayln!("{turn}; rebooting");
-                let rebooted = absence.reboot(&bus, |fault| warnln!("quorate: {fault}")).await;
-                rebooted.map(|()| Exit::Fine).context("cannot have this host rebooted").context(Exit::Failed)
+                absence.reboot(&turn, &bus).await.map(|()| Exit::Fine).map_err(classed)
             }
         }
     })
@@ -80,8 +79,8 @@ fn is_running(args: &RebootArgs) -> Result<()> {
 /// Returns the unit that hands over runs all the same, and takes the turn if it is free.
 async fn force(args: &RebootArgs) -> Result<Exit> {
     is_running(args)?;
-    let bus = Bus::connect().await.context("cannot have this host rebooted").context(Exit::Failed)?;
-    bus.reboot_past_inhibitors().await.context("cannot have this host rebooted").context(Exit::Failed)?;
-    sayln!("rebooting without asking for the turn");
+    let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
+    bus.reboot_past_inhibitors().await.context("cannot reboot this host").context(Exit::Failed)?;
+    sayln!("rebooting without waiting for the reboot lock");
     Ok(Exit::Fine)
 }

@@ -7,7 +7,6 @@ use super::{Exit, status};
 use crate::downtime::{AbsenceError, TurnAccount};
 use crate::ident::NodeName;
 use crate::journal::chain;
-use crate::lock::LockError;
 use crate::out;
 use crate::paths::Paths;
 use crate::quorum::membership::Safety;
@@ -32,26 +31,26 @@ pub struct TurnArgs {
     root: PathBuf,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 this master may go now (or has the turn), 75 not now, 3 never, \
+const EXIT_CODES: &str = "Exit codes: 0 this master may go now (or holds the reboot lock), 75 not now, 3 never, \
                           1 or 75 when etcd cannot be asked.";
 
 /// The acts of this verb.
 #[derive(Debug, clap::Subcommand)]
 enum Act {
-    /// Take the turn away from a master that does not come back; every master's journal tells it
+    /// Release the reboot lock of a master that does not come back; every master logs this
     Release {
-        /// The master that has it
+        /// The master that holds the lock
         name: NodeName,
-        /// That this master is lost, or stays
+        /// Confirm that the master is lost, or will not go down
         #[arg(long, required = true)]
         yes: bool,
     },
-    /// Take the turn and give VIP and leadership to others, on a host that goes down (quorate-handover.service)
+    /// Take the reboot lock and hand over the VIP and etcd leadership at shutdown (quorate-handover.service)
     HandOver,
     /// Give the VIP away as soon as logind announces a delayed shutdown; until then, start a run when the cluster
     /// changes (quorate-shutdown-watch.service)
     AwaitShutdown,
-    /// Bring in step what holds a shutdown of this host back (reload of quorate-handover.service)
+    /// Update the shutdown inhibitor (reload of quorate-handover.service)
     HoldBack,
     /// Answer one FleetLock request on standard input (quorate-fleetlock.socket)
     #[command(name = "fleetlock")]
@@ -81,8 +80,8 @@ pub fn run(args: &TurnArgs) -> Result<Exit> {
 pub(super) fn classed(error: AbsenceError) -> anyhow::Error {
     let exit = match &error {
         AbsenceError::NotAMaster { .. } | AbsenceError::Refused { .. } => Exit::Refused,
-        AbsenceError::NotAsked { .. } | AbsenceError::Locked(LockError::Held { .. }) => Exit::Waiting,
-        AbsenceError::Locked(LockError::Io { .. }) | AbsenceError::Note { .. } => Exit::Failed,
+        _ if error.is_transient() => Exit::Waiting,
+        _ => Exit::Failed,
     };
     anyhow!(error).context(exit)
 }
@@ -148,15 +147,15 @@ async fn show(paths: &Paths, json: bool) -> Result<Exit> {
 
 fn tell(account: &TurnAccount) {
     match &account.held {
-        Held::Free => sayln!("no master has the turn"),
+        Held::Free => sayln!("no master holds the reboot lock"),
         Held::By(turn) => sayln!("{turn}"),
-        Held::Unreadable { why } => sayln!("the turn is not understood here: {why}"),
+        Held::Unreadable { why } => sayln!("this version of quorate cannot read the reboot lock in etcd: {why}"),
     }
     if let Some(maintenance) = &account.maintenance {
         sayln!("{maintenance}");
     }
     if let Some(awaits) = &account.awaits {
-        sayln!("{} gives it back after: {awaits}", account.host);
+        sayln!("{} releases it after: {awaits}", account.host);
     }
     sayln!("{}: {}", account.host, in_words(&account.may_go));
 }
@@ -164,6 +163,6 @@ fn tell(account: &TurnAccount) {
 async fn release(paths: &Paths, name: &NodeName) -> Result<Exit> {
     let absence = observe::absence(paths).await.map_err(classed)?;
     let turn = absence.release(name, is_stopping().await).await.map_err(classed)?;
-    sayln!("the turn is taken away from {} ({}); the others may ask for it", turn.holder, turn.purpose);
+    sayln!("released the reboot lock of {} ({})", turn.holder, turn.purpose);
     Ok(Exit::Fine)
 }

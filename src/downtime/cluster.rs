@@ -14,7 +14,7 @@ use crate::turn::permission::{Facts, Taking, may_take};
 
 impl<H: Host> Absence<H> {
     /// Finds a member that reads with quorum: this master's own, or another's if that one is broken.
-    pub(super) async fn endpoint(&self) -> Result<Endpoint, ClientError> {
+    pub(crate) async fn endpoint(&self) -> Result<Endpoint, ClientError> {
         let open = async |name, address| {
             let endpoint = Endpoint::open(name, address, &*self.network).await?;
             endpoint.turn().await.map(|_| endpoint)
@@ -38,10 +38,15 @@ impl<H: Host> Absence<H> {
         Ok((endpoint, outlook, read))
     }
 
+    async fn view(&self, endpoint: &Endpoint) -> Result<View, ClientError> {
+        let view = endpoint.view().await?;
+        Ok(if self.migrates { super::facts::renamed(&self.desired, view) } else { view })
+    }
+
     async fn look_at(&self, endpoint: &Endpoint) -> Result<(Outlook, TurnRead), ClientError> {
         let turn = endpoint.turn().await?;
         // One word on who has it: what a transaction will compare.
-        let view = View { turn: turn.held.clone(), ..endpoint.view().await? };
+        let view = View { turn: turn.held.clone(), ..self.view(endpoint).await? };
         let asked = poll::poll(&view, &*self.network).await;
         Ok((asked.outlook(view, endpoint.notices().await?), turn))
     }
@@ -50,7 +55,7 @@ impl<H: Host> Absence<H> {
     pub(super) async fn take_turn(
         &self,
         turn: Turn,
-        judge: fn(&Facts) -> Safety,
+        judge: impl Fn(&Facts) -> Safety,
     ) -> Result<Result<Turn, Safety>, ClientError> {
         let endpoint = self.endpoint().await?;
         let lock = endpoint.lock_members().await?;
@@ -58,14 +63,14 @@ impl<H: Host> Absence<H> {
             let (outlook, read) = self.look_at(&endpoint).await?;
             let ruling = judge(&self.made_of(Ok(&outlook)));
             let held = outlook.view.turn.among(self.desired.members.keys());
-            let taken = match may_take(&held, &turn.holder, &turn.boot) {
+            let taken = match may_take(&held, &turn.holder, &turn.boot, turn.owner()) {
                 _ if ruling != Safety::Safe => return Ok(Err(ruling)),
                 Taking::Write => endpoint.take_turn(&turn, &read, &lock).await?.then_some(turn),
                 Taking::Has => held.turn().cloned(),
                 Taking::Not => None,
             };
             let why = "another master was first, or the lock was lost".into();
-            Ok(taken.ok_or(Safety::NotNow { why, until: "the next question".into() }))
+            Ok(taken.ok_or(Safety::NotNow { why, until: "another attempt".into() }))
         };
         let taken = taken.await;
         endpoint.unlock_members(lock).await;
@@ -81,13 +86,13 @@ impl<H: Host> Absence<H> {
         let (desired, network) = (&self.desired, &*self.network);
         let endpoint =
             Endpoint::open(&desired.me, desired.address, network).await.map_err(|error| error.to_string())?;
-        let view = endpoint.view().await.map_err(|error| error.to_string())?;
+        let view = self.view(&endpoint).await.map_err(|error| error.to_string())?;
         let Some(own) = own(desired, &view).filter(|own| own.id == view.leader) else { return Ok(None) };
         let asked = poll::poll(&view, network).await;
         let applied = asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect();
         let facts = change::Facts { desired, view: &view, conditions: &asked.conditions, applied: &applied };
         let Some(next) = change::successor(facts, own) else {
-            return Err("no other voter is healthy and has the log".into());
+            return Err("no other voter is healthy and up to date".into());
         };
         endpoint.move_leader(next.id).await.map_err(|error| error.to_string())?;
         Ok(next.name.parse().ok())

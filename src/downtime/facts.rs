@@ -1,23 +1,22 @@
 //! The facts that the turn is judged by, made of what was read: the words of `etcd` and `status` in those of `turn`.
 //! Pure.
 
+use crate::etcd;
 use crate::etcd::change::MEMBER_LIST;
 use crate::etcd::change::watch::LAG_ENTRIES;
-use crate::etcd::cluster::claim::Claimed;
-use crate::etcd::cluster::fit::{Fit, fit, own};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, Outlook};
-use crate::etcd::{self, Role};
+use crate::etcd::cluster::fit::own;
+use crate::etcd::cluster::seats::{self, entry, seat, unhealthy};
+use crate::etcd::cluster::{Outlook, View};
 use crate::ident::NodeName;
 use crate::manifest::EtcdPhase;
 use crate::plan::{Blocked, Hold};
 use crate::status::findings::ails;
 use crate::status::notice::Notice;
 use crate::status::{Phase, Status, VrrpRole};
-use crate::turn::permission::{Cluster, Facts, List, Peer, Seat, Told};
+use crate::turn::permission::{Cluster, Facts, List, Told};
 use crate::turn::proof::Here;
 use crate::turn::roll::{self, Place};
-use crate::turn::{BootId, Held, Maintenance};
+use crate::turn::{BootId, Held};
 use jiff::Timestamp;
 
 /// Returns what `may_go` decides by: `outlook`, or why there is none; `formed` is what this host's own marker says.
@@ -37,56 +36,31 @@ fn is_recovering(desired: &etcd::Desired, outlook: &Outlook) -> bool {
 }
 
 fn list(desired: &etcd::Desired, outlook: &Outlook) -> List {
-    let view = &outlook.view;
-    let strangers = view.members.iter().filter(|listed| !matches!(fit(desired, listed), Fit::Master(_)));
-    List {
-        own: seat(own(desired, view)),
-        leads: own(desired, view).is_some_and(|own| own.id == view.leader),
-        peers: desired.peers().map(|(name, _)| peer(desired, outlook, name)).collect(),
-        strangers: strangers.map(|listed| (format!("member {}", listed.label()), seat(Some(listed)))).collect(),
-        changed_by: view.generation,
-        held: view.turn.among(desired.members.keys()),
-        at_work: match &view.claimed {
-            Claimed::Free => None,
-            Claimed::By(claim) if claim.holder == desired.me => None,
-            Claimed::By(claim) => Some(claim.to_string()),
-            Claimed::Unreadable { why } => Some(format!("work on a member is not understood here: {why}")),
-        },
-        alarms: outlook.alarms.clone(),
+    let mut list = List { alarms: outlook.alarms.clone(), ..seats::list(desired, &outlook.view, &outlook.conditions) };
+    for peer in &mut list.peers {
+        peer.told = notice(outlook, &peer.name).map(|Notice { generation, phase, trying, vrrp, ails, .. }| Told {
+            generation,
+            open: open(phase).map(str::to_owned),
+            trying,
+            router: plays(vrrp),
+            ails,
+        });
     }
+    list
 }
 
-fn seat(listed: Option<&Listed>) -> Seat {
-    match listed.map(|listed| listed.role) {
-        Some(Role::Voter) => Seat::Voter,
-        Some(Role::Learner) => Seat::Learner,
-        None => Seat::Absent,
+fn notice(outlook: &Outlook, name: &NodeName) -> Option<Notice> {
+    serde_json::from_slice(outlook.notices.get(name)?).ok()
+}
+
+/// Returns `view` with the name and client URL that quorate would give each member that other software runs.
+pub fn renamed(desired: &etcd::Desired, mut view: View) -> View {
+    for (name, at) in &desired.members {
+        for listed in view.members.iter_mut().filter(|listed| listed.peer_urls == [etcd::peer_url(*at)]) {
+            (listed.name, listed.client_urls) = (name.to_string(), vec![etcd::client_url(*at)]);
+        }
     }
-}
-
-fn entry<'a>(desired: &etcd::Desired, outlook: &'a Outlook, name: &NodeName) -> Option<&'a Listed> {
-    outlook.view.members.iter().find(|listed| fit(desired, listed) == Fit::Master(name.clone()))
-}
-
-fn peer(desired: &etcd::Desired, outlook: &Outlook, name: &NodeName) -> Peer {
-    let listed = entry(desired, outlook, name);
-    let notice: Option<Notice> = outlook.notices.get(name).and_then(|text| serde_json::from_slice(text).ok());
-    let told = notice.map(|notice| Told {
-        generation: notice.generation,
-        open: open(notice.phase).map(str::to_owned),
-        trying: notice.trying,
-        router: plays(notice.vrrp),
-        ails: notice.ails,
-    });
-    Peer { name: name.clone(), seat: seat(listed), unhealthy: unhealthy(outlook, listed), told }
-}
-
-fn unhealthy(outlook: &Outlook, listed: Option<&Listed>) -> Option<String> {
-    match listed.map(|listed| outlook.conditions.get(&listed.id)) {
-        Some(Some(Condition::Healthy)) => None,
-        Some(Some(Condition::Unhealthy { why } | Condition::NotAsked { why })) => Some(why.clone()),
-        Some(None) | None => Some("it was not asked".into()),
-    }
+    view
 }
 
 /// Returns why a host in that phase is not as its manifest says.
@@ -94,10 +68,10 @@ fn open(phase: Phase) -> Option<&'static str> {
     match phase {
         Phase::Converged => None,
         Phase::NoManifest => Some("it has no manifest"),
-        Phase::Converging => Some("a run is at work"),
-        Phase::Waiting => Some("it waits for something"),
-        Phase::Refused => Some("something is refused there"),
-        Phase::Failed => Some("a step failed there"),
+        Phase::Converging => Some("reconcile is running"),
+        Phase::Waiting => Some("a step is waiting"),
+        Phase::Refused => Some("a step is refused"),
+        Phase::Failed => Some("a step failed"),
     }
 }
 
@@ -107,7 +81,7 @@ fn plays(role: VrrpRole) -> bool {
 
 /// Returns whether the member of `name` answers at all.
 pub fn answers(desired: &etcd::Desired, outlook: &Outlook, name: &NodeName) -> bool {
-    entry(desired, outlook, name).is_some_and(|listed| outlook.applied.contains_key(&listed.id))
+    entry(desired, &outlook.view, name).is_some_and(|listed| outlook.applied.contains_key(&listed.id))
 }
 
 /// The places of all masters, and what the others told of their image.
@@ -122,7 +96,7 @@ pub struct Places {
 /// Returns what the roll of an image decides by; `status` is the account of the last run here.
 pub fn places(desired: &etcd::Desired, outlook: &Outlook, status: &Status) -> Places {
     let place = |name: &NodeName, role: Option<VrrpRole>| {
-        let leads = entry(desired, outlook, name).is_some_and(|listed| listed.id == outlook.view.leader);
+        let leads = entry(desired, &outlook.view, name).is_some_and(|listed| listed.id == outlook.view.leader);
         match role {
             Some(VrrpRole::Active) => Place::Active,
             _ if leads => Place::Leader,
@@ -130,7 +104,7 @@ pub fn places(desired: &etcd::Desired, outlook: &Outlook, status: &Status) -> Pl
         }
     };
     let peer = |name: &NodeName| {
-        let notice: Option<Notice> = outlook.notices.get(name).and_then(|text| serde_json::from_slice(text).ok());
+        let notice = notice(outlook, name);
         let role = notice.as_ref().map(|notice| notice.vrrp);
         roll::Peer { name: name.clone(), place: place(name, role), told: notice.and_then(|notice| notice.image) }
     };
@@ -147,10 +121,10 @@ pub struct Own<'a> {
     pub now: Timestamp,
     /// True when systemd takes this host down.
     pub stopping: bool,
-    /// The maintenance that this host is in.
-    pub maintenance: Option<&'a Maintenance>,
-    /// The account of its last run.
-    pub status: &'a Status,
+    /// True when this host is in maintenance.
+    pub maintenance: bool,
+    /// The status of its last run; none if the work has checked the host itself.
+    pub status: Option<&'a Status>,
 }
 
 /// Returns whether another master will do what is left undone here. What the member list still lacks is no lack of this
@@ -173,26 +147,28 @@ pub fn here(desired: &etcd::Desired, outlook: &Outlook, known: &Own<'_>) -> Here
     let lags = match (applied(outlook.view.leader), listed.and_then(|listed| applied(listed.id))) {
         (Some(leader), Some(own)) if leader.saturating_sub(own) <= LAG_ENTRIES => None,
         (Some(leader), Some(own)) => Some(format!("{} entries behind", leader.saturating_sub(own))),
-        (None, _) => Some("the leader does not say how far it is".into()),
-        (_, None) => Some("its member does not say how far it is".into()),
+        (None, _) => Some("the leader's log index is unknown".into()),
+        (_, None) => Some("its log index is unknown".into()),
     };
-    let status = known.status;
-    let role = status.masters.iter().find(|master| master.name == desired.me).map(|master| master.vrrp);
-    let left = status.blocked.iter().find(|blocked| !is_for_others(blocked));
+    let role = |status: &Status| status.masters.iter().find(|master| master.name == desired.me).map(|it| it.vrrp);
     let is_behind = outlook.view.generation.is_some_and(|newest| newest > desired.generation);
-    let others_only = status.phase == Phase::Waiting && !status.blocked.is_empty() && left.is_none() && !is_behind;
-    let told = left.map(|blocked| format!("{}: {}", blocked.what, blocked.why));
+    let open = known.status.and_then(|status| {
+        let left = status.blocked.iter().find(|blocked| !is_for_others(blocked));
+        let others_only = status.phase == Phase::Waiting && !status.blocked.is_empty() && left.is_none() && !is_behind;
+        let phase = open(status.phase).filter(|_| !others_only)?;
+        Some(left.map_or_else(|| phase.to_owned(), |blocked| format!("{}: {}", blocked.what, blocked.why)))
+    });
     Here {
         me: desired.me.clone(),
         boot: known.boot.clone(),
         now: known.now,
         stopping: known.stopping,
-        maintenance: known.maintenance.is_some(),
+        maintenance: known.maintenance,
         seat: seat(listed),
-        unhealthy: unhealthy(outlook, listed),
+        unhealthy: unhealthy(&outlook.conditions, listed),
         lags,
-        open: open(status.phase).filter(|_| !others_only).map(|phase| told.unwrap_or_else(|| phase.to_owned())),
-        router: role.is_some_and(plays),
-        ails: ails(status, known.now),
+        open,
+        router: known.status.is_none_or(|status| role(status).is_some_and(plays)),
+        ails: known.status.and_then(|status| ails(status, known.now)),
     }
 }

@@ -5,8 +5,8 @@ use super::{Absence, AbsenceError, Asked};
 use crate::lock::LockError;
 use crate::status::Status;
 use crate::systemd::bus::Bus;
-use crate::turn::Purpose;
-use crate::turn::fleetlock::{Answer, Ask, BODY_LIMIT_BYTES, Client, HEADER, Head, ask, asked, client, ruled};
+use crate::turn::Owner;
+use crate::turn::fleetlock::{Answer, Ask, BODY_LIMIT_BYTES, Client, HEADER, Head, ask, client, ruled};
 use crate::turn::proof::Over;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
@@ -114,7 +114,7 @@ pub async fn answer(
 
 /// Takes the turn if it is free now.
 pub async fn pre_reboot(absence: &Absence, client: &Client) -> Answer {
-    match absence.ask(Purpose::Reboot, &client.reason(), Duration::ZERO, &mut |_| {}).await {
+    match absence.ask(Owner::FleetLock, &client.reason(), Duration::ZERO, &mut |_| {}).await {
         Ok(Asked::Taken(..)) => Answer::YES,
         Ok(Asked::Ruled(ruling)) => ruled(&ruling),
         Err(error) => failed(&error),
@@ -124,25 +124,27 @@ pub async fn pre_reboot(absence: &Absence, client: &Client) -> Answer {
 /// Gives the turn back, if that is proved, or if the client took it in this boot and does not go after all.
 pub async fn steady_state(absence: &Absence, account: Option<&Status>, stopping: bool) -> Answer {
     let Some(account) = account else {
-        return Answer::no(409, "not_back", "no run of reconcile has accounted for this boot yet; it waits for one");
+        return Answer::no(409, "not_back", "reconcile has not run in this boot yet");
     };
     let turn = match absence.account(Some(account), stopping).await {
         Ok(turn) => turn,
         Err(error) => return failed(&error),
     };
-    let own = turn.held.turn().filter(|held| held.holder == turn.host);
-    let given_up = own.is_some_and(|held| asked(&held.reason) && held.boot == *absence.boot() && !stopping);
+    let own = absence.own(&turn.held);
+    let given_up = own.is_some_and(|held| held.owner() == Owner::FleetLock && held.boot == absence.boot && !stopping);
     let ended = if given_up {
         absence.call_off().await.map(|()| None)
     } else {
-        absence.prove(account, stopping).await.map(|over| match over {
+        absence.prove(Some(account), stopping).await.map(|over| match over {
             Over::Kept { until } => Some(until),
             Over::GiveBack { .. } | Over::NotMine => None,
         })
     };
     match ended {
         Ok(None) => Answer::YES,
-        Ok(Some(until)) => Answer::no(409, "not_back", format!("this master keeps the turn; it waits for {until}")),
+        Ok(Some(until)) => {
+            Answer::no(409, "not_back", format!("this master keeps the reboot lock; it waits for {until}"))
+        }
         Err(error) => failed(&error),
     }
 }

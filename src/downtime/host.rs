@@ -7,11 +7,16 @@ use crate::foreign;
 use crate::journal::chain;
 use crate::lock::{self, Lock, LockError};
 use crate::paths::Paths;
-use crate::turn::{BootId, Maintenance};
+use crate::systemd::bus::Bus;
+use crate::systemd::{Unit, UnitAction, Verb};
+use crate::turn::{BootId, Maintenance, Owner};
 use crate::version::ImageVersion;
 use std::fs;
 use std::io::ErrorKind;
 use std::time::Duration;
+
+/// Longer than the daemon's `TimeoutStopSec=`.
+const STOPS_WITHIN: Duration = Duration::from_secs(30);
 
 /// This host: the files below its [`Paths`], or a machine of the simulator.
 pub trait Host: Node {
@@ -21,8 +26,10 @@ pub trait Host: Node {
     fn lock_runs(&self, patience: Duration) -> impl Future<Output = Result<Self::Lock, LockError>>;
     /// Returns the maintenance that this host is in.
     fn in_maintenance(&self) -> Option<Maintenance>;
-    /// Notes durably that this host is in maintenance; its next run takes the VIP off.
+    /// Notes that this host is in maintenance; its next run takes the VIP off.
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError>;
+    /// Stops the VRRP daemon, which hands the VIP over.
+    fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
     /// Returns the version of the running image, and whether it is still on trial.
     fn image(&self) -> (Option<ImageVersion>, bool);
 }
@@ -40,8 +47,18 @@ impl Host for Paths {
 
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError> {
         let text = serde_json::to_vec(note).unwrap_or_default();
-        durable::replace(&self.maintenance(), &text, 0o644, None)
-            .map_err(|error| AbsenceError::Note { why: chain(&error) })
+        // A network on trial does not outlast the boot, so its note is in /run.
+        let path = if note.owner() == Owner::Network { self.network_trial() } else { self.maintenance() };
+        durable::replace(&path, &text, 0o644, None).map_err(|error| AbsenceError::Note { why: chain(&error) })
+    }
+
+    async fn stop_vrrp(&self) -> Result<(), String> {
+        // The running daemon does not belong to a tree below another root.
+        if *self != Paths::default() {
+            return Ok(());
+        }
+        let stop = UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop };
+        async { Bus::connect().await?.execute(stop, STOPS_WITHIN).await }.await.map_err(|error| chain(&error))
     }
 
     fn image(&self) -> (Option<ImageVersion>, bool) {
@@ -64,11 +81,14 @@ pub(crate) fn boot(paths: &Paths) -> Result<BootId, AbsenceError> {
 
 /// Returns whether an administrator has this host in maintenance. A note that cannot be read ends nothing.
 pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
-    let unreadable = |why: String| Some(Maintenance { since: None, reason: why });
+    let unreadable = |why: String| Some(Maintenance { since: None, owner: None, reason: why });
     // A network trial keeps the VIP, the leadership and the reboot lock as maintenance does.
-    let trial = || Maintenance { since: None, reason: crate::host::ON_TRIAL.into() };
+    let trial =
+        || Maintenance { since: None, owner: Some(Owner::Network), reason: "a network change is on trial".into() };
     match fs::read(paths.maintenance()) {
-        Err(error) if error.kind() == ErrorKind::NotFound => paths.network_trial().exists().then(trial),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            paths.network_trial().try_exists().unwrap_or(true).then(trial)
+        }
         Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
         Ok(bytes) => match foreign::json(&bytes) {
             Ok(maintenance) => Some(maintenance),

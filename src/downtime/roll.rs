@@ -2,7 +2,6 @@
 //! image than it went for has the cluster remember that. The shell around `turn/roll`.
 
 use super::host::Host;
-use super::shutdown::{let_pass, reboot};
 use super::{Absence, AbsenceError};
 use crate::delivery::{self, fetch, here};
 use crate::durable;
@@ -14,15 +13,14 @@ use crate::journal::chain;
 use crate::manifest::Manifest;
 use crate::manifest::image::Image;
 use crate::paths::Paths;
-use crate::quorum::membership::Safety;
 use crate::status::image::ImageStatus;
 use crate::status::{Phase, Status};
 use crate::systemd;
 use crate::systemd::bus::Bus;
-use crate::turn::Held;
 use crate::turn::roll::delivery::offer;
 use crate::turn::roll::rolled::Rolled;
 use crate::turn::roll::{Facts, Failure, Memory, Next, Returned, Whereabouts, next, returned, whereabouts};
+use crate::turn::{Held, Owner, Turn};
 use crate::version::ImageVersion;
 
 /// Goes, if this master is next, or notes why not. Returns what came of it, when that is new.
@@ -99,20 +97,17 @@ async fn step(
 /// Takes the turn and restarts this host. A master that had the turn before may have found the image to fail: that it
 /// noted before it gave the turn back, so what is read from here on has it.
 async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Result<Next, AbsenceError> {
-    match absence.take_for_image(&asked.version).await? {
-        Ok(_turn) => {}
-        Err(Safety::NotNow { why, until }) => return Ok(Next::Waits { why, until }),
-        Err(Safety::Never { why, instead }) => return Ok(Next::Stopped { why, instead }),
-        Err(Safety::Safe) => {
-            let why = "the answer was lost".into();
-            return Ok(Next::Waits { why, until: "the next run".into() });
-        }
-    }
-    let again = async { Ok::<_, AbsenceError>(next(&facts(asked, status, absence).await?)) };
-    let decided = match again.await {
-        Ok(Next::Go) => match restart(bus).await {
+    let turn = absence.turn(Owner::Image, &format!("image {}", asked.version));
+    let turn = match absence.take(Turn { image: Some(asked.version.clone()), ..turn }).await?.map_err(Into::into) {
+        Ok(turn) => turn,
+        Err(AbsenceError::NotNow { why, until }) => return Ok(Next::Waits { why, until }),
+        Err(AbsenceError::Refused { why, instead }) => return Ok(Next::Stopped { why, instead }),
+        Err(error) => return Err(error),
+    };
+    let decided = match facts(asked, status, absence).await.map(|facts| next(&facts)) {
+        Ok(Next::Go) => match absence.reboot(&turn, bus).await {
             Ok(()) => return Ok(Next::Go),
-            Err(why) => Next::Waits { why, until: "the next run".into() },
+            Err(error) => Next::Waits { why: chain(&error), until: "the next run".into() },
         },
         Ok(other) => other,
         Err(error) => Next::Waits { why: error.to_string(), until: "etcd answering".into() },
@@ -129,12 +124,6 @@ async fn bring(bus: &Bus) -> Result<(), String> {
         Ok(false) => bus.queue(systemd::IMAGE).await.map_err(|error| chain(&error)),
         Err(error) => Err(chain(&error)),
     }
-}
-
-async fn restart(bus: &Bus) -> Result<(), String> {
-    // What still stands refuses it below, by its reason.
-    let _passes = let_pass(bus).await;
-    reboot(bus).await.map_err(|error| chain(&error))
 }
 
 /// Reads the facts that decide.
@@ -189,7 +178,7 @@ async fn note(
     if endpoint.note_failed_image(&failure, &read).await? {
         return Ok(());
     }
-    Err(AbsenceError::NotAsked { why: "what failed was noted by another master in the same moment".into() })
+    Err(AbsenceError::NotAsked { why: "another master recorded a failed image at the same time".into() })
 }
 
 /// Returns what the cluster remembers once this host gives back the turn `held`; none unless it runs the image that it
@@ -203,7 +192,7 @@ pub(super) async fn rolled(
     held: &Held,
 ) -> Result<Option<Rolled>, AbsenceError> {
     let (runs, _) = absence.host.image();
-    let went = held.turn().filter(|turn| turn.boot != *absence.boot() && turn.image.is_some() && turn.image == runs);
+    let went = held.turn().filter(|turn| turn.boot != absence.boot && turn.image.is_some() && turn.image == runs);
     let Some(turn) = went else { return Ok(None) };
     Ok(Rolled::after(endpoint.rolled().await?, turn, absence.host.now()))
 }
@@ -217,7 +206,7 @@ pub(super) async fn keeps_the_turn(absence: &Absence<impl Host>) -> Result<Optio
     let (_, outlook, _) = absence.look().await?;
     let Some(turn) = outlook.view.turn.turn().filter(|turn| turn.holder == subject.me) else { return Ok(None) };
     let (runs, on_trial) = absence.host.image();
-    match returned(turn, absence.boot(), runs.as_ref(), on_trial) {
+    match returned(turn, &absence.boot, runs.as_ref(), on_trial) {
         Returned::NotAway | Returned::Runs => Ok(None),
         Returned::OnTrial { until } => Ok(Some(until)),
         Returned::Failed { version, why } => note(absence, &version, subject.generation, why).await.map(|()| None),

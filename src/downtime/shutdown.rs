@@ -5,11 +5,11 @@
 //! systemd keeps the descriptor for quorate-handover.service, which is active as long as the host is up: `quorate turn
 //! hold-back` is what that unit runs when it is reloaded, and runs of reconcile reload it when something is due.
 
+use super::cycle::ASK_AGAIN;
 use super::facts::facts;
 use super::{Absence, AbsenceError};
 use crate::etcd::Desired;
 use crate::etcd::cluster::Outlook;
-use crate::journal::chain;
 use crate::paths::Paths;
 use crate::quorum::membership::Safety;
 use crate::systemd::bus::{Bus, BusError};
@@ -31,23 +31,21 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 const LET_PASS_WITHIN: Duration = Duration::from_secs(15);
 /// The time that the VRRP daemon has to resign: it needs milliseconds.
 const RESIGNED_WITHIN: Duration = Duration::from_secs(3);
-/// Between two questions for the turn.
-const ASK_AGAIN: Duration = Duration::from_secs(2);
 
 /// The reason why nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum HoldBackError {
     /// This host cannot be judged.
-    #[error("what holds a shutdown back stays as it is")]
+    #[error("cannot update the shutdown inhibitor")]
     Unjudged(#[from] AbsenceError),
     /// The members do not answer in time.
-    #[error("what holds a shutdown back stays as it is: the members of etcd took longer than {} s", ANSWERED_WITHIN.as_secs())]
+    #[error("cannot update the shutdown inhibitor: the members of etcd took longer than {} s", ANSWERED_WITHIN.as_secs())]
     Late,
     /// Nothing can be held back.
     #[error(transparent)]
     Logind(#[from] LogindError),
     /// systemd does not take or keep it.
-    #[error("systemd does not keep what holds a shutdown back")]
+    #[error("systemd does not store the shutdown inhibitor")]
     Kept(#[source] std::io::Error),
     /// systemd is not asked.
     #[error(transparent)]
@@ -155,36 +153,27 @@ pub async fn resign(bus: &Bus) -> String {
     }
 }
 
-/// Hands the VIP over and then asks for a reboot: kubelet ends the API server as soon as logind announces one.
-///
-/// # Errors
-/// The reboot is refused; the VRRP daemon is started again.
-pub(super) async fn reboot(bus: &Bus) -> Result<(), BusError> {
-    let ran = bus.state(Unit::Vrrpd).await == UnitState::Active;
-    resign(bus).await;
-    let asked = bus.reboot().await;
-    if asked.is_err() && ran {
-        // Otherwise the next run starts it.
-        let _queued = bus.queue(Unit::Vrrpd.name()).await;
-    }
-    asked
-}
-
 impl Absence {
-    /// Reboots with the turn that this master has taken. `warn` hears of faults that do not stop it.
+    /// Reboots under `turn`. The VIP leaves first, because kubelet ends the API server once logind announces a reboot.
     ///
     /// # Errors
-    /// The reboot is refused; the turn is given back.
-    pub async fn reboot(&self, bus: &Bus, warn: impl Fn(String)) -> Result<(), BusError> {
+    /// The master stays: the VRRP daemon is started again and the lock is released, at the latest by the next runs.
+    pub async fn reboot(&self, turn: &Turn, bus: &Bus) -> Result<(), AbsenceError> {
         // An inhibitor that is still there refuses the reboot below, with its reason.
-        if let Err(error) = let_pass(bus).await {
-            warn(format!("cannot ask what holds a shutdown back: {}", chain(&error)));
+        let _passes = let_pass(bus).await;
+        let ran = bus.state(Unit::Vrrpd).await == UnitState::Active;
+        let asked = async {
+            self.leave(turn).await?;
+            Ok(bus.reboot().await.map_err(Box::new)?)
         }
-        let Err(refusal) = reboot(bus).await else { return Ok(()) };
-        if let Err(error) = self.call_off().await {
-            warn(format!("the turn is given back by the next runs: {error}"));
+        .await;
+        if asked.is_err() {
+            if ran {
+                let _queued = bus.queue(Unit::Vrrpd.name()).await;
+            }
+            let _released = self.call_off().await;
         }
-        Err(refusal)
+        asked
     }
 }
 

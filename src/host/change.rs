@@ -1,18 +1,12 @@
-//! The decisions of a network change: whether it needs the reboot lock, when it may begin, and whether it is kept.
+//! The decisions of a network change: whether it needs the reboot lock, and whether it is kept.
 
 use super::render;
 use crate::ident::NodeName;
 use crate::manifest::host::{Network, Port, joined};
 use crate::network::Link;
-use crate::quorum::membership::Safety;
-use crate::quorum::quorum;
-use crate::turn::permission::{self, Cluster, Facts, Seat};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
-
-/// The reason under which a trial holds the reboot lock.
-pub const REASON: &str = "network change";
 
 /// A member that has reached no peer's etcd for this long is no part of a quorum, and could never get the lock.
 const ISOLATED_AFTER: Duration = Duration::from_secs(60);
@@ -52,34 +46,6 @@ pub fn method(may_vote: bool, has_address: bool, peers: &Peers, isolated: Durati
         true if !peers.is_empty() && isolated < ISOLATED_AFTER => Method::Locked,
         _ => Method::Unlocked,
     }
-}
-
-/// Decides whether this master may take the lock for a trial. The rules are those of a reboot, but for what the change
-/// itself may cure: a peer's failing probe or open plan, and a member at this master's former address.
-pub fn may_try(facts: &Facts) -> Safety {
-    judged(facts, permission::may_go)
-}
-
-/// Decides the same for a master that has handed etcd's leadership on.
-pub fn may_try_as_follower(facts: &Facts) -> Safety {
-    judged(facts, permission::may_go_as_follower)
-}
-
-fn judged(facts: &Facts, judge: fn(&Facts) -> Safety) -> Safety {
-    let mut facts = facts.clone();
-    if let Cluster::Read(list) = &mut facts.cluster {
-        if let Some(turn) = list.held.turn().filter(|turn| turn.holder == facts.me && turn.reason != REASON) {
-            return Safety::NotNow { why: turn.to_string(), until: "the end of that reboot or maintenance".into() };
-        }
-        for told in list.peers.iter_mut().filter_map(|peer| peer.told.as_mut()) {
-            // A peer that waits for this change has not yet reported the new generation.
-            (told.open, told.ails, told.generation) = (None, None, facts.generation);
-        }
-        if list.own == Seat::Absent && list.peers.len() >= quorum(list.peers.len() + list.strangers.len()) {
-            (list.own, list.strangers) = (Seat::Voter, Vec::new());
-        }
-    }
-    judge(&facts)
 }
 
 /// Returns the links that `network` uses as ports.

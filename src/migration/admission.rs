@@ -1,10 +1,11 @@
-//! Judges whether the running cluster is the one that the manifest names, and can do without a member for a moment.
+//! Judges whether the running cluster is the one that the manifest names.
 
 use super::{Error, Result};
-use crate::etcd::cluster::list::Listed;
+use crate::downtime::facts::renamed;
+use crate::etcd::cluster::seats::unhealthy;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::version::series;
-use crate::etcd::{Desired, Role, client_url, peer_url};
+use crate::etcd::{Desired, Role, peer_url};
 use std::collections::BTreeMap;
 
 /// Returns `view` with each member under the name and client URL that quorate gives it.
@@ -31,40 +32,26 @@ pub fn matched(desired: &Desired, view: View) -> Result<View> {
             desired.members.len()
         )));
     }
-    let rename = |listed: &Listed| match desired.members.iter().find(|(_, at)| listed.peer_urls == [peer_url(**at)]) {
-        _ if listed.role != Role::Voter => Err(Error::Refused(format!(
-            "member {} is a learner; promote it with 'etcdctl member promote {:x}'",
-            listed.label(),
-            listed.id
-        ))),
-        Some((name, at)) => Ok(Listed { name: name.to_string(), client_urls: vec![client_url(*at)], ..listed.clone() }),
-        None => Err(refused(format!(
-            "no master has the peer URL {} of member {}",
-            listed.peer_urls.join(","),
-            listed.label()
-        ))),
-    };
-    Ok(View { members: view.members.iter().map(rename).collect::<Result<_>>()?, ..view })
+    for listed in &view.members {
+        let (label, id, urls) = (listed.label(), listed.id, listed.peer_urls.join(","));
+        if listed.role != Role::Voter {
+            let why = format!("member {label} is a learner; promote it with 'etcdctl member promote {id:x}'");
+            return Err(Error::Refused(why));
+        }
+        if !desired.members.values().any(|at| urls == peer_url(*at)) {
+            return Err(refused(format!("no master has the peer URL {urls} of member {label}")));
+        }
+    }
+    Ok(renamed(desired, view))
 }
 
-/// Checks that all members are healthy, but for the one called `except`.
+/// Checks that all members are healthy.
 ///
 /// # Errors
 /// Names the first that is not.
-pub fn healthy(
-    view: &View,
-    conditions: &BTreeMap<u64, Condition>,
-    except: Option<&str>,
-) -> std::result::Result<(), String> {
-    for listed in view.members.iter().filter(|listed| Some(listed.name.as_str()) != except) {
-        let why = match conditions.get(&listed.id) {
-            Some(Condition::Healthy) => continue,
-            Some(Condition::Unhealthy { why } | Condition::NotAsked { why }) => why,
-            None => "it was not asked",
-        };
-        return Err(format!("the etcd member of {} is unhealthy: {why}; repair it first", listed.name));
-    }
-    Ok(())
+pub fn healthy(view: &View, conditions: &BTreeMap<u64, Condition>) -> std::result::Result<(), String> {
+    let first = view.members.iter().find_map(|listed| Some((&listed.name, unhealthy(conditions, Some(listed))?)));
+    first.map_or(Ok(()), |(name, why)| Err(format!("the etcd member of {name} is unhealthy: {why}; repair it first")))
 }
 
 /// Checks that this host's etcd is of the series that runs. An older one cannot open the data, and after a newer one the

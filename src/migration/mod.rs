@@ -1,6 +1,6 @@
 //! Takes a running cluster over from other software, and gives it back (spec/migration.md).
 //!
-//! [`plan`] orders the steps and [`admission`] judges the cluster; [`run`] drives them on one master.
+//! [`plan`] orders the steps and [`admission`] judges the cluster; `stages` drives them on one master.
 
 pub mod admission;
 mod data;
@@ -12,6 +12,7 @@ pub mod ports;
 pub mod process;
 pub mod run;
 mod service;
+pub(crate) mod stages;
 mod steps;
 pub mod store;
 

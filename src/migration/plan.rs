@@ -19,7 +19,7 @@ pub enum Direction {
 
 /// One step on one master; `Display` says what it does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step<'a> {
+pub(crate) enum Step<'a> {
     Snapshot,
     SaveKubeadm,
     StopOldVip(&'a Service),

@@ -1,33 +1,24 @@
-//! Takes one master through the stages, each under the reboot lock.
+//! Opens a migration on this master, and checks it before the first change.
 
-use super::plan::{self, Direction, Step};
-use super::steps::{Master, REASON, failure, passes};
-use super::{Error, Progress, Result, Stage, admission, data, kubeadm, old_etcd, pod, process, service, store};
-use crate::downtime::host;
+use super::plan::{self, Direction};
+use super::stages::Stages;
+use super::steps::{Master, OLD_ETCD, failure, passes};
+use super::{Error, Result, admission, data, kubeadm, old_etcd, pod, process, service, store};
+use crate::downtime::{Absence, host};
 use crate::etcd::client::migration::Mixed;
-use crate::etcd::client::{Endpoint, poll};
+use crate::etcd::client::poll;
 use crate::etcd::local::{programs, storage};
 use crate::etcd::service::settings::quota_bytes;
-use crate::etcd::task::node::Node;
-use crate::ident::NodeName;
 use crate::manifest::Manifest;
-use crate::manifest::migration::{Migration, Service};
+use crate::manifest::migration::Service;
 use crate::paths::Paths;
-use crate::turn::{Held, Purpose, Turn};
 use crate::{etcd, network, virtual_router};
-use std::collections::BTreeMap;
-
-const OLD_ETCD: &str = "old-etcd.json";
 
 /// A migration on this master, in one direction.
-pub(crate) struct Run<'a> {
-    master: Master<'a>,
-    from: &'a Migration,
-    direction: Direction,
-}
+pub(crate) type Run<'a> = Stages<'a, Paths, Master<'a>>;
 
 impl<'a> Run<'a> {
-    pub fn open(
+    pub async fn open(
         paths: &'a Paths,
         manifest: &'a Manifest,
         desired: &'a etcd::Desired,
@@ -43,56 +34,26 @@ impl<'a> Run<'a> {
             _ => old_etcd::discover()?.1,
         };
         let (as_old, as_new) = (old_etcd::client(&old, material.ca())?, Mixed { material, old_port: old.port });
-        Ok(Self { master: Master { paths, manifest, desired, old, as_old, as_new }, from, direction })
-    }
-
-    /// Runs the checks and returns the remaining steps. It changes nothing.
-    pub async fn outline(&self) -> Result<Vec<String>> {
-        let progress = store::progress(self.master.paths)?;
-        self.check(progress).await?;
-        Ok(plan::outline(self.from, progress, self.direction))
-    }
-
-    /// Runs stages until none is left or another master has to go first. `tell` hears each step as it begins.
-    pub async fn advance(&self, tell: &mut dyn FnMut(&str)) -> Result {
-        let paths = self.master.paths;
-        self.check(store::progress(paths)?).await?;
-        for stage in plan::remaining(store::progress(paths)?, self.direction) {
-            if store::progress(paths)?.partial.is_none() {
-                self.release().await?;
-                self.begin(stage).await?;
-            }
-            for step in plan::steps(self.from, stage, self.direction) {
-                if matches!(step, Step::Drain | Step::StopOldEtcd(_) | Step::Disown) {
-                    self.can_be_spared().await?;
-                }
-                tell(&format!("{stage:<8}  {step}"));
-                self.master.execute(step).await.map_err(|error| match error {
-                    Error::Waiting(_) => error,
-                    _ => Error::Failed(format!(
-                        "could not {step}: {error}. Run 'quorate migrate' again, with or without '--back'"
-                    )),
-                })?;
-            }
-            store::save(paths, store::PROGRESS, &plan::ended(store::progress(paths)?, self.direction))?;
+        let (network, boot) = (Box::new(as_old.clone()), host::boot(paths)?);
+        let absence = Absence { host: paths.clone(), desired: desired.clone(), network, boot, migrates: true };
+        let run = Self { absence, software: Master { paths, manifest, desired, old, as_old, as_new }, from, direction };
+        if store::progress(paths)?.touched().is_none() && direction == Direction::Forward {
+            let checked = run.check_cluster().await.and(run.check_host().await);
+            checked.map_err(|error| Error::Refused(format!("{error}. Nothing was changed here")))?;
         }
-        self.release().await
+        Ok(run)
     }
 
-    /// Before the first change, looks for whatever would stop a later step.
-    async fn check(&self, progress: Progress) -> Result {
-        if progress.touched().is_some() || self.direction == Direction::Back {
-            return Ok(());
-        }
-        let checked = self.check_cluster().await.and(self.check_host().await);
-        checked.map_err(|error| Error::Refused(format!("{error}. Nothing was changed here")))
+    /// Returns the remaining steps.
+    pub fn outline(&self) -> Result<Vec<String>> {
+        Ok(plan::outline(self.from, store::progress(self.software.paths)?, self.direction))
     }
 
     async fn check_cluster(&self) -> Result {
-        let Master { paths, desired, as_old, as_new, .. } = &self.master;
-        let view = self.master.view().await?;
+        let Master { paths, desired, as_old, as_new, .. } = &self.software;
+        let view = self.software.view().await?;
         let asked = poll::poll(&view, as_old).await;
-        admission::healthy(&view, &asked.conditions, None).map_err(Error::Refused)?;
+        admission::healthy(&view, &asked.conditions).map_err(Error::Refused)?;
         let (own, quota) = (programs::own(paths), quota_bytes(desired.settings.quota, storage::size_bytes(paths)));
         let free = nix::sys::statvfs::statvfs(storage::existing(&paths.migration())).map_err(failure)?;
         for member in asked.answers.values() {
@@ -106,7 +67,7 @@ impl<'a> Run<'a> {
     }
 
     async fn check_host(&self) -> Result {
-        let (Master { paths, manifest, desired, old, .. }, from) = (&self.master, self.from);
+        let (Master { paths, manifest, desired, old, .. }, from) = (&self.software, self.from);
         data::target(paths, old)?;
         for service in [Some(&from.etcd), from.vip.as_ref(), from.api_server.as_ref()].into_iter().flatten() {
             require(
@@ -123,7 +84,7 @@ impl<'a> Run<'a> {
         if let Some(Service::Pod(file)) = &from.api_server {
             let text = store::read(file)?.unwrap_or_default();
             pod::repointed(&text).map_err(|error| Error::Refused(format!("{}: {error}", file.display())))?;
-            self.master.api_is_ready()?;
+            self.software.api_is_ready()?;
             require(
                 std::path::Path::new(pod::FLAGS[3].1).exists(),
                 "the API server's new key is missing; see 'quorate status'",
@@ -148,95 +109,6 @@ impl<'a> Run<'a> {
         virtual_router::derive::probes(&manifest.health)
             .iter()
             .try_for_each(|probe| passes(&probe.target, &probe.expect))
-    }
-
-    /// Checks again, right before the member stops, that all others are healthy.
-    async fn can_be_spared(&self) -> Result {
-        // A member that does not listen has no vote to lose.
-        if self.master.member().await.is_err() {
-            return Ok(());
-        }
-        let view = admission::matched(self.master.desired, self.any_member().await?.view().await?)?;
-        let conditions = poll::poll(&view, &self.master.as_old).await.conditions;
-        admission::healthy(&view, &conditions, Some(self.master.desired.me.as_str())).map_err(Error::Waiting)
-    }
-
-    async fn any_member(&self) -> Result<Endpoint> {
-        for (name, address) in self.master.desired.peers() {
-            if let Ok(endpoint) = Endpoint::open(name, *address, &self.master.as_old).await {
-                return Ok(endpoint);
-            }
-        }
-        self.master.member().await
-    }
-
-    /// Takes the reboot lock if this master is next and the cluster is healthy, and records that the stage has begun.
-    async fn begin(&self, stage: Stage) -> Result {
-        let Master { paths, desired, old, as_old, as_new, .. } = &self.master;
-        let endpoint = self.master.member().await?;
-        let lock = endpoint.lock_members().await?;
-        let taken = async {
-            let read = endpoint.turn().await?;
-            if read.held != Held::Free {
-                return Err(Error::Waiting(
-                    read.held.turn().map_or("the reboot lock is held".into(), ToString::to_string),
-                ));
-            }
-            let holds_vip = self.holds_vip().await?;
-            if let Some(name) = plan::awaited(stage, self.direction, holds_vip, &self.others(&endpoint).await?) {
-                let holder = if holds_vip && stage == Stage::Vip { "; the holder of a VIP goes last" } else { "" };
-                return Err(Error::Waiting(format!("waiting for 'quorate migrate' on {name} to catch up{holder}")));
-            }
-            // Asking with quorate's certificate proves that every member will accept the new one.
-            let client = if (stage, self.direction) == (Stage::Etcd, Direction::Forward) { as_new } else { as_old };
-            let view = self.master.view().await?;
-            admission::healthy(&view, &poll::poll(&view, client).await.conditions, None).map_err(Error::Waiting)?;
-            let (holder, boot, since) = (desired.me.clone(), host::boot(paths).map_err(failure)?, paths.now());
-            let turn = Turn { holder, boot, purpose: Purpose::Maintenance, reason: REASON.into(), since, image: None };
-            endpoint
-                .take_turn(&turn, &read, &lock)
-                .await?
-                .then_some(())
-                .ok_or(Error::Waiting("another master was first".into()))
-        };
-        let taken = taken.await;
-        endpoint.unlock_members(lock).await;
-        taken?;
-        store::save(paths, OLD_ETCD, old)?;
-        store::save(paths, store::PROGRESS, &plan::begun(store::progress(paths)?, stage))
-    }
-
-    /// Publishes this master's progress, and only then gives the reboot lock back.
-    async fn release(&self) -> Result {
-        let (endpoint, me) = (self.master.member().await?, &self.master.desired.me);
-        endpoint.put_migration(me, serde_json::to_vec(&store::progress(self.master.paths)?).map_err(failure)?).await?;
-        let read = endpoint.turn().await?;
-        if read.held.turn().is_some_and(|turn| turn.holder == *me && turn.reason == REASON) {
-            endpoint.give_turn(&read, None).await?;
-        }
-        Ok(())
-    }
-
-    async fn others(&self, endpoint: &Endpoint) -> Result<BTreeMap<NodeName, Progress>> {
-        let published = endpoint.migration().await?;
-        let progress = |name: &NodeName| {
-            let decoded = published.get(name).map(|text| serde_json::from_slice(text)).transpose();
-            decoded.map_err(|_| {
-                Error::Waiting(format!("the progress of {name} is unreadable; run 'quorate migrate' there"))
-            })
-        };
-        self.master.desired.peers().map(|(name, _)| Ok((name.clone(), progress(name)?.unwrap_or_default()))).collect()
-    }
-
-    /// Counts a further VIP only where two kinds of software that do not hear each other could both take it over.
-    async fn holds_vip(&self) -> Result<bool> {
-        let manifest = self.master.manifest;
-        let further = manifest.routers.iter().filter(|_| !self.from.shared_vip && self.direction == Direction::Forward);
-        let mut vips = manifest.vip.addresses.iter().chain(further.flat_map(|router| &router.vip.addresses));
-        match network::kernel::observe().await {
-            network::Observed::Links(links) => Ok(vips.any(|vip| links.iter().any(|link| link.holds(*vip)))),
-            network::Observed::Unknown { why } => Err(Error::Waiting(why)),
-        }
     }
 }
 

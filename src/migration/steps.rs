@@ -1,33 +1,32 @@
 //! Carries out single steps on this master.
 
-use super::plan::Step;
-use super::{Error, OldEtcd, Progress, Result, admission, data, kubeadm, old_etcd, pod, process, service, store};
-use crate::downtime::host::{self, Host};
+use super::plan::{Direction, Step};
+use super::stages::Software;
+use super::{
+    Error, OldEtcd, Progress, Result, Stage, admission, data, kubeadm, old_etcd, pod, process, service, store,
+};
+use crate::downtime::host;
 use crate::durable::{self, failed};
-use crate::etcd;
 use crate::etcd::client::migration::Mixed;
 use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::fit::own;
-use crate::etcd::cluster::{Condition, View};
+use crate::etcd::cluster::View;
 use crate::etcd::local::{highwater, location, storage};
 use crate::etcd::marker::{self, Marker};
 use crate::etcd::recovery::snapshot;
 use crate::etcd::task::node::Node;
 use crate::journal::chain;
-use crate::lock::{self, Lock};
 use crate::manifest::Manifest;
 use crate::manifest::migration::Service;
 use crate::paths::Paths;
 use crate::systemd::Unit;
-use crate::turn::Maintenance;
+use crate::{etcd, network};
 use quorate_vrrp::config::Target;
 use quorate_vrrp::health::probe;
 use quorate_vrrp::{machine, state};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The reason that the reboot lock and the maintenance show.
-pub(super) const REASON: &str = "migration; if it was interrupted, run 'quorate migrate' again";
+pub(super) const OLD_ETCD: &str = "old-etcd.json";
 /// Longer than kubelet's longest back-off.
 const STEP_LIMIT: Duration = Duration::from_secs(360);
 const PROBE_LIMIT: Duration = Duration::from_secs(3);
@@ -44,7 +43,7 @@ pub(super) fn failure(error: impl std::error::Error + 'static) -> Error {
 }
 
 /// This master.
-pub(super) struct Master<'a> {
+pub(crate) struct Master<'a> {
     pub paths: &'a Paths,
     pub manifest: &'a Manifest,
     pub desired: &'a etcd::Desired,
@@ -80,8 +79,44 @@ fn reconcile() {
     let _ = service::run("systemctl", &["start", "quorate-reconcile.service"]);
 }
 
-impl Master<'_> {
-    pub async fn execute(&self, step: Step<'_>) -> Result {
+fn stop(unit: Unit) -> Result {
+    service::run("systemctl", &["stop", unit.name()]).map(drop)
+}
+
+impl Software for Master<'_> {
+    fn progress(&self) -> Result<Progress> {
+        store::progress(self.paths)
+    }
+
+    fn save(&self, progress: Progress) -> Result {
+        store::save(self.paths, OLD_ETCD, &self.old)?;
+        store::save(self.paths, store::PROGRESS, &progress)
+    }
+
+    async fn admits(&self, stage: Stage, direction: Direction) -> Result {
+        // Asking with quorate's certificate proves that every member will accept the new one.
+        let client = if (stage, direction) == (Stage::Etcd, Direction::Forward) { &self.as_new } else { &self.as_old };
+        let view = self.view().await?;
+        admission::healthy(&view, &poll::poll(&view, client).await.conditions).map_err(Error::Waiting)
+    }
+
+    /// Counts a further VIP only where two kinds of software that do not hear each other could both take it over.
+    async fn holds_vip(&self, direction: Direction) -> Result<bool> {
+        let is_shared = self.manifest.migration.as_ref().is_some_and(|from| from.shared_vip);
+        let further = self.manifest.routers.iter().filter(|_| !is_shared && direction == Direction::Forward);
+        let mut vips = self.manifest.vip.addresses.iter().chain(further.flat_map(|router| &router.vip.addresses));
+        match network::kernel::observe().await {
+            network::Observed::Links(links) => Ok(vips.any(|vip| links.iter().any(|link| link.holds(*vip)))),
+            network::Observed::Unknown { why } => Err(Error::Waiting(why)),
+        }
+    }
+
+    fn member_may_run(&self) -> bool {
+        let own = service::run("systemctl", &["show", "--property=MainPID", "--value", Unit::Etcd.name()]);
+        !own.is_ok_and(|pid| pid.trim() == "0") || old_etcd::running().is_some()
+    }
+
+    async fn execute<L>(&self, step: Step<'_>, runs: &mut Option<L>) -> Result {
         let paths = self.paths;
         // Lets the runtime close our dropped connections. A stopping etcd would wait for them.
         sleep(Duration::from_millis(50)).await;
@@ -102,12 +137,13 @@ impl Master<'_> {
                 until(async || service::is_started(vip).then_some(()).ok_or(Error::Waiting("it does not start".into())))
                     .await
             }
-            Step::StartVrrp => self.start_vrrp().await,
+            Step::StartVrrp => self.start_vrrp(runs.take()).await,
             Step::StopVrrp => {
                 self.own_vip(false)?;
-                self.stop(Unit::Vrrpd).await.map(drop)
+                stop(Unit::Vrrpd)
             }
-            Step::Drain => self.drain().await,
+            // The life cycle does this one.
+            Step::Drain => Ok(()),
             Step::StopApi(api) => {
                 service::stop(paths, api)?;
                 let port = Target::Tcp(format!("127.0.0.1:{}", self.api_port()));
@@ -132,11 +168,13 @@ impl Master<'_> {
             }
             Step::AddCa => self.trust(true),
             Step::RemoveCa => self.trust(false),
-            Step::Adopt => self.adopt().await,
-            Step::Disown => self.disown().await,
+            Step::Adopt => self.adopt(runs.take()).await,
+            Step::Disown => self.disown(),
         }
     }
+}
 
+impl Master<'_> {
     /// Opens this host's member, whichever software runs it.
     pub async fn member(&self) -> Result<Endpoint> {
         Ok(Endpoint::open(&self.desired.me, self.desired.address, &self.as_old).await?)
@@ -159,15 +197,10 @@ impl Master<'_> {
         store::save(self.paths, store::PROGRESS, &Progress { owns_vip, ..store::progress(self.paths)? })
     }
 
-    /// Stops one of quorate's units. No run of reconcile starts it before the lock is dropped.
-    async fn stop(&self, unit: Unit) -> Result<Lock> {
-        let lock = lock::take_over(self.paths, STEP_LIMIT).await.map_err(failure)?;
-        service::run("systemctl", &["stop", unit.name()]).map(|_| lock)
-    }
-
-    async fn start_vrrp(&self) -> Result {
+    async fn start_vrrp(&self, run_lock: impl Sized) -> Result {
         self.own_vip(true)?;
         host::end_maintenance(self.paths).map_err(failure)?;
+        drop(run_lock);
         until(async || {
             let text = crate::untrusted::read_file(&self.paths.vrrpd_state(), 1 << 20).unwrap_or_default();
             let state = serde_json::from_slice::<state::State>(&text).inspect_err(|_| reconcile());
@@ -177,22 +210,6 @@ impl Master<'_> {
             is_ready.then_some(()).ok_or(Error::Waiting("it is not ready; see 'quorate status'".into()))
         })
         .await
-    }
-
-    async fn drain(&self) -> Result {
-        let note = Maintenance { since: Some(self.paths.now()), reason: REASON.into() };
-        self.paths.note_maintenance(&note).map_err(failure)?;
-        let _runs_wait = self.stop(Unit::Vrrpd).await?;
-        // A member that cannot read with quorum does not lead.
-        let Ok(view) = self.view().await else { return Ok(()) };
-        if own(self.desired, &view).is_some_and(|own| own.id == view.leader) {
-            let conditions = poll::poll(&view, &self.as_old).await.conditions;
-            let next =
-                conditions.iter().find(|(id, condition)| **id != view.leader && **condition == Condition::Healthy);
-            let (next, _) = next.ok_or_else(|| Error::Waiting("no other member is healthy".into()))?;
-            self.member().await?.move_leader(*next).await?;
-        }
-        Ok(())
     }
 
     fn point_api(&self, api: &Service, at_quorate: bool) -> Result {
@@ -217,10 +234,10 @@ impl Master<'_> {
         Ok(())
     }
 
-    async fn adopt(&self) -> Result {
+    async fn adopt(&self, run_lock: impl Sized) -> Result {
         let paths = self.paths;
         if marker::store::read(paths) == marker::Held::Nothing {
-            let _runs_wait = self.stop(Unit::Etcd).await?;
+            stop(Unit::Etcd)?;
             data::take(paths, &self.old)?;
             let log = highwater::mark::look(paths).log.filter(|log| self.desired.may_be(log.cluster));
             let log =
@@ -231,6 +248,7 @@ impl Master<'_> {
             let cluster = self.desired.cluster.clone();
             marker::store::write(paths, &Marker::Formed { cluster, etcd: log.cluster, member: log.member })?;
         }
+        drop(run_lock);
         until(async || {
             reconcile();
             self.view().await.map(drop).map_err(|error| Error::Waiting(format!("{error}; see 'quorate status'")))
@@ -238,11 +256,11 @@ impl Master<'_> {
         .await
     }
 
-    async fn disown(&self) -> Result {
-        let _runs_wait = self.stop(Unit::Etcd).await?;
+    fn disown(&self) -> Result {
+        stop(Unit::Etcd)?;
         store::remove(&self.paths.etcd_run().join("environment"))?;
         let markers = self.paths.markers();
-        if markers.exists() {
+        if markers.try_exists().map_err(failed("examine", &markers))? {
             let aside = markers.with_extension(format!("undone-{}", self.paths.now().as_millisecond()));
             std::fs::rename(&markers, aside).map_err(failed("archive", &markers))?;
             durable::sync_directory(&self.paths.state())?;

@@ -1,23 +1,18 @@
 //! Applies `spec.host`: the work of quorate-host.service, which has the rights that a run of reconcile lacks.
 
 use super::observe;
-use crate::downtime::Absence;
-use crate::downtime::host::maintenance;
+use crate::downtime::trial::{self, Change, Verdict};
 use crate::etcd::marker::{self, Held, Marker};
 use crate::host::change::{self, Method, Path, Peers};
 use crate::host::{Record, Report, State, probe, render, store, system};
 use crate::journal::chain;
-use crate::lock;
 use crate::manifest::host::Network;
 use crate::manifest::identity;
 use crate::manifest::intake::{in_force, in_force_or_first};
 use crate::manifest::{Manifest, Master};
 use crate::network::{self, Link};
 use crate::paths::Paths;
-use crate::quorum::membership::Safety;
 use crate::systemd::bus::Bus;
-use crate::systemd::{Unit, UnitAction, Verb};
-use crate::turn::Purpose;
 use std::io;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -26,11 +21,7 @@ use tokio::time::{Instant, sleep};
 const TRIAL: Duration = Duration::from_secs(45);
 /// Long enough to carry a new seed to a second master, which is then the first to answer.
 const CUT_OFF_TRIAL: Duration = Duration::from_secs(300);
-/// The time for which a new network has to work without a break: networkd applies its files in the background.
-const STABLE: Duration = Duration::from_secs(6);
 const PAUSE: Duration = Duration::from_secs(2);
-/// The longest wait for a unit to stop, or for a run of reconcile to end.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Applies the settings, and stays until a network change is kept or reverted. `tell` hears each new report.
 ///
@@ -143,114 +134,74 @@ impl Job<'_> {
             !matches!(marker::store::read(self.paths), Held::Nothing | Held::Marker(Marker::Prepared { .. }));
         let has_address = links().await?.iter().any(|link| link.holds(me.address));
         let method = change::method(may_vote, has_address, &before, self.connected.elapsed());
-        let turn = match method {
-            Method::Locked => match take_turn(self.paths).await {
-                Ok(absence) => Some(absence),
-                Err(why) => return Ok((State::Pending, why)),
-            },
-            Method::AtOnce | Method::Unlocked => None,
-        };
-        let verdict = match method {
-            Method::AtOnce => Ok(()),
-            // The lock is granted only when every peer is healthy, whatever the probe before it saw.
+        let is_cut_off = method == Method::Unlocked && before.values().max().is_some_and(|best| *best < Path::HostOnly);
+        let (paths, limit) = (self.paths, if is_cut_off { CUT_OFF_TRIAL } else { TRIAL });
+        let mut candidate = Candidate { job: self, record, me, wanted, before, limit };
+        match method {
+            Method::AtOnce => {
+                candidate.record(&Ok(()))?;
+                candidate.restore().await.map(|()| (State::Applied, String::new()))
+            }
+            Method::Unlocked => trial::unlocked(paths, &mut candidate, limit).await,
             Method::Locked => {
-                let whole = before.into_keys().map(|name| (name, Path::Whole)).collect();
-                self.trial(&record, me, wanted, &whole, TRIAL).await
+                // The lock is granted only when every peer is healthy, whatever the probe before it saw.
+                candidate.before.values_mut().for_each(|path| *path = Path::Whole);
+                match observe::absence(paths).await {
+                    Ok(absence) => trial::locked(&absence, &mut candidate, limit).await,
+                    Err(error) => Ok((State::Pending, error.to_string())),
+                }
             }
-            Method::Unlocked => {
-                let is_cut_off = before.values().max().is_some_and(|best| *best < Path::HostOnly);
-                self.trial(&record, me, wanted, &before, if is_cut_off { CUT_OFF_TRIAL } else { TRIAL }).await
-            }
-        };
-        record.rejected = verdict.err().map(|error| (self.manifest.digest, chain(&error)));
-        if record.rejected.is_none() {
-            record.confirmed = wanted.cloned();
         }
-        // If the record cannot be written, the old network returns.
-        let saved = store::save(&self.paths.host_record(), &record);
-        restore(self.paths).await?;
-        resume(self.paths, turn).await?;
-        saved?;
-        Ok(record.rejected.map_or((State::Applied, String::new()), |(_, why)| (State::Reverted, why)))
     }
 
     async fn peers(&self, me: &Master) -> Peers {
         probe::peers(&self.manifest.masters.iter().filter(|master| master.name != me.name).collect::<Vec<_>>()).await
     }
-
-    /// Runs `wanted` without the VIP until it has proved stable, or fails with the cause.
-    async fn trial(
-        &mut self,
-        record: &Record,
-        me: &Master,
-        wanted: Option<&Network>,
-        before: &Peers,
-        limit: Duration,
-    ) -> io::Result<()> {
-        self.report(State::Pending, format!("the new network is on trial for at most {} s", limit.as_secs()))?;
-        store::put(&self.paths.network_trial(), Some(""))?;
-        let stop = UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop };
-        bus().await?.execute(stop, PATIENCE).await.map_err(io::Error::other)?;
-        system::set_network(self.paths, wanted, record).await?;
-        let (start, mut failed) = (Instant::now(), Instant::now());
-        loop {
-            sleep(PAUSE).await;
-            match self.look(me, wanted, before).await {
-                Ok(()) if failed.elapsed() >= STABLE => return Ok(()),
-                Ok(()) => {}
-                Err(error) if start.elapsed() >= limit => return Err(error),
-                Err(_) => failed = Instant::now(),
-            }
-        }
-    }
-
-    async fn look(&self, me: &Master, wanted: Option<&Network>, before: &Peers) -> io::Result<()> {
-        let links = links().await?;
-        let link = change::carrier(wanted, me.address, &links).map_err(io::Error::other)?;
-        if let Some(wanted) = wanted.filter(|wanted| system::mtu(&link.name).map(u64::from) != Some(wanted.mtu)) {
-            return Err(io::Error::other(format!("{} does not accept the MTU {}", link.name, wanted.mtu)));
-        }
-        let silent = probe::silent_gateways(&link.name, wanted.map_or(&[], |wanted| &wanted.gateways)).await?;
-        change::verdict(before, &self.peers(me).await, &silent).map_err(io::Error::other)
-    }
 }
 
-/// Takes the reboot lock and hands etcd's leadership on, or says why not.
-async fn take_turn(paths: &Paths) -> Result<Absence, String> {
-    let absence = observe::absence(paths).await.map_err(|error| error.to_string())?;
-    let mut ruling = change::may_try(&absence.facts().await);
-    if ruling == Safety::Safe {
-        // Before the judgement under the lock, which then sees the peers follow a leader that stays.
-        absence.hand_on().await?;
-        match absence.take(Purpose::Reboot, change::REASON, change::may_try_as_follower).await {
-            Ok(Ok(_)) => return Ok(absence),
-            Ok(Err(ruled)) => ruling = ruled,
-            Err(error) => return Err(error.to_string()),
-        }
-    }
-    Err(match ruling {
-        Safety::NotNow { why, .. } | Safety::Never { why, .. } => format!("it waits for the reboot lock: {why}"),
-        Safety::Safe => "it waits for the reboot lock".into(),
-    })
+/// A network that is not confirmed yet.
+struct Candidate<'a, 'job> {
+    job: &'a mut Job<'job>,
+    record: Record,
+    me: &'a Master,
+    wanted: Option<&'a Network>,
+    before: Peers,
+    limit: Duration,
 }
 
-/// Has reconcile start the virtual router again, and releases the reboot lock. A lock that stays is released by the
-/// runs of reconcile, like that of a reboot that never came.
-async fn resume(paths: &Paths, turn: Option<Absence>) -> io::Result<()> {
-    let bus = bus().await?;
-    bus.queue(super::machine::RUN_UNIT).await.map_err(io::Error::other)?;
-    let Some(absence) = turn else { return Ok(()) };
-    let deadline = Instant::now() + PATIENCE;
-    while Instant::now() < deadline {
-        sleep(PAUSE).await;
-        // A reboot or maintenance that began on this host meanwhile relies on the same lock.
-        let Ok(_no_verb_runs) = lock::take(&paths.lock(), PAUSE, |_| {}).await else { continue };
-        let in_use = bus.is_stopping().await.unwrap_or(true) || maintenance(paths).is_some();
-        if in_use || absence.call_off().await.is_ok() {
-            break;
-        }
+impl Change for Candidate<'_, '_> {
+    async fn apply(&mut self) -> io::Result<()> {
+        self.job
+            .report(State::Pending, format!("the new network is on trial for at most {} s", self.limit.as_secs()))?;
+        system::set_network(self.job.paths, self.wanted, &self.record).await
     }
-    Ok(())
+
+    async fn check(&self) -> io::Result<Verdict> {
+        let (links, wanted) = (links().await?, self.wanted);
+        let link = match change::carrier(wanted, self.me.address, &links) {
+            Ok(link) => &link.name,
+            Err(why) => return Ok(Err(why)),
+        };
+        let mtu = system::mtu(link).ok_or_else(|| io::Error::other(format!("cannot read the MTU of {link}")))?;
+        if let Some(wanted) = wanted.filter(|wanted| wanted.mtu != u64::from(mtu)) {
+            return Ok(Err(format!("{link} does not accept the MTU {}", wanted.mtu)));
+        }
+        let silent = probe::silent_gateways(link, wanted.map_or(&[], |wanted| &wanted.gateways)).await?;
+        Ok(change::verdict(&self.before, &self.job.peers(self.me).await, &silent))
+    }
+
+    fn record(&mut self, verdict: &Verdict) -> io::Result<()> {
+        self.record.rejected = verdict.clone().err().map(|why| (self.job.manifest.digest, why));
+        if verdict.is_ok() {
+            self.record.confirmed = self.wanted.cloned();
+        }
+        store::save(&self.job.paths.host_record(), &self.record)
+    }
+
+    async fn restore(&self) -> io::Result<()> {
+        restore(self.job.paths).await?;
+        bus().await?.queue(super::machine::RUN_UNIT).await.map_err(io::Error::other)
+    }
 }
 
 async fn bus() -> io::Result<Bus> {

@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(told(taken(), &Told::default()), ["m2 has released the reboot lock"]);
         let released = Released { turn: turn(2, 1), by: name(3), at: at(9) };
         let news = told(taken(), &Told { turn: None, released: Some(released) });
-        assert!(news[0].starts_with("an administrator on m3 took the turn away from m2"), "{news:?}");
+        assert!(news[0].starts_with("an administrator on m3 released the reboot lock of m2"), "{news:?}");
         let next = told(taken(), &Told { turn: Some(turn(1, 1)), released: None });
         assert_eq!(next.len(), 2, "{next:?}");
     }

@@ -15,7 +15,7 @@ use crate::reconcile::{Desired, Observed};
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::notice::Notice;
 use crate::status::{Phase, Status};
-use crate::turn::Purpose;
+use crate::turn::{Owner, Turn};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -48,9 +48,9 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
     }
 }
 
-fn absence(seat: &Seat, desired: &Desired) -> Absence<Seat> {
+pub(super) fn absence(seat: &Seat, desired: &Desired) -> Absence<Seat> {
     let boot = seat.world.with(|state| state.boot(seat.me));
-    Absence { host: seat.clone(), desired: desired.etcd(), network: Box::new(seat.clone()), boot }
+    Absence { host: seat.clone(), desired: desired.etcd(), network: Box::new(seat.clone()), boot, migrates: false }
 }
 
 fn status(
@@ -103,7 +103,9 @@ pub(super) async fn request(world: Shared, me: usize, wish: Wish) {
         () = world.until(me, |machine| !machine.on || machine.boot != boot) => None,
         went = go(&seat, wish) => went,
     };
-    match went.and(Some(wish)) {
+    // A power cut may end the command after it has written the note.
+    let is_noted = matches!(wish, Wish::Maintenance(_)) && seat.in_maintenance().is_some();
+    match (went.is_some() || is_noted).then_some(wish) {
         None => {}
         Some(Wish::Maintenance(ms)) => {
             sleep(Duration::from_millis(ms)).await;
@@ -119,25 +121,29 @@ pub(super) async fn request(world: Shared, me: usize, wish: Wish) {
 async fn go(seat: &Seat, wish: Wish) -> Option<()> {
     let (world, me) = (&seat.world, seat.me);
     let absence = absence(seat, &world.desired(me).filter(|desired| !desired.is_leaving())?);
-    let ask = async |purpose| match absence.ask(purpose, "", PATIENCE, &mut |_| {}).await.ok()? {
+    let ask = async |owner| match absence.ask(owner, "", PATIENCE, &mut |_| {}).await.ok()? {
         Asked::Taken(turn, lock) => Some((turn, lock)),
         Asked::Ruled(_) => None,
     };
-    let _lock = match wish {
-        Wish::Reboot => ask(Purpose::Reboot).await?.1,
-        Wish::Image(trial_ms) => {
+    let (turn, _lock) = match wish {
+        Wish::Reboot => ask(Owner::Reboot).await?,
+        Wish::Image(_) => {
             let (lock, next) = (seat.lock_runs(PATIENCE).await.ok()?, seat.with(|machine| machine.kept.image.0 + 1));
-            absence.take_for_image(&next.to_string().try_into().ok()?).await.ok()?.ok()?.image?;
-            seat.with(|machine| machine.kept.image = (next, world.ms() + trial_ms));
-            lock
+            let turn = Turn { image: next.to_string().try_into().ok(), ..absence.turn(Owner::Image, "") };
+            (absence.take(turn).await.ok()?.ok().filter(|turn| turn.image.is_some())?, lock)
         }
         Wish::Maintenance(ms) => {
-            let (turn, _lock) = ask(Purpose::Maintenance).await?;
+            let (turn, _lock) = ask(Owner::Maintenance).await?;
             world.tell(manifests::name(me).as_str(), "begins maintenance");
             world.with(|state| state.signed_ms = state.signed_ms.max(state.etcd.now + ms));
-            return absence.begin_maintenance(&turn).ok();
+            let _noted_anyway = absence.leave(&turn).await;
+            return Some(());
         }
     };
+    absence.leave(&turn).await.ok()?;
+    if let Wish::Image(trial_ms) = wish {
+        seat.with(|machine| machine.kept.image = (machine.kept.image.0 + 1, world.ms() + trial_ms));
+    }
     world.pause(me, 100, 5_000).await;
     world.tell(manifests::name(me).as_str(), "goes down with the turn");
     world.change(|state| {

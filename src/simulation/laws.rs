@@ -1,7 +1,7 @@
 //! The laws that no world may break, by name.
 
 use super::State;
-use crate::etcd::client::away::TURN_KEY;
+use crate::etcd::client::away::{RELEASED_KEY, TURN_KEY};
 use crate::etcd::client::record::MEMBERS_KEY;
 use crate::etcd::client::rpc::{Request, Response};
 use crate::ident::Generation;
@@ -23,6 +23,7 @@ pub(super) enum Law {
     LockedAndRead,
     MarkedFirst,
     KeptWhileAway,
+    DrainedAndLocked,
     GenerationsGrow,
     PlansSettle,
     PlansRepeat,
@@ -41,6 +42,7 @@ impl fmt::Display for Law {
             Law::LockedAndRead => "a master locks and reads the member list before it changes it or takes the turn",
             Law::MarkedFirst => "a new member is on the marker before it starts",
             Law::KeptWhileAway => "a master keeps the turn during maintenance and while its image is on trial",
+            Law::DrainedAndLocked => "work stops a member only with both locks, and without the VIP or the leadership",
             Law::GenerationsGrow => "a generation never goes back",
             Law::PlansSettle => "no plan undoes itself",
             Law::PlansRepeat => "what a host decided is decided again from what it wrote down",
@@ -179,13 +181,18 @@ impl State {
     pub(super) fn judge_call(&mut self, machine: usize, request: &Request) {
         let first = if let Request::Txn(txn) = request { txn.then.first() } else { None };
         let takes = first.and_then(|op| op.put.as_ref()).is_some_and(|put| put.key == TURN_KEY.as_bytes());
-        let gives = first.and_then(|op| op.delete.as_ref()).is_some_and(|delete| delete.key == TURN_KEY.as_bytes());
+        // An operator's release also writes a record.
+        let alone = |_: &_| !matches!(request, Request::Txn(txn) if txn.then.iter().flat_map(|op| &op.put).any(|put| put.key == RELEASED_KEY.as_bytes()));
+        let gives = first
+            .filter(alone)
+            .and_then(|op| op.delete.as_ref())
+            .is_some_and(|delete| delete.key == TURN_KEY.as_bytes());
         let changes = matches!(request, Request::MemberAdd(_) | Request::MemberRemove(_) | Request::MemberPromote(_));
         if (takes || changes) && self.laws.locked.get(&machine) != Some(&true) {
             self.laws.break_it(Law::LockedAndRead, format!("machine {machine}"));
         }
         let kept = &self.machines[machine].kept;
-        if gives && (kept.maintenance.is_some() || self.etcd.now < kept.image.1) {
+        if gives && (kept.maintenance.is_some() || self.etcd.now < kept.image.1 || self.laws.is_away(machine)) {
             self.laws.break_it(Law::KeptWhileAway, format!("machine {machine}"));
         }
         match request {

@@ -57,6 +57,7 @@ pub(super) fn power_off(world: &Shared, me: usize) {
     world.change(|state| {
         state.etcd.silent.insert(me);
         state.etcd.kill(me);
+        state.end_trial(me);
         let machine = &mut state.machines[me];
         machine.run.take().inspect(tokio::task::AbortHandle::abort);
         machine.host.boots();
@@ -91,6 +92,9 @@ async fn runs(world: Shared, me: usize) {
         };
         let lock = world.with(|state| state.machines[me].lock.clone());
         let _alone = lock.lock().await;
+        if world.with(|state| state.machines[me].work.parked) {
+            continue;
+        }
         let mut seat = Seat::new(world.clone(), me);
         let mut hear = |event: Event<'_>| world.with(|state| state.laws.decided(me, &desired, &event));
         let ending = converge(&mut seat, &desired, Instant::now() + PATIENCE, &mut hear).await;

@@ -10,6 +10,7 @@
 //! | [`node`], [`unit`] | its disk and clock, and the unit of etcd |
 //! | [`network`] | etcd's ports, served by the model |
 //! | [`downtime`] | reboots, image updates and maintenance that administrators ask for |
+//! | [`work`], [`interrupted`] | migrations and network trials, and a fault after each of their steps |
 //! | [`recovery`] | a quorum that is lost for good, and what its administrators sign then |
 //! | [`faults`] | what happens to them; each seed draws which kinds there are |
 //! | [`laws`] | what must never be |
@@ -25,6 +26,7 @@
 mod downtime;
 mod explored;
 mod faults;
+mod interrupted;
 mod laws;
 mod life;
 mod manifests;
@@ -36,6 +38,7 @@ mod story;
 mod tests;
 mod unit;
 mod wire;
+mod work;
 
 use crate::etcd::change::watch::Record;
 use crate::etcd::local::highwater::Mark;
@@ -137,6 +140,7 @@ struct Machine {
     copy: Option<Disk>,
     /// One run at a time, and none once the turn is taken.
     lock: std::sync::Arc<Mutex<()>>,
+    work: work::Work,
 }
 
 /// The world; one thread, so it is borrowed for moments only.
@@ -204,6 +208,7 @@ impl World {
             lacks: String::new(),
             copy: None,
             lock: Default::default(),
+            work: work::Work::default(),
         };
         for number in 0..manifests::MACHINES {
             let address = manifests::address(number);

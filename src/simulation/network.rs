@@ -42,6 +42,9 @@ impl Seat {
 #[async_trait(?Send)]
 impl Network for Seat {
     async fn connect(&self, name: &NodeName, address: SocketAddr) -> Result<Endpoint, String> {
+        if *name == manifests::name(self.me) && self.with(|machine| machine.work.own_port_closed) {
+            return Err("no answer".into());
+        }
         Ok(Endpoint::new(name, address, Link { from: self.clone(), at: self.reach(name).await? }))
     }
 

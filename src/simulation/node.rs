@@ -21,7 +21,7 @@ use crate::etcd::{DataDirectory, Desired, EtcdError, Local, Observed, Recent};
 use crate::ident::ClusterId;
 use crate::lock::LockError;
 use crate::systemd::UnitState;
-use crate::turn::Maintenance;
+use crate::turn::{Maintenance, Owner};
 use crate::version::ImageVersion;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
@@ -90,11 +90,23 @@ impl Host for Seat {
     }
 
     fn in_maintenance(&self) -> Option<Maintenance> {
-        self.with(|machine| machine.kept.maintenance.clone())
+        self.with(|machine| machine.kept.maintenance.clone().or(machine.work.trial.clone()))
     }
 
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError> {
-        self.change(|machine| machine.kept.maintenance = Some(note.clone()));
+        self.change(|machine| match note.owner() {
+            Owner::Network => machine.work.trial = Some(note.clone()),
+            _ => machine.kept.maintenance = Some(note.clone()),
+        });
+        Ok(())
+    }
+
+    async fn stop_vrrp(&self) -> Result<(), String> {
+        self.call_systemd().map_err(|error| error.to_string())?;
+        self.change(|machine| {
+            (machine.runs, machine.host.vrrpd_runs, machine.host.vrrpd) = (None, None, UnitState::Inactive)
+        });
+        self.stepped().await;
         Ok(())
     }
 

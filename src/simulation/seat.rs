@@ -82,7 +82,9 @@ impl Host for Seat {
         let mut host = self.world.with(|state| state.machines[self.me].host.clone());
         let mut seen = host.observe(desired).await;
         seen.etcd = self.look(&desired.etcd(), seen.etcd).await;
-        seen.maintenance = self.with(|machine| machine.kept.maintenance.clone());
+        seen.maintenance = crate::downtime::host::Host::in_maintenance(self);
+        // One daemon stands for quorate's and for the former software's.
+        seen.migration = Ok(crate::migration::Progress { owns_vip: true, ..self.with(|it| it.work.progress) });
         seen
     }
 

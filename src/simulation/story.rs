@@ -49,7 +49,7 @@ pub(super) fn live(seed: u64, events: Option<&[Event]>) -> Outcome {
     })
 }
 
-fn begin(world: &Shared, masters: usize) {
+pub(super) fn begin(world: &Shared, masters: usize) {
     let intent = Intent::first((0..masters).collect());
     let manifest = intent.manifest();
     world.with(|state| {
@@ -74,7 +74,7 @@ fn begin(world: &Shared, masters: usize) {
 }
 
 /// Ends every fault, and waits until all is well, or the bound is over.
-async fn heal(world: &Shared) {
+pub(super) async fn heal(world: &Shared) {
     world.tell("*", "the faults are over");
     world.change(|state| {
         state.etcd.cut.clear();

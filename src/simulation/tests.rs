@@ -96,10 +96,13 @@ fn what_the_worlds_found_stays_mended() {
 #[test]
 fn planned_downtime_goes_one_master_at_a_time() {
     for (events, expected) in [
-        ("M0.0.900000@1000000,B1.0.0@1100000", &["m1 begins", "m1 gives the turn back", "m2 goes down"][..]),
-        ("U0.0.600000@1000000,B1.0.0@1100000", &["being blessed", "m1 gives the turn back", "m2 goes down"]),
+        ("M0.0.900000@1000000,B1.0.0@1100000", &["m1 begins", "m1 releases the reboot lock", "m2 goes down"][..]),
+        ("U0.0.600000@1000000,B1.0.0@1100000", &["being blessed", "m1 releases the reboot lock", "m2 goes down"]),
         ("n0.0.900000@1000000,n1.0.900000@1000000,B2.0.0@1100000,k0.0.0@1800000", &["data copied", "m3 goes down"]),
-        ("T0.0.900000@1000000,B0.0.0@1100000,w2.0.0@2000000", &["m1 goes down", "m1 gives the turn back", "learner"]),
+        (
+            "T0.0.900000@1000000,B0.0.0@1100000,w2.0.0@2000000",
+            &["m1 goes down", "m1 releases the reboot lock", "learner"],
+        ),
     ] {
         let Outcome { told, broken, .. } = live(7, Some(&events_of(&format!("{events},k0.0.0@4000000"))));
         let mut lines = told.iter();

@@ -5,6 +5,7 @@
 //! The protocol is made for one server of many clients. Here each master serves itself, on loopback: who asks is this
 //! host, whatever `id` says, and the words only show in the reason of the turn.
 
+use super::owner::FLEETLOCK;
 use crate::quorum::membership::Safety;
 use serde::{Deserialize, Serialize};
 
@@ -14,8 +15,6 @@ pub const BODY_LIMIT_BYTES: usize = 4096;
 pub const HEADER: &str = "fleet-lock-protocol";
 /// The most of `id` and of `group`, in bytes.
 const WORD_LIMIT_BYTES: usize = 128;
-/// The beginning of the reason that a turn gets which was asked for so.
-const REASON: &str = "FleetLock";
 
 /// A request of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,13 +48,8 @@ pub struct Client {
 impl Client {
     /// Returns the reason of the turn.
     pub fn reason(&self) -> String {
-        format!("{REASON}: {} {}", self.group, self.id)
+        format!("{FLEETLOCK} {} {}", self.group, self.id)
     }
-}
-
-/// Returns whether a turn with that reason was asked for by this protocol.
-pub fn asked(reason: &str) -> bool {
-    reason.strip_prefix(REASON).is_some_and(|rest| rest.starts_with(':'))
 }
 
 /// An answer: an HTTP status, and for a failure its body.

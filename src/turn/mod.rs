@@ -6,6 +6,7 @@
 //! shutdown that comes from elsewhere is [`shutdown`]. All are pure; `downtime` carries them out.
 
 pub mod fleetlock;
+pub mod owner;
 pub mod permission;
 pub mod proof;
 pub mod roll;
@@ -14,6 +15,7 @@ pub mod shutdown;
 use crate::ident::NodeName;
 use crate::version::ImageVersion;
 use jiff::Timestamp;
+pub use owner::Owner;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -62,6 +64,9 @@ pub struct Turn {
     pub boot: BootId,
     /// The purpose that it is away for.
     pub purpose: Purpose,
+    /// The operation that wrote it; earlier releases name none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
     /// In the words of whoever asked; may be empty.
     #[serde(default)]
     pub reason: String,
@@ -72,10 +77,25 @@ pub struct Turn {
     pub image: Option<ImageVersion>,
 }
 
+impl Turn {
+    /// Returns the operation that holds the lock.
+    pub fn owner(&self) -> Owner {
+        self.owner.unwrap_or_else(|| Owner::of_earlier_release(self.purpose, &self.reason))
+    }
+
+    /// Returns the event that releases the lock.
+    pub fn until(&self) -> String {
+        match self.owner().ended_by() {
+            Some(command) => format!("'{command}' on {}", self.holder),
+            None => format!("{} being healthy again", self.holder),
+        }
+    }
+}
+
 impl fmt::Display for Turn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Turn { holder, purpose, reason, since, .. } = self;
-        write!(f, "{holder} has the turn since {since:.0} ({purpose}")?;
+        write!(f, "{holder} holds the reboot lock, taken at {since:.0} ({purpose}")?;
         if reason.is_empty() { write!(f, ")") } else { write!(f, ": {reason})") }
     }
 }
@@ -130,9 +150,19 @@ impl Held {
 pub struct Maintenance {
     /// Since when, by the host's clock; none when the note cannot be read, which ends nothing.
     pub since: Option<Timestamp>,
+    /// The operation that wrote it; earlier releases name none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
     /// In the words of whoever began it.
     #[serde(default)]
     pub reason: String,
+}
+
+impl Maintenance {
+    /// Returns the operation that keeps the VIP away.
+    pub fn owner(&self) -> Owner {
+        self.owner.unwrap_or_else(|| Owner::of_earlier_release(Purpose::Maintenance, &self.reason))
+    }
 }
 
 impl fmt::Display for Maintenance {
@@ -159,7 +189,7 @@ pub struct Released {
 
 impl fmt::Display for Released {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "an administrator on {} took the turn away from {} at {:.0}", self.by, self.turn.holder, self.at)
+        write!(f, "an administrator on {} released the reboot lock of {} at {:.0}", self.by, self.turn.holder, self.at)
     }
 }
 

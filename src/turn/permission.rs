@@ -5,7 +5,8 @@
 //! meanwhile, and no other one is given the turn. Granted only when every *other* master is a healthy voter that runs
 //! the manifest of this one and could take the VIP. What is not known is not in order.
 
-use super::{BootId, Held, Purpose, Turn};
+use super::owner::Waiver;
+use super::{BootId, Held, Owner, Turn};
 use crate::ident::{Generation, NodeName};
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
@@ -99,172 +100,155 @@ pub struct Facts {
     pub cluster: Cluster,
 }
 
-/// Decides whether this master may be away now.
+/// An obstacle, and the event that removes it.
+pub type Wait = (String, String);
+
+/// Decides whether this master may be away now, without any waiver.
 pub fn may_go(facts: &Facts) -> Safety {
-    let not_now = |why: String, until: String| Safety::NotNow { why, until };
-    let list = match &facts.cluster {
-        Cluster::Unformed => {
-            return not_now("the cluster has not formed yet".into(), "the first formation of the cluster".into());
-        }
-        Cluster::Recovering => {
-            return not_now(
-                "the manifest in force orders a recovery that is not done".into(),
-                "the end of the recovery ('quorate status' says how far it is)".into(),
-            );
-        }
-        Cluster::NotRead { why } => {
-            return not_now(format!("etcd gave no read with quorum: {why}"), "etcd having a quorum".into());
-        }
-        Cluster::Read(list) => list,
-    };
-    if let Some(never) = never(list) {
-        return never;
-    }
-    match waits(facts, list) {
-        Some((why, until)) => not_now(why, until),
-        None => Safety::Safe,
-    }
+    judge(facts, &[], |_| None)
 }
 
-/// Decides the same for a master that takes the turn, and has handed the leadership on for that.
-///
-/// The others are judged as they follow one that stays. Two that do not reach each other both follow this master, and
-/// without it have no quorum. Of several that ask in the same second, one may get the leadership from another.
-pub fn may_go_as_follower(facts: &Facts) -> Safety {
-    match (may_go(facts), &facts.cluster) {
-        (Safety::Safe, Cluster::Read(List { leads: true, .. })) => {
-            Safety::NotNow { why: "this master's member leads etcd".into(), until: "another member leading".into() }
-        }
-        (ruling, _) => ruling,
-    }
+/// Decides whether `owner` would get the lock once etcd's leadership has left this master.
+pub fn may_ask(facts: &Facts, owner: Owner) -> Safety {
+    judge(facts, owner.waivers(), |list| busy(list, owner))
 }
 
-/// Refuses where the cluster could not do without this master on its best day. One that grows to more masters only
-/// waits.
-fn never(list: &List) -> Option<Safety> {
-    let masters = list.peers.len() + 1;
-    (tolerance(masters) == 0).then(|| Safety::Never {
-        why: format!("of {masters} masters {} have to agree: without this one etcd has no quorum", quorum(masters)),
-        instead:
-            "announce that the cluster will be down, then 'systemctl reboot'; for less than that it takes 3 masters"
-                .into(),
+/// Decides whether `owner` gets the lock.
+pub fn may_lock(facts: &Facts, owner: Owner) -> Safety {
+    let may_lead = owner.waivers().contains(&Waiver::LateHandover);
+    judge(facts, owner.waivers(), |list| busy(list, owner).or_else(|| leads(list).filter(|_| !may_lead)))
+}
+
+/// Decides whether `owner` may stop this master's member now. The peers' reports lag behind the VIP that has just moved.
+pub fn may_stop(facts: &Facts, owner: Owner) -> Safety {
+    judge(facts, &[owner.waivers(), &[Waiver::PeerReports]].concat(), |list| {
+        let is_held = list.held.turn().is_some_and(|turn| turn.owner() == owner);
+        if is_held { leads(list) } else { wait("this master has lost the reboot lock", "another attempt") }
     })
 }
 
-/// Finds the first thing in the way: what explains others comes first.
-fn waits(facts: &Facts, list: &List) -> Option<(String, String)> {
-    match &list.held {
-        Held::By(turn) if turn.holder != facts.me => {
-            let until = match turn.purpose {
-                Purpose::Reboot => format!("{} being back and in order", turn.holder),
-                Purpose::Maintenance => format!("'quorate maintenance end' on {}", turn.holder),
+/// Applies the common rule without `waivers`, and then `also`, which sees no lock of another master.
+pub fn judge(facts: &Facts, waivers: &[Waiver], also: impl Fn(&List) -> Option<Wait>) -> Safety {
+    let waits = match &facts.cluster {
+        Cluster::Unformed => wait("the cluster has not formed yet", "the first formation of the cluster"),
+        Cluster::Recovering => wait("a recovery is under way", "the end of the recovery (see 'quorate status')"),
+        Cluster::NotRead { why } => wait(format!("cannot read from etcd: {why}"), "etcd having a quorum"),
+        Cluster::Read(list) if tolerance(list.peers.len() + 1) == 0 && !waivers.contains(&Waiver::SmallCluster) => {
+            return Safety::Never {
+                why: "with fewer than 3 masters, etcd has no quorum without this one".into(),
+                instead: "announce that the cluster will be down, then run 'systemctl reboot'".into(),
             };
-            let lost = format!("if it never comes back: 'quorate turn release {} --yes'", turn.holder);
-            return Some((turn.to_string(), format!("{until}; {lost}")));
         }
-        Held::Unreadable { why } => {
-            return Some((
-                format!("what stands under the turn's key in etcd is not understood here: {why}"),
-                "the same version of quorate on every master, or 'quorate turn release' on the newest".into(),
-            ));
-        }
-        Held::Free | Held::By(_) => {}
+        Cluster::Read(list) => obstacle(facts, list, waivers).or_else(|| also(list)),
+    };
+    waits.map_or(Safety::Safe, |(why, until)| Safety::NotNow { why, until })
+}
+
+fn wait(why: impl Into<String>, until: impl Into<String>) -> Option<Wait> {
+    Some((why.into(), until.into()))
+}
+
+fn busy(list: &List, owner: Owner) -> Option<Wait> {
+    list.held.turn().filter(|turn| owner.waits_for(turn.owner())).map(|turn| (turn.to_string(), turn.until()))
+}
+
+/// Two members that do not reach each other can both follow this one, and have no quorum without it.
+fn leads(list: &List) -> Option<Wait> {
+    wait("this master's member leads etcd", "another member leading").filter(|_| list.leads)
+}
+
+/// Finds the first obstacle. One that explains others comes first.
+fn obstacle(facts: &Facts, list: &List, waivers: &[Waiver]) -> Option<Wait> {
+    if let Err(locked) = may_change_members(&list.held, &facts.me) {
+        return Some(locked);
     }
     if let Some(work) = &list.at_work {
-        return Some((work.clone(), "the end of that work".into()));
+        return wait(work, "the end of that work");
     }
     if let Some(newest) = list.changed_by.filter(|newest| *newest > facts.generation) {
-        return Some((
-            format!("generation {newest} has changed the members already, this master runs {}", facts.generation),
-            format!("generation {newest} being dropped here"),
-        ));
+        let why = format!("generation {newest} has changed the members already, this master runs {}", facts.generation);
+        return wait(why, format!("generation {newest} on this master"));
     }
-    let own = match list.own {
-        Seat::Voter => None,
-        Seat::Learner => Some("this master is still learning".to_owned()),
-        Seat::Absent => Some("this master is no member of etcd yet".to_owned()),
-    };
-    if let Some(why) = own {
-        return Some((why, "its vote ('quorate status' says how far it is)".into()));
-    }
-    if let Some((stranger, _)) = list.strangers.first() {
-        return Some((format!("{stranger} is not in the manifest"), "its removal by the reconciler".into()));
+    let peers_suffice = list.peers.len() >= quorum(list.peers.len() + list.strangers.len());
+    let vote = "its vote (see 'quorate status')";
+    match (list.own, list.strangers.first()) {
+        (Seat::Absent, _) if waivers.contains(&Waiver::FormerAddress) && peers_suffice => {}
+        (Seat::Absent, _) => return wait("this master is not an etcd member yet", vote),
+        (Seat::Learner, _) => return wait("this master is still an etcd learner", vote),
+        (Seat::Voter, Some((other, _))) => return wait(format!("{other} is not in the manifest"), "its removal"),
+        (Seat::Voter, None) => {}
     }
     if let Some(alarm) = list.alarms.first() {
-        return Some((format!("etcd has an alarm: {alarm}"), "that alarm being disarmed".into()));
+        return wait(format!("etcd has an alarm: {alarm}"), "that alarm being disarmed");
     }
-    list.peers.iter().find_map(|peer| awaited(facts, peer))
+    list.peers.iter().find_map(|peer| awaited(facts, peer, waivers))
 }
 
 /// Finds what `peer` lacks to stand in for this master.
-fn awaited(facts: &Facts, peer: &Peer) -> Option<(String, String)> {
+fn awaited(facts: &Facts, peer: &Peer, waivers: &[Waiver]) -> Option<Wait> {
     let Peer { name, seat, unhealthy, told } = peer;
+    let look = format!("(see 'quorate status' on {name})");
     match seat {
         Seat::Voter => {}
-        Seat::Learner => return Some((format!("{name} is still learning"), format!("{name} getting its vote"))),
-        Seat::Absent => return Some((format!("{name} is no member of etcd"), format!("{name} joining"))),
+        Seat::Learner => return wait(format!("{name} is still an etcd learner"), format!("{name} getting its vote")),
+        Seat::Absent => return wait(format!("{name} is not an etcd member"), format!("{name} joining")),
     }
     if let Some(why) = unhealthy {
-        return Some((
-            format!("the etcd member of {name} is not healthy: {why}"),
-            format!("{name} being healthy ('quorate status' there)"),
-        ));
+        let why = format!("the etcd member of {name} is not healthy: {why}");
+        return wait(why, format!("{name} being healthy {look}"));
     }
-    let look = format!("'quorate status' on {name} shows it");
-    let mended = format!("that being mended; {look}");
-    let Some(told) = told else {
-        return Some((
-            format!("{name} has told nothing for minutes"),
+    let converges = !waivers.contains(&Waiver::Convergence);
+    match told {
+        _ if waivers.contains(&Waiver::PeerReports) => None,
+        None => wait(
+            format!("{name} has not reported its status for several minutes"),
             format!("the end of its next run ('systemctl start quorate-reconcile' on {name})"),
-        ));
-    };
-    if told.generation != facts.generation {
-        let behind = if told.generation > facts.generation { "this master" } else { name.as_str() };
-        let newest = told.generation.max(facts.generation);
-        return Some((
-            format!("{name} runs generation {}, this master {}", told.generation, facts.generation),
-            format!("generation {newest} on {behind}"),
-        ));
+        ),
+        Some(Told { generation, .. }) if converges && *generation != facts.generation => {
+            let behind = if *generation > facts.generation { "this master" } else { name.as_str() };
+            let why = format!("{name} runs generation {generation}, this master {}", facts.generation);
+            wait(why, format!("generation {} on {behind}", facts.generation.max(*generation)))
+        }
+        Some(Told { trying: Some(tried), .. }) => {
+            wait(format!("{name} tries generation {tried}"), "the end of that try")
+        }
+        Some(Told { open: Some(open), .. }) if converges => {
+            wait(format!("{name} has not converged: {open}"), format!("{name} converging {look}"))
+        }
+        Some(Told { router: false, .. }) => {
+            wait(format!("{name} cannot take the VIP over"), format!("{name} being a Backup {look}"))
+        }
+        Some(Told { ails: Some(fault), .. }) if converges => {
+            wait(format!("{name} has a fault: {fault}"), format!("a fix {look}"))
+        }
+        Some(_) => None,
     }
-    if let Some(generation) = told.trying {
-        return Some((format!("{name} tries generation {generation}"), "the end of that try".into()));
-    }
-    if let Some(open) = &told.open {
-        return Some((format!("{name} is not as the manifest says: {open}"), format!("{name} converging; {look}")));
-    }
-    if !told.router {
-        return Some((
-            format!("the virtual router of {name} could not take the VIP"),
-            format!("{name} being a Backup; {look}"),
-        ));
-    }
-    told.ails.as_ref().map(|ails| (format!("{name} could not stand in: {ails}"), mended))
 }
 
-/// Decides whether `me` may change the member list while the turn is held so: never while another master is away on
-/// purpose, for then the count of those that are missing is not by chance. The holder itself may: it may have to join
-/// anew.
+/// Decides whether the reboot lock lets `me` change or stop a member. The holder may: it may have to join again.
 ///
 /// # Errors
-/// Why not, and what that waits for.
-pub fn may_change_members(held: &Held, me: &NodeName) -> Result<(), (String, String)> {
+/// Another master holds the lock, or may hold it.
+pub fn may_change_members(held: &Held, me: &NodeName) -> Result<(), Wait> {
     match held {
         Held::By(turn) if turn.holder != *me => Err((
             turn.to_string(),
-            format!("{0} being back and in order, or 'quorate turn release {0} --yes'", turn.holder),
+            format!("{}; if it never comes back: 'quorate turn release {} --yes'", turn.until(), turn.holder),
         )),
-        // Whoever wrote that is of another version; the rules on the list itself hold all the same.
-        Held::Free | Held::By(_) | Held::Unreadable { .. } => Ok(()),
+        Held::Unreadable { why } => Err((
+            format!("this version of quorate cannot read the reboot lock in etcd: {why}"),
+            format!("the same version on every master; if the lock is damaged: 'quorate turn release {me} --yes'"),
+        )),
+        Held::Free | Held::By(_) => Ok(()),
     }
 }
 
-/// Decides whether `me` may write the key in this `boot`, given what stands there: the condition of the transaction in
-/// etcd, beside that of the lock. A holder in a new boot takes its own turn once more; in the same boot it has it
-/// already.
-pub fn may_take(held: &Held, me: &NodeName, boot: &BootId) -> Taking {
+/// Decides whether `me` writes the key. A holder writes it again in a new boot, or for other work.
+pub fn may_take(held: &Held, me: &NodeName, boot: &BootId, owner: Owner) -> Taking {
+    let serves = |turn: &Turn| turn.owner() == owner || (turn.owner().reboots() && owner.reboots());
     match held {
         Held::Free => Taking::Write,
-        Held::By(turn) if turn.holder == *me && turn.boot == *boot => Taking::Has,
+        Held::By(turn) if turn.holder == *me && turn.boot == *boot && serves(turn) => Taking::Has,
         Held::By(turn) if turn.holder == *me => Taking::Write,
         Held::By(_) | Held::Unreadable { .. } => Taking::Not,
     }
@@ -279,12 +263,10 @@ pub fn may_take(held: &Held, me: &NodeName, boot: &BootId) -> Taking {
 pub fn may_release(turn: &Turn, by: &NodeName, stopping: bool, holder_answers: bool) -> Result<(), (String, String)> {
     let holder = &turn.holder;
     if *by == *holder {
-        return match (stopping, turn.purpose) {
+        return match (stopping, turn.owner().ended_by()) {
             (true, _) => Err(("this host is going down".into(), "'quorate turn release' once it is back".into())),
-            (false, Purpose::Maintenance) => {
-                Err(("this host is in maintenance".into(), "'quorate maintenance end' on this host".into()))
-            }
-            (false, Purpose::Reboot) => Ok(()),
+            (false, Some(command)) => Err(("this host is in maintenance".into(), format!("run '{command}' here"))),
+            (false, None) => Ok(()),
         };
     }
     if holder_answers {

@@ -4,8 +4,9 @@
 //! What has to hold is what `permission` asks of the others: it votes, is healthy and in sync, its virtual router runs
 //! and its probes succeed. A holder that is not back cannot prove anything, so it keeps the turn.
 
+use super::owner::Waiver;
 use super::permission::Seat;
-use super::{BootId, Held, Purpose, Turn};
+use super::{BootId, Held, Owner, Turn};
 use crate::ident::NodeName;
 use jiff::Timestamp;
 use std::time::Duration;
@@ -66,7 +67,7 @@ pub enum Over {
 /// Decides whether the turn is over.
 pub fn is_over(held: &Held, here: &Here) -> Over {
     let Some(turn) = held.turn().filter(|turn| turn.holder == here.me) else { return Over::NotMine };
-    match away(turn, here).or_else(|| unproven(here)) {
+    match away(turn, here).or_else(|| unproven(turn, here)) {
         Some(until) => Over::Kept { until },
         None => Over::GiveBack { why: proof(turn, here) },
     }
@@ -84,17 +85,20 @@ fn away(turn: &Turn, here: &Here) -> Option<String> {
         return Some("this host coming back: systemd is taking it down".into());
     }
     if here.maintenance {
-        return Some("'quorate maintenance end' on this host".into());
+        return Some(match turn.owner() {
+            Owner::Network => "the end of the network trial".into(),
+            owner => format!("'{}' on this host", owner.ended_by().unwrap_or("quorate maintenance end")),
+        });
     }
     // A clock that was set back counts as no time: the wait begins anew.
     let seconds = here.now.as_second().saturating_sub(turn.since.as_second());
     let fresh = !(CALLED_OFF_AFTER_S..).contains(&seconds);
-    let about_to_go = turn.purpose == Purpose::Reboot && turn.boot == here.boot && fresh;
+    let about_to_go = turn.owner().reboots() && turn.boot == here.boot && fresh;
     about_to_go.then(|| format!("the reboot, or {CALLED_OFF_AFTER_S} s without one"))
 }
 
 /// Finds what this host lacks to be back.
-fn unproven(here: &Here) -> Option<String> {
+fn unproven(turn: &Turn, here: &Here) -> Option<String> {
     match here.seat {
         Seat::Voter => {}
         Seat::Learner => return Some("its member getting its vote".into()),
@@ -106,19 +110,20 @@ fn unproven(here: &Here) -> Option<String> {
     if let Some(lags) = &here.lags {
         return Some(format!("its member catching up ({lags})"));
     }
-    if let Some(open) = &here.open {
-        return Some(format!("the host being as the manifest says ({open})"));
+    let converges = !turn.owner().waivers().contains(&Waiver::Convergence);
+    if let Some(open) = here.open.as_ref().filter(|_| converges) {
+        return Some(format!("this master converging ({open})"));
     }
     if !here.router {
         return Some("its virtual router being Backup or Active".into());
     }
-    here.ails.as_ref().map(|ails| format!("what ails this host being mended ({ails})"))
+    here.ails.as_ref().filter(|_| converges).map(|fault| format!("a fix for this fault: {fault}"))
 }
 
 fn proof(turn: &Turn, here: &Here) -> &'static str {
-    match turn.purpose {
-        Purpose::Maintenance => "its maintenance is ended, and it is in order",
-        Purpose::Reboot if turn.boot != here.boot => "it is back in a new boot, and in order",
-        Purpose::Reboot => "the reboot did not come, and it is in order",
+    match turn.owner().reboots() {
+        false => "the work has ended, and it is healthy",
+        true if turn.boot != here.boot => "it has rebooted and is healthy",
+        true => "the reboot did not come, and it is healthy",
     }
 }

@@ -174,7 +174,7 @@ pub fn next(facts: &Facts) -> Next {
         }
         Memory::Unreadable { why } => {
             return Next::Stopped {
-                why: format!("what the cluster remembers of a failed image is not understood here: {why}"),
+                why: format!("this version of quorate cannot read the record of a failed image in etcd: {why}"),
                 instead: "run the same version of quorate on every master".into(),
             };
         }
@@ -195,7 +195,7 @@ pub fn next(facts: &Facts) -> Next {
     if wanted < runs {
         return Next::Stopped {
             why: format!("this host runs image {runs}, and its boot loader starts the highest version: not {wanted}"),
-            instead: format!("build what is in {wanted} once more under a version above {runs}, and ask for that"),
+            instead: format!("rebuild image {wanted} with a version above {runs}, and put that into 'spec.image'"),
         };
     }
     let why = || format!("this host runs image {runs}");
@@ -209,7 +209,7 @@ pub fn next(facts: &Facts) -> Next {
     match &here.slot {
         Slot::Ready => {}
         Slot::Failed => {
-            return Next::Failed { why: format!("the boot loader tried it as often as it does, and started {runs}") };
+            return Next::Failed { why: format!("its boot attempts are used up, and the boot loader started {runs}") };
         }
         Slot::Absent => {
             return Next::Waits {
@@ -219,8 +219,8 @@ pub fn next(facts: &Facts) -> Next {
         }
         Slot::Unknown { why } => {
             return Next::Waits {
-                why: format!("which images this host can start is not known: {why}"),
-                until: "that being readable".into(),
+                why: format!("cannot list the images that this host can boot: {why}"),
+                until: "a readable boot partition".into(),
             };
         }
     }
@@ -261,7 +261,7 @@ fn ahead(facts: &Facts) -> Option<String> {
         return Some(format!("{} running image {wanted}: it goes first", first.name));
     }
     left.iter().find_map(|peer| {
-        let Some(told) = &peer.told else { return Some(format!("{} telling which image it runs", peer.name)) };
+        let Some(told) = &peer.told else { return Some(format!("{} reporting which image it runs", peer.name)) };
         let earlier = peer.place == facts.place && told.slot == Slot::Ready && peer.name < *me;
         let before = peer.place < facts.place || earlier;
         before.then(|| format!("{} running image {wanted}: it goes before this master", peer.name))

@@ -4,8 +4,8 @@
 //! under way nothing can call it off; then it is only a question whether the master goes now, or waits a while for the
 //! turn.
 
-use super::permission::{Cluster, Facts, List, Peer, Seat, may_go};
-use super::{Held, Purpose};
+use super::Purpose;
+use super::permission::{Cluster, Facts, List, Peer, Seat, may_change_members, may_go};
 use crate::ident::Digest;
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
@@ -23,7 +23,7 @@ pub enum Inhibitor {
 }
 
 /// The way out. logind names 'systemctl reboot -i', which it refuses to root where no polkit is (systemd 257).
-const PAST_IT: &str = "'quorate reboot --force' goes past it";
+const PAST_IT: &str = "'quorate reboot --force' overrides this";
 
 /// Decides what this host holds against a shutdown from elsewhere.
 pub fn inhibitor(facts: &Facts) -> Inhibitor {
@@ -75,29 +75,23 @@ pub fn name(why: &str) -> String {
 /// Decides whether a master whose shutdown is under way takes the turn and goes. `may_go` asks for everything that
 /// makes an absence harmless; here only what it must not cost counts, because the one that waits serves less and less.
 pub fn may_go_in_passing(facts: &Facts) -> Safety {
-    let without = |why: String| Safety::Never { why, instead: "the shutdown goes on without the turn".into() };
+    let without = |why: String| Safety::Never { why, instead: "the shutdown goes on without the reboot lock".into() };
     let list = match &facts.cluster {
         Cluster::Read(list) => list,
         Cluster::Unformed => return without("the cluster has not formed yet".into()),
-        Cluster::Recovering => return without("the manifest in force orders a recovery that is not done".into()),
-        Cluster::NotRead { why } => return without(format!("etcd gave no read with quorum: {why}")),
+        Cluster::Recovering => return without("a recovery is under way".into()),
+        Cluster::NotRead { why } => return without(format!("cannot read from etcd: {why}")),
     };
-    if list.own != Seat::Voter || tolerance(list.peers.len() + 1) == 0 {
-        return without("its absence is not one that a turn could make harmless".into());
+    if list.own != Seat::Voter {
+        return without("this master is not an etcd voter, so it needs no reboot lock".into());
     }
-    match &list.held {
-        Held::By(turn) if turn.holder != facts.me => {
-            return match turn.purpose {
-                Purpose::Reboot => not_now(turn.to_string(), format!("{} being back and in order", turn.holder)),
-                // It votes as long as it is up; an administrator may end it in an hour.
-                Purpose::Maintenance if quorum_without(list).is_none() => without(turn.to_string()),
-                Purpose::Maintenance => {
-                    not_now(turn.to_string(), format!("'quorate maintenance end' on {}", turn.holder))
-                }
-            };
-        }
-        Held::Unreadable { why } => return without(format!("the turn is not understood here: {why}")),
-        Held::Free | Held::By(_) => {}
+    if tolerance(list.peers.len() + 1) == 0 {
+        return without("etcd loses its quorum without this master, even with the reboot lock".into());
+    }
+    if let Err((why, until)) = may_change_members(&list.held, &facts.me) {
+        // A master in maintenance votes as long as it is up, and may keep the lock for hours.
+        let lasts = list.held.turn().is_some_and(|turn| turn.purpose == Purpose::Maintenance);
+        return if lasts && quorum_without(list).is_none() { without(why) } else { not_now(why, until) };
     }
     if let Some(work) = &list.at_work {
         return not_now(work.clone(), "the end of that work".into());
@@ -130,7 +124,7 @@ impl Leaving {
 /// all waiting masters would go at once.
 fn may_go_after_waiting(facts: &Facts) -> Safety {
     match &facts.cluster {
-        Cluster::NotRead { why } => not_now(format!("etcd gave no read with quorum: {why}"), "the quorum".into()),
+        Cluster::NotRead { why } => not_now(format!("cannot read from etcd: {why}"), "the quorum".into()),
         _ => may_go_in_passing(facts),
     }
 }

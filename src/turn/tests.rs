@@ -1,11 +1,11 @@
 //! The decision tables of spec/turns.md, row by row.
 
 use super::permission::{
-    Cluster, Facts, List, Peer, Seat, Taking, Told, may_change_members, may_go, may_go_as_follower, may_release,
-    may_take,
+    Cluster, Facts, List, Peer, Seat, Taking, Told, may_ask, may_change_members, may_go, may_lock, may_release,
+    may_stop, may_take,
 };
 use super::proof::{CALLED_OFF_AFTER_S, Here, Over, is_looked_for, is_over};
-use super::{BootId, Held, Purpose, Turn};
+use super::{BootId, Held, Owner, Purpose, Turn};
 use crate::ident::{Generation, NodeName};
 use crate::quorum::membership::Safety;
 use jiff::Timestamp;
@@ -25,7 +25,15 @@ pub(crate) fn at(second: i64) -> Timestamp {
 
 pub(crate) fn turn(holder: usize, boot_number: u64) -> Turn {
     let reason = "new kernel".to_owned();
-    Turn { holder: name(holder), boot: boot(boot_number), purpose: Purpose::Reboot, reason, since: at(0), image: None }
+    Turn {
+        holder: name(holder),
+        boot: boot(boot_number),
+        purpose: Purpose::Reboot,
+        owner: None,
+        reason,
+        since: at(0),
+        image: None,
+    }
 }
 
 pub(crate) fn fine(number: usize) -> Peer {
@@ -60,10 +68,10 @@ fn a_master_may_go_when_all_others_are_healthy_voters_that_run_its_manifest_and_
     let told = |change: fn(&mut Told)| move |list: &mut List| change(list.peers[1].told.as_mut().unwrap());
     type Row = (&'static str, Box<dyn Fn(&mut List)>, &'static str);
     let table: Vec<Row> = vec![
-        ("turn", Box::new(|list| list.held = Held::By(turn(2, 1))), "m2 being back and in order"),
+        ("turn", Box::new(|list| list.held = Held::By(turn(2, 1))), "m2 being healthy again"),
         ("unreadable", Box::new(|list| list.held = Held::Unreadable { why: "x".into() }), "the same version"),
         ("work", Box::new(|list| list.at_work = Some("m2 defragments its member".into())), "the end of that work"),
-        ("behind", Box::new(|list| list.changed_by = Some(Generation(5))), "generation 5 being dropped here"),
+        ("behind", Box::new(|list| list.changed_by = Some(Generation(5))), "generation 5 on this master"),
         ("learner", Box::new(|list| list.own = Seat::Learner), "its vote"),
         ("absent", Box::new(|list| list.own = Seat::Absent), "its vote"),
         ("stranger", Box::new(|list| list.strangers.push(("9 (m9)".into(), Seat::Voter))), "its removal"),
@@ -90,6 +98,7 @@ fn a_master_may_go_when_all_others_are_healthy_voters_that_run_its_manifest_and_
 
 #[test]
 fn a_master_that_leads_gives_that_away_before_the_others_are_judged() {
+    let may_go_as_follower = |facts: &Facts| may_lock(facts, Owner::Reboot);
     let leading = List { leads: true, ..well(3).1 };
     let facts = |list| Facts { cluster: Cluster::Read(list), ..well(3).0 };
     assert_eq!(may_go(&facts(leading.clone())), Safety::Safe, "it can hand that on");
@@ -133,7 +142,8 @@ fn a_holder_may_go_once_more_and_the_turn_of_a_replaced_master_is_void() {
 
 #[test]
 fn the_key_is_written_over_nobody_elses() {
-    let taking = |held: Held| may_take(&held, &name(1), &boot(1));
+    let taking = |held: Held| may_take(&held, &name(1), &boot(1), Owner::Reboot);
+    assert_eq!(taking(owned(1, Owner::Network)), Taking::Write, "a run would release that one at once");
     assert_eq!(taking(Held::Free), Taking::Write);
     assert_eq!(taking(Held::By(turn(1, 1))), Taking::Has);
     assert_eq!(taking(Held::By(turn(1, 2))), Taking::Write);
@@ -144,7 +154,8 @@ fn the_key_is_written_over_nobody_elses() {
 #[test]
 fn the_member_list_stays_as_it_is_while_another_master_is_away_on_purpose() {
     assert!(may_change_members(&Held::By(turn(2, 1)), &name(1)).is_err());
-    for held in [Held::Free, Held::By(turn(1, 1)), Held::Unreadable { why: "x".into() }] {
+    assert!(may_change_members(&Held::Unreadable { why: "x".into() }, &name(1)).is_err());
+    for held in [Held::Free, Held::By(turn(1, 1))] {
         assert_eq!(may_change_members(&held, &name(1)), Ok(()), "{held:?}");
     }
 }
@@ -253,4 +264,69 @@ fn the_run_at_boot_looks_for_a_proof_that_may_come_in_seconds() {
     for (at_boot, converged, waited_s, looks) in cases {
         assert_eq!(is_looked_for(at_boot, converged, Duration::from_secs(waited_s)), looks, "{at_boot} {converged}");
     }
+}
+
+fn owned(holder: usize, owner: Owner) -> Held {
+    Held::By(Turn { purpose: owner.purpose(), owner: Some(owner), reason: "network change".into(), ..turn(holder, 1) })
+}
+
+#[test]
+fn each_owner_is_spared_only_the_rules_that_it_waives() {
+    use Owner::*;
+    fn moved(list: &mut List, strangers: usize) {
+        (list.own, list.strangers) = (Seat::Absent, vec![("old".into(), Seat::Voter); strangers]);
+    }
+    type Row = (fn(&mut List), &'static [Owner]);
+    let table: [Row; 12] = [
+        (|list| list.peers[0].unhealthy = Some("silent".into()), &[]),
+        (|list| list.at_work = Some("m2 defragments".into()), &[]),
+        (|list| list.held = owned(2, Network), &[]),
+        (|list| list.held = owned(1, Maintenance), &[Reboot, Image, FleetLock, Maintenance]),
+        (|list| list.held = owned(1, Network), &[Reboot, Image, FleetLock, Maintenance, Network]),
+        (|list| list.held = owned(1, Migration), &[Migration]),
+        (|list| list.peers[0].told.as_mut().unwrap().ails = Some("probe".into()), &[Network, Migration]),
+        (|list| list.peers[0].told.as_mut().unwrap().router = false, &[Migration]),
+        (|list| list.leads = true, &[Migration]),
+        (|list| moved(list, 1), &[Network]),
+        (|list| moved(list, 2), &[]),
+        (|list| list.strangers.push(("old".into(), Seat::Voter)), &[]),
+    ];
+    for (row, (change, granted)) in table.into_iter().enumerate() {
+        let (facts, mut list) = well(3);
+        change(&mut list);
+        let facts = Facts { cluster: Cluster::Read(list.clone()), ..facts };
+        for owner in [Reboot, Image, FleetLock, Maintenance, Network, Migration] {
+            assert_eq!(may_lock(&facts, owner) == Safety::Safe, granted.contains(&owner), "{row} {owner:?}");
+            assert!(list.leads || may_ask(&facts, owner) == may_lock(&facts, owner), "{row} {owner:?}");
+            assert_eq!(may_stop(&facts, owner) == Safety::Safe, list.held == owned(1, owner), "{row} {owner:?}");
+        }
+    }
+}
+
+#[test]
+fn the_locks_of_earlier_and_later_releases_have_an_owner() {
+    let migration = "migration; if it was interrupted, run 'quorate migrate' again";
+    for (purpose, reason, more, owner) in [
+        ("reboot", "network change", "", Owner::Network),
+        ("reboot", "FleetLock: default 1", "", Owner::FleetLock),
+        ("reboot", "FleetLocker: x", "", Owner::Reboot),
+        ("maintenance", migration, "", Owner::Migration),
+        ("maintenance", "network change", "", Owner::Maintenance),
+        ("reboot", "network change", r#","owner":"reboot""#, Owner::Reboot),
+        ("maintenance", "", r#","owner":"later""#, Owner::Other),
+    ] {
+        let head = r#""holder":"m1","boot":"1","since":"2026-01-01T00:00:00Z""#;
+        let text = format!(r#"{{{head},"purpose":"{purpose}","reason":"{reason}"{more}}}"#);
+        assert_eq!(Held::read(Some(text.as_bytes())).turn().map(Turn::owner), Some(owner), "{text}");
+        assert_eq!(owner.purpose().to_string(), purpose);
+    }
+}
+
+#[test]
+fn a_network_trial_keeps_the_lock_until_its_member_and_router_are_back() {
+    let here = Here { boot: boot(1), now: at(1), open: Some("reverted".into()), ..back() };
+    let is_kept = |here: Here| matches!(is_over(&owned(1, Owner::Network), &here), Over::Kept { .. });
+    assert!(is_kept(Here { router: false, ..here.clone() }));
+    assert!(is_kept(Here { unhealthy: Some("no leader".into()), ..here.clone() }));
+    assert!(!is_kept(here));
 }

@@ -19,7 +19,7 @@ use quorate::status::notice::Notice;
 use quorate::turn::fleetlock::{Answer, client};
 use quorate::turn::proof::Over;
 use quorate::turn::shutdown::{Inhibitor, inhibitor, may_go_in_passing};
-use quorate::turn::{BootId, Held, Purpose};
+use quorate::turn::{BootId, Held, Owner, Purpose};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -56,7 +56,7 @@ fn absence(host: &Host, boot: u8) -> Absence {
 }
 
 async fn ask(host: &Host, boot: u8) -> Asked {
-    absence(host, boot).ask(Purpose::Reboot, "a test", AT_ONCE, &mut |_| {}).await.unwrap()
+    absence(host, boot).ask(Owner::Reboot, "a test", AT_ONCE, &mut |_| {}).await.unwrap()
 }
 
 async fn held(host: &Host) -> Held {
@@ -103,27 +103,27 @@ fn three_that_ask_in_the_same_second_go_one_after_the_other_and_each_proves_its_
         let other = (first + 1) % 3;
         assert_eq!(held(&hosts[other]).await.turn().unwrap().holder, hosts[first].desired.me);
         // It is about to go: still there, it proves nothing, and neither is it lost.
-        let kept = absence(&hosts[first], 1).prove(&account(&hosts[first]), false).await.unwrap();
+        let kept = absence(&hosts[first], 1).prove(Some(&account(&hosts[first])), false).await.unwrap();
         assert!(matches!(kept, Over::Kept { .. }), "{kept:?}");
         let lost = absence(&hosts[other], 1).release(&hosts[first].desired.me.clone(), false).await;
         assert!(matches!(lost, Err(AbsenceError::Refused { .. })), "{lost:?}");
         // It goes. The others wait for it, whoever asks.
         hosts[first].crash();
         let waits = why(ask(&hosts[other], 1).await);
-        assert!(waits.contains("has the turn"), "{waits}");
+        assert!(waits.contains("holds the reboot lock"), "{waits}");
         // It is back in another boot; nothing but its own proof ends the turn.
         hosts[first].reconcile(PATIENCE).await;
         healthy(&hosts[other]).await;
         let waits = why(ask(&hosts[other], 1).await);
-        assert!(waits.contains("has the turn"), "{waits}");
+        assert!(waits.contains("holds the reboot lock"), "{waits}");
         let failing = {
             let mut status = account(&hosts[first]);
             status.phase = quorate::status::Phase::Waiting;
             status
         };
-        let kept = absence(&hosts[first], 2).prove(&failing, false).await.unwrap();
+        let kept = absence(&hosts[first], 2).prove(Some(&failing), false).await.unwrap();
         assert!(matches!(kept, Over::Kept { .. }), "{kept:?}");
-        let over = absence(&hosts[first], 2).prove(&account(&hosts[first]), false).await.unwrap();
+        let over = absence(&hosts[first], 2).prove(Some(&account(&hosts[first])), false).await.unwrap();
         assert!(matches!(over, Over::GiveBack { .. }), "{over:?}");
         assert_eq!(held(&hosts[other]).await, Held::Free);
         tell(&hosts, |notice| notice).await;
@@ -193,7 +193,7 @@ fn a_verb_that_is_killed_at_any_point_leaves_what_the_next_one_understands() {
             drop(cut);
             // The lock of a process that died ends with its lease.
             let patience = Duration::from_secs(60);
-            let again = absence(&hosts[0], 1).ask(Purpose::Reboot, "again", patience, &mut |_| {}).await.unwrap();
+            let again = absence(&hosts[0], 1).ask(Owner::Reboot, "again", patience, &mut |_| {}).await.unwrap();
             assert!(matches!(again, Asked::Taken(..)), "{again:?}");
             tell(&hosts, |notice| notice).await;
             absence(&hosts[0], 1).call_off().await.unwrap();
@@ -229,7 +229,7 @@ fn maintenance_that_is_killed_before_its_note_is_over_and_after_it_is_not() {
     with_etcd(NEWEST, |world| async move {
         let hosts = formed(&world).await;
         let begin = async |host: &Host| {
-            let asked = absence(host, 1).ask(Purpose::Maintenance, "new disk", AT_ONCE, &mut |_| {}).await.unwrap();
+            let asked = absence(host, 1).ask(Owner::Maintenance, "new disk", AT_ONCE, &mut |_| {}).await.unwrap();
             let Asked::Taken(turn, _lock) = asked else { panic!("{asked:?}") };
             turn
         };
@@ -237,20 +237,20 @@ fn maintenance_that_is_killed_before_its_note_is_over_and_after_it_is_not() {
         // it.
         let turn = begin(&hosts[0]).await;
         assert_eq!(turn.purpose, Purpose::Maintenance);
-        let over = absence(&hosts[0], 1).prove(&account(&hosts[0]), false).await.unwrap();
+        let over = absence(&hosts[0], 1).prove(Some(&account(&hosts[0])), false).await.unwrap();
         assert!(matches!(over, Over::GiveBack { .. }), "{over:?}");
         assert_eq!(held(&hosts[1]).await, Held::Free);
         // It dies right after its note: the leadership may still be here, and the run keeps the turn and hands it on.
         tell(&hosts, |notice| notice).await;
         let turn = begin(&hosts[0]).await;
-        absence(&hosts[0], 1).begin_maintenance(&turn).unwrap();
+        absence(&hosts[0], 1).leave(&turn).await.unwrap();
         for boot in [1, 2] {
-            let over = absence(&hosts[0], boot).prove(&account(&hosts[0]), false).await.unwrap();
+            let over = absence(&hosts[0], boot).prove(Some(&account(&hosts[0])), false).await.unwrap();
             assert!(matches!(&over, Over::Kept { until } if until.contains("quorate maintenance end")), "{over:?}");
         }
         assert_eq!(held(&hosts[1]).await, Held::By(turn));
         assert!(end_maintenance(&hosts[0].paths).unwrap());
-        let over = absence(&hosts[0], 2).prove(&account(&hosts[0]), false).await.unwrap();
+        let over = absence(&hosts[0], 2).prove(Some(&account(&hosts[0])), false).await.unwrap();
         assert!(matches!(over, Over::GiveBack { .. }), "{over:?}");
     });
 }
@@ -270,11 +270,11 @@ fn who_speaks_fleetlock_takes_the_same_turn_and_gives_it_back_by_the_same_proof(
         assert_eq!(pre_reboot(&absence(&hosts[goes], 1), &zincati).await, Answer::YES);
         assert!(held(&hosts[other]).await.turn().unwrap().reason.contains("FleetLock: mock-workers"));
         let (status, why) = no(pre_reboot(&absence(&hosts[other], 1), &zincati).await);
-        assert!(status == 409 && why.contains(" has the turn"), "{status}: {why}");
+        assert!(status == 409 && why.contains(" holds the reboot lock"), "{status}: {why}");
         // What holds everybody else's shutdown back says the same; who goes anyway waits.
         let facts = absence(&hosts[other], 1).facts().await;
         let Inhibitor::Block { why } = inhibitor(&facts) else { panic!("not held back") };
-        assert!(why.contains("has the turn"), "{why}");
+        assert!(why.contains("holds the reboot lock"), "{why}");
         assert!(matches!(may_go_in_passing(&facts), Safety::NotNow { .. }));
         assert_eq!(inhibitor(&absence(&hosts[goes], 1).facts().await), Inhibitor::Needless);
         // It is going down, and comes back: then it is proved, and not by its word.

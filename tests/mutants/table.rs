@@ -68,7 +68,7 @@ pub const MUTANTS: &[Mutant] = &[
     ),
     etcd(
         "the turn is given back without proof",
-        "src/downtime/mod.rs",
+        "src/downtime/cycle.rs",
         "matches!(over, Over::GiveBack { .. })",
         "over != Over::NotMine",
         "simulation::tests::planned",
@@ -79,6 +79,41 @@ pub const MUTANTS: &[Mutant] = &[
         "=> Ok(Some(until)),",
         "=> Ok(Some(until).filter(String::is_empty)),",
         "simulation::tests::planned",
+    ),
+    etcd(
+        "a resumed migration does not read the reboot lock",
+        "src/migration/stages.rs",
+        "Some(_) => self.resume(stage).await?,",
+        "Some(_) => None,",
+        "interrupted::a_migration_whose_lock_was_released",
+    ),
+    etcd(
+        "a member is stopped although the reboot lock is gone",
+        "src/turn/permission.rs",
+        "if is_held {",
+        "if is_held || list.held == Held::Free {",
+        "interrupted::a_migration_whose_lock_is_deleted",
+    ),
+    etcd(
+        "a migration takes a failed connection for a stopped member",
+        "src/migration/stages.rs",
+        "&& self.software.member_may_run()",
+        "&& crate::etcd::client::Endpoint::open(&self.absence.desired.me, self.absence.desired.address, &*self.absence.network).await.is_ok()",
+        "interrupted::a_migration_that_cannot_read_its_member_keeps",
+    ),
+    etcd(
+        "a failed handover of the leadership counts as done",
+        "src/turn/permission.rs",
+        "{ leads(list) }",
+        "{ None }",
+        "interrupted::a_migration_that_cannot_read_its_member_stops",
+    ),
+    etcd(
+        "an error beside a network trial rejects the network",
+        "src/downtime/trial.rs",
+        "break checked?,",
+        "break checked.unwrap_or_else(|error| Err(error.to_string())),",
+        "interrupted::a_network",
     ),
     // Found by the simulated world: the orders in which masters wait for each other
     etcd(

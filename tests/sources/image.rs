@@ -122,7 +122,7 @@ fn an_image_comes_from_a_directory_if_every_file_is_what_the_signature_vouches_f
     assert!(master.says(INSTALL).contains("no image needs to be installed"), "what is not whole is not installed");
     fs::write(place.join(ROOT), content(ROOT)).unwrap();
     let said = master.says(FETCH);
-    assert!(said.contains("image 2: all of it is here, and is what the manifest vouches for"), "{said}");
+    assert!(said.contains("image 2: the download is complete and verified"), "{said}");
     assert_eq!(fs::read(master.staged(ROOT)).unwrap(), content(ROOT));
     // What is no longer as it came is not installed, and comes once more.
     fs::write(master.staged(KERNEL), "another kernel").unwrap();
@@ -138,7 +138,7 @@ fn an_image_comes_from_a_directory_if_every_file_is_what_the_signature_vouches_f
     master.put("usr/lib/os-release", b"IMAGE_ID=bareos\nIMAGE_VERSION=1\n");
     // The source is gone: nothing that is here is lost.
     fs::rename(&place, place.with_extension("away")).unwrap();
-    assert!(master.says(FETCH).contains("all of it is here"));
+    assert!(master.says(FETCH).contains("the download is complete"));
     master.asks("2", "/srv/images", b"another list");
     assert!(master.says(FETCH).contains("srv/images' does not exist"));
 }
@@ -166,13 +166,13 @@ fn half_a_download_goes_on_where_it_broke_off_and_a_server_may_be_away_false_or_
     assert!(came > 0 && came <= half, "{came} bytes are kept");
     let rest = [head("206 Partial Content", root.len() - came), root[came..].to_vec()].concat();
     server.answer(&path, Answer::Raw(rest));
-    assert!(master.says(FETCH).contains("all of it is here"));
+    assert!(master.says(FETCH).contains("the download is complete"));
     assert_eq!(fs::read(master.staged(ROOT)).unwrap(), root);
     // What is left of another file is no reason to fail: all of it comes once more.
     fs::remove_file(master.staged(ROOT)).unwrap();
     fs::write(&part, "something else").unwrap();
     server.answer(&path, Answer::file(&root));
-    assert!(master.says(FETCH).contains("all of it is here"));
+    assert!(master.says(FETCH).contains("the download is complete"));
     fs::remove_file(master.staged(ROOT)).unwrap();
     server.answer(&path, Answer::status("404 Not Found", ""));
     assert!(master.says(FETCH).contains("is answered with '404 Not Found'"));
@@ -205,7 +205,7 @@ fn a_download_follows_redirects_to_trusted_https_servers_and_waits_for_a_busy_on
     }
     master.put("usr/lib/quorate/trust/https-ca.pem", format!("{}{}", server.ca_pem, mirror.ca_pem).as_bytes());
     server.answer(&path, Answer::Series(vec![busy(1), redirect(&signed)]));
-    assert!(master.says(&patient).contains("all of it is here"));
+    assert!(master.says(&patient).contains("the download is complete"));
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
-use crate::turn::Purpose;
+use crate::turn::Owner;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 use std::path::Path;
@@ -68,13 +68,13 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
         return Err(refused(format!("quorate did not put this data there; {}", crate::etcd::plan::MIGRATE)));
     }
     let bus = Bus::connect().await.context(Exit::Failed)?;
-    let _lock = if args.force {
-        lock::take_over(paths, args.wait).await.context(Exit::Waiting)?
+    let (_lock, absence) = if args.force {
+        (lock::take_over(paths, args.wait).await.context(Exit::Waiting)?, None)
     } else {
         let absence = observe::absence(paths).await.map_err(classed)?;
         let mut tell = |what: &str| warnln!("{what}");
-        match absence.ask(Purpose::Maintenance, "moving etcd's data", args.wait, &mut tell).await.map_err(classed)? {
-            Asked::Taken(_, lock) => lock,
+        match absence.ask(Owner::Maintenance, "moving etcd's data", args.wait, &mut tell).await.map_err(classed)? {
+            Asked::Taken(_, lock) => (lock, Some(absence)),
             Asked::Ruled(ruling) => {
                 return Err(
                     anyhow!("{}\n'--force' moves the data without asking", in_words(&ruling)).context(exit_of(&ruling))
@@ -84,8 +84,11 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
     };
     // That run waits for the lock. However this ends, it starts both units and gives the turn back.
     bus.queue("quorate-reconcile.service").await.context(Exit::Failed)?;
-    for unit in [Unit::Vrrpd, Unit::Etcd] {
-        bus.execute(UnitAction { unit, verb: Verb::Stop }, STOPS_WITHIN).await.context(Exit::Failed)?;
+    let stop = |unit| bus.execute(UnitAction { unit, verb: Verb::Stop }, STOPS_WITHIN);
+    stop(Unit::Vrrpd).await.context(Exit::Failed)?;
+    if let Some(absence) = absence {
+        absence.confirm(Owner::Maintenance).await.map_err(classed)?;
     }
+    stop(Unit::Etcd).await.context(Exit::Failed)?;
     checked.execute(paths).context(Exit::Failed)
 }

@@ -32,7 +32,7 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
     if let Ok(absence) = &absence {
         match take_leave(absence, &bus, &mut |what| sayln!("{what}")).await {
             Ok(turn) => sayln!("{turn}"),
-            Err(why) => sayln!("it goes without the turn: {why}"),
+            Err(why) => sayln!("shutting down without the reboot lock: {why}"),
         }
     }
     let resigned = resign(&bus).await;
@@ -71,7 +71,7 @@ pub(super) async fn await_shutdown(paths: &Paths) -> Result<Exit> {
 pub(super) async fn bring_in_step(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
     match hold_back(observe::absence(paths).await, &bus).await {
-        Ok(Inhibitor::Needless) => sayln!("nothing holds a shutdown of this host back"),
+        Ok(Inhibitor::Needless) => sayln!("this host needs no shutdown inhibitor"),
         Ok(Inhibitor::Block { why }) => sayln!("a shutdown of this host is held back: {why}"),
         Err(error @ HoldBackError::Kept(_)) => return Err(error).context(Exit::Failed),
         Err(error) => sayln!("{}", chain(&error)),
@@ -101,7 +101,7 @@ pub(super) async fn serve(paths: &Paths) -> Result<Exit> {
     });
     // A client that goes away or sends rubbish is no failure of this host.
     if let Err(error) = served.await {
-        sayln!("a FleetLock request came to nothing: {error}");
+        sayln!("a FleetLock request failed: {error}");
     }
     Ok(Exit::Fine)
 }

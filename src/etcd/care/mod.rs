@@ -16,52 +16,29 @@ pub mod restart;
 pub mod room;
 pub mod space;
 
-use super::Role;
 use super::change::Facts;
-use super::cluster::Condition;
-use super::cluster::fit::{Fit, fit};
-use crate::ident::NodeName;
-use crate::turn::permission::may_change_members;
+use super::cluster::fit::own;
+use super::cluster::seats;
+use crate::quorum::membership::Safety;
+use crate::turn::owner::Waiver;
+use crate::turn::permission::{self, Cluster, Wait};
 
-/// Judges whether this master may take its member away for a moment: every master of the manifest is a healthy voter,
-/// no other member is listed, and no other master is at work. The plan asks, and the driver again with the lock on the
-/// member list.
+/// All masters are due at once, so none has converged. A cluster of one or two must be able to change its settings.
+const WAIVERS: &[Waiver] = &[Waiver::PeerReports, Waiver::SmallCluster];
+
+/// Judges by the rule of the reboot lock whether this master may take its healthy member away for a moment. The plan
+/// asks, and the driver again with the lock on the member list.
 ///
 /// # Errors
 /// The fact in the way, and what that waits for.
-pub fn may_begin(facts: Facts<'_>) -> Result<(), (String, String)> {
-    let Facts { desired, view, conditions, .. } = facts;
-    if let Some(in_the_way) = view.claimed.in_the_way(desired) {
-        return Err(in_the_way);
-    }
-    // A member that is taken out for a moment beside a master that is away on purpose would cost the quorum.
-    may_change_members(&view.turn.among(desired.members.keys()), &desired.me)?;
-    if let Some(newest) = view.generation.filter(|newest| *newest > desired.generation) {
-        let why = format!("generation {newest} has changed the members, this master runs {}", desired.generation);
-        return Err((why, format!("generation {newest} being dropped here")));
-    }
-    for listed in &view.members {
-        match fit(desired, listed) {
-            Fit::Master(_) => {}
-            Fit::Foreign => {
-                return Err((format!("member {} is not in the manifest", listed.label()), "its removal".into()));
-            }
-        }
-        if listed.role == Role::Learner {
-            return Err((format!("{} is still learning", listed.label()), "that learner becoming a voter".into()));
-        }
-        let why = match conditions.get(&listed.id) {
-            Some(Condition::Healthy) => continue,
-            Some(Condition::Unhealthy { why } | Condition::NotAsked { why }) => why.as_str(),
-            None => "not asked",
-        };
-        return Err((format!("{} is not healthy: {why}", listed.label()), "every member being healthy".into()));
-    }
-    let is_listed =
-        |name: &&NodeName| view.members.iter().any(|listed| fit(desired, listed) == Fit::Master((*name).clone()));
-    match desired.members.keys().find(|name| !is_listed(name)) {
-        Some(missing) => Err((format!("{missing} is no member of etcd"), format!("{missing} joining"))),
-        None => Ok(()),
+pub fn may_begin(Facts { desired, view, conditions, .. }: Facts<'_>) -> Result<(), Wait> {
+    let cluster = Cluster::Read(seats::list(desired, view, conditions));
+    let facts = permission::Facts { me: desired.me.clone(), generation: desired.generation, cluster };
+    let unhealthy = seats::unhealthy(conditions, own(desired, view))
+        .map(|why| (format!("{} is not healthy: {why}", desired.me), "every member being healthy".to_owned()));
+    match permission::judge(&facts, WAIVERS, |_| unhealthy.clone()) {
+        Safety::Safe => Ok(()),
+        Safety::NotNow { why, until } | Safety::Never { why, instead: until } => Err((why, until)),
     }
 }
 

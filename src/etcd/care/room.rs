@@ -26,7 +26,7 @@ impl Task<'_> {
             // What a compaction frees counts as free only once something else was written: that is the second one.
             own.compact(revision - 1).await.map_err(failed)?;
             own.compact(revision).await.map_err(failed)?;
-            told(format!("the history before revision {revision} is given up"));
+            told(format!("the history before revision {revision} is compacted"));
         }
         let quota = quota_bytes(self.desired.settings.quota, storage::size_bytes(self.paths));
         let members = self.open_all(&view).await.map_err(failed)?;
@@ -50,7 +50,7 @@ impl Task<'_> {
         for alarm in space::full(&own.status().await.map_err(failed)?) {
             own.disarm_no_space(alarm.member).await.map_err(failed)?;
         }
-        told("the alarm is ended, and etcd takes writes again".into());
+        told("the alarm is disarmed, and etcd accepts writes again".into());
         Ok(())
     }
 

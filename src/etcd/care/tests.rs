@@ -1,4 +1,6 @@
 use super::*;
+use crate::etcd::Role;
+use crate::etcd::cluster::Condition;
 use crate::etcd::cluster::View;
 use crate::etcd::cluster::claim::{Claim, Claimed, Work};
 use crate::etcd::cluster::list::Listed;
@@ -76,7 +78,15 @@ fn no_work_on_a_member_begins_while_another_master_is_away_on_purpose() {
     let of = |holder: u8| {
         let boot = BootId::read(&"0".repeat(32)).unwrap();
         let (reason, since) = (String::new(), "2026-01-01T00:00:00Z".parse().unwrap());
-        Held::By(Turn { holder: name(holder), boot, purpose: Purpose::Maintenance, reason, since, image: None })
+        Held::By(Turn {
+            holder: name(holder),
+            boot,
+            purpose: Purpose::Maintenance,
+            owner: None,
+            reason,
+            since,
+            image: None,
+        })
     };
     let with = |turn: Held, seen: Observed| {
         let view = seen.view.clone().map(|view| View { turn, ..view });
@@ -95,7 +105,10 @@ fn no_work_on_a_member_begins_while_another_master_is_away_on_purpose() {
         match (may_begin(facts), begins) {
             (Ok(()), true) => {}
             (Err((why, until)), false) => {
-                assert!(why.contains("has the turn") && until.contains("quorate turn release"), "{why}; {until}");
+                assert!(
+                    why.contains("holds the reboot lock") && until.contains("quorate turn release"),
+                    "{why}; {until}"
+                );
             }
             (ruled, _) => panic!("{turn:?}: {ruled:?}"),
         }

@@ -290,7 +290,7 @@ fn a_promotion_is_judged_like_every_change() {
     let turn = crate::turn::Held::By(crate::turn::tests::turn(2, 1));
     let away = View { turn, ..members.clone() };
     let held = promotion(&desired(3, &[1, 2, 3]), &away, &healthy(&[1, 2])).unwrap_err();
-    assert!(held.why.contains("m2 has the turn"), "another master is away on purpose: {held:?}");
+    assert!(held.why.contains("m2 holds the reboot lock"), "another master is away on purpose: {held:?}");
     assert!(
         promotion(&desired(3, &[1, 3, 4]), &away, &healthy(&[1, 2])).is_ok(),
         "one that is replaced holds no other one back"

@@ -13,7 +13,7 @@ use crate::turn::{Held, Released, Turn};
 /// The key.
 pub(crate) const TURN_KEY: &str = "/quorate/away";
 /// The last turn that an administrator took away, for every master's journal.
-const RELEASED_KEY: &str = "/quorate/released";
+pub(crate) const RELEASED_KEY: &str = "/quorate/released";
 
 /// The turn as it was read, and the revision that a transaction compares.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +30,7 @@ impl Endpoint {
     /// # Errors
     /// There is no quorum or no answer.
     pub async fn turn(&self) -> Result<TurnRead, ClientError> {
-        let found = self.ask("turn", READ_DEADLINE, RangeRequest::key(TURN_KEY)).await?;
+        let found = self.ask("reading the reboot lock", READ_DEADLINE, RangeRequest::key(TURN_KEY)).await?;
         let pair = found.kvs.first();
         let held = Held::read(pair.map(|pair| pair.value.as_slice()));
         Ok(TurnRead { held, revision: pair.map_or(0, |pair| pair.mod_revision) })
@@ -44,7 +44,7 @@ impl Endpoint {
     pub async fn take_turn(&self, turn: &Turn, read: &TurnRead, lock: &MembersLock) -> Result<bool, ClientError> {
         let value = serde_json::to_vec(turn).unwrap_or_default();
         let when = [unchanged(read), Compare::present(&lock.key)];
-        self.write_if("taking the turn", when, [RequestOp::put(TURN_KEY, value)]).await
+        self.write_if("taking the reboot lock", when, [RequestOp::put(TURN_KEY, value)]).await
     }
 
     /// Removes the turn, if the key is as it was read, and remembers what its holder was back from. Returns whether it
@@ -54,7 +54,7 @@ impl Endpoint {
     /// As [`Endpoint::take_turn`].
     pub async fn give_turn(&self, read: &TurnRead, rolled: Option<&Rolled>) -> Result<bool, ClientError> {
         let then: Vec<_> = [RequestOp::delete(TURN_KEY)].into_iter().chain(rolled.map(remember)).collect();
-        self.write_if("giving the turn back", [unchanged(read)], then).await
+        self.write_if("releasing the reboot lock", [unchanged(read)], then).await
     }
 
     /// Removes the turn on an administrator's word, which the cluster remembers.
@@ -64,7 +64,7 @@ impl Endpoint {
     pub async fn release_turn(&self, read: &TurnRead, record: &Released) -> Result<bool, ClientError> {
         let value = serde_json::to_vec(record).unwrap_or_default();
         let then = [RequestOp::delete(TURN_KEY), RequestOp::put(RELEASED_KEY, value)];
-        self.write_if("releasing the turn", [unchanged(read)], then).await
+        self.write_if("releasing the reboot lock", [unchanged(read)], then).await
     }
 
     /// Reads the last turn that an administrator took away, as far as this member knows; answered without quorum.
@@ -73,7 +73,7 @@ impl Endpoint {
     /// No answer.
     pub async fn released(&self) -> Result<Option<Released>, ClientError> {
         let read = RangeRequest::key(RELEASED_KEY).locally();
-        let found = self.ask("released turn", READ_DEADLINE, read).await?;
+        let found = self.ask("reading the last lock release", READ_DEADLINE, read).await?;
         Ok(found.kvs.first().and_then(|pair| serde_json::from_slice(&pair.value).ok()))
     }
 }

@@ -16,7 +16,7 @@ use std::net::{IpAddr, SocketAddr};
 const PROGRESS_KEY: &str = "/quorate/migration/";
 
 /// A network in which members may use another client port, and their certificates prove an address and no name.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Mixed {
     /// The client's identity, and the CAs of both kinds of members.
     pub material: Material,

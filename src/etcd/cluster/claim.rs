@@ -68,18 +68,12 @@ impl Claimed {
         }
     }
 
-    /// Returns why `desired.me` may not write a claim of its own now, and what that waits for; void claims stand in no
-    /// master's way.
-    pub fn in_the_way(&self, desired: &Desired) -> Option<(String, String)> {
+    /// Returns the work of another master that `desired.me` has to wait for. A former master's claim is void.
+    pub fn in_the_way(&self, desired: &Desired) -> Option<String> {
         match self {
-            Claimed::By(claim) if claim.holder != desired.me && desired.members.contains_key(&claim.holder) => {
-                Some((claim.to_string(), format!("{} being done and healthy", claim.holder)))
-            }
+            Claimed::By(claim) if desired.peers().any(|(name, _)| *name == claim.holder) => Some(claim.to_string()),
             Claimed::Free | Claimed::By(_) => None,
-            Claimed::Unreadable { why } => Some((
-                format!("what stands under the claim's key in etcd is not understood here: {why}"),
-                "the same version of quorate on every master".into(),
-            )),
+            Claimed::Unreadable { why } => Some(format!("this version cannot read '/quorate/care' in etcd: {why}")),
         }
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod condition;
 pub mod fit;
 pub mod list;
 pub mod sample;
+pub mod seats;
 
 use super::local::highwater::seal::Sealed;
 use super::marker::round::Nonce;

@@ -74,7 +74,7 @@ pub fn proven(paths: &Paths) -> Result<(), String> {
         Err(error) => return Err(format!("cannot read '{}': {error}", place_of_note(paths).display())),
     };
     let Ok(Note { path_in_file_system: noted }) = crate::record::read(&noted) else {
-        return Err(format!("'{}' is no note of the data's place", place_of_note(paths).display()));
+        return Err(format!("'{}', which records the data's location, is damaged", place_of_note(paths).display()));
     };
     let found = path_in_file_system(&data).map_err(|error| format!("cannot read the mount points: {error}"))?;
     if found == noted {

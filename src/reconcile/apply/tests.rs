@@ -76,7 +76,15 @@ async fn a_master_with_the_turn_does_not_wait_for_what_the_others_do_without_it(
         host.listed.push(stranger.clone());
         let boot = BootId::read(&"1".repeat(32)).unwrap();
         let (holder, reason) = (name.parse().unwrap(), String::new());
-        host.turn = Held::By(Turn { holder, boot, purpose: Purpose::Reboot, reason, since: sim::now(), image: None });
+        host.turn = Held::By(Turn {
+            holder,
+            boot,
+            purpose: Purpose::Reboot,
+            owner: None,
+            reason,
+            since: sim::now(),
+            image: None,
+        });
         let since = Instant::now();
         let (ending, done) = run(&mut host, Duration::from_secs(600)).await;
         assert!(matches!(ending, Ending::Waiting(_)), "{name}: {ending:?} after {done:?}");

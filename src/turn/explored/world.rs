@@ -204,7 +204,7 @@ impl State {
 
     /// Returns what etcd does with the transaction of `me`: the key is as it was read, and the lock is still its own.
     pub(super) fn written(&self, me: usize) -> Option<Self> {
-        let may = match may_take(&self.held(), &name(me), &boot(2)) {
+        let may = match may_take(&self.held(), &name(me), &boot(2), crate::turn::Owner::Reboot) {
             Taking::Write | Taking::Has => self.masters[me].lock && self.has_quorum(),
             Taking::Not => false,
         };

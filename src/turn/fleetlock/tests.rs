@@ -35,7 +35,7 @@ fn a_body_is_what_zincati_sends_or_nothing() {
     let read = client(zincati.as_bytes()).unwrap();
     assert_eq!((read.id.as_str(), read.group.as_str()), ("e0f3745b108f471cbd4883c6fbed8cdd", "mock-workers"));
     assert_eq!(read.reason(), "FleetLock: mock-workers e0f3745b108f471cbd4883c6fbed8cdd");
-    assert!(asked(&read.reason()) && !asked("new kernel") && !asked("FleetLocker: x") && !asked(""));
+
     // A newer client may say more.
     assert!(client(br#"{"client_params":{"id":"a","group":"b","os":"x"},"more":1}"#).is_ok());
     let params = |id: &str, group: &str| format!(r#"{{"client_params":{{"id":{id:?},"group":{group:?}}}}}"#);

@@ -80,8 +80,8 @@ impl fmt::Display for Stage {
             Stage::Fetches { file, have_bytes, of_bytes: None } => {
                 write!(f, "{} MiB of '{file}' are here", mib(have_bytes))
             }
-            Stage::Fetched => f.write_str("all of it is here, and is what the manifest vouches for"),
-            Stage::Installs => f.write_str("it is written into the other slot"),
+            Stage::Fetched => f.write_str("the download is complete and verified"),
+            Stage::Installs => f.write_str("it is being written into the other slot"),
             Stage::Installed => f.write_str("it is in the other slot"),
             Stage::Failed => f.write_str("the last attempt failed"),
         }

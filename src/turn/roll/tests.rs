@@ -147,7 +147,7 @@ fn a_master_goes_for_a_new_image_when_it_is_next_and_only_then() {
             },
             Ok(()),
         ),
-        ("one tells nothing", |facts| facts.peers[0].told = None, Err("m2 telling which image")),
+        ("one tells nothing", |facts| facts.peers[0].told = None, Err("m2 reporting which image")),
         ("it runs it", |facts| facts.here.runs = Some(version("2")), Err("m2 running image 2")),
         (
             "this version failed in an earlier generation",

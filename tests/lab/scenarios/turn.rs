@@ -49,7 +49,10 @@ pub fn an_ordered_reboot_of_the_active_hands_over_first_and_no_other_master_goes
     let told = || {
         run_everywhere(lab)?;
         let told = lab.masters[other].must("journalctl", &["--no-pager", TURN_ID])?;
-        ensure!(told.contains(&format!("{name} has the turn")) && told.contains("is over"), "the journal says: {told}");
+        ensure!(
+            told.contains(&format!("{name} holds the reboot lock")) && told.contains("is over"),
+            "the journal says: {told}"
+        );
         Ok(())
     };
     wait::until("the journal of another master", SOON, |_, _| {}, told).map(drop)
@@ -58,7 +61,7 @@ pub fn an_ordered_reboot_of_the_active_hands_over_first_and_no_other_master_goes
 fn reboot(lab: &mut Lab, observer: &Observer, active: usize, other: usize) -> anyhow::Result<()> {
     let asked = lab.masters[active].ask("quorate", &["reboot", "--wait", "60s", "--reason", "the lab"])?;
     let said = String::from_utf8_lossy(&asked.stdout).into_owned() + &String::from_utf8_lossy(&asked.stderr);
-    ensure!(asked.status.success() && said.contains("has the turn"), "{}: {said}", asked.status);
+    ensure!(asked.status.success() && said.contains("holds the reboot lock"), "{}: {said}", asked.status);
     let moment = Stamp::now()?;
     lab.masters[active].await_off(SOON)?;
     let held = lab.masters[other].ask("quorate", &["reboot", "--wait", "0s"])?;
@@ -122,7 +125,8 @@ pub fn a_reboot_that_nobody_asked_quorate_for_waits_for_its_turn_or_is_refused(l
     let granted = fleetlock(&lab.masters[2], "pre-reboot")?;
     let turn = lab.masters[0].ask("quorate", &["turn"])?;
     let name = lab.masters[2].name.clone();
-    let told = said(&turn).contains(&format!("{name} has the turn")) && said(&turn).contains("FleetLock: mock-workers");
+    let told = said(&turn).contains(&format!("{name} holds the reboot lock"))
+        && said(&turn).contains("FleetLock: mock-workers");
     ensure!(granted.contains(" 200 ") && told, "FleetLock says: {granted}; 'quorate turn' elsewhere: {}", said(&turn));
     let back = fleetlock(&lab.masters[2], "steady-state")?;
     ensure!(back.contains(" 200 "), "FleetLock says: {back}");
@@ -146,7 +150,10 @@ pub fn a_reboot_that_nobody_asked_quorate_for_waits_for_its_turn_or_is_refused(l
     let name = lab.masters[first].name.clone();
     let waits = || {
         let told = lab.masters[second].must("journalctl", &["--no-pager", "--unit=quorate-handover.service"])?;
-        ensure!(told.contains("the shutdown waits") && told.contains(&format!("{name} has the turn")), "{told}");
+        ensure!(
+            told.contains("the shutdown waits") && told.contains(&format!("{name} holds the reboot lock")),
+            "{told}"
+        );
         Ok(())
     };
     wait::until("the second one to wait", SOON, |_, _| {}, waits)?;
@@ -155,7 +162,7 @@ pub fn a_reboot_that_nobody_asked_quorate_for_waits_for_its_turn_or_is_refused(l
     let refused = || {
         run_on(&lab.masters[2..])?;
         let listed = inhibitors(&lab.masters[2])?;
-        ensure!(listed.contains("quorate") && listed.contains(&format!("{name} has the turn")), "{listed}");
+        ensure!(listed.contains("quorate") && listed.contains(&format!("{name} holds the reboot lock")), "{listed}");
         Ok(())
     };
     wait::until("an inhibitor on the third one", SOON, |_, _| {}, refused)?;
@@ -163,7 +170,7 @@ pub fn a_reboot_that_nobody_asked_quorate_for_waits_for_its_turn_or_is_refused(l
     ensure!(!refused.status.success(), "a plain reboot goes: {}", said(&refused));
     // What it shows at a terminal by itself.
     let refused = lab.masters[2].ask("systemctl", &["reboot", "--check-inhibitors=yes"])?;
-    let words = format!("{name} has the turn");
+    let words = format!("{name} holds the reboot lock");
     ensure!(
         !refused.status.success() && said(&refused).contains(&words),
         "the reason is not shown: {}",
@@ -187,9 +194,16 @@ pub fn a_reboot_that_nobody_asked_quorate_for_waits_for_its_turn_or_is_refused(l
     )?;
     let name = lab.masters[second].name.clone();
     let held = lab.masters[2].ask("quorate", &["turn"])?;
-    ensure!(held.status.code() == Some(75) && said(&held).contains(&format!("{name} has the turn")), "{}", said(&held));
+    ensure!(
+        held.status.code() == Some(75) && said(&held).contains(&format!("{name} holds the reboot lock")),
+        "{}",
+        said(&held)
+    );
     let asked = fleetlock(&lab.masters[2], "pre-reboot")?;
-    ensure!(asked.contains(" 409 ") && asked.contains(&format!("{name} has the turn")), "FleetLock says: {asked}");
+    ensure!(
+        asked.contains(" 409 ") && asked.contains(&format!("{name} holds the reboot lock")),
+        "FleetLock says: {asked}"
+    );
     // Whoever knows better goes past it, at once.
     let over = lab.masters[2].ask("quorate", &["reboot", "--force"])?;
     ensure!(over.status.success(), "there is no way past it: {}", said(&over));

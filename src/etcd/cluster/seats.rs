@@ -1,0 +1,45 @@
+//! The member list in the terms of the reboot lock's rule.
+
+use super::fit::{Fit, fit, own};
+use super::list::Listed;
+use super::{Condition, View};
+use crate::etcd::{Desired, Role};
+use crate::ident::NodeName;
+use crate::turn::permission::{List, Peer, Seat};
+use std::collections::BTreeMap;
+
+/// Returns the list, without alarms and the masters' reports.
+pub fn list(desired: &Desired, view: &View, conditions: &BTreeMap<u64, Condition>) -> List {
+    let strangers = view.members.iter().filter(|listed| fit(desired, listed) == Fit::Foreign);
+    let peer = |name: &NodeName| {
+        let listed = entry(desired, view, name);
+        Peer { name: name.clone(), seat: seat(listed), unhealthy: unhealthy(conditions, listed), told: None }
+    };
+    List {
+        own: seat(own(desired, view)),
+        leads: own(desired, view).is_some_and(|own| own.id == view.leader),
+        peers: desired.peers().map(|(name, _)| peer(name)).collect(),
+        strangers: strangers.map(|listed| (format!("member {}", listed.label()), seat(Some(listed)))).collect(),
+        changed_by: view.generation,
+        held: view.turn.among(desired.members.keys()),
+        at_work: view.claimed.in_the_way(desired),
+        alarms: Vec::new(),
+    }
+}
+
+pub(crate) fn seat(listed: Option<&Listed>) -> Seat {
+    listed.map_or(Seat::Absent, |listed| if listed.role == Role::Voter { Seat::Voter } else { Seat::Learner })
+}
+
+pub(crate) fn entry<'a>(desired: &Desired, view: &'a View, name: &NodeName) -> Option<&'a Listed> {
+    view.members.iter().find(|listed| fit(desired, listed) == Fit::Master(name.clone()))
+}
+
+/// Returns why a member is not known to be healthy.
+pub(crate) fn unhealthy(conditions: &BTreeMap<u64, Condition>, listed: Option<&Listed>) -> Option<String> {
+    match listed.and_then(|listed| conditions.get(&listed.id)) {
+        Some(Condition::Healthy) => None,
+        Some(Condition::Unhealthy { why } | Condition::NotAsked { why }) => Some(why.clone()),
+        None => Some("it was not asked".into()),
+    }
+}

@@ -1,0 +1,226 @@
+//! Migrations and network trials on three masters at once, with each fault after each step of the first master.
+
+use super::downtime::absence;
+use super::seat::Seat;
+use super::story::{begin, heal};
+use super::{Shared, Watchman, World, life, manifests, unit};
+use crate::downtime::host::Host as _;
+use crate::downtime::{Absence, AbsenceError, Asked, trial};
+use crate::etcd::client::away::TURN_KEY;
+use crate::host::State;
+use crate::manifest::migration::{Migration, Service};
+use crate::migration::plan::Direction;
+use crate::migration::stages::Stages;
+use crate::turn::Owner;
+use crate::turn::owner::{MIGRATION, NETWORK};
+use futures_util::future::join_all;
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::task::{LocalSet, spawn_local};
+use tokio::time::{sleep, timeout};
+
+const FAULT_LASTS: Duration = Duration::from_secs(90);
+const RETRY: Duration = Duration::from_secs(10);
+const TRIAL: Duration = Duration::from_secs(8);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fault {
+    PowerCut,
+    /// The same, and an operator releases the lock meanwhile.
+    PowerCutAndRelease,
+    /// An operator deletes the lock while the work goes on.
+    LockDeleted,
+    /// The master cannot connect to its own member, and another master fails.
+    BlindAndPeerLost,
+    /// The master cannot connect to its own member, which has become the leader.
+    BlindAndLeading,
+    SystemdFails,
+}
+
+impl Seat {
+    fn absence(&self) -> Absence<Seat> {
+        absence(self, &self.world.desired(self.me).unwrap())
+    }
+
+    /// Ends a step, and lets a fault strike if one is due.
+    pub(super) async fn stepped(&self) {
+        let trap = self.with(|machine| machine.work.trap.take());
+        match trap {
+            Some((0, fault)) => drop(spawn_local(strike(self.clone(), fault))),
+            _ => self.with(|machine| machine.work.trap = trap.map(|(steps, fault)| (steps - 1, fault))),
+        }
+        self.world.pause(self.me, 100, 500).await;
+    }
+}
+
+async fn strike(seat: Seat, fault: Fault) {
+    let (world, me, peer, _watchman) = (&seat.world, seat.me, seat.me + 1, Watchman(seat.world.clone()));
+    world.tell("*", format_args!("{fault:?}"));
+    seat.change(|machine| {
+        machine.work.own_port_closed = matches!(fault, Fault::BlindAndPeerLost | Fault::BlindAndLeading);
+        machine.work.systemd_fails = fault == Fault::SystemdFails;
+    });
+    match fault {
+        Fault::PowerCut | Fault::PowerCutAndRelease => life::power_off(world, me),
+        Fault::BlindAndPeerLost => life::power_off(world, peer),
+        Fault::LockDeleted => world.change(|state| {
+            assert_eq!(state.etcd.write(peer, Vec::new(), vec![(TURN_KEY.into(), None)]), Ok(true));
+        }),
+        Fault::BlindAndLeading => world.change(|state| {
+            if state.votes(me) {
+                state.etcd.move_leader(state.leader().unwrap(), unit::member(state, me).unwrap()).unwrap();
+            }
+        }),
+        Fault::SystemdFails => {}
+    }
+    sleep(FAULT_LASTS).await;
+    if fault == Fault::PowerCutAndRelease {
+        Seat::new(world.clone(), peer).absence().release(&manifests::name(me), false).await.unwrap();
+    }
+    seat.change(|machine| (machine.work.own_port_closed, machine.work.systemd_fails) = (false, false));
+    [me, peer].into_iter().for_each(|machine| life::power_on(world, machine));
+}
+
+/// Runs `scenario` with the first master of a formed cluster, which has to be healthy again afterwards.
+fn in_cluster<T>(seed: u64, scenario: impl AsyncFnOnce(&Seat) -> T) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    LocalSet::new().block_on(&runtime, async {
+        let world = Rc::new(World::new(seed));
+        begin(&world, 3);
+        heal(&world).await;
+        sleep(FAULT_LASTS).await;
+        let ended = timeout(Duration::from_secs(3600), scenario(&Seat::new(world.clone(), 0))).await;
+        sleep(3 * FAULT_LASTS).await;
+        heal(&world).await;
+        let left = world.with(|state| (state.laws.broken.take(), state.reboot_lock()));
+        let told = world.with(|state| state.told[state.told.len().saturating_sub(60)..].join("\n"));
+        assert!(
+            ended.is_ok() && left == (None, None) && !world.fell.get(),
+            "{told}\nended: {}, {left:?}",
+            ended.is_ok()
+        );
+        ended.unwrap()
+    })
+}
+
+/// Repeats `command` on all masters until it has succeeded on each. A power cut kills it.
+async fn everywhere(world: &Shared, command: impl AsyncFn(Seat) -> bool) {
+    let on = async |me| loop {
+        tokio::select! {
+            biased;
+            () = world.until(me, |machine| !machine.on) => {}
+            done = command(Seat::new(world.clone(), me)) => if done { return },
+        }
+        sleep(RETRY).await;
+    };
+    join_all([on(0), on(1), on(2)]).await;
+}
+
+/// Runs `scenario` with `fault` after its first step, then after its second, and so on. Returns the number of steps.
+fn after_each_step(fault: Fault, scenario: impl AsyncFn(&Shared)) -> usize {
+    let strikes = |steps: &usize| {
+        println!("{fault:?} after step {steps}");
+        in_cluster(*steps as u64, async |seat| {
+            seat.with(|machine| machine.work.trap = Some((*steps, fault)));
+            scenario(&seat.world).await;
+            seat.with(|machine| machine.work.trap.take().is_none())
+        })
+    };
+    (0..100).take_while(strikes).count()
+}
+
+async fn migrate(seat: Seat, direction: Direction) -> bool {
+    let unit = |name: &str| Service::Unit(name.into());
+    let from =
+        &Migration { etcd: unit("etcd"), vip: None, shared_vip: true, api_server: Some(unit("api")), kubeadm: false };
+    let absence = Absence { migrates: true, ..seat.absence() };
+    let mut tell = |line: &str| seat.world.tell(manifests::name(seat.me).as_str(), line);
+    let stages = Stages { absence, software: seat.clone(), from, direction };
+    stages.advance(&mut tell).await.inspect_err(|error| tell(&error.to_string())).is_ok()
+}
+
+fn migration_survives(fault: Fault) {
+    let steps = after_each_step(fault, async |world| {
+        for direction in [Direction::Forward, Direction::Back] {
+            everywhere(world, async |seat| migrate(seat, direction).await).await;
+            let adopted = world.with(|state| state.machines.iter().filter(|machine| machine.work.adopted).count());
+            assert_eq!(adopted, if direction == Direction::Forward { 3 } else { 0 });
+        }
+    });
+    assert_eq!(steps, 28);
+}
+
+#[test]
+fn a_migration_resumes_after_a_power_cut() {
+    migration_survives(Fault::PowerCut);
+}
+
+#[test]
+fn a_migration_whose_lock_was_released_takes_it_again() {
+    migration_survives(Fault::PowerCutAndRelease);
+}
+
+#[test]
+fn a_migration_whose_lock_is_deleted_stops_no_member() {
+    migration_survives(Fault::LockDeleted);
+}
+
+#[test]
+fn a_migration_that_cannot_read_its_member_keeps_the_quorum() {
+    migration_survives(Fault::BlindAndPeerLost);
+}
+
+#[test]
+fn a_migration_that_cannot_read_its_member_stops_no_leader() {
+    migration_survives(Fault::BlindAndLeading);
+}
+
+#[test]
+fn a_network_is_judged_by_its_checks_alone_whatever_interrupts_its_trial() {
+    use Fault::*;
+    for fault in [PowerCut, PowerCutAndRelease, LockDeleted, BlindAndPeerLost, BlindAndLeading, SystemdFails] {
+        for miswired in [false, true] {
+            let steps = after_each_step(fault, async |world| {
+                everywhere(world, async |mut seat| {
+                    seat.with(|machine| machine.work.miswired = miswired);
+                    let outcome = trial::locked(&seat.absence(), &mut seat, TRIAL).await;
+                    seat.world.tell(manifests::name(seat.me).as_str(), format_args!("{outcome:?}"));
+                    let verdict = seat.with(|machine| machine.work.verdict.clone());
+                    verdict.inspect(|verdict| assert_eq!(verdict.is_err(), miswired, "{verdict:?}")).is_some()
+                })
+                .await;
+            });
+            assert!(steps >= 6, "{steps}");
+        }
+    }
+}
+
+#[test]
+fn maintenance_fails_while_the_vip_stays_and_its_reason_lets_no_other_work_in() {
+    for reason in [NETWORK, MIGRATION] {
+        in_cluster(0, async |seat| {
+            let absence = seat.absence();
+            let asked = absence.ask(Owner::Maintenance, reason, FAULT_LASTS, &mut |_| {}).await;
+            let Ok(Asked::Taken(turn, runs)) = asked else { panic!("{asked:?}") };
+            seat.with(|machine| machine.work.systemd_fails = true);
+            assert!(matches!(absence.leave(&turn).await, Err(AbsenceError::VipStays { .. })));
+            seat.with(|machine| machine.work.systemd_fails = false);
+            drop(runs);
+            assert_eq!(trial::locked(&absence, &mut seat.clone(), TRIAL).await.unwrap().0, State::Pending);
+            assert!(!migrate(seat.clone(), Direction::Forward).await);
+            assert_eq!(seat.with(|machine| machine.work.progress.touched()), None);
+            assert!(seat.in_maintenance().is_some() && absence.holds(Owner::Maintenance).await.unwrap());
+            seat.change(|machine| machine.kept.maintenance = None);
+        });
+    }
+}
+
+#[test]
+fn an_operator_can_release_a_damaged_lock() {
+    in_cluster(0, async |seat| {
+        let damaged = quorate_testkit::etcd::Value { text: "{".into(), ends: None };
+        seat.world.change(|state| state.etcd.write(0, Vec::new(), vec![(TURN_KEY.into(), Some(damaged))])).unwrap();
+        seat.absence().release(&manifests::name(1), false).await.unwrap_err();
+        seat.absence().release(&manifests::name(0), false).await.unwrap();
+    });
+}

@@ -1,0 +1,99 @@
+//! The operations that take the reboot lock, and the rules that each one waives (spec/turns.md).
+
+use super::Purpose;
+use serde::{Deserialize, Serialize};
+
+/// The operation that holds the reboot lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Owner {
+    /// `quorate reboot`, or a shutdown that systemd has begun.
+    Reboot,
+    /// A reboot into the image that the manifest asks for.
+    Image,
+    /// A reboot by a FleetLock client.
+    FleetLock,
+    /// `quorate maintenance begin` and `quorate etcd move-data`.
+    Maintenance,
+    /// The trial of a network change.
+    Network,
+    /// One stage of `quorate migrate`.
+    Migration,
+    /// An operation of a later release.
+    #[serde(other)]
+    Other,
+}
+
+/// An exception to the rules. None relaxes the lock, the claim or the health of the other members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Waiver {
+    /// Masters may have another generation, an open plan or a failing probe.
+    Convergence,
+    /// This master's member may be listed at its former address.
+    FormerAddress,
+    /// The other masters need not have published a status.
+    PeerReports,
+    /// etcd's leadership may stay here until the member is about to stop.
+    LateHandover,
+    /// The cluster may have fewer than three masters.
+    SmallCluster,
+}
+
+impl Owner {
+    /// Returns its exceptions to the rules.
+    pub fn waivers(self) -> &'static [Waiver] {
+        match self {
+            // The change itself may be the cure for both.
+            Self::Network => &[Waiver::Convergence, Waiver::FormerAddress],
+            // Reconcile cannot write to the old etcd, and most stages stop no member.
+            Self::Migration => &[Waiver::PeerReports, Waiver::LateHandover],
+            Self::Reboot | Self::Image | Self::FleetLock | Self::Maintenance | Self::Other => &[],
+        }
+    }
+
+    /// Returns the class by which all releases judge its lock.
+    pub fn purpose(self) -> Purpose {
+        match self {
+            Self::Reboot | Self::Image | Self::FleetLock | Self::Network => Purpose::Reboot,
+            Self::Maintenance | Self::Migration | Self::Other => Purpose::Maintenance,
+        }
+    }
+
+    /// Returns whether its work is a reboot.
+    pub fn reboots(self) -> bool {
+        matches!(self, Self::Reboot | Self::Image | Self::FleetLock)
+    }
+
+    /// Returns whether it has to wait for `other` on the same master. An operator may repair a master that a network
+    /// trial has left unhealthy.
+    pub fn waits_for(self, other: Self) -> bool {
+        self != other && (matches!(self, Self::Network | Self::Migration) || other == Self::Migration)
+    }
+
+    /// Returns the command that ends it, if it needs one.
+    pub fn ended_by(self) -> Option<&'static str> {
+        match self {
+            Self::Maintenance => Some("quorate maintenance end"),
+            Self::Migration => Some("quorate migrate"),
+            _ => None,
+        }
+    }
+
+    /// Returns the owner of a record that 5cdbffd5 or an earlier release wrote.
+    pub(super) fn of_earlier_release(purpose: Purpose, reason: &str) -> Self {
+        match (purpose, reason) {
+            (Purpose::Maintenance, MIGRATION) => Self::Migration,
+            (Purpose::Maintenance, _) => Self::Maintenance,
+            (Purpose::Reboot, NETWORK) => Self::Network,
+            (Purpose::Reboot, _) if reason.starts_with(FLEETLOCK) => Self::FleetLock,
+            (Purpose::Reboot, _) => Self::Reboot,
+        }
+    }
+}
+
+/// The reason of a migration. Earlier releases recognise their locks by these three texts, so they must not change.
+pub const MIGRATION: &str = "migration; if it was interrupted, run 'quorate migrate' again";
+/// The reason of a network trial.
+pub const NETWORK: &str = "network change";
+/// The start of a FleetLock client's reason.
+pub const FLEETLOCK: &str = "FleetLock:";
