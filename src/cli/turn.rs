@@ -79,7 +79,7 @@ pub fn run(args: &TurnArgs) -> Result<Exit> {
 /// Returns the exit code of an error, beside its words.
 pub(super) fn classed(error: AbsenceError) -> anyhow::Error {
     let exit = match &error {
-        AbsenceError::NotAMaster { .. } | AbsenceError::Refused { .. } => Exit::Refused,
+        AbsenceError::NotAMaster { .. } | AbsenceError::Unknown { .. } | AbsenceError::Refused { .. } => Exit::Refused,
         _ if error.is_transient() => Exit::Waiting,
         _ => Exit::Failed,
     };

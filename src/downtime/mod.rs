@@ -34,6 +34,12 @@ pub enum AbsenceError {
         /// The reason.
         why: String,
     },
+    /// The manifest or this host's identity cannot be read.
+    #[error("cannot tell whether this host is a master: {why}; see 'quorate status'")]
+    Unknown {
+        /// The cause.
+        why: String,
+    },
     /// The cluster cannot be asked.
     #[error("cannot ask etcd: {why}; see 'quorate status'")]
     NotAsked {

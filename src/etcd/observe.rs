@@ -100,9 +100,15 @@ fn programs_here(paths: &Paths, data: &DataDirectory, unit: &UnitState) -> Progr
     if !matches!(unit, UnitState::Inactive | UnitState::Failed { .. }) {
         return Programs::default();
     }
-    let programs = Programs { own: programs::own(paths), ran: programs::ran(paths), old_requests: false };
-    let asks = *data == DataDirectory::HasWal && programs.minds_old_requests();
-    Programs { old_requests: asks && storage::holds_old_requests(paths), ..programs }
+    let mut seen = Programs { own: programs::own(paths), ..Programs::default() };
+    seen.unread = programs::ran(paths).map(|ran| seen.ran = ran).err().map(|error| chain(&error));
+    if *data == DataDirectory::HasWal && seen.minds_old_requests() {
+        match storage::holds_old_requests(paths) {
+            Ok(holds) => seen.old_requests = holds,
+            Err(error) => seen.unread = Some(chain(&error)),
+        }
+    }
+    seen
 }
 
 /// Takes this look into the record. A reader without the right to write only reads it.
@@ -213,5 +219,28 @@ mod tests {
         fs::remove_file(at("member/wal")).unwrap();
         fs::rename(at("real/wal"), at("member/wal")).unwrap();
         assert_eq!(data_directory(&paths), DataDirectory::HasWal);
+    }
+}
+
+#[cfg(test)]
+mod unread {
+    use super::*;
+    use std::fs;
+
+    #[test]
+    fn an_unreadable_log_version_or_secret_is_not_taken_for_absent() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::below(root.path());
+        let unread = || programs_here(&paths, &DataDirectory::HasWal, &UnitState::Inactive).unread;
+        crate::durable::directory(paths.etcd().parent().unwrap(), 0o755).unwrap();
+        crate::durable::replace(&paths.etcd(), b"#!/bin/sh\necho etcd Version: 3.7.0\n", 0o755, None).unwrap();
+        fs::create_dir_all(paths.etcd_data().join("member/wal")).unwrap();
+        assert_eq!(unread(), None);
+        for file in [paths.markers().join("version"), paths.etcd_data().join("member/wal/0-0.wal")] {
+            fs::create_dir_all(&file).unwrap();
+            assert!(unread().unwrap().contains(file.to_str().unwrap()), "{:?}", unread());
+        }
+        std::os::unix::fs::symlink("reached.key", paths.markers().join("reached.key")).unwrap();
+        assert!(crate::etcd::local::highwater::mark::secret(&paths).is_err());
     }
 }

@@ -220,6 +220,14 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
     {
         return plan;
     }
+    if let Some(why) = &seen.programs.unread {
+        plan.block(Code::DataUnavailable.waiting(
+            "cannot check that this etcd can open the data",
+            why,
+            "a repair of that file",
+        ));
+        return plan;
+    }
     // What a recovery restored was written by the tool of this very version.
     if let Err(refusal) = seen.programs.may_start().and_then(|()| survives_downgrade(seen))
         && !matches!(marker, Some(Marker::Recovering { .. }))

@@ -86,7 +86,7 @@ async fn kept(desired: &Desired) -> Option<(Master, u64)> {
 pub(super) fn has_address(desired: &Desired, network: &network::Observed) -> bool {
     let network::Observed::Links(links) = network else { return false };
     links.iter().flat_map(|link| &link.addresses).any(|net| net.addr() == desired.me().address)
-        && !desired.paths().network_trial().exists()
+        && matches!(desired.paths().network_trial().try_exists(), Ok(false))
 }
 
 /// Returns what `manifest` asks of its master `me`, with what this host knows of the generations before.
@@ -131,9 +131,12 @@ pub fn vrrp(paths: &Paths, unit: UnitState) -> virtual_router::Observed {
 /// It is no master, or has no usable key.
 pub async fn absence(paths: &Paths) -> Result<Absence, AbsenceError> {
     let none = |why: String| AbsenceError::NotAMaster { why };
-    let in_force = intake::in_force(paths).map_err(|error| none(chain(&error)))?;
+    let in_force = intake::in_force(paths).map_err(|error| AbsenceError::Unknown { why: chain(&error) })?;
     let manifest = in_force.ok_or_else(|| none("no manifest is in force".into()))?.manifest;
-    let desired = desired(manifest, paths).await.map_err(|error| none(error.to_string()))?;
+    let desired = desired(manifest, paths).await.map_err(|error| match error {
+        IdentityError::None { .. } => none(error.to_string()),
+        _ => AbsenceError::Unknown { why: error.to_string() },
+    })?;
     let desired = desired.filter(|desired| !desired.is_leaving());
     Absence::of(desired.ok_or_else(|| none("the manifest in force does not name it".into()))?.etcd(), paths)
 }

@@ -56,7 +56,7 @@ pub(super) async fn defrag(inspector: &Inspector, json: bool) -> Result<Exit> {
         .map(|found| (found.listed.name.as_str(), found.listed.role, found.status.as_ref().filter(|_| found.current)))
         .collect();
     if let Err(why) =
-        defragment::by_hand(inspector.me.as_str(), &look.claimed, look.leader.as_ref().ok().copied(), &others)
+        defragment::by_hand(&inspector.me, &look.turn, &look.claimed, look.leader.as_ref().ok().copied(), &others)
     {
         if json {
             out::json(&json!({ "done": false, "why": why }));

@@ -4,13 +4,16 @@
 use super::may_begin;
 use crate::code::Code;
 use crate::etcd::change::Facts;
-use crate::etcd::cluster::claim::{Claim, Work};
+use crate::etcd::cluster::claim::{Claim, Claimed, Work};
 use crate::etcd::cluster::fit::own;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::version;
 use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
+use crate::ident::NodeName;
 use crate::manifest::settings::Defragment;
 use crate::plan::Plan;
+use crate::turn::Held;
+use crate::turn::permission::may_change_members;
 use std::time::Duration;
 
 /// A member that was defragmented is left alone for so long, whatever it says of its size: each time costs it a moment
@@ -80,21 +83,30 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
 /// # Errors
 /// What is in the way, and what to do first.
 pub fn by_hand(
-    me: &str,
-    claimed: &crate::etcd::cluster::claim::Claimed,
+    me: &NodeName,
+    held: &Held,
+    claimed: &Claimed,
     leader: Option<u64>,
     members: &[(&str, Role, Option<&LocalStatus>)],
 ) -> Result<(), String> {
-    if let crate::etcd::cluster::claim::Claimed::By(claim) = claimed
-        && claim.holder.as_str() != me
+    if let Claimed::By(claim) = claimed
+        && claim.holder != *me
     {
         return Err(format!("{claim}; 'quorate etcd health' shows when it is done"));
+    }
+    // Under an alarm no lock can be released, and this command is the cure.
+    if members.iter().all(|(.., status)| status.is_none_or(|status| status.alarms.is_empty())) {
+        let names: Vec<NodeName> = members.iter().filter_map(|(name, ..)| name.parse().ok()).collect();
+        may_change_members(&held.among(&names), me).map_err(|(why, until)| format!("{why}; this waits for {until}"))?;
+        if let Claimed::Unreadable { why } = claimed {
+            return Err(format!("this version cannot read '/quorate/care' in etcd: {why}"));
+        }
     }
     let Some(leader) = leader else {
         return Err("no member reads with quorum, and a member that is defragmented answers no client".into());
     };
     let serves = |status: &Option<&LocalStatus>| status.is_some_and(|status| status.leader == Some(leader));
-    match members.iter().find(|(name, role, status)| *name != me && *role == Role::Voter && !serves(status)) {
+    match members.iter().find(|(name, role, status)| *name != me.as_str() && *role == Role::Voter && !serves(status)) {
         Some((name, ..)) => Err(format!(
             "{name} does not serve, and a member that is defragmented answers no client: bring it back first"
         )),

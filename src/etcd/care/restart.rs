@@ -57,7 +57,7 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
         plan.block(Code::RestartPending.waiting(WHAT, why, until));
         return plan;
     }
-    plan.step(etcd::Action::Care(CareStep::Take { claim }), "one master at a time is away for this");
+    plan.step(etcd::Action::Care(CareStep::Take { claim }), "members restart one at a time");
     // That hands leadership on. The others have to follow a member that stays: two that do not reach each other both
     // follow this one, and without it have no quorum. So the next look judges them.
     if own(desired, view).is_some_and(|own| own.id == view.leader && successor(facts, own).is_some()) {

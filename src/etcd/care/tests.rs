@@ -240,8 +240,15 @@ fn by_hand_a_member_is_defragmented_only_while_the_others_serve() {
     let lost = LocalStatus { leader: None, ..status };
     let ask = |claimed: &Claimed, leader, second: Option<&LocalStatus>| {
         let members = [("m1", Role::Voter, Some(&serves)), ("m2", Role::Voter, second), ("m4", Role::Learner, None)];
-        defragment::by_hand("m1", claimed, leader, &members)
+        defragment::by_hand(&name(1), &crate::turn::Held::Free, claimed, leader, &members)
     };
+    let beside_a_reboot = |status: &LocalStatus| {
+        let held = crate::turn::Held::By(crate::turn::tests::turn(2, 1));
+        defragment::by_hand(&name(1), &held, &Claimed::Free, Some(1), &[("m2", Role::Voter, Some(status))])
+    };
+    assert!(beside_a_reboot(&serves).unwrap_err().contains("reboot lock"));
+    assert_eq!(beside_a_reboot(&LocalStatus { alarms: vec!["NOSPACE".into()], ..serves.clone() }), Ok(()));
+    assert!(ask(&Claimed::read(Some(b"{")), Some(1), Some(&serves)).is_err());
     assert_eq!(ask(&Claimed::Free, Some(1), Some(&serves)), Ok(()));
     let mine = Claimed::By(Claim { holder: name(1), work: Work::Restart });
     assert_eq!(ask(&mine, Some(1), Some(&serves)), Ok(()));

@@ -14,16 +14,22 @@ fn path(paths: &Paths) -> PathBuf {
 /// # Errors
 /// Names the file; the old note is still in place.
 pub fn note(paths: &Paths, version: &str) -> Result<(), DurableError> {
-    if ran(paths).as_deref() == Some(version) {
+    if ran(paths).is_ok_and(|ran| ran.as_deref() == Some(version)) {
         return Ok(());
     }
     durable::directory(&paths.markers(), 0o700)?;
     durable::replace(&path(paths), format!("{version}\n").as_bytes(), 0o600, None)
 }
 
-/// Returns what was noted; none when nothing was, or it cannot be read.
-pub fn ran(paths: &Paths) -> Option<String> {
-    Some(std::fs::read_to_string(path(paths)).ok()?.trim_end().to_owned())
+/// Returns the version that was noted.
+///
+/// # Errors
+/// The note exists and cannot be read.
+pub fn ran(paths: &Paths) -> Result<Option<String>, DurableError> {
+    match std::fs::read_to_string(path(paths)) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        read => Ok(Some(read.map_err(durable::failed("read", &path(paths)))?.trim_end().to_owned())),
+    }
 }
 
 /// Returns the version of the etcd that the unit starts, as that program says; none when it says nothing.

@@ -131,7 +131,7 @@ pub fn damage(paths: &Paths, data: &DataDirectory) -> Option<Damage> {
     }
     // The user of etcd may put anything there.
     let log = untrusted::Place::open(&directory(paths)).ok()?.below("member/wal").ok()?;
-    let segments = segments(&log)?;
+    let segments = segments(&log).ok()?;
     let mut examiner = Examiner::default();
     for (at, name) in segments.iter().enumerate() {
         let place = if at + 1 == segments.len() { Place::Last } else { Place::Inner };
@@ -142,24 +142,23 @@ pub fn damage(paths: &Paths, data: &DataDirectory) -> Option<Damage> {
     None
 }
 
-/// Returns whether the log holds requests that etcd 3.7 cannot read. What cannot be examined is not called so.
-pub fn holds_old_requests(paths: &Paths) -> bool {
-    let read = || {
-        let log = untrusted::Place::open(&directory(paths)).ok()?.below("member/wal").ok()?;
-        let mut requests = Requests::default();
-        for name in segments(&log)? {
-            requests.segment(&log.read(&name, MOST_SEGMENT_BYTES).ok()?);
-        }
-        Some(requests.are_left())
-    };
-    read().unwrap_or(false)
+/// Returns whether the log holds requests that etcd 3.7 cannot read.
+///
+/// # Errors
+/// The log cannot be read.
+pub fn holds_old_requests(paths: &Paths) -> Result<bool, untrusted::ReadError> {
+    let log = untrusted::Place::open(&directory(paths))?.below("member/wal")?;
+    let mut requests = Requests::default();
+    for name in segments(&log)? {
+        requests.segment(&log.read(&name, MOST_SEGMENT_BYTES)?);
+    }
+    Ok(requests.are_left())
 }
 
 /// Returns the segments of a log, oldest first.
-fn segments(log: &untrusted::Place) -> Option<Vec<String>> {
-    let mut found = log.list(MOST_SEGMENTS).ok()?;
-    found.retain(|found| found.name.extension().is_some_and(|kind| kind == "wal"));
-    found.into_iter().map(|found| found.name.to_str().map(str::to_owned)).collect()
+fn segments(log: &untrusted::Place) -> Result<Vec<String>, untrusted::ReadError> {
+    let names = log.list(MOST_SEGMENTS)?.into_iter().map(|found| found.name.to_string_lossy().into_owned());
+    Ok(names.filter(|name| name.ends_with(".wal")).collect())
 }
 
 /// Returns where `path` lies, or would lie once it is created, from the root of its file system.

@@ -158,9 +158,10 @@ impl Check {
 
 /// Leaves the newest; their names end in the time they were taken.
 fn forget(place: &Path) -> std::io::Result<()> {
-    let mut found = fs::read_dir(place)?.map(|file| Ok(file?.path())).collect::<std::io::Result<Vec<_>>>()?;
-    found.sort_by_key(|path| fs::metadata(path).and_then(|data| data.modified()).ok());
-    for old in found.iter().rev().skip(KEPT) {
+    let dated = |file: fs::DirEntry| Ok((file.metadata()?.modified()?, file.path()));
+    let mut found = fs::read_dir(place)?.map(|file| dated(file?)).collect::<std::io::Result<Vec<_>>>()?;
+    found.sort();
+    for (_, old) in found.iter().rev().skip(KEPT) {
         fs::remove_file(old)?;
     }
     Ok(())

@@ -29,6 +29,9 @@ pub struct Programs {
     pub ran: Option<String>,
     /// True when the log holds requests of etcd 3.5 that a start replays.
     pub old_requests: bool,
+    /// The error, if one of the last two could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread: Option<String>,
 }
 
 impl Programs {
@@ -141,7 +144,7 @@ mod tests {
 
     fn programs(own: &str, ran: &str) -> Programs {
         let known = |version: &str| (!version.is_empty()).then(|| version.to_owned());
-        Programs { own: known(own), ran: known(ran), old_requests: false }
+        Programs { own: known(own), ran: known(ran), ..Programs::default() }
     }
 
     #[test]

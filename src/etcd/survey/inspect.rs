@@ -12,6 +12,7 @@ use crate::etcd::observe::read_material;
 use crate::etcd::service::material::Material;
 use crate::ident::NodeName;
 use crate::paths::Paths;
+use crate::turn::Held;
 use futures_util::future::join_all;
 use std::net::IpAddr;
 
@@ -57,6 +58,8 @@ pub struct Look {
     pub leader: Result<u64, String>,
     /// The master at work on its own member; free when no member reads with quorum.
     pub claimed: Claimed,
+    /// The reboot lock; free likewise.
+    pub turn: Held,
     /// The members.
     pub members: Vec<Found>,
 }
@@ -122,8 +125,8 @@ impl Inspector {
         });
         let members = join_all(asked).await;
         let leader = view.as_ref().map(|view| view.leader).map_err(ToString::to_string);
-        let claimed = view.map(|view| view.claimed).unwrap_or_default();
-        Ok(Look { cluster, leader, claimed, members })
+        let (claimed, turn) = view.map_or((Claimed::Free, Held::Free), |view| (view.claimed, view.turn));
+        Ok(Look { cluster, leader, claimed, turn, members })
     }
 
     /// Returns the endpoint of a listed member.

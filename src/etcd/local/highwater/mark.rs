@@ -72,8 +72,10 @@ fn secret_path(paths: &Paths) -> PathBuf {
 /// It cannot be drawn or kept.
 pub fn secret(paths: &Paths) -> Result<Secret, EtcdError> {
     let path = secret_path(paths);
-    if let Some(bytes) = std::fs::read(&path).ok().and_then(|bytes| bytes.try_into().ok()) {
-        return Ok(Secret::of(bytes));
+    match std::fs::read(&path).map(TryInto::try_into) {
+        Ok(Ok(bytes)) => return Ok(Secret::of(bytes)),
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(durable::failed("read", &path)(error))?,
+        _ => {}
     }
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes).map_err(|error| EtcdError::Random(error.to_string()))?;

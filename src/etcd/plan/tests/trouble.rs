@@ -56,7 +56,7 @@ fn data_from_which_etcd_panics_again_is_given_up_where_the_others_can_do_without
     assert_eq!(outline(&desired(), &again()), "removed archive");
     assert_eq!(outline(&desired(), &noted(first, 99)), "note env start", "it ran in between");
     let versions =
-        |own: &str, ran: &str| Programs { own: Some(own.into()), ran: Some(ran.into()), old_requests: false };
+        |own: &str, ran: &str| Programs { own: Some(own.into()), ran: Some(ran.into()), ..Programs::default() };
     for (why, other) in [
         ("it is no panic", noted(seen(Some(1), all()), 100)),
         ("a signal ended it", noted(seen(None, all()), 100)),
@@ -143,9 +143,11 @@ fn a_step_that_etcd_cannot_make_starts_and_joins_nothing() {
     let programs = |own: &str, ran: Option<&str>| Programs {
         own: Some(own.into()),
         ran: ran.map(str::to_owned),
-        old_requests: false,
+        ..Programs::default()
     };
     let existing = || Observed { data: DataDirectory::HasWal, held: formed(), ..fresh() };
+    let unread = Programs { unread: Some("I/O error".into()), ..programs("3.7.0", Some("3.6.16")) };
+    assert_eq!(outline(&desired(), &Observed { programs: unread, ..existing() }), "WAIT");
     let joins = || Observed {
         view: view([voter(1), voter(2)]),
         versions: [(1, "3.5.30".into()), (2, "3.6.16".into())].into(),
