@@ -17,9 +17,6 @@ use std::collections::BTreeMap;
 /// The unit that applies the settings.
 pub const UNIT: &str = "quorate-host.service";
 
-/// The reason of the maintenance that a network trial counts as.
-pub const ON_TRIAL: &str = "a network change is on trial";
-
 /// The progress of `spec.host` on this master.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {

@@ -8,7 +8,7 @@ use crate::file::ObservedFile;
 use crate::manifest::{Master, Transport};
 use crate::plan::{Blocked, Hold, Part, Plan, Step};
 use crate::systemd::{self, Unit, UnitAction, UnitState, Verb};
-use crate::turn::Maintenance;
+use crate::turn::{Maintenance, Owner};
 use crate::{etcd, network, pki, virtual_router};
 use quorate_vrrp::machine::State;
 use quorate_vrrp::state::ObservedState;
@@ -78,7 +78,7 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
 
 /// Returns whether an administrator has this host in maintenance; a network trial is none.
 pub(super) fn is_in_maintenance(observed: &Observed) -> bool {
-    observed.maintenance.as_ref().is_some_and(|maintenance| maintenance.reason != crate::host::ON_TRIAL)
+    observed.maintenance.as_ref().is_some_and(|maintenance| maintenance.owner() != Owner::Network)
 }
 
 /// Returns whether etcd has run in this boot and was stopped in maintenance. Its disk may be half moved.
@@ -213,9 +213,10 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
     let why = maintenance.to_string();
     let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
         .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
-    let (code, until) = match is_in_maintenance(observed) {
-        true => (Code::InMaintenance, "'quorate maintenance end' on this host"),
-        false => (Code::NetworkTrial, "the end of that trial"),
+    let (code, until) = match maintenance.owner() {
+        Owner::Network => (Code::NetworkTrial, "the end of that trial"),
+        Owner::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
+        _ => (Code::InMaintenance, "'quorate maintenance end' on this host"),
     };
     plan.block(code.waiting("this master does not take the VIP over", why, until));
     plan

@@ -17,30 +17,19 @@ pub(super) fn turn(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let age = elapsed::words(seconds);
     let late = turn.purpose == Purpose::Reboot && seconds > LATE_AFTER_S;
     let named = if reason.is_empty() { String::new() } else { format!(", for: {reason}") };
-    let (what, remedy) = match (turn.purpose, here) {
-        (Purpose::Maintenance, true) => {
-            ("this master is in maintenance".to_owned(), "'quorate maintenance end' here ends it".to_owned())
-        }
-        (Purpose::Maintenance, false) => (
-            format!("{name} is in maintenance"),
-            format!("'quorate maintenance end' on {name} ends it; until then no other master may go"),
+    let who = if here { "this master" } else { name.as_str() };
+    let (what, remedy) = match turn.owner().ended_by() {
+        Some(command) => (
+            format!("{who} is in maintenance"),
+            format!("'{command}' on {name} ends it; until then no other master may reboot"),
         ),
-        (Purpose::Reboot, true) => (
-            format!("this master has the turn{}", if late { " and does not give it back" } else { "" }),
-            "it gives the turn back once it is in order; 'quorate turn' says what that waits for".to_owned(),
+        None if late => (
+            format!("{who} has not released the reboot lock"),
+            format!("run 'quorate turn' on {name}; if that master is lost, run 'quorate turn release {name} --yes'"),
         ),
-        (Purpose::Reboot, false) if late => (
-            format!("{name} went away on purpose and has not given the turn back"),
-            format!(
-                "look at {name} (console, 'quorate turn' there); when it is lost for good, 'quorate turn release {name} \
-                 --yes' here lets the others go"
-            ),
-        ),
-        (Purpose::Reboot, false) => (
-            format!("{name} is away on purpose"),
-            format!(
-                "it gives the turn back once it is in order; until then no other master may go ('quorate turn' on {name})"
-            ),
+        None => (
+            format!("{who} holds the reboot lock"),
+            format!("it releases the lock once it is healthy; 'quorate turn' on {name} shows what it waits for"),
         ),
     };
     found.push(Finding {
@@ -48,7 +37,7 @@ pub(super) fn turn(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
         verdict: if late { Verdict::Degraded } else { Verdict::Fine },
         part: None,
         what,
-        why: format!("it took the turn {age} ago ({}{named})", turn.purpose),
+        why: format!("it took the reboot lock {age} ago ({}{named})", turn.purpose),
         remedy,
     });
 }

@@ -159,18 +159,7 @@ fn flap(lab: &Lab, witness: usize, victim: usize) -> anyhow::Result<()> {
 fn maintenance(lab: &Lab, holder: usize) -> anyhow::Result<()> {
     let master = &lab.masters[holder];
     lab.await_converged()?;
-    let begin = ["maintenance", "begin", "--wait", "2m", "--reason", "a test"];
-    let drop_in = |line: &str| {
-        let place = "/run/systemd/system/quorate-vrrpd.service.d";
-        master
-            .must("sh", &["-ec", &format!("mkdir -p {place}; cd {place}; {line} stays.conf; systemctl daemon-reload")])
-    };
-    drop_in(r"printf '[Unit]\nRefuseManualStop=yes\n' >")?;
-    let stayed = master.ask("quorate", &begin)?;
-    drop_in("rm")?;
-    let is_told = String::from_utf8_lossy(&stayed.stderr).contains("the VIP has not left");
-    ensure!(stayed.status.code() == Some(8) && is_told, "{stayed:?}");
-    master.must("quorate", &begin)?;
+    master.must("quorate", &["maintenance", "begin", "--wait", "2m", "--reason", "a test"])?;
     let start = Instant::now();
     let shown = until("the successor", || {
         let active = master.status()?.vip.and_then(|vip| vip.active).context("no Active is named")?;

@@ -50,7 +50,7 @@ pub fn an_ordered_reboot_of_the_active_hands_over_first_and_no_other_master_goes
         run_everywhere(lab)?;
         let told = lab.masters[other].must("journalctl", &["--no-pager", TURN_ID])?;
         ensure!(
-            told.contains(&format!("{name} holds the reboot lock")) && told.contains("is over"),
+            told.contains(&format!("{name} holds the reboot lock")) && told.contains("has released the reboot lock"),
             "the journal says: {told}"
         );
         Ok(())
@@ -346,6 +346,17 @@ pub fn maintenance_keeps_vip_and_leadership_away_until_it_is_ended(lab: &mut Lab
     everybody_may_go(lab)?;
     let active = lab.holder()?;
     let begin = ["maintenance", "begin", "--wait", "60s", "--reason", "new disk"];
+    let master = &lab.masters[active];
+    let drop_in = |line: &str| {
+        let place = "/run/systemd/system/quorate-vrrpd.service.d";
+        master
+            .must("sh", &["-ec", &format!("mkdir -p {place}; cd {place}; {line} stays.conf; systemctl daemon-reload")])
+    };
+    drop_in(r"printf '[Unit]\nRefuseManualStop=yes\n' >")?;
+    let stayed = master.ask("quorate", &begin)?;
+    drop_in("rm")?;
+    let is_told = String::from_utf8_lossy(&stayed.stderr).contains("the VIP has not left");
+    ensure!(stayed.status.code() == Some(8) && is_told, "{stayed:?}");
     lab.masters[active].must("quorate", &begin)?;
     let away = |lab: &Lab| {
         ensure!(lab.holder()? != active, "the VIP is still here");
