@@ -14,12 +14,14 @@ use crate::migration::stages::Stages;
 use crate::turn::Owner;
 use crate::turn::owner::{MIGRATION, NETWORK};
 use futures_util::future::join_all;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 
-const FAULT_LASTS: Duration = Duration::from_secs(90);
+const FAULT_LASTS: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(10);
 const TRIAL: Duration = Duration::from_secs(8);
 
@@ -46,7 +48,10 @@ impl Seat {
     pub(super) async fn stepped(&self) {
         let trap = self.with(|machine| machine.work.trap.take());
         match trap {
-            Some((0, fault)) => drop(spawn_local(strike(self.clone(), fault))),
+            Some((0, fault)) => {
+                self.world.until(self.me, |machine| !machine.work.struck).await;
+                spawn_local(strike(self.clone(), fault));
+            }
             _ => self.with(|machine| machine.work.trap = trap.map(|(steps, fault)| (steps - 1, fault))),
         }
         self.world.pause(self.me, 100, 500).await;
@@ -57,28 +62,31 @@ async fn strike(seat: Seat, fault: Fault) {
     let (world, me, peer, _watchman) = (&seat.world, seat.me, seat.me + 1, Watchman(seat.world.clone()));
     world.tell("*", format_args!("{fault:?}"));
     seat.change(|machine| {
+        machine.work.struck = true;
         machine.work.own_port_closed = matches!(fault, Fault::BlindAndPeerLost | Fault::BlindAndLeading);
         machine.work.systemd_fails = fault == Fault::SystemdFails;
     });
+    let holds = world.with(|state| state.reboot_lock()).is_some_and(|turn| turn.holder == manifests::name(me));
     match fault {
         Fault::PowerCut | Fault::PowerCutAndRelease => life::power_off(world, me),
         Fault::BlindAndPeerLost => life::power_off(world, peer),
-        Fault::LockDeleted => world.change(|state| {
+        Fault::LockDeleted if holds => world.change(|state| {
             assert_eq!(state.etcd.write(peer, Vec::new(), vec![(TURN_KEY.into(), None)]), Ok(true));
         }),
         Fault::BlindAndLeading => world.change(|state| {
-            if state.votes(me) {
+            if state.votes(me) && state.leader() != Some(me) {
                 state.etcd.move_leader(state.leader().unwrap(), unit::member(state, me).unwrap()).unwrap();
             }
         }),
-        Fault::SystemdFails => {}
+        Fault::LockDeleted | Fault::SystemdFails => {}
     }
     sleep(FAULT_LASTS).await;
-    if fault == Fault::PowerCutAndRelease {
+    if fault == Fault::PowerCutAndRelease && holds {
         Seat::new(world.clone(), peer).absence().release(&manifests::name(me), false).await.unwrap();
     }
     seat.change(|machine| (machine.work.own_port_closed, machine.work.systemd_fails) = (false, false));
     [me, peer].into_iter().for_each(|machine| life::power_on(world, machine));
+    seat.change(|machine| machine.work.struck = false);
 }
 
 /// Runs `scenario` with the first master of a formed cluster, which has to be healthy again afterwards.
@@ -88,9 +96,9 @@ fn in_cluster<T>(seed: u64, scenario: impl AsyncFnOnce(&Seat) -> T) -> T {
         let world = Rc::new(World::new(seed));
         begin(&world, 3);
         heal(&world).await;
-        sleep(FAULT_LASTS).await;
-        let ended = timeout(Duration::from_secs(3600), scenario(&Seat::new(world.clone(), 0))).await;
         sleep(3 * FAULT_LASTS).await;
+        let ended = timeout(Duration::from_secs(3 * 3600), scenario(&Seat::new(world.clone(), 0))).await;
+        sleep(9 * FAULT_LASTS).await;
         heal(&world).await;
         let left = world.with(|state| (state.laws.broken.take(), state.reboot_lock()));
         let told = world.with(|state| state.told[state.told.len().saturating_sub(60)..].join("\n"));
@@ -111,43 +119,53 @@ async fn everywhere(world: &Shared, command: impl AsyncFn(Seat) -> bool) {
             () = world.until(me, |machine| !machine.on) => {}
             done = command(Seat::new(world.clone(), me)) => if done { return },
         }
+        if world.with(|state| state.laws.broken.is_some()) {
+            return;
+        }
         sleep(RETRY).await;
     };
     join_all([on(0), on(1), on(2)]).await;
 }
 
-/// Runs `scenario` with `fault` after its first step, then after its second, and so on. Returns the number of steps.
-fn after_each_step(fault: Fault, scenario: impl AsyncFn(&Shared)) -> usize {
-    let strikes = |steps: &usize| {
-        println!("{fault:?} after step {steps}");
-        in_cluster(*steps as u64, async |seat| {
-            seat.with(|machine| machine.work.trap = Some((*steps, fault)));
-            scenario(&seat.world).await;
-            seat.with(|machine| machine.work.trap.take().is_none())
-        })
-    };
-    (0..100).take_while(strikes).count()
-}
-
-async fn migrate(seat: Seat, direction: Direction) -> bool {
+async fn migrate(seat: Seat, direction: Direction, begins: impl Fn(&str)) -> bool {
     let unit = |name: &str| Service::Unit(name.into());
     let from =
         &Migration { etcd: unit("etcd"), vip: None, shared_vip: true, api_server: Some(unit("api")), kubeadm: false };
     let absence = Absence { migrates: true, ..seat.absence() };
-    let mut tell = |line: &str| seat.world.tell(manifests::name(seat.me).as_str(), line);
+    let tell = |line: &str| seat.world.tell(manifests::name(seat.me).as_str(), line);
     let stages = Stages { absence, software: seat.clone(), from, direction };
-    stages.advance(&mut tell).await.inspect_err(|error| tell(&error.to_string())).is_ok()
+    stages
+        .advance(&mut |step| {
+            tell(step);
+            begins(step);
+        })
+        .await
+        .inspect_err(|error| tell(&error.to_string()))
+        .is_ok()
 }
 
+/// Migrates and goes back. The fault strikes each time that the first master has done a step for the first time.
 fn migration_survives(fault: Fault) {
-    let steps = after_each_step(fault, async |world| {
+    let outcome = in_cluster(0, async |first| {
+        let mut outcome = Vec::new();
         for direction in [Direction::Forward, Direction::Back] {
-            everywhere(world, async |seat| migrate(seat, direction).await).await;
-            let adopted = world.with(|state| state.machines.iter().filter(|machine| machine.work.adopted).count());
-            assert_eq!(adopted, if direction == Direction::Forward { 3 } else { 0 });
+            let seen = RefCell::new(BTreeSet::new());
+            everywhere(&first.world, async |seat| {
+                let me = seat.me;
+                migrate(seat, direction, |step| {
+                    if me == first.me && seen.borrow_mut().insert(step.to_owned()) {
+                        first.with(|machine| machine.work.trap = Some((0, fault)));
+                    }
+                })
+                .await
+            })
+            .await;
+            let adopted = first.world.with(|state| state.machines.iter().filter(|it| it.work.adopted).count());
+            outcome.push((seen.borrow().len(), adopted));
         }
+        outcome
     });
-    assert_eq!(steps, 28);
+    assert_eq!(outcome, [(16, 3), (12, 0)], "steps and migrated masters");
 }
 
 #[test]
@@ -179,19 +197,32 @@ fn a_migration_that_cannot_read_its_member_stops_no_leader() {
 fn a_network_is_judged_by_its_checks_alone_whatever_interrupts_its_trial() {
     use Fault::*;
     for fault in [PowerCut, PowerCutAndRelease, LockDeleted, BlindAndPeerLost, BlindAndLeading, SystemdFails] {
-        for miswired in [false, true] {
-            let steps = after_each_step(fault, async |world| {
-                everywhere(world, async |mut seat| {
-                    seat.with(|machine| machine.work.miswired = miswired);
+        in_cluster(0, async |first| {
+            // After the drain, after the switch, in a check, and before the network is restored.
+            for (steps, miswired) in [(0, false), (1, true), (2, false), (5, false)] {
+                first.with(|machine| {
+                    let work = &mut machine.work;
+                    (work.trap, work.miswired, work.verdict) = (Some((steps, fault)), miswired, None);
+                });
+                everywhere(&first.world, async |mut seat| {
+                    if seat.with(|machine| machine.work.verdict.is_some()) {
+                        return true;
+                    }
                     let outcome = trial::locked(&seat.absence(), &mut seat, TRIAL).await;
                     seat.world.tell(manifests::name(seat.me).as_str(), format_args!("{outcome:?}"));
-                    let verdict = seat.with(|machine| machine.work.verdict.clone());
-                    verdict.inspect(|verdict| assert_eq!(verdict.is_err(), miswired, "{verdict:?}")).is_some()
+                    false
                 })
                 .await;
-            });
-            assert!(steps >= 6, "{steps}");
-        }
+                let (trap, verdict) = first.with(|machine| (machine.work.trap, machine.work.verdict.clone()));
+                let broken = first.world.with(|state| state.laws.broken.clone());
+                assert_eq!(
+                    (broken, trap, verdict.map(|it| it.is_err())),
+                    (None, None, Some(miswired)),
+                    "{fault:?} {steps}"
+                );
+                first.world.until(first.me, |machine| !machine.work.struck).await;
+            }
+        });
     }
 }
 
@@ -207,7 +238,7 @@ fn maintenance_fails_while_the_vip_stays_and_its_reason_lets_no_other_work_in() 
             seat.with(|machine| machine.work.systemd_fails = false);
             drop(runs);
             assert_eq!(trial::locked(&absence, &mut seat.clone(), TRIAL).await.unwrap().0, State::Pending);
-            assert!(!migrate(seat.clone(), Direction::Forward).await);
+            assert!(!migrate(seat.clone(), Direction::Forward, |_| {}).await);
             assert_eq!(seat.with(|machine| machine.work.progress.touched()), None);
             assert!(seat.in_maintenance().is_some() && absence.holds(Owner::Maintenance).await.unwrap());
             seat.change(|machine| machine.kept.maintenance = None);

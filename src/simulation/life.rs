@@ -97,7 +97,9 @@ async fn runs(world: Shared, me: usize) {
         }
         let mut seat = Seat::new(world.clone(), me);
         let mut hear = |event: Event<'_>| world.with(|state| state.laws.decided(me, &desired, &event));
-        let ending = converge(&mut seat, &desired, Instant::now() + PATIENCE, &mut hear).await;
+        // As under a manifest with 'spec.migration'.
+        let patience = if seat.with(|machine| machine.work.progress.is_midway()) { Duration::ZERO } else { PATIENCE };
+        let ending = converge(&mut seat, &desired, Instant::now() + patience, &mut hear).await;
         let lacks = lacks(&ending);
         let news = world.with(|state| {
             let machine = &mut state.machines[me];

@@ -28,6 +28,8 @@ pub(super) struct Work {
     pub(super) verdict: Option<Verdict>,
     /// The fault that strikes after so many more steps.
     pub(super) trap: Option<(usize, Fault)>,
+    /// True until the last fault is over.
+    pub(super) struck: bool,
     pub(super) own_port_closed: bool,
     pub(super) systemd_fails: bool,
 }

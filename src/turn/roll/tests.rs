@@ -99,7 +99,7 @@ fn a_master_goes_for_a_new_image_when_it_is_next_and_only_then() {
     let table: &[Row] = &[
         ("a Backup, first by name", |_| {}, Ok(())),
         ("not installed", |facts| facts.here.slot = Slot::Absent, Err("being installed here")),
-        ("not readable", |facts| facts.here.slot = Slot::Unknown { why: "x".into() }, Err("being readable")),
+        ("not readable", |facts| facts.here.slot = Slot::Unknown { why: "x".into() }, Err("a readable boot partition")),
         ("not in order itself", |facts| facts.unready = Some("this host converging".into()), Err("converging")),
         ("outside the window", |facts| facts.closed_until = Some(at(60)), Err("2027-")),
         ("another one is the canary", |facts| facts.canary = Some(name(3)), Err("m3 running image 2: it goes first")),
