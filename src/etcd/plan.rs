@@ -516,7 +516,7 @@ fn or_archive(first: &str) -> String {
     format!("{first}, or run 'quorate etcd archive --yes' here; this master then joins as a new member")
 }
 
-/// Returns the remedy for data of another cluster than `named`. Unless that cluster runs, its id may be mistyped.
+/// Returns the refusal for data of another cluster than `named`. Unless that cluster runs, its id may be mistyped.
 fn other_cluster(seen: &Observed, named: u64, why: String) -> Blocked {
     let correct =
         format!("sign a generation with the right id in 'spec.etcd.formed.clusterId' and 'follows: \"{named:016x}\"'");

@@ -202,7 +202,7 @@ pub fn decide(judgement: &Judgement, asked: Asked, answer: Option<&Answer>, left
         (Judgement::Broken(why), _) => Decision::TakeBack(why.clone()),
         (Judgement::Sound, _) if confirmed => Decision::Keep,
         (Judgement::Sound, _) if left.is_zero() => {
-            Decision::TakeBack("the checks passed, but nobody confirmed the change".into())
+            Decision::TakeBack("the checks passed, but the change was not confirmed".into())
         }
         (Judgement::Sound, _) => Decision::Wait("verified; it waits for your confirmation".into()),
         (Judgement::Open(why), _) if left.is_zero() => {

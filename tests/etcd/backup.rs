@@ -214,7 +214,7 @@ fn one_follower_takes_a_backup_and_it_brings_back_a_cluster_of_which_nothing_els
         let drop = hosts[0].paths.var_drop();
         fs::create_dir_all(&drop).unwrap();
         fs::create_dir(drop.join("backup.db")).unwrap();
-        failed(hosts[0].reconcile(WHILE).await, "what is dropped as a backup cannot be used: ");
+        failed(hosts[0].reconcile(WHILE).await, "the delivered backup cannot be used: ");
         fs::remove_dir(drop.join("backup.db")).unwrap();
         let (database, label) = (fs::read(desk_place.join("backup.db")).unwrap(), desk_place.join("backup.json"));
         let dropped = |bytes: &[u8], label: &str| {

@@ -50,7 +50,7 @@ fn a_member_whose_data_differs_is_replaced_by_its_own_master_under_writes() {
             converge(&mut hosts).await;
             let did = |host: &Host, what: &str| host.log.iter().any(|line| line.contains(what));
             assert!(did(&hosts[2], "move the old data directory to"), "{:?}", hosts[2].log);
-            assert!(!hosts[..2].iter().any(|host| did(host, "aside")), "the others are as they were");
+            assert!(!hosts[..2].iter().any(|host| did(host, "move the old data")), "the others are as they were");
         })
         .await;
         assert_one_cluster(&mut hosts).await;
@@ -120,7 +120,7 @@ fn the_alarm_of_corrupt_data_is_ended_once_that_data_is_put_aside() {
         fs::create_dir_all(data.join("archive/corrupt")).unwrap();
         fs::rename(data.join("member"), data.join("archive/corrupt/member")).unwrap();
         assert!(ask(&world, &["disarm", "m3"], 75).contains("add '--yes'"));
-        assert!(ask(&world, &["disarm", "m3", "--yes"], 0).contains("the alarm of m3 is ended"));
+        assert!(ask(&world, &["disarm", "m3", "--yes"], 0).contains("the alarm of m3 is cleared"));
         converge(&mut hosts).await;
         assert_one_cluster(&mut hosts).await;
         assert!(data.join("archive/corrupt/member").exists(), "what was put aside stays");

@@ -187,7 +187,7 @@ fn a_directive_is_refused_when_it_expired_or_the_cluster_lives() {
         assert!(matches!(ended, Ended::Blocked(_)), "another cluster's directive: {ended:?}");
         assert!(matches!(store::read(&hosts[2].paths), Held::Marker(Marker::Formed { etcd, .. }) if etcd == lost));
         assert!(
-            !hosts[2].log.iter().any(|line| line.contains("aside") || line.contains("affirm")),
+            !hosts[2].log.iter().any(|line| line.contains("move the old data") || line.contains("affirm")),
             "{:?}",
             hosts[2].log
         );

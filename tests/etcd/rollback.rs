@@ -59,7 +59,11 @@ fn fault_05_a_member_on_an_older_disk_is_not_started_and_rejoins_beside_a_quorum
         })
         .await;
         let first = |what: &str| hosts[2].log.iter().position(|line| line.contains(what));
-        assert!(first("aside") < first("start quorate-etcd") && first("aside").is_some(), "{:?}", hosts[2].log);
+        assert!(
+            first("move the old data") < first("start quorate-etcd") && first("move the old data").is_some(),
+            "{:?}",
+            hosts[2].log
+        );
         assert_one_cluster(&mut hosts).await;
         assert!(hosts[2].paths.etcd_data().join("archive").exists(), "put aside, not deleted");
     });
@@ -87,7 +91,7 @@ fn fault_05_data_younger_than_its_mark_and_older_than_its_leader_knows_is_given_
             hosts[at].log.clear();
             let ended = hosts[at].reconcile(PATIENCE).await;
             assert!(matches!(ended, Ended::Converged), "{ended:?}");
-            assert!(hosts[at].log.iter().any(|line| line.contains("aside")), "{:?}", hosts[at].log);
+            assert!(hosts[at].log.iter().any(|line| line.contains("move the old data")), "{:?}", hosts[at].log);
         })
         .await;
         assert_one_cluster(&mut hosts).await;
@@ -153,7 +157,7 @@ fn fault_05_a_whole_disk_that_went_back_ends_as_a_member_that_has_everything() {
             // It starts at once, as any existing data. Whether etcd then notices is up to what its leader remembers.
             let ended = host.reconcile(PATIENCE).await;
             assert!(matches!(ended, Ended::Converged), "{ended:?}");
-            println!("put aside: {}", host.log.iter().any(|line| line.contains("aside")));
+            println!("put aside: {}", host.log.iter().any(|line| line.contains("move the old data")));
         })
         .await;
         assert_one_cluster(&mut hosts).await;
@@ -199,7 +203,7 @@ fn fault_05_a_whole_disk_that_went_back_is_not_started_where_the_machine_has_a_t
         std::fs::remove_dir_all(&disk).unwrap();
         std::fs::rename(&newest, &disk).unwrap();
         converge(&mut hosts).await;
-        assert!(hosts[2].log.iter().any(|line| line.contains("aside")), "{:?}", hosts[2].log);
+        assert!(hosts[2].log.iter().any(|line| line.contains("move the old data")), "{:?}", hosts[2].log);
         hosts[2].publish().await;
         hosts[2].crash();
         converge(&mut hosts).await;

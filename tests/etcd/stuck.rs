@@ -88,7 +88,7 @@ fn fault_08_a_learner_whose_host_answers_is_left_to_its_own_master_and_shown() {
                 }
                 tokio::time::sleep(WHILE / 8).await;
             };
-            assert!(shown.why.contains("no progress") && shown.unblock.contains("m4 joining anew"), "{shown:?}");
+            assert!(shown.why.contains("no progress") && shown.unblock.contains("m4 rejoining"), "{shown:?}");
             assert!(learner(&view(&mut hosts[0]).await).is_some());
         })
         .await;

@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 /// A reader with its assertions. It returns whether it accepted the input.
 type Target = fn(&[u8]) -> bool;
 
-/// A manifest is refused with a reason, or accepted with warnings only; each report can be shown.
+/// Checks that a manifest is refused with a reason, or accepted with warnings only; each report can be shown.
 fn manifest(bytes: &[u8]) -> bool {
     match parse("manifest.yaml", bytes) {
         Ok(parsed) => {
@@ -48,7 +48,7 @@ fn manifest(bytes: &[u8]) -> bool {
     }
 }
 
-/// A signature file that is read is written again as the same signatures.
+/// Checks that a signature file that is read is written again as the same signatures.
 fn envelope(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
     let Ok(envelopes) = Envelope::read_all(text) else { return false };
@@ -71,7 +71,7 @@ fn allowed_signers(bytes: &[u8]) -> bool {
     !keyring.is_empty()
 }
 
-/// A policy is never weaker than one signature.
+/// Checks that a policy is never weaker than one signature.
 fn trust_policy(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
     policy::parse("policy.yaml", text).inspect(|policy| assert!((1..=16).contains(&policy.threshold))).is_ok()
@@ -107,7 +107,7 @@ fn keepalived_conf(bytes: &[u8]) -> bool {
     true
 }
 
-/// An edited static pod can be read again and uses quorate's etcd, and editing it twice changes nothing more.
+/// Checks that an edited static pod can be read again, uses quorate's etcd, and is unchanged by a second edit.
 fn static_pod(bytes: &[u8]) -> bool {
     use quorate::migration::pod::{container, parse, repointed};
     let text = String::from_utf8_lossy(bytes);

@@ -26,7 +26,7 @@ fn harmless(text: &str) {
     assert!(text.chars().all(foreign::is_harmless), "{text:?}");
 }
 
-/// A document is refused in one harmless line, or means the same when it is written again.
+/// Checks that a document is refused in one harmless line, or means the same when it is written again.
 fn document<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> bool {
     let Ok(document) = foreign::json::<T>(bytes).inspect_err(|error| harmless(&error.to_string())) else {
         return false;
@@ -58,7 +58,7 @@ fn trust_file(bytes: &[u8]) -> bool {
     !root.keyring.is_empty()
 }
 
-/// A word is never made up, and what is refused shows no password.
+/// Checks that a word is never made up, and what is refused shows no password.
 fn command_line(bytes: &[u8]) -> bool {
     let line = String::from_utf8_lossy(bytes);
     let words = cmdline::words(&line);
@@ -74,7 +74,7 @@ fn report(bytes: &[u8]) -> bool {
     redacted(&text) != text
 }
 
-/// An advertisement, by whatever family and version; what is accepted is the same when encoded and read again.
+/// Checks that an accepted advertisement of any family and version is the same when encoded and read again.
 fn advertisement(bytes: &[u8]) -> bool {
     let mut accepted = false;
     for (version, source) in [(Version::V3, "10.9.0.11"), (Version::V3, "fe80::11"), (Version::V2, "10.9.0.11")] {
@@ -120,7 +120,11 @@ fn no_command_line_panics_its_reader() {
 
 #[test]
 fn nothing_around_a_secret_saves_it_from_the_report() {
-    fuzz("report", report, &[b"m1 quorate[1]: 'token' \"a\\\"b\": [ {x: $6$y$z} ]\n  - name: |\n".to_vec()]);
+    fuzz(
+        "report",
+        report,
+        &[b"m1 quorate[1]: 'token' \"a\\\"b\": [ {x: $6$y$z} ]\n  - name: |\ntoken=abc123\n".to_vec()],
+    );
 }
 
 #[test]

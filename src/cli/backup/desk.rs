@@ -55,7 +55,7 @@ pub struct FetchArgs {
 /// Arguments of `quorate backup verify`.
 #[derive(Debug, clap::Args)]
 pub struct FileArgs {
-    /// The encrypted backup; its record lies beside it
+    /// The encrypted backup, with its .json record beside it
     file: PathBuf,
     /// The private key of a recipient: an OpenSSH key, or one of age-keygen
     #[arg(long, value_name = "KEY")]
@@ -67,7 +67,7 @@ pub struct FileArgs {
 pub struct DecryptArgs {
     #[command(flatten)]
     from: FileArgs,
-    /// The directory to write to; it holds every secret of the cluster from then on
+    /// Output directory; the files contain all of the cluster's secrets
     #[arg(long, value_name = "DIR", default_value = ".")]
     into: PathBuf,
 }
@@ -83,7 +83,7 @@ pub struct RehearseArgs {
     /// etcdutl of the same version
     #[arg(long, value_name = "PROGRAM", default_value = "etcdutl")]
     etcdutl: PathBuf,
-    /// The directory to restore in; one of its own is made there and removed
+    /// Directory for the temporary restore
     #[arg(long, value_name = "DIR", default_value = "/var/tmp")]
     place: PathBuf,
 }

@@ -84,7 +84,7 @@ pub(super) async fn serve(paths: &Paths) -> Result<Exit> {
     let socket = std::io::stdin().as_fd().try_clone_to_owned().context("cannot use standard input")?;
     let stream = std::net::TcpStream::from(socket);
     stream.set_nonblocking(true).context("cannot use standard input")?;
-    let stream = TcpStream::from_std(stream).context("standard input is no connection").context(Exit::Usage)?;
+    let stream = TcpStream::from_std(stream).context("standard input is not a socket").context(Exit::Usage)?;
     let served = fleetlock::serve(stream, async |ask, client| {
         let answer = match Bus::connect().await {
             Ok(bus) => {

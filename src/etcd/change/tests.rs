@@ -172,7 +172,7 @@ fn a_living_master_that_is_replaced_keeps_its_vote_until_the_newcomer_has_one() 
         assert_eq!(stays.hold, Hold::Waiting, "{stays:?}");
     }
     let Due::Blocked(waits) = due(&wanted(1), &three, &all, &long()) else { panic!() };
-    assert!(waits.why.contains("m4 has no vote yet"), "{waits:?}");
+    assert!(waits.why.contains("until m4 has a vote"), "{waits:?}");
     assert!(promotion(&wanted(4), &learns, &all).unwrap().is_some());
     assert_eq!(removes(&due(&wanted(1), &four, &all, &long())), Some(voter(3)));
     assert!(removal(&wanted(3), &four, &all, &voter(3)).unwrap().is_some(), "or it goes by itself");
@@ -456,7 +456,7 @@ fn a_living_member_of_no_manifest_gets_time_to_leave_and_a_dead_one_does_not() {
     let members = view([voter(1), voter(2), voter(3), voter(4)]);
     let wanted = desired(1, &[1, 2, 4]);
     let alive = due(&wanted, &members, &healthy(&[1, 2, 3, 4]), &Watched::default());
-    assert!(matches!(&alive, Due::Blocked(blocked) if blocked.unblock == "it leaving by itself"), "{alive:?}");
+    assert!(matches!(&alive, Due::Blocked(blocked) if blocked.unblock == "that member removing itself"), "{alive:?}");
     assert_eq!(removes(&due(&wanted, &members, &healthy(&[1, 2, 4]), &Watched::default())), Some(voter(3)));
 }
 

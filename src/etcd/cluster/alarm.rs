@@ -124,7 +124,7 @@ mod tests {
         let table = [
             (&corrupt, false, true, None),
             (&corrupt, false, false, Some("add '--yes'")),
-            (&corrupt, true, true, Some("m3 answers")),
+            (&corrupt, true, true, Some("m3 still answers")),
             (&alarms("memberID:2 alarm:CORRUPT"), false, true, Some("no CORRUPT alarm for m3")),
             (&alarms("memberID:3 alarm:NOSPACE"), false, true, Some("no CORRUPT alarm for m3")),
             (&Vec::new(), false, true, Some("no CORRUPT alarm for m3")),

@@ -235,7 +235,10 @@ mod tests {
             assert_eq!(!advice(&measured, &EtcdSettings::default()).is_empty(), named, "{p99} {median}");
         }
         let why = judge(&measured(30, 29, 1), &EtcdSettings::default()).unwrap_err().why;
-        assert!(why.contains("takes 30 ms") && why.contains("above 25 ms") && why.contains("asks for 10 ms"), "{why}");
+        assert!(
+            why.contains("takes 30 ms") && why.contains("above 25 ms") && why.contains("recommends 10 ms"),
+            "{why}"
+        );
         let unknown = Measured { sync: None, round_trip_us: BTreeMap::new(), ..measured(1, 1, 1) };
         assert_eq!(judge(&unknown, &EtcdSettings::default()), Ok(()), "what is not known refuses no member");
         assert!(advice(&unknown, &EtcdSettings::default()).is_empty());

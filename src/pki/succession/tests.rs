@@ -175,8 +175,8 @@ fn who_is_waited_for_is_named() {
     let (_, waits) = ends(&desk.generation(2), &seen(&desk.between(), Some(&desk.news()), &others));
     assert_eq!(waits, ["m2 does not accept it: no TLS with 10.20.0.12:2380: received fatal alert: UnknownCA"]);
     let (_, waits) = ends(&desk.generation(3), &seen(&desk.changed(), None, &others));
-    let told = "the certificate of m2 is unknown: no TLS with 10.20.0.12:2380: received fatal alert: UnknownCA; m3 shows a \
-                certificate of it";
+    let told = "the certificate of m2 is unknown: no TLS with 10.20.0.12:2380: received fatal alert: UnknownCA; m3 still uses a \
+                certificate from it";
     assert_eq!(waits, [told]);
 }
 

@@ -52,7 +52,7 @@ async fn what_nobody_confirms_or_verifies_is_taken_back_when_the_time_is_up() {
     let mut host = converged().await;
     let start = Instant::now();
     let why = held(&mut host, Asked::Person, None).await.unwrap_err();
-    assert_eq!(why, "the checks passed, but nobody confirmed the change");
+    assert_eq!(why, "the checks passed, but the change was not confirmed");
     assert!(start.elapsed() >= LIMIT, "it was not given its time");
     back(&mut host).await;
 

@@ -87,7 +87,7 @@ fn it_is_kept_only_when_it_verifies_and_whoever_is_asked_confirms() {
         (&Judgement::Sound, NoPerson, None, 30, Decision::Keep),
         (&Judgement::Sound, NoPerson, None, 0, Decision::Keep),
         (&Judgement::Sound, Person, None, 30, wait(confirm)),
-        (&Judgement::Sound, Person, None, 0, back("the checks passed, but nobody confirmed the change")),
+        (&Judgement::Sound, Person, None, 0, back("the checks passed, but the change was not confirmed")),
         (&Judgement::Sound, Person, Some(&yes), 30, Decision::Keep),
         (&Judgement::Sound, Person, Some(&no), 30, back("no")),
         (&Judgement::Sound, NoPerson, Some(&no), 30, back("no")),

@@ -63,7 +63,8 @@ fn rolls(lab: &mut Lab) -> anyhow::Result<()> {
         for master in &lab.masters {
             let status = master.ask("quorate", &["status"])?;
             let text = String::from_utf8_lossy(&status.stdout).into_owned();
-            let told = text.contains("the roll of image 3 has stopped") && text.contains(&format!("failed on {name}"));
+            let told =
+                text.contains("the update to image 3 has stopped") && text.contains(&format!("failed on {name}"));
             ensure!(told && status.status.code() == Some(9), "{}: {}: {text}", master.name, status.status);
         }
         Ok(())

@@ -97,7 +97,7 @@ pub fn a_trial_that_nobody_confirms_or_that_is_killed_is_taken_back(lab: &mut La
     let tried = at_a_terminal(master, "8s", "")?;
     ensure!(tried.status.code() == Some(7), "unconfirmed: leaves with {}:\n{}", tried.status, said(&tried));
     // Which of the two depends on whether the others' timers came in time.
-    let why = ["nobody confirmed the change", "did not pass in time"].iter().any(|words| said(&tried).contains(words));
+    let why = ["the change was not confirmed", "did not pass in time"].iter().any(|words| said(&tried).contains(words));
     let asked = said(&tried).contains("Enter keeps it");
     ensure!(asked && why, "no question was asked, or not for as long as that:\n{}", said(&tried));
     as_before(lab, holder, generation)?;

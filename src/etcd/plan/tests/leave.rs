@@ -36,7 +36,7 @@ fn a_master_that_is_named_no_more_removes_itself_and_then_puts_its_data_aside() 
 fn a_leaving_master_stays_a_member_until_the_others_can_spare_it() {
     let seen = Observed { conditions: [1, 2, 3].map(|id| (id, Condition::Healthy)).into(), ..healthy() };
     let newcomer = plan(&leaving(), &seen);
-    assert!(newcomer.blocked[0].why.contains("m4 has no vote yet"), "{newcomer:?}");
+    assert!(newcomer.blocked[0].why.contains("until m4 has a vote"), "{newcomer:?}");
     let mut down = seen.clone();
     down.conditions.insert(2, Condition::Unhealthy { why: "does not answer".into() });
     assert_eq!(outline(&leaving(), &down), "WAIT", "the others need its vote");
