@@ -226,7 +226,7 @@ fn an_answer_that_is_not_the_file_itself_is_refused_in_its_own_words() {
 fn a_server_that_does_not_prove_who_it_is_is_refused() {
     let (host, server) = serving(pages());
     let at = format!("quorate.manifest={}", server.url("/site/manifest.yaml"));
-    let identity = "'HOST' does not prove who it is: invalid peer certificate: ";
+    let identity = "the certificate of 'HOST' cannot be verified: invalid peer certificate: ";
     // Another CA.
     let other = Server::start(HERE, "127.0.0.1", pages());
     host.bake_ca(&other.ca_pem);
@@ -235,7 +235,10 @@ fn a_server_that_does_not_prove_who_it_is_is_refused() {
     // Another key.
     host.say(&format!("{at} quorate.ca=sha256:{}", other.ca_key));
     let why = format!("no certificate that it sends has the pinned key (sha256:{})", other.ca_key);
-    assert_eq!(said(&host, &server, 5), format!("'HOST' does not prove who it is: unexpected error: {why}"));
+    assert_eq!(
+        said(&host, &server, 5),
+        format!("the certificate of 'HOST' cannot be verified: unexpected error: {why}")
+    );
     // The right CA, another name; and a certificate that has expired, pinned or not.
     let named = Server::start(HERE, "elsewhere.example", pages());
     let expired = Server::start_with(HERE, "127.0.0.1", pages(), |certificate| {
