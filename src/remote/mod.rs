@@ -1,5 +1,6 @@
 //! Managing masters from the workstation, over the user's own `ssh`.
 
+mod failure;
 pub mod progress;
 pub mod ssh;
 

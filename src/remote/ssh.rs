@@ -1,6 +1,7 @@
 //! Runs commands on a master with `ssh`. The destination is always a parsed IP address, and every word of a command
 //! is quoted, so no text of a manifest becomes an option or shell code.
 
+use super::failure;
 use crate::foreign;
 use crate::ident::NodeName;
 use std::io::{self, Read, Write};
@@ -9,9 +10,14 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 /// The exit code by which ssh reports a failure of its own.
-const SSH_FAILED: i32 = 255;
+pub(super) const SSH_FAILED: i32 = 255;
 /// More than the largest support bundle.
 const MOST_BYTES: u64 = 256 << 20;
+
+/// The remote command prints this before and after its output, which sets that apart from the text of login scripts.
+const MARKER: &str = "==quorate-output==";
+const MARK_BOTH: &str = r#"printf %s "$0"; printf %s "$0" >&2; "$@"; code=$?; printf %s "$0"; exit $code"#;
+const MARK_ERRORS: &str = r#"printf %s "$0" >&2; exec "$@""#;
 
 /// The way to log in.
 #[derive(Debug, Clone)]
@@ -61,7 +67,11 @@ impl Connection {
     /// # Errors
     /// ssh failed; the text has the remedy.
     pub fn run(&self, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
-        self.finish(exchange(self.command(words).stdout(Stdio::piped()), input))
+        let reply = self.finish(exchange(self.command(MARK_BOTH, words).stdout(Stdio::piped()), input))?;
+        match marked(&reply.output) {
+            Some(output) => Ok(Reply { output: output.to_vec(), ..reply }),
+            None => Err(self.unreachable(failure::not_run(self, &one_line(&reply.output), &reply))),
+        }
     }
 
     /// Runs `words` with their output on this process's own.
@@ -69,11 +79,11 @@ impl Connection {
     /// # Errors
     /// As [`Connection::run`].
     pub fn show(&self, words: &[&str]) -> Result<Reply, Unreachable> {
-        self.finish(exchange(&mut self.command(words), &[]))
+        self.finish(exchange(&mut self.command(MARK_ERRORS, words), &[]))
     }
 
     #[expect(clippy::disallowed_methods, reason = "the user's ssh brings their keys, agent and jump hosts")]
-    fn command(&self, words: &[&str]) -> Command {
+    fn command(&self, script: &str, words: &[&str]) -> Command {
         let mut ssh = Command::new("ssh");
         if let Some(config) = &self.login.config {
             ssh.arg("-F").arg(config);
@@ -81,35 +91,27 @@ impl Connection {
         ssh.args(["-T", "-oConnectTimeout=20", "-oServerAliveInterval=10", "-l", &self.login.user]);
         ssh.args(self.known_as.map(|address| format!("-oHostKeyAlias={address}")));
         let sudo: &[&str] = if self.login.user == "root" { &[] } else { &["sudo", "-n"] };
-        let quoted: Vec<String> =
-            sudo.iter().chain(words).map(|word| format!("'{}'", word.replace('\'', r"'\''"))).collect();
+        let quoted: Vec<String> = ["sh", "-c", script, MARKER]
+            .iter()
+            .chain(sudo)
+            .chain(words)
+            .map(|word| format!("'{}'", word.replace('\'', r"'\''")))
+            .collect();
         ssh.arg("--").arg(self.address.to_string()).arg(quoted.join(" "));
         ssh
     }
 
     fn finish(&self, reply: io::Result<Reply>) -> Result<Reply, Unreachable> {
-        let cause = match reply {
-            Ok(reply) if reply.code != SSH_FAILED => return Ok(reply),
-            Ok(reply) => self.explain(&reply.errors),
-            Err(error) => format!("cannot run 'ssh': {error}; install the OpenSSH client"),
-        };
-        Err(Unreachable { name: self.name.clone(), address: self.address, cause })
+        let reply = reply
+            .map_err(|error| self.unreachable(format!("cannot run 'ssh': {error}; install the OpenSSH client")))?;
+        match failure::explain(self, &reply) {
+            Some(cause) => Err(self.unreachable(cause)),
+            None => Ok(Reply { errors: one_line(reply.errors.as_bytes()), ..reply }),
+        }
     }
 
-    fn explain(&self, errors: &str) -> String {
-        let (user, address) = (&self.login.user, self.address);
-        let accept = format!("'ssh {user}@{address} true', and compare the fingerprint with the master's console");
-        if errors.contains("IDENTIFICATION HAS CHANGED") {
-            format!("its SSH host key has changed; if it was reinstalled, run 'ssh-keygen -R {address}' and {accept}")
-        } else if errors.contains("Host key verification failed") {
-            format!("its SSH host key is not known; run {accept}")
-        } else if errors.contains("Permission denied") {
-            format!(
-                "it refuses your key for '{user}'; run 'ssh-add KEY' with a key of spec.host.sshKeys, or use --user"
-            )
-        } else {
-            format!("{errors}; check its power and cable, and the address on its console")
-        }
+    fn unreachable(&self, cause: String) -> Unreachable {
+        Unreachable { name: self.name.clone(), address: self.address, cause }
     }
 }
 
@@ -123,8 +125,20 @@ fn exchange(ssh: &mut Command, input: &[u8]) -> io::Result<Reply> {
         (read(stdout), errors.join().unwrap_or_else(|_| Ok(Vec::new())))
     });
     let code = child.wait()?.code().unwrap_or(SSH_FAILED);
-    let errors = String::from_utf8_lossy(&errors?).split_whitespace().collect::<Vec<_>>().join(" ");
-    Ok(Reply { code, output: output?, errors: foreign::sentence(&errors) })
+    let errors = String::from_utf8_lossy(&errors?).into_owned();
+    let errors = errors.split_once(MARKER).map_or(errors.as_str(), |(_, own)| own).to_owned();
+    Ok(Reply { code, output: output?, errors })
+}
+
+/// Returns the bytes between the first and the last marker.
+fn marked(output: &[u8]) -> Option<&[u8]> {
+    let is_marker = |window: &[u8]| window == MARKER.as_bytes();
+    let start = output.windows(MARKER.len()).position(is_marker)? + MARKER.len();
+    output.get(start..output.windows(MARKER.len()).rposition(is_marker)?)
+}
+
+pub(super) fn one_line(text: &[u8]) -> String {
+    foreign::sentence(&String::from_utf8_lossy(text).split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 fn read(pipe: Option<impl Read>) -> io::Result<Vec<u8>> {
@@ -145,8 +159,8 @@ mod tests {
         let login = Login { user: "root".into(), config: None };
         let master = Connection { login, name: "m1".parse().unwrap(), address: [127, 0, 0, 1].into(), known_as: None };
         let text = "it's $(echo x); `echo y` \\ \"*\"\n-o";
-        let ssh = master.command(&["printf", "%s", text]);
+        let ssh = master.command(MARK_BOTH, &["printf", "%s", text]);
         let printed = Command::new("sh").arg("-c").arg(ssh.get_args().last().unwrap()).output().unwrap();
-        assert_eq!(printed.stdout, text.as_bytes());
+        assert_eq!(marked(&printed.stdout), Some(text.as_bytes()));
     }
 }

@@ -1,0 +1,72 @@
+//! Names the cause and the remedy of a failed login. ssh and sudo tell their causes apart only by text.
+
+use super::ssh::{Connection, Reply, SSH_FAILED, one_line};
+
+/// The exit code of a shell that does not find the program.
+const NOT_FOUND: i32 = 127;
+
+/// Words of ssh, and the remedy that follows the line with them. The first match counts.
+const REMEDIES: [(&[&str], &str); 10] = [
+    (
+        &["Too many authentication failures"],
+        "ssh offers too many keys: set 'IdentitiesOnly yes' and 'IdentityFile KEY' for this address in ~/.ssh/config",
+    ),
+    (&["bad permissions", "Bad owner or permissions"], "run 'chmod 600' on that file"),
+    (&["signing failed", "Load key"], "ssh cannot use that key: check the file, or unlock it with 'ssh-add KEY'"),
+    (
+        &["Bad configuration option", "bad configuration options", "open user config file"],
+        "correct your SSH configuration",
+    ),
+    (&["Could not resolve hostname"], "correct 'HostName' or 'ProxyJump' in your SSH configuration"),
+    (&["Unable to negotiate"], "allow one of the offered algorithms in your SSH configuration"),
+    (&["Connection refused"], "the host is up, but sshd does not listen there: wait for its boot, or check the port"),
+    (&["Network is unreachable"], "this workstation has no route there: check its network, or set 'ProxyJump'"),
+    (&["timed out", "No route to host", "not responding"], "check its power and cable, and the address on its console"),
+    (&["kex_exchange_identification"], "sshd or a jump host hung up before the login: check their limits and logs"),
+];
+
+/// Returns why the command did not run to its end; none if it did.
+pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
+    let (user, address, errors) = (&master.login.user, master.address, &reply.errors);
+    let line = |words: &[&str]| {
+        errors.lines().find(|line| words.iter().any(|word| line.contains(word))).map(|line| one_line(line.as_bytes()))
+    };
+    match reply.code {
+        SSH_FAILED => {}
+        1 | NOT_FOUND => {
+            let sudo =
+                ["sudo: a password", "must have a tty", "sudoers file", "sudo: not found", "sudo: command not found"];
+            let sudo = line(&sudo).map(|line| format!("{line}; give '{user}' sudo without a password, or use --user"));
+            let missing = line(&["quorate: not found", "quorate: command not found"]);
+            return sudo
+                .or(missing.map(|_| "quorate is not installed there; install it, or correct the address".into()));
+        }
+        _ => return None,
+    }
+    let accept = format!("'ssh {user}@{address} true', and compare the fingerprint with the master's console");
+    Some(if errors.contains("IDENTIFICATION HAS CHANGED") {
+        format!("its SSH host key has changed; if it was reinstalled, run 'ssh-keygen -R {address}' and {accept}")
+    } else if errors.contains("Host key verification failed") {
+        format!("its SSH host key is not known; run {accept}")
+    } else if let Some(known) = REMEDIES.iter().find_map(|(words, remedy)| Some(format!("{}; {remedy}", line(words)?)))
+    {
+        known
+    } else if let Some(line) = line(&["Permission denied"]) {
+        format!(
+            "it refuses your key for '{user}' ({line}); run 'ssh-add KEY' with a key of spec.host.sshKeys, or use --user"
+        )
+    } else {
+        format!("{}; 'ssh -v {user}@{address} true' shows more", one_line(errors.as_bytes()))
+    })
+}
+
+/// Describes a login that ran something else than the command, such as a forced command or `nologin`.
+pub(super) fn not_run(master: &Connection, printed: &str, reply: &Reply) -> String {
+    let (user, said) = (&master.login.user, format!("{printed} {}", reply.errors));
+    format!(
+        "the login as '{user}' ended with code {} before the command finished, and printed '{}'; name an account that \
+         may run commands with --user",
+        reply.code,
+        said.trim()
+    )
+}
