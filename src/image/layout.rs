@@ -41,7 +41,7 @@ const UNITS: [(&str, &str); 25] = [
 ];
 
 /// Further texts, below `/usr/lib`.
-const TEXTS: [(&str, &str); 15] = [
+const TEXTS: [(&str, &str); 17] = [
     ("systemd/system-preset/50-quorate.preset", PRESET),
     ("tmpfiles.d/quorate.conf", include_str!("../../units/tmpfiles.conf")),
     ("sysusers.d/quorate.conf", include_str!("../../units/sysusers.conf")),
@@ -49,6 +49,8 @@ const TEXTS: [(&str, &str); 15] = [
     ("systemd/system/etcd.service.d/50-quorate.conf", include_str!("../../units/etcd.service.conf")),
     ("systemd/system/quorate-seal@.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-shutdown-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
+    ("systemd/system/quorate.slice", include_str!("../../units/quorate.slice")),
+    ("systemd/system/containerd.service.d/50-quorate.conf", include_str!("../../units/containerd.service.conf")),
     ("systemd/system/kubelet.service.d/50-quorate.conf", include_str!("../../units/kubelet.service.conf")),
     ("systemd/system/quorate-data-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-firstboot.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
