@@ -16,7 +16,16 @@ const BOOT_COUNTED: &str = "/sys/firmware/efi/efivars/LoaderBootCountPath-4a67b0
 
 /// Returns why nothing new is stored now. A host without a manifest has nothing to lose by a fallback.
 pub(super) fn on_trial(paths: &Paths) -> Result<Option<String>, StoreError> {
-    let (Some(_), Ok(Some(runs))) = (store::high_water(paths)?, host::image_version(paths)) else { return Ok(None) };
+    let runs = match (store::high_water(paths)?, host::image_version(paths)) {
+        (None, _) | (_, Ok(None)) => return Ok(None),
+        (_, Ok(Some(runs))) => runs,
+        (_, Err(error)) => {
+            let is_counted = paths.at(Path::new(BOOT_COUNTED)).exists();
+            return Ok(
+                is_counted.then(|| format!("this boot is on trial, and the image's version is unknown: {error}"))
+            );
+        }
+    };
     Ok(match host::kernels(paths) {
         Ok((id, names)) => slot::fallback(&names, &id, &runs).map(|other| {
             format!(
