@@ -117,6 +117,8 @@ paths! {
     markers: "var/lib/quorate/etcd",
     /// The node's key, certificate and cluster CA, installed from the dropped bundle.
     node_pki: "var/lib/quorate/pki",
+    /// Keys that another TPM sealed, with their certificates: one directory for each set.
+    archived_pki: "var/lib/quorate/pki-archive",
     /// The keys that this master made and that wait for their certificates. Not among the installed ones: each renewal
     /// puts another directory in the place of theirs.
     waiting_keys: "var/lib/quorate/enrol.key",
@@ -197,6 +199,14 @@ paths! {
     other_etcd: "var/lib/quorate/etcd/other-etcd",
     /// The last network that worked, which each boot starts with.
     host_record: "var/lib/quorate/network.json",
+    /// The last DHCP lease of this master's address.
+    dhcp_lease: "var/lib/quorate/dhcp-lease.json",
+    /// One file for each service that has not restarted since its settings changed.
+    restarts_due: "run/quorate/restarts-due",
+    /// The proxy variables of `spec.host.proxy`.
+    site_environment: "run/quorate/site.env",
+    /// The certificates of `spec.host.ca`.
+    site_ca: "run/quorate/site-ca/ca.crt",
     /// The progress of `spec.host`; one writer, quorate-host.service.
     host_report: "run/quorate/host.json",
     /// Present while a network change is on trial.

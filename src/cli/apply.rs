@@ -1,10 +1,10 @@
 //! `quorate apply`: checks a signed manifest on every master, then delivers it and follows each until it has converged.
 
 use super::cluster::{self, LoginArgs};
-use super::signed::Signed;
+use super::signed::{Signed, Stale};
 use super::{Exit, diff};
 use crate::ident::NodeName;
-use crate::manifest::{Manifest, change};
+use crate::manifest::{Manifest, Master, change};
 use crate::remote::progress::{Progress, progress};
 use crate::remote::ssh::Connection;
 use crate::remote::{Delivery, Receipt};
@@ -106,7 +106,7 @@ fn prepare(args: &ApplyArgs, signed: &Signed) -> Result<Vec<Target>> {
     let mut targets = Vec::new();
     for (master, answer) in answers {
         let connection = args.login.to(master);
-        let delivery = delivery(Some(master.name.clone()), signed.bundle(&args.dir, master)?);
+        let delivery = delivery(Some(master.name.clone()), signed.bundle(&args.dir, master, Stale::Warn)?);
         let former =
             before.as_ref().and_then(|before| before.masters.iter().find(|was| was.identity == master.identity));
         targets.push(match (answer, former.filter(|was| was.address != master.address)) {
@@ -127,7 +127,9 @@ fn prepare(args: &ApplyArgs, signed: &Signed) -> Result<Vec<Target>> {
     sayln!("");
     targets.iter().try_for_each(Target::check)?;
     // A master that the manifest removes gives up the VIP and leaves once it has the manifest. It may well be dead.
-    for master in before.iter().flat_map(|before| &before.masters).filter(|master| !args.skip.contains(&master.name)) {
+    for master in
+        before.iter().flat_map(|before| removed(before, manifest)).filter(|master| !args.skip.contains(&master.name))
+    {
         if targets.iter().all(|target| target.connection.address != master.address) {
             let target = Target { connection: args.login.to(master), moved: None, delivery: delivery(None, None) };
             match target.check() {
@@ -137,6 +139,11 @@ fn prepare(args: &ApplyArgs, signed: &Signed) -> Result<Vec<Target>> {
         }
     }
     Ok(targets)
+}
+
+/// Returns the masters whose hosts are no masters after the change. A renamed or renumbered master keeps its identity.
+fn removed<'a>(before: &'a Manifest, after: &Manifest) -> impl Iterator<Item = &'a Master> {
+    before.masters.iter().filter(|was| after.masters.iter().all(|master| master.identity != was.identity))
 }
 
 impl Target {
@@ -158,7 +165,7 @@ impl Target {
             );
         }
         let receipt = serde_json::from_slice::<Receipt>(&cluster::output(&self.connection, reply)?);
-        Ok(receipt.with_context(|| format!("the login scripts of {name} print text; silence them"))?.at)
+        Ok(receipt.with_context(|| format!("cannot read the answer of {name}; upgrade quorate here"))?.at)
     }
 }
 
@@ -197,5 +204,20 @@ fn deliver(target: &Target, manifest: &Manifest, wait: Duration) -> Exit {
             Progress::Pending => moving = Instant::now(),
         }
         std::thread::sleep(asked.elapsed().clamp(PAUSE, LONGEST_PAUSE));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manifest::parse::parse;
+
+    #[test]
+    fn a_renumbered_master_is_not_removed_and_a_replaced_one_is() {
+        let text = include_str!("../../spec/examples/servers.yaml");
+        let manifest = |text: &str| parse("", text.as_bytes()).unwrap().manifest;
+        let renumbered = text.replace("10.20.0.13", "10.20.0.23");
+        assert_eq!(removed(&manifest(text), &manifest(&renumbered)).count(), 0);
+        assert_eq!(removed(&manifest(text), &manifest(&renumbered.replace("00:03", "00:04"))).count(), 1);
     }
 }

@@ -1,6 +1,6 @@
 //! The lines that `quorate status --watch --console` shows above the status: what identifies this host.
 
-use crate::manifest::host::scalar::SshKey;
+use crate::manifest::host::ssh_key::SshKey;
 use crate::manifest::identity::Fact;
 use crate::network::{self, Observed};
 use crate::paths::Paths;

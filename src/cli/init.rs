@@ -4,6 +4,8 @@
 //! the cluster id is drawn anew each time, because two
 //! clusters with one id would accept each other's manifests.
 
+mod advice;
+mod keys;
 mod site;
 
 use super::{Exit, report};
@@ -63,8 +65,12 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
     }
     let ca = pinned(CaDirectory::at(&args.dir))?;
     let text = starter(name.as_str(), masters, args.site.spec()?, environment, ca, &random_uuid()?, &now());
-    if let Err(findings) = parse("the generated manifest", text.as_bytes()) {
-        return Ok(report::refuse(&findings, false));
+    match parse("", text.as_bytes()) {
+        Ok(parsed) => advice::print(&parsed.advice),
+        Err(findings) => {
+            advice::print(&findings);
+            return Ok(report::exit_of(&findings));
+        }
     }
     say!("{text}");
     Ok(Exit::Fine)

@@ -2,8 +2,8 @@
 //! `ClusterConfiguration`.
 
 use super::{Exit, report};
-use crate::manifest::Manifest;
-use crate::manifest::parse::API_PORT;
+use crate::manifest::parse::{API_PORT, CLUSTER_RANGES};
+use crate::manifest::{Manifest, api};
 use anyhow::Result;
 use quorate_base::say;
 use std::fmt::Write as _;
@@ -28,13 +28,16 @@ pub struct KubeadmArgs {
 pub fn run(args: &KubeadmArgs) -> Result<Exit> {
     let (_, parsed) = report::manifest(&args.manifest)?;
     match parsed {
-        Ok(parsed) => say!("{}", configuration(&parsed.manifest, args.port)),
+        Ok(parsed) => {
+            report::print(&parsed.remarks().only(|finding| finding.rule == CLUSTER_RANGES));
+            say!("{}", configuration(&parsed.manifest, args.port));
+        }
         Err(findings) => return Ok(report::refuse(&findings, false)),
     }
     Ok(Exit::Fine)
 }
 
-/// Returns the text of the configuration. The first VIP is the endpoint; the certificate of the API server covers every
+/// Returns the text of the configuration. The certificate of the API server covers every
 /// name and address by which a client may reach it. Each API server asks the etcd member beside it: that one answers
 /// exactly when its master works.
 fn configuration(manifest: &Manifest, port: Option<u16>) -> String {
@@ -59,6 +62,8 @@ localAPIEndpoint:
     }
     let unspecified = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
     let vip = manifest.vip.addresses.first().copied().unwrap_or(unspecified);
+    let name = manifest.api.as_ref().and_then(|api| api.endpoint.as_ref());
+    let endpoint = name.map_or_else(|| SocketAddr::new(vip, port).to_string(), |name| format!("{name}:{port}"));
     let mut text = format!(
         "\
 # For 'kubeadm init --config' on the first master: made from generation {} of cluster {} by 'quorate kubeadm'.
@@ -70,15 +75,9 @@ controlPlaneEndpoint: \"{}\"
 apiServer:
   certSANs:
 ",
-        manifest.generation,
-        manifest.name,
-        manifest.name,
-        SocketAddr::new(vip, port)
+        manifest.generation, manifest.name, manifest.name, endpoint
     );
-    let names = manifest.masters.iter().map(|master| master.name.to_string());
-    let addresses = manifest.masters.iter().map(|master| master.address);
-    let addresses = manifest.vip.addresses.iter().copied().chain(addresses).map(|address| address.to_string());
-    for name in addresses.chain(names) {
+    for name in api::names(manifest, &manifest.masters) {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "    - \"{name}\"");
     }
@@ -105,7 +104,11 @@ etcd:
 fn networking(manifest: &Manifest) -> String {
     let v4_first = manifest.masters.first().is_none_or(|master| master.address.is_ipv4());
     let mut text = String::new();
-    for (key, ranges) in [("podSubnet", &manifest.pod_ranges), ("serviceSubnet", &manifest.service_ranges)] {
+    let mut services = manifest.service_ranges.clone();
+    if services.is_empty() && !v4_first {
+        services.extend(manifest.masters.first().map(|master| api::default_services(master.address)));
+    }
+    for (key, ranges) in [("podSubnet", &manifest.pod_ranges), ("serviceSubnet", &services)] {
         let first = |v4: bool| ranges.iter().find(|range| range.address.is_ipv4() == v4).map(ToString::to_string);
         let taken: Vec<_> = [v4_first, !v4_first].into_iter().filter_map(first).collect();
         if taken.len() < ranges.len() {

@@ -1,6 +1,6 @@
 //! `quorate seed`: one seed volume, or one cloud-init user-data file, for each master.
 
-use super::signed::Signed;
+use super::signed::{Signed, Stale};
 use super::{Exit, cluster};
 use crate::ident::NodeName;
 use crate::manifest::DROPPED_BUNDLE;
@@ -48,7 +48,10 @@ pub fn run(args: &SeedArgs) -> Result<Exit> {
         if !args.no_bundle {
             let missing =
                 || anyhow!("'{}' has no bundle for {name}; run 'quorate pki issue'", foreign::path(&args.dir));
-            files.push((DROPPED_BUNDLE, signed.bundle(&args.dir, master)?.ok_or_else(missing).context(Exit::Usage)?));
+            files.push((
+                DROPPED_BUNDLE,
+                signed.bundle(&args.dir, master, Stale::Refuse)?.ok_or_else(missing).context(Exit::Usage)?,
+            ));
         }
         files.extend([("manifest.yaml.sig", signed.signature.clone()), ("manifest.yaml", signed.text.clone())]);
         let (kind, bytes) =

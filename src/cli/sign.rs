@@ -63,6 +63,7 @@ pub fn run(args: &SignArgs) -> Result<Exit> {
         Ok(parsed) => parsed,
         Err(findings) => return Ok(report::refuse(&findings, args.json)),
     };
+    super::signed::refuse_placeholders(&parsed)?;
     let manifest = &parsed.manifest;
     #[expect(clippy::disallowed_methods, reason = "the workstation judges whether a host would accept it now")]
     let clock = Clock { now: jiff::Timestamp::now(), trusted: true };

@@ -2,11 +2,13 @@
 
 use super::{Exit, cluster, report};
 use crate::foreign;
+use crate::manifest::parse::{PLACEHOLDER, Parsed, parse};
 use crate::manifest::{Manifest, Master, signature_file};
-use crate::pki::bundle::{Bundle, Expected};
 use crate::pki::ca_directory::CaDirectory;
+use crate::pki::fit::{self, Unfit};
 use crate::trust::envelope::Envelope;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::warnln;
 use std::path::Path;
 
 /// A valid manifest with a signature over its bytes.
@@ -17,10 +19,29 @@ pub(super) struct Signed {
     pub(super) signature: String,
 }
 
+/// The handling of a bundle that lets etcd run, but lacks something that the manifest asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stale {
+    Refuse,
+    Warn,
+}
+
+/// Refuses a draft of `quorate import` that has not been filled in.
+pub(super) fn refuse_placeholders(parsed: &Parsed) -> Result<()> {
+    match parsed.advice.list().iter().find(|finding| finding.rule == PLACEHOLDER) {
+        Some(found) => Err(anyhow!("{}: {}; {}", found.field, found.what, found.instead)).context(Exit::Invalid),
+        None => Ok(()),
+    }
+}
+
 impl Signed {
     /// Reads `file` and the signature beside it. Only a master knows whether the signer is trusted.
     pub(super) fn read(file: &Path) -> Result<Self> {
         let (text, manifest) = cluster::manifest(file)?;
+        if let Ok(parsed) = parse(&foreign::path(file), text.as_bytes()) {
+            refuse_placeholders(&parsed)?;
+            report::print(&parsed.remarks());
+        }
         let beside = signature_file(file);
         let signature = if beside.exists() { report::read(&beside)? } else { Vec::new() };
         let signature = String::from_utf8_lossy(&signature).into_owned();
@@ -33,23 +54,21 @@ impl Signed {
     }
 
     /// Returns the node bundle of `master`, if the CA directory has one.
-    pub(super) fn bundle(&self, directory: &Path, master: &Master) -> Result<Option<String>> {
+    pub(super) fn bundle(&self, directory: &Path, master: &Master, stale: Stale) -> Result<Option<String>> {
         let path = CaDirectory::at(directory).bundle(&master.name);
         if !path.try_exists().with_context(|| format!("cannot open '{}'", foreign::path(&path)))? {
             return Ok(None);
         }
         let bytes = report::read(&path)?;
-        let (ca, revoked) = (self.manifest.ca, &self.manifest.settings.revoked);
-        let expected = Expected { name: master.name.as_str(), address: master.address, ca, revoked };
         #[expect(clippy::disallowed_methods, reason = "a face: the bundle has to be valid now")]
         let now = jiff::Timestamp::now();
-        // The file of an enrolled master holds no key, and is no bundle in this sense.
-        if let Some(fault) =
-            Bundle::read(&bytes).ok().and_then(|bundle| bundle.faults(&expected, now).into_iter().next())
-        {
-            let unfit =
-                anyhow!("'{}' does not fit {}: {fault}; run 'quorate pki issue'", foreign::path(&path), master.name);
-            return Err(unfit).context(Exit::Refused);
+        if let Err(unfit) = fit::judge(&bytes, &self.manifest, master, now) {
+            let error =
+                anyhow!("'{}' does not fit {}: {unfit}; run 'quorate pki issue'", foreign::path(&path), master.name);
+            match unfit {
+                Unfit::Stale(_) if stale == Stale::Warn => warnln!("quorate: {error}"),
+                _ => return Err(error).context(Exit::Refused),
+            }
         }
         Ok(Some(String::from_utf8(bytes)?))
     }

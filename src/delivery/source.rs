@@ -100,7 +100,7 @@ impl Source {
             ImagePlace::Directory(directory) => Ok(Source::Directory(paths.at(Path::new(directory)))),
             ImagePlace::Server(url) => {
                 let untrusted = |source| SourceError::Authority { path: paths.https_ca(), source };
-                let trust = trust::file(&paths.https_ca(), now).map_err(|error| untrusted(Some(Box::new(error))))?;
+                let trust = trust::downloads(paths, now).map_err(|error| untrusted(Some(Box::new(error))))?;
                 let tls = trust.ok_or_else(|| untrusted(None))?.with_no_client_auth();
                 // The manifest signs the digests, so it does not matter which server sends the files.
                 Ok(Source::Server { url: url.clone(), client: Client::new(tls, Redirects::Follow)? })

@@ -1,9 +1,6 @@
 //! The decisions of a network change: whether it needs the reboot lock, and whether it is kept.
 
-use super::render;
 use crate::ident::NodeName;
-use crate::manifest::host::{Network, Port, joined};
-use crate::network::Link;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -45,43 +42,6 @@ pub fn method(may_vote: bool, has_address: bool, peers: &Peers, isolated: Durati
         false if !has_address || peers.values().all(|path| *path == Path::Silent) => Method::AtOnce,
         true if !peers.is_empty() && isolated < ISOLATED_AFTER => Method::Locked,
         _ => Method::Unlocked,
-    }
-}
-
-/// Returns the links that `network` uses as ports.
-///
-/// # Errors
-/// Names a port that this host lacks: networkd would ignore it, and the next boot would have no network.
-pub fn ports<'a>(network: &Network, links: &'a [Link]) -> Result<Vec<&'a Link>, String> {
-    let find = |port: &Port| match port {
-        Port::Name(name) => links.iter().find(|link| link.name == *name || link.alt_names.contains(name)),
-        Port::Mac(mac) => {
-            let permanent = links.iter().find(|link| link.permanent_macs.contains(mac));
-            permanent.or_else(|| links.iter().find(|link| link.mac == Some(*mac) && network.bond.is_none()))
-        }
-    };
-    let missing = |port| format!("this host has no network port '{port}'; it has: {}", joined(links, "; "));
-    network.ports.iter().map(|port| find(port).ok_or_else(|| missing(port))).collect()
-}
-
-/// Returns the link that holds the master's `address`.
-///
-/// # Errors
-/// It is not the top link of `network`: peers that answer then prove nothing about the new configuration.
-pub fn carrier<'a>(network: Option<&Network>, address: IpAddr, links: &'a [Link]) -> Result<&'a Link, String> {
-    let top = match network {
-        None => None,
-        Some(Network { vlan: Some(_), .. }) => Some(render::VLAN),
-        Some(Network { bond: Some(_), .. }) => Some(render::BOND),
-        Some(network) => ports(network, links)?.first().map(|port| port.name.as_str()),
-    };
-    match links.iter().filter(|link| link.holds(address)).collect::<Vec<_>>()[..] {
-        [link] if top.is_none_or(|top| link.name == top) => Ok(link),
-        _ => Err(format!(
-            "{} did not come up with {address}; links: {}",
-            top.unwrap_or("the network"),
-            joined(links, "; ")
-        )),
     }
 }
 

@@ -1,18 +1,24 @@
 //! The host's own settings, from `spec.host`: quorate renders files, and systemd's services and sshd do the work.
 //!
-//! Host name, DNS, NTP and SSH keys apply at once. A network change is a trial: it lives in `/run` until the peers and
+//! Host name, DNS, NTP, proxy and SSH keys apply at once. A network change is a trial: it lives in `/run` until the peers and
 //! the gateway have answered over it, so that a crash or a power cut returns to the last network that worked.
 
 pub mod change;
+pub mod lease;
+pub mod links;
+pub mod networkd;
 pub mod probe;
 pub mod render;
+pub mod services;
 pub mod store;
 pub mod system;
 
-use crate::ident::Digest;
-use crate::manifest::host::Network;
+use crate::ident::{Digest, Mac};
+use crate::manifest::host::{Network, Route};
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 /// The unit that applies the settings.
 pub const UNIT: &str = "quorate-host.service";
@@ -54,4 +60,21 @@ pub struct Record {
     pub rejected: Option<(Digest, String)>,
     /// The MTU of each port before quorate first set it. networkd does not restore it.
     pub original_mtus: BTreeMap<String, u32>,
+}
+
+/// The last DHCP lease of this master's address. A boot uses it while no DHCP server answers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lease {
+    /// The network on which it was granted. It counts for no other.
+    pub network: Network,
+    /// The MAC address that it was granted to.
+    pub mac: Option<Mac>,
+    /// The master's address, with the prefix length of its subnet.
+    pub address: IpNet,
+    /// Routes, the default route included.
+    pub routes: Vec<Route>,
+    /// DNS servers.
+    pub dns: Vec<IpAddr>,
+    /// NTP servers.
+    pub ntp: Vec<IpAddr>,
 }

@@ -1,21 +1,22 @@
 //! Measures the paths to the other masters and to the gateways.
 
 use super::change::{Path, Peers};
-use super::system;
+use super::{links, system};
 use crate::etcd::PEER_PORT;
 use crate::manifest::Master;
+use crate::manifest::host::Network;
+use crate::network::Link;
 use futures_util::TryStreamExt;
 use futures_util::future::join_all;
-use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourState};
+use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourState};
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddrV6, UdpSocket};
+use std::net::IpAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 const PATIENCE: Duration = Duration::from_secs(3);
-const DISCARD_PORT: u16 = 9;
 
 /// Returns the path to each of `masters`.
 pub async fn peers(masters: &[&Master]) -> Peers {
@@ -44,30 +45,65 @@ async fn path(address: IpAddr) -> Path {
     }
 }
 
+/// Checks that each link of `network` is up as configured, and returns the routers that do not answer. The inner
+/// error names a link without its address or MTU.
+///
+/// # Errors
+/// The kernel cannot be asked.
+pub async fn silent_routers(
+    network: Option<&Network>,
+    address: IpAddr,
+    found: &[Link],
+) -> io::Result<Result<Vec<IpAddr>, String>> {
+    let carriers = match links::carriers(network, address, found) {
+        Ok(carriers) => carriers,
+        Err(why) => return Ok(Err(why)),
+    };
+    let Some(network) = network else { return Ok(Ok(Vec::new())) };
+    let mut silent = Vec::new();
+    for (at, (link, wanted)) in carriers.iter().zip(network.all_links()).enumerate() {
+        let unknown = || io::Error::other(format!("cannot read the MTU of {}", link.name));
+        if u64::from(system::mtu(&link.name).ok_or_else(unknown)?) != wanted.mtu {
+            return Ok(Err(format!("{} does not accept the MTU {}", link.name, wanted.mtu)));
+        }
+        let routers: Vec<IpAddr> = network.routers().filter(|router| network.link_of(*router) == at).collect();
+        silent.extend(silent_gateways(&link.name, &routers).await?);
+    }
+    Ok(Ok(silent))
+}
+
 /// Returns those of `gateways` that have not answered ARP or neighbour discovery on `link`, and makes the kernel ask
 /// them again. Routers may ignore pings, and cannot ignore these.
 ///
 /// # Errors
 /// The kernel's neighbour table cannot be read.
-pub async fn silent_gateways(link: &str, gateways: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
+async fn silent_gateways(link: &str, gateways: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
     let index = nix::net::if_::if_nametoindex(link)?;
-    for gateway in gateways {
-        // A datagram that cannot be sent leaves the gateway silent.
-        let _sent = match gateway {
-            IpAddr::V4(v4) => UdpSocket::bind("0.0.0.0:0")?.send_to(&[], (*v4, DISCARD_PORT)),
-            IpAddr::V6(v6) => UdpSocket::bind("[::]:0")?.send_to(&[], SocketAddrV6::new(*v6, DISCARD_PORT, 0, index)),
-        };
-    }
-    let table: Vec<_> =
-        system::netlink()?.neighbours().get().execute().try_collect().await.map_err(io::Error::other)?;
-    let is_silent = |gateway: &IpAddr| {
-        let address = NeighbourAttribute::Destination(match *gateway {
+    let kernel = system::netlink()?;
+    let table: Vec<_> = kernel.neighbours().get().execute().try_collect().await.map_err(io::Error::other)?;
+    let mut silent = Vec::new();
+    for &gateway in gateways {
+        let address = NeighbourAttribute::Destination(match gateway {
             IpAddr::V4(v4) => NeighbourAddress::Inet(v4),
             IpAddr::V6(v6) => NeighbourAddress::Inet6(v6),
         });
-        let mut entries =
-            table.iter().filter(|entry| entry.header.ifindex == index && entry.attributes.contains(&address));
-        !entries.any(|entry| entry.header.state == NeighbourState::Reachable)
-    };
-    Ok(gateways.iter().copied().filter(is_silent).collect())
+        let entry = table.iter().find(|entry| entry.header.ifindex == index && entry.attributes.contains(&address));
+        match entry.map(|entry| entry.header.state) {
+            Some(NeighbourState::Reachable) => {}
+            Some(NeighbourState::Permanent | NeighbourState::Noarp) => {
+                quorate_base::warning!(
+                    GatewayUntested,
+                    "the gateway {gateway} has a static neighbour entry, so the trial cannot test it"
+                );
+            }
+            _ => {
+                // As if a packet waited for it. A real one would follow the routes, which may lead elsewhere.
+                let ask =
+                    kernel.neighbours().add(index, gateway).state(NeighbourState::None).flags(NeighbourFlags::Use);
+                ask.replace().execute().await.map_err(io::Error::other)?;
+                silent.push(gateway);
+            }
+        }
+    }
+    Ok(silent)
 }

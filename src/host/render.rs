@@ -1,84 +1,46 @@
-//! The configuration files of systemd-networkd, resolved, timesyncd and sshd.
+//! The configuration files of resolved, timesyncd, sshd and containerd.
 
-use crate::manifest::host::{BondMode, Host, Network, Port, joined};
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-
-/// The start of the names of quorate's networkd files. It sorts early: the first file that matches a link wins.
-pub const PREFIX: &str = "05-quorate-";
-/// The drop-in that ends the image's DHCP on the remaining ports.
-pub const NO_DHCP: &str = "89-bareos-dhcp.network.d/05-quorate-off.conf";
-/// The name of the bond.
-pub const BOND: &str = "quorate-bond";
-/// The name of the VLAN link.
-pub const VLAN: &str = "quorate-vlan";
-
-/// The settings of a link without addresses.
-const BARE: &str = "LinkLocalAddressing=no\nIPv6AcceptRA=no\n";
-
-/// Returns the files below `/run/systemd/network`, by name.
-pub fn networkd(network: Option<&Network>) -> BTreeMap<String, String> {
-    let Some(network) = network else { return BTreeMap::new() };
-    let mut files = BTreeMap::from([(NO_DHCP.to_owned(), format!("[Network]\nDHCP=no\nKeepConfiguration=no\n{BARE}"))]);
-    let mut add = |name: &str, text: String| files.insert(format!("{PREFIX}{name}"), text);
-    let link = |matches: &str, settings: &str| {
-        format!("[Match]\n{matches}\n\n[Link]\nMTUBytes={}\n\n[Network]\n{settings}", network.mtu)
-    };
-    // From the top down: each layer leaves the settings that attach it to the layer below.
-    let mut settings = addressing(network);
-    if let Some(id) = network.vlan {
-        add("vlan.netdev", format!("[NetDev]\nName={VLAN}\nKind=vlan\n\n[VLAN]\nId={id}\n"));
-        add("vlan.network", link(&format!("Name={VLAN}"), &settings));
-        settings = format!("VLAN={VLAN}\n{BARE}");
-    }
-    if let Some(mode) = network.bond {
-        // A DHCP reservation for the first port then holds for the bond.
-        let mac = if let Some(Port::Mac(mac)) = network.ports.first() {
-            format!("MACAddress={mac}\n")
-        } else {
-            String::new()
-        };
-        let lacp = if mode == BondMode::Lacp { "LACPTransmitRate=fast\nTransmitHashPolicy=layer3+4\n" } else { "" };
-        add(
-            "bond.netdev",
-            format!("[NetDev]\nName={BOND}\nKind=bond\n{mac}\n[Bond]\nMode={mode}\nMIIMonitorSec=100ms\n{lacp}"),
-        );
-        add("bond.network", link(&format!("Name={BOND}"), &settings));
-        settings = format!("Bond={BOND}\n");
-    }
-    for (number, port) in network.ports.iter().enumerate() {
-        let matches = match port {
-            Port::Name(name) => format!("Name={name}"),
-            // A bond overwrites the current address of its ports.
-            Port::Mac(mac) if network.bond.is_some() => format!("PermanentMACAddress={mac}"),
-            Port::Mac(mac) => format!("MACAddress={mac}\nKind=!bond bridge ipvlan vlan"),
-        };
-        add(&format!("port{number}.network"), link(&matches, &settings));
-    }
-    files
-}
-
-/// Without `KeepConfiguration=`: a revert has to remove the addresses and routes of the failed trial.
-fn addressing(network: &Network) -> String {
-    let mut text: String = network.addresses.iter().map(|address| format!("Address={address}\n")).collect();
-    text.extend(network.gateways.iter().map(|gateway| format!("Gateway={gateway}\n")));
-    let has_ipv6 = network.dhcp || network.addresses.iter().any(|address| address.addr().is_ipv6());
-    text += &format!("IPv6AcceptRA={}\n", has_ipv6 && !network.gateways.iter().any(IpAddr::is_ipv6));
-    if network.dhcp {
-        text += "DHCP=yes\n\n[DHCPv4]\nClientIdentifier=mac\nUseHostname=no\n\n[DHCPv6]\nDUIDType=link-layer\nUseHostname=no\n";
-    }
-    // etcd refuses a peer whose source address is not in its certificate.
-    text + "\n[IPv6AcceptRA]\nUseAutonomousPrefix=no\n"
-}
+use crate::manifest::host::{Host, joined};
+use crate::manifest::{Manifest, api};
+use crate::paths::Paths;
+use std::collections::BTreeSet;
 
 /// Returns the drop-in of systemd-resolved.
 pub fn resolved(host: &Host) -> Option<String> {
-    (!host.dns.is_empty()).then(|| format!("[Resolve]\nDNS=\nDNS={}\nDomains=~.\n", joined(&host.dns, " ")))
+    let servers = (!host.dns.is_empty()).then(|| format!("DNS=\nDNS={}\nDomains=~.\n", joined(&host.dns, " ")));
+    let search = (!host.search.is_empty()).then(|| format!("Domains={}\n", host.search.join(" ")));
+    let settings: String = servers.into_iter().chain(search).collect();
+    (!settings.is_empty()).then(|| format!("[Resolve]\n{settings}"))
 }
 
-/// Returns the drop-in of systemd-timesyncd.
+/// Returns the drop-in of systemd-timesyncd. A Windows server that runs on its own clock reports a root distance of
+/// 10 s, twice the default limit.
 pub fn timesyncd(host: &Host) -> Option<String> {
-    (!host.ntp.is_empty()).then(|| format!("[Time]\nNTP=\nNTP={}\n", host.ntp.join(" ")))
+    (!host.ntp.is_empty()).then(|| format!("[Time]\nNTP=\nNTP={}\nRootDistanceMaxSec=30\n", host.ntp.join(" ")))
+}
+
+/// Returns the environment file with the proxy and the site's CA, which containerd and quorate's HTTPS client read.
+pub fn environment(manifest: &Manifest) -> Option<String> {
+    let host = manifest.host.as_ref()?;
+    let mut text = String::new();
+    if let Some(proxy) = &host.proxy {
+        let mut direct =
+            BTreeSet::from(["localhost", "127.0.0.0/8", "::1", ".svc", ".cluster.local"].map(String::from));
+        direct.extend(api::names(manifest, &manifest.masters).into_iter().chain(proxy.bypass.iter().cloned()));
+        direct.extend(manifest.routers.iter().flat_map(|router| &router.vip.addresses).map(ToString::to_string));
+        let links = host.networks.values().flat_map(|network| &network.links);
+        direct.extend(links.flat_map(|link| &link.addresses).map(|net| net.addr().to_string()));
+        let default = manifest.masters.first().filter(|_| manifest.api.is_some() && manifest.service_ranges.is_empty());
+        let default = default.map(|master| api::default_services(master.address));
+        let ranges = manifest.pod_ranges.iter().chain(&manifest.service_ranges).chain(&default);
+        direct.extend(ranges.map(|range| range.net().trunc().to_string()));
+        text = format!("HTTP_PROXY={0}\nHTTPS_PROXY={0}\nNO_PROXY={1}\n", proxy.url, joined(direct, ","));
+    }
+    if host.ca.is_some() {
+        // Go reads these directories in addition to the system's bundle.
+        text += &format!("SSL_CERT_DIR=/etc/ssl/certs:{}\n", Paths::default().site_ca().parent()?.display());
+    }
+    (!text.is_empty()).then_some(text)
 }
 
 /// Returns root's authorized keys.
@@ -89,27 +51,23 @@ pub fn authorized_keys(host: &Host) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::host::tests::network;
+    use crate::manifest::host::tests::edited;
 
     #[test]
-    fn only_the_top_link_gets_the_address_and_every_link_gets_the_mtu() {
-        for (settings, top, links) in [
-            ("", "port0", 1),
-            ("vlan: 7", "vlan", 2),
-            ("bond: 802.3ad\n      ports: [a, b]", "bond", 3),
-            ("bond: active-backup\n      ports: [a, b]\n      vlan: 7", "vlan", 4),
-        ] {
-            let files = networkd(Some(&network(&[("mtu: 1500", &format!("mtu: 9000\n      {settings}"))])));
-            let with =
-                |line: &str| files.iter().filter(|file| file.1.contains(line)).map(|file| file.0).collect::<Vec<_>>();
-            assert_eq!(with("Address=10.20.0.11/24\nGateway=10.20.0.1\n"), [&format!("{PREFIX}{top}.network")]);
-            assert_eq!(with("MTUBytes=9000\n").len(), links);
+    fn the_cluster_bypasses_the_proxy() {
+        let proxy = "proxy: { url: 'Proxy.example.net:3128/', bypass: ['*.lan', 10.9.1.1/16] }\n    dns:";
+        let api = "api: { endpoint: api.example.net }\n  networks: { pods: [10.244.0.0/16] }\n  peerSync";
+        let text = environment(&edited(&[("dns:", proxy), ("peerSync", api)]).unwrap()).unwrap();
+        let (urls, direct) = text.trim().split_once("NO_PROXY=").unwrap();
+        assert_eq!(urls, "HTTP_PROXY=http://proxy.example.net:3128\nHTTPS_PROXY=http://proxy.example.net:3128\n");
+        for entry in "10.20.0.100 10.20.0.13 m2 api.example.net 10.244.0.0/16 10.96.0.0/12 lan 10.9.0.0/16".split(' ') {
+            assert!(direct.split(',').any(|one| one == entry), "{entry}: {direct}");
         }
     }
 
     #[test]
     fn without_the_section_nothing_is_rendered() {
-        assert!(networkd(None).is_empty());
+        assert_eq!(environment(&edited(&[]).unwrap()), None);
         assert_eq!([resolved, timesyncd, authorized_keys].map(|render| render(&Host::default())), [None, None, None]);
     }
 }

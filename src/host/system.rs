@@ -1,8 +1,9 @@
-//! Hands the rendered files to systemd's services.
+//! Hands the rendered network to systemd-networkd.
 
 use super::store::put;
-use super::{Record, render};
-use crate::manifest::host::{Host, Network};
+use super::{Record, lease, links, networkd};
+use crate::manifest::host::Network;
+use crate::network::{self, Link};
 use crate::paths::Paths;
 use nix::net::if_::if_nametoindex;
 use rtnetlink::{Handle, LinkUnspec};
@@ -14,39 +15,17 @@ use zbus::zvariant::DynamicType;
 
 const CALL_LIMIT: Duration = Duration::from_secs(30);
 
-/// Applies DNS and NTP servers and the host name.
-///
-/// # Errors
-/// Names the file or the service.
-pub async fn set_basics(paths: &Paths, host: &Host, hostname: Option<&String>) -> io::Result<()> {
-    if let Some(name) = hostname.filter(|name| !nix::unistd::gethostname().is_ok_and(|now| now == name.as_str())) {
-        call("hostname1", "", "SetHostname", &(name, false)).await?;
-    }
-    for (path, text, unit) in [
-        (paths.resolved_settings(), render::resolved(host), "systemd-resolved.service"),
-        (paths.timesyncd_settings(), render::timesyncd(host), "systemd-timesyncd.service"),
-    ] {
-        if put(&path, text.as_deref())?
-            && let Err(error) = call("systemd1", ".Manager", "RestartUnit", &(unit, "replace")).await
-        {
-            // Otherwise the next run would find nothing to do, and report success.
-            put(&path, None)?;
-            return Err(error);
-        }
-    }
-    Ok(())
-}
-
 /// Makes systemd-networkd run `network`; for `None`, the host's own configuration.
 ///
 /// # Errors
 /// Names the file or the service.
 pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Record) -> io::Result<()> {
-    let (place, files) = (paths.networkd_settings(), render::networkd(network));
-    let found =
-        fs::read_dir(&place).into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    let mut names: BTreeSet<String> = found.filter(|name| name.starts_with(render::PREFIX)).collect();
-    names.extend(files.keys().cloned().chain([render::NO_DHCP.to_owned()]));
+    let (place, files) = (paths.networkd_settings(), networkd::files(network));
+    let found = if place.try_exists()? { fs::read_dir(&place)?.collect::<io::Result<_>>()? } else { Vec::new() };
+    let found = found.iter().filter_map(|entry| entry.file_name().into_string().ok());
+    let mut names: BTreeSet<String> =
+        found.filter(|name| name.starts_with(networkd::PREFIX) && !name.ends_with(".d")).collect();
+    names.extend(files.keys().cloned().chain([networkd::NO_DHCP.to_owned()]));
     // Present from the first write until networkd has reloaded, so that the next run finishes an interrupted one.
     let unfinished = paths.network_unfinished();
     let differs = |name: &String| fs::read_to_string(place.join(name)).ok().as_ref() != files.get(name);
@@ -59,14 +38,22 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
         put(&place.join(name), None)?;
         put(&place.join(name), files.get(name).map(String::as_str))?;
     }
-    let kernel = netlink()?;
+    let (kernel, present) = (netlink()?, links().await?);
+    let first = network.and_then(|network| links::port(network.ports.first()?, true, &present));
+    let mac = first.and_then(|port| port.permanent_macs.first().copied().or(port.mac));
+    for (name, text) in networkd::dhcp_drop_ins(network, lease::stored(paths).as_ref(), mac) {
+        put(&place.join(name), text.as_deref())?;
+    }
     // networkd neither changes nor removes a bond or VLAN that exists.
-    let stacked: Vec<u32> =
-        [render::VLAN, render::BOND].into_iter().filter_map(|name| if_nametoindex(name).ok()).collect();
-    for &index in &stacked {
+    let stacked: Vec<&str> =
+        present.iter().map(|link| link.name.as_str()).filter(|name| networkd::is_own_device(name)).collect();
+    // The index is looked up late: a VLAN goes with its bond.
+    for index in stacked.iter().filter_map(|name| if_nametoindex(*name).ok()) {
         kernel.link().del(index).execute().await.map_err(io::Error::other)?;
     }
-    for (name, mtu) in record.original_mtus.iter().filter(|_| network.is_none()) {
+    let used = network.map_or(Ok(Vec::new()), |network| links::ports(network, &present));
+    let is_unused = |name: &str| used.as_ref().is_ok_and(|used| used.iter().all(|port| port.name != name));
+    for (name, mtu) in record.original_mtus.iter().filter(|(name, _)| is_unused(name)) {
         let Ok(index) = if_nametoindex(name.as_str()) else { continue };
         let link = LinkUnspec::new_with_index(index).mtu(*mtu).build();
         kernel.link().set(link).execute().await.map_err(io::Error::other)?;
@@ -85,7 +72,24 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
 /// # Errors
 /// It does not answer.
 pub async fn has_networkd() -> io::Result<()> {
-    call("network1", ".Manager", "ListLinks", &()).await
+    call("network1", ".Manager", "ListLinks", &()).await.map(drop)
+}
+
+/// Returns networkd's description of a link.
+pub(super) async fn describe(link: &str) -> io::Result<serde_json::Value> {
+    let reply = call("network1", ".Manager", "DescribeLink", &(if_nametoindex(link)?.cast_signed(),)).await?;
+    Ok(serde_json::from_str(reply.body().deserialize().map_err(io::Error::other)?)?)
+}
+
+/// Returns the kernel's links.
+///
+/// # Errors
+/// The kernel cannot be asked.
+pub async fn links() -> io::Result<Vec<Link>> {
+    match network::kernel::observe().await {
+        network::Observed::Links(links) => Ok(links),
+        network::Observed::Unknown { why } => Err(io::Error::other(why)),
+    }
 }
 
 /// Returns the MTU of a link.
@@ -100,14 +104,19 @@ pub(super) fn netlink() -> io::Result<Handle> {
     Ok(handle)
 }
 
-async fn call(service: &str, interface: &str, method: &str, body: &(impl Serialize + DynamicType)) -> io::Result<()> {
+pub(super) async fn call(
+    service: &str,
+    interface: &str,
+    method: &str,
+    body: &(impl Serialize + DynamicType),
+) -> io::Result<zbus::Message> {
     let (name, path) = (format!("org.freedesktop.{service}"), format!("/org/freedesktop/{service}"));
     let interface = format!("{name}{interface}");
     let reply = async {
         zbus::Connection::system().await?.call_method(Some(&*name), &*path, Some(&*interface), method, body).await
     };
     match tokio::time::timeout(CALL_LIMIT, reply).await {
-        Ok(Ok(_)) => Ok(()),
+        Ok(Ok(reply)) => Ok(reply),
         Ok(Err(error)) => Err(io::Error::other(format!("{method} of {name} failed: {error}"))),
         Err(_) => Err(io::Error::other(format!("{name} does not answer"))),
     }

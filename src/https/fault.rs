@@ -8,6 +8,15 @@ use std::time::Duration;
 /// The reason why nothing was fetched.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
+    /// The file with the manifest's proxy cannot be read.
+    #[error("cannot read the proxy settings '{}'", path.display())]
+    ProxySettings {
+        /// The file.
+        path: std::path::PathBuf,
+        /// The cause.
+        #[source]
+        source: io::Error,
+    },
     /// It is no URL.
     #[error("'{0}' is not the URL of a file on a server")]
     Url(String),
@@ -118,7 +127,7 @@ impl FetchError {
         loop {
             // The type of this error is private to hyper-util.
             if cause.to_string().starts_with("tunnel error") {
-                proxy = " (through the proxy in HTTPS_PROXY)";
+                proxy = " (through the proxy in HTTPS_PROXY or spec.host.proxy)";
             }
             let io = cause.downcast_ref::<io::Error>();
             kind = io.map_or(kind, io::Error::kind);

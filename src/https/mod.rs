@@ -1,18 +1,20 @@
 //! The HTTPS client for servers outside the cluster: manifests, images, EST and S3.
 //!
-//! The caller names the CAs to [`trust`]. `HTTPS_PROXY` and `NO_PROXY` apply. Every wait has a limit.
+//! The caller names the CAs to [`trust`]. The manifest's proxy applies, or else `HTTPS_PROXY` and `NO_PROXY`.
+//! Every wait has a limit.
 
 mod fault;
 pub mod trust;
 
 pub use fault::FetchError;
 
+use crate::paths::Paths;
 use hyper::body::Bytes;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::header::{self, HeaderMap};
 use reqwest::redirect::Policy;
-use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
+use reqwest::{Method, NoProxy, Proxy, RequestBuilder, Response, StatusCode, Url};
 use rustls::ClientConfig;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -56,6 +58,7 @@ impl Client {
                 Redirects::Refuse => Policy::none(),
                 Redirects::Follow => Policy::limited(MOST_REDIRECTS),
             });
+        let builder = site_proxy(&Paths::default())?.into_iter().fold(builder, reqwest::ClientBuilder::proxy);
         builder.build().map(Self).map_err(FetchError::Client)
     }
 
@@ -107,6 +110,18 @@ impl Client {
         let fetched = timeout(DEADLINE, async { self.get(url, 0).await?.whole(most).await }).await;
         fetched.map_err(|_| FetchError::Slow(url.to_owned(), DEADLINE))?
     }
+}
+
+/// Returns the proxy of `spec.host.proxy`, on a master that has one.
+fn site_proxy(paths: &Paths) -> Result<Option<Proxy>, FetchError> {
+    let path = paths.site_environment();
+    let text = match std::fs::read_to_string(&path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(|source| FetchError::ProxySettings { path, source })?,
+    };
+    let value = |name: &str| text.lines().find_map(|line| line.strip_prefix(name));
+    let proxy = value("HTTPS_PROXY=").map(Proxy::https).transpose().map_err(FetchError::Client)?;
+    Ok(proxy.map(|proxy| proxy.no_proxy(value("NO_PROXY=").and_then(NoProxy::from_string))))
 }
 
 /// A response whose body is still to be read.

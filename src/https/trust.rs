@@ -1,6 +1,7 @@
 //! The CAs that may vouch for an HTTPS server: those of a PEM file, or one known by the digest of its key.
 
 use crate::ident::Digest;
+use crate::paths::Paths;
 use crate::tls::{self, Presented, Rule};
 use crate::untrusted::{self, ReadError};
 use jiff::Timestamp;
@@ -61,6 +62,24 @@ pub fn key(digest: Digest, now: Timestamp) -> Result<Trust, AuthorityError> {
 /// # Errors
 /// It cannot be read, or holds no usable certificate.
 pub fn file(path: &Path, now: Timestamp) -> Result<Option<Trust>, AuthorityError> {
+    read(path)?.map(|text| certificates(&text, now).ok_or_else(|| AuthorityError::Empty(path.to_owned()))).transpose()
+}
+
+/// Trusts the CAs for manifests and images, as of `now`: the image's and those of `spec.host.ca`.
+///
+/// # Errors
+/// As [`file()`].
+pub fn downloads(paths: &Paths, now: Timestamp) -> Result<Option<Trust>, AuthorityError> {
+    let Some(site) = read(&paths.site_ca())? else { return file(&paths.https_ca(), now) };
+    let both = [site, read(&paths.https_ca())?.unwrap_or_default()].concat();
+    certificates(&both, now).map(Some).ok_or_else(|| AuthorityError::Empty(paths.https_ca()))
+}
+
+/// Reads a file of certificates; none if there is no such file.
+///
+/// # Errors
+/// It cannot be read.
+pub fn read(path: &Path) -> Result<Option<Vec<u8>>, AuthorityError> {
     let unreadable = |source| AuthorityError::Unreadable { path: path.to_owned(), source };
     let file = match untrusted::open_file(path) {
         Err(ReadError::Absent(_)) => return Ok(None),
@@ -70,7 +89,7 @@ pub fn file(path: &Path, now: Timestamp) -> Result<Option<Trust>, AuthorityError
     if file.take(MOST_BYTES + 1).read_to_end(&mut text).map_err(unreadable)? as u64 > MOST_BYTES {
         return Err(unreadable(io::Error::other(format!("it has more than {MOST_BYTES} bytes"))));
     }
-    certificates(&text, now).map(Some).ok_or_else(|| AuthorityError::Empty(path.to_owned()))
+    Ok(Some(text))
 }
 
 /// Trusts the certificates in PEM `text`, as of `now`; none if it holds no usable one.

@@ -35,6 +35,7 @@ pub fn effects(before: &Manifest, after: &Manifest) -> Vec<Effect> {
     paperwork(before, after, &mut effects);
     certificates(before, after, &mut effects);
     api(before, after, &mut effects);
+    api_names(before, after, &mut effects);
     migration(before, after, &mut effects);
     host::effects(before, after, &mut effects);
     router::effects(before, after, &mut effects);
@@ -59,6 +60,23 @@ fn migration(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             "quorate manages etcd's members from now on",
             Some("'quorate migrate --back' no longer works"),
         ),
+    }
+}
+
+fn api_names(before: &Manifest, after: &Manifest, effects: &mut Effects) {
+    let [old, new] = [before, after].map(|manifest| manifest.api.clone().unwrap_or_default());
+    let then = match new.serving {
+        Some(_) => "run 'quorate pki issue' before you apply the manifest",
+        None => "'quorate kubeadm' prints it; on a running cluster, make the API servers' certificates again",
+    };
+    if old.endpoint != new.endpoint {
+        let [was, is] = [&old, &new].map(|api| api.endpoint.as_deref().unwrap_or("the VIP"));
+        let risk = "existing kubeconfigs keep the old endpoint";
+        effects.add(Part::Pki, format!("the API's endpoint is {is} instead of {was}"), then, Some(risk));
+    }
+    if old.names != new.names {
+        let (was, is) = (old.names.join(", "), new.names.join(", "));
+        effects.add(Part::Pki, format!("the API's certificate also covers [{is}] instead of [{was}]"), then, None);
     }
 }
 

@@ -11,13 +11,16 @@ mod authority;
 mod backup;
 mod host;
 mod image;
+mod links;
 mod masters;
 mod migration;
 mod names;
 mod probe;
+mod ranges;
 mod recovery;
 mod router;
 mod routers;
+mod servers;
 mod settings;
 
 use super::document::{Document, Spec};
@@ -55,6 +58,7 @@ pub(super) fn document(document: &Document, unread: &[Finding]) -> Vec<Finding> 
     masters::masters(spec, &mut found);
     address::networks(spec, &mut found);
     host::host(spec, &mut found);
+    servers::malformed(spec, &mut found);
     router::vrrp(spec, &mut found);
     names::masters(spec, &mut found);
     probe::probes(spec, &mut found);
@@ -76,9 +80,9 @@ pub(super) fn document(document: &Document, unread: &[Finding]) -> Vec<Finding> 
 }
 
 /// Returns what is valid and most likely a mistake.
-pub(super) fn advice(document: &Document, unread: &[Finding]) -> Vec<Finding> {
+pub(super) fn advice(document: &Document, text: &str, unread: &[Finding]) -> Vec<Finding> {
     let mut found = Found { unread, list: Vec::new() };
-    advice::document(document, &mut found);
+    advice::document(document, text, &mut found);
     found.list
 }
 

@@ -227,6 +227,10 @@ object! {
         /// The port at which it listens: what 'quorate kubeadm' writes, and the probe `https://127.0.0.1:PORT/livez`
         /// where 'health' is not written.
         "port" port: Bounded<PortBounds> = default("6443"),
+        /// A DNS name that resolves to the VIP. kubeadm writes it into kubeconfigs, and certificates cover it.
+        "endpoint" endpoint: HostName = default("the first VIP"),
+        /// Further DNS names and addresses for the API server's certificate.
+        "names" names: Vec<Written<super::host::scalar::Server>> = default("none"),
         /// The user that it runs as: owner of what it shows to etcd, in /run/quorate/apiserver.
         "user" user: UserName = default("root"),
         /// With it 'quorate pki issue' also makes what it shows to its clients: a certificate with the VIP, this

@@ -156,8 +156,12 @@ enum Compared {
 fn compare(identity: &Identity, facts: &HostFacts) -> Compared {
     let Identity { machine_id, mac, hostname, serial, uuid } = identity;
     let same = |wanted: &String, found: &String| wanted.eq_ignore_ascii_case(found.trim());
+    // Manifests for BareOS may give the SMBIOS UUID as the machine id, which a reinstalled disk does not have.
+    let is_uuid = |id: &MachineId| matches!(&facts.uuid, Fact::Known(uuid) if uuid.trim().replace('-', "").eq_ignore_ascii_case(id.as_str()));
     let verdicts = [
-        property("machine id", machine_id.as_ref(), &facts.machine_id, |wanted, found| wanted == found),
+        property("machine id", machine_id.as_ref(), &facts.machine_id, |wanted, found| {
+            wanted == found || is_uuid(wanted)
+        }),
         property("MAC addresses", mac.as_ref(), &facts.macs, |wanted, found| found.contains(wanted)),
         property("host name", hostname.as_ref(), &facts.hostname, same),
         property("serial", serial.as_ref(), &facts.serial, same),

@@ -7,6 +7,7 @@
 //! Every value here is valid by construction: addresses are typed, durations are integers with a unit,
 //! the master count has passed `quorum::policy`. Nothing here says what this host shall do about it.
 
+pub mod api;
 pub mod authority;
 pub mod change;
 mod check;
@@ -335,7 +336,7 @@ pub struct Keep {
 }
 
 /// The API server beside each master.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Api {
     /// The port at which it listens.
     pub port: u16,
@@ -343,6 +344,10 @@ pub struct Api {
     pub user: String,
     /// Present where quorate also makes its serving certificate: the first address of each range of services.
     pub serving: Option<Vec<IpAddr>>,
+    /// The DNS name of the VIP.
+    pub endpoint: Option<String>,
+    /// Further names and addresses for its certificate.
+    pub names: Vec<String>,
 }
 
 /// A health probe whose failure lowers this master's priority.

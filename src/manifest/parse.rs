@@ -22,6 +22,11 @@ use std::time::Duration;
 /// A hundred masters' worth of text; nothing larger is looked at (256 KiB).
 pub const MOST_BYTES: usize = 256 * 1024;
 
+/// The rule for pod and service ranges that Kubernetes cannot use.
+pub const CLUSTER_RANGES: &str = "cluster-ranges";
+/// The rule for a value that `quorate import` left to be filled in.
+pub const PLACEHOLDER: &str = "placeholder";
+
 /// A valid manifest and what it risks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Parsed {
@@ -68,7 +73,7 @@ fn read(file: &str, bytes: &[u8], rules: Rules) -> Result<Parsed, Findings> {
     let mut findings = reader.into_findings();
     let mut advice = Vec::new();
     if let Some(document) = &document {
-        advice = check::advice(document, &findings);
+        advice = check::advice(document, text, &findings);
         let between = check::document(document, &findings);
         findings.extend(between.into_iter().map(|finding| match rules {
             Rules::New => finding,
@@ -306,7 +311,9 @@ fn api(written: document::Api, networks: Option<&document::Networks>) -> Option<
     let ranges = networks.and_then(|networks| networks.services.as_ref());
     let firsts = ranges.iter().flat_map(|ranges| &ranges.value).map(|range| range.value.first_host());
     let serving = written.serving.is_some_and(|written| written.value).then(|| firsts.collect());
-    Some(Api { port, user, serving })
+    let endpoint = written.endpoint.map(|name| name.value.0.to_ascii_lowercase());
+    let names = super::host::values(&written.names).into_iter().map(|name| name.0).collect();
+    Some(Api { port, user, serving, endpoint, names })
 }
 
 /// Returns the probe of an API server where the manifest names it and no probe. Not `/readyz`: that fails as soon as it

@@ -9,7 +9,7 @@ use crate::delivery::here;
 use crate::durable::{self, DurableError};
 use crate::journal::chain;
 use crate::paths::Paths;
-use crate::systemd::credentials::CredentialError;
+use crate::systemd::credentials::{self, Binding, CredentialError};
 use crate::systemd::secrets;
 use crate::untrusted::{self, ReadError};
 use std::io::Read as _;
@@ -61,16 +61,22 @@ pub(super) fn name(file: &Path) -> String {
 
 /// Returns the content of a file that may be a sealed key, opened; nothing when there is none.
 pub(super) fn read_key(paths: &Paths, path: &Path) -> Option<Result<Zeroizing<Vec<u8>>, Fault>> {
-    let opened =
-        |content| {
-            secrets::opened(paths, &name(path), content).map_err(|error| match error {
+    let opened = |content: Zeroizing<Vec<u8>>| {
+        let lacks_tpm =
+            credentials::binding(&content).is_some_and(|binding| binding != Binding::Disk) && !paths.tpm().exists();
+        secrets::opened(paths, &name(path), content).map_err(|error| match error {
             CredentialError::Elsewhere(_) | CredentialError::FirmwareChanged => Fault::Sealed(error.to_string()),
             CredentialError::Locked => Fault::Unreadable(error.to_string()),
+            CredentialError::Refused(_) if lacks_tpm => {
+                Fault::Sealed("it was sealed with a TPM, and this machine has none".into())
+            }
             CredentialError::Silent { .. } | CredentialError::Refused(_) => Fault::Unreadable(format!(
                 "{0}; if the TPM is gone for good, run 'mv {1} {1}.lost' and this master asks for a new certificate",
-                chain(&error), path.display())),
+                chain(&error),
+                path.display()
+            )),
         })
-        };
+    };
     Some(read(path)?.and_then(opened))
 }
 

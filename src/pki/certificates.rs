@@ -111,6 +111,19 @@ impl Certificates {
         (!why.is_empty()).then(|| why.join("; "))
     }
 
+    /// Returns the names and addresses of these profiles that one master's certificates do not cover.
+    ///
+    /// # Errors
+    /// A certificate cannot be read, or its CA is not in the file.
+    pub fn lacks(&self, node: &Profile, serving: Option<&Profile>) -> Result<Vec<String>, Fault> {
+        let mut lacking = Vec::new();
+        for (issued, profile) in self.issued.iter().zip([Some(node), None, serving]) {
+            self.issuer(&issued.pem)?;
+            lacking.extend(profile.map_or(Ok(Vec::new()), |profile| lacks(&issued.pem, profile))?);
+        }
+        Ok(lacking)
+    }
+
     /// Returns them as the bundle of whoever has `keys`.
     ///
     /// # Errors

@@ -17,6 +17,9 @@ use std::path::PathBuf;
 /// The end of the name of a request's file.
 pub const ENDING: &str = "csr";
 
+/// The empty file beside an installed key whose certificates came without it: the workstation may not have that key.
+pub const MARKER: &str = "enrolled";
+
 /// The facts of an enrolment, as a look finds them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seen {
@@ -30,6 +33,8 @@ pub struct Seen {
     pub shown: Vec<(PathBuf, Option<Request>)>,
     /// The last attempt of a service to renew, if it failed.
     pub tried: Option<renewal::Tried>,
+    /// True when the installed key has the [`MARKER`].
+    pub is_enrolled: bool,
 }
 
 #[cfg(test)]
@@ -42,6 +47,7 @@ impl Seen {
             keys: Ok(None),
             shown: Vec::new(),
             tried: None,
+            is_enrolled: false,
         }
     }
 
@@ -96,6 +102,8 @@ pub(super) fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
     }
     let waiting = match &seen.keys {
         Ok(keys) => keys.as_ref(),
+        // Made in yet another board, and never put in force.
+        Err(Fault::Sealed(_)) if matches!(observed.installed, Installed::Broken(Fault::Sealed(_))) => None,
         Err(fault) => {
             plan.block(Code::EnrolmentKeyUnreadable.refused(
                 "the key for this master's certificate request cannot be read",
@@ -115,6 +123,21 @@ pub(super) fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
     if public.len() < desired.keys || !seen.shown.iter().any(|shown| is_it(&shown)) {
         let keys_file = seen.keys_file.clone();
         plan.step(Action::Ask(Ask { asker, keys, count: desired.keys, keys_file, request }), &why);
+    } else if let Installed::Broken(Fault::Sealed(cause)) = &observed.installed {
+        let (me, address) = (&desired.me, desired.address);
+        let commands = match seen.is_enrolled || plan::is_issued_for_other_key(desired, observed) {
+            true => format!(
+                "ssh root@{address} quorate enrol >{me}.csr && quorate pki sign {me}.csr --anew {me} --fingerprint {}",
+                Fingerprint::of(&public)
+            ),
+            false => "quorate pki issue".into(),
+        };
+        let remedy = format!("run '{commands} && quorate apply' on the workstation; etcd keeps its data");
+        plan.block(Code::KeySealedElsewhere.refused(
+            "this master's private key cannot be opened",
+            cause.clone(),
+            remedy,
+        ));
     } else if !plan::usable(desired, observed) {
         plan.block(Code::CertificateMissing.waiting(
             &format!("this master's key has no certificate yet; its fingerprint is {}", Fingerprint::of(&public)),
@@ -145,7 +168,9 @@ fn need(desired: &Desired, observed: &Observed) -> Option<String> {
         (Some(fault), _) => Some(fault.to_string()),
         (None, Some(validity)) => Some(format!("its certificate expires at {}", validity.not_after)),
         (None, None) if Keys::of(bundle).count() < desired.keys => Some("its API server has no certificate yet".into()),
-        (None, None) => None,
+        (None, None) => {
+            plan::is_issued_for_other_key(desired, observed).then(|| "the workstation has certified another key".into())
+        }
     }
 }
 

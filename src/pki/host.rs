@@ -1,5 +1,6 @@
 //! Key material on a master: what was dropped, what is installed, and putting a bundle in force.
 
+use super::archive;
 use super::at_rest::{self, read, read_key};
 use super::bundle::{Bundle, Fault, MOST_BYTES, fingerprint};
 use super::certificates::Certificates;
@@ -50,9 +51,24 @@ pub fn observe(paths: &Paths, now: jiff::Timestamp) -> Observed {
         };
         Some(Dropped { origin, attached, key, bundle: text.and_then(|text| bundle(&text, &own)) })
     });
-    let dropped = dropped.collect();
+    let mut dropped: Vec<Dropped> = dropped.collect();
+    if matches!(installed, Installed::Broken(Fault::Sealed(_))) {
+        dropped.extend(archive::sets(paths).filter_map(|origin| archived(paths, origin, now)));
+    }
     let in_clear = at_rest::in_clear(paths);
     Observed { at: now, dropped, installed, pinned, place, enrolment, in_clear, others: BTreeMap::new() }
+}
+
+/// Returns an archived set that this machine can open and that has not expired. It is judged like a dropped bundle.
+fn archived(paths: &Paths, origin: PathBuf, now: jiff::Timestamp) -> Option<Dropped> {
+    let Installed::Present(bundle) = read_set(paths, &origin) else { return None };
+    bundle.validity().ok().filter(|validity| now < validity.not_after)?;
+    let key = if origin.join(enrol::MARKER).exists() {
+        DroppedKey::None
+    } else {
+        DroppedKey::Kept(origin.display().to_string())
+    };
+    Some(Dropped { origin, attached: false, key, bundle: Ok(bundle.trusting(Vec::new())) })
 }
 
 /// Reads what was dropped: a bundle, or certificates for a key that is among `own`.
@@ -80,7 +96,14 @@ fn enrolment(paths: &Paths) -> enrol::Seen {
         (file, request)
     });
     let tried = read(&paths.not_renewed()).and_then(Result::ok).and_then(|text| serde_json::from_slice(&text).ok());
-    enrol::Seen { shown: shown.collect(), place, keys_file, keys, tried }
+    enrol::Seen {
+        shown: shown.collect(),
+        place,
+        keys_file,
+        keys,
+        tried,
+        is_enrolled: paths.node_pki().join(enrol::MARKER).exists(),
+    }
 }
 
 fn request_files(place: &Path) -> Vec<PathBuf> {
@@ -148,6 +171,9 @@ pub fn execute(paths: &Paths, action: &Action) -> Result<(), ExecuteError> {
         Action::HandOver { owner, files, .. } => return Ok(hand_over(files, *owner)?),
     };
     let Some(place) = files.first().and_then(|file| file.path.parent()) else { return Ok(()) };
+    if matches!((read(&place.join(KEY)), read_key(paths, &place.join(KEY))), (Some(Ok(_)), Some(Err(_)))) {
+        archive::keep(paths)?;
+    }
     let staged = durable::stage(place)?;
     for file in files {
         let name = at_rest::name(&file.path);
@@ -203,7 +229,10 @@ fn pinned(place: &Path) -> Pinned {
 }
 
 fn installed(paths: &Paths) -> Installed {
-    let place = paths.node_pki();
+    read_set(paths, &paths.node_pki())
+}
+
+fn read_set(paths: &Paths, place: &Path) -> Installed {
     // Wiped when it is done with: one of the three is the private key.
     let mut text = Zeroizing::new(Vec::with_capacity(MOST_BYTES));
     for name in [KEY, CERTIFICATE, CA] {

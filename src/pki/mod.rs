@@ -10,11 +10,14 @@
 //! does the [`renewal`].
 
 #[cfg(target_os = "linux")]
+mod archive;
+#[cfg(target_os = "linux")]
 mod at_rest;
 pub mod bundle;
 pub mod ca_directory;
 pub mod certificates;
 pub mod enrol;
+pub mod fit;
 pub mod grant;
 pub mod hand_over;
 pub mod handshake;

@@ -25,6 +25,13 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
             None => install(&mut plan, desired, observed, (dropped, bundle), why),
             Some(held) => plan.block(held),
         },
+        // The enrolment names the cause and the one remedy.
+        (None, Fitness::Faulty { faults, .. }) if matches!(faults[..], [Fault::Sealed(_)]) => {
+            let mut plan = enrol::plan(desired, observed);
+            let bundles = judged.iter().filter(|(dropped, _)| !matches!(dropped.bundle, Err(Fault::OfOthers(_))));
+            plan.blocked.extend(bundles.filter_map(|(dropped, fitness)| refused(dropped, fitness)));
+            return plan;
+        }
         (None, Fitness::Missing | Fitness::Faulty { .. }) => {
             plan.blocked.extend(nothing_usable(&installed, &judged));
             plan.extend(enrol::plan(desired, observed));
@@ -49,6 +56,12 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
 /// Returns the dropped bundle that would be put in force, whatever the other masters say to it.
 pub(super) fn candidate<'a>(desired: &Desired, observed: &'a Observed) -> Option<&'a Bundle> {
     next(&installed(desired, observed), &judged(desired, observed)).map(|(_, bundle, _)| bundle)
+}
+
+/// Returns whether this master's newest certificates are for a key that it does not have.
+pub(super) fn is_issued_for_other_key(desired: &Desired, observed: &Observed) -> bool {
+    let mut foreign = observed.dropped.iter().filter_map(|dropped| requested(desired, dropped.bundle.as_ref().err()?));
+    foreign.any(|fitness| fitness.since() > installed(desired, observed).since())
 }
 
 /// Returns the newest good bundle, where nothing good is installed or something older, and why it is put in force; of
@@ -222,6 +235,9 @@ fn install(
         file(CERTIFICATE, 0o644, bundle.certificate()),
         file(KEY, 0o600, bundle.key()),
     ];
+    if dropped.key == super::DroppedKey::None {
+        files.push(file(enrol::MARKER, 0o644, ""));
+    }
     if let Some((key, certificate)) = bundle.client() {
         files.extend([file(CLIENT_CERTIFICATE, 0o644, certificate), file(CLIENT_KEY, 0o600, key)]);
     }

@@ -1,6 +1,6 @@
 //! The content of each certificate: a table of subject, names, usages and lifetime. Pure; the time is an argument.
 
-use crate::manifest::{Manifest, Master};
+use crate::manifest::{Manifest, Master, api};
 use jiff::{SignedDuration, Span, Timestamp, ToSpan};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -116,14 +116,18 @@ pub fn etcd_client(now: Timestamp) -> Profile {
     }
 }
 
-/// Returns what the API server of `master` shows to its clients: every VIP, the master's own name and address, the
+/// Returns what the API server of `master` shows to its clients: its [`api::names`], the
 /// names of the service `kubernetes`, and its addresses, `services`.
 pub fn api_server(manifest: &Manifest, master: &Master, services: &[IpAddr], now: Timestamp) -> Profile {
-    let mut addresses = manifest.vip.addresses.clone();
-    addresses.push(master.address);
+    let (mut addresses, mut names) = (Vec::new(), Vec::new());
+    for name in api::names(manifest, std::slice::from_ref(master)) {
+        match name.parse::<IpAddr>() {
+            Ok(address) => addresses.push(address),
+            Err(_) => names.push(name),
+        }
+    }
     addresses.extend(services);
     let is_renewed = manifest.renewal.as_ref().is_some_and(|service| service.serving_url.is_some());
-    let mut names = vec![master.name.to_string()];
     names.extend(SERVICE_NAMES.map(str::to_owned));
     Profile {
         common_name: "kube-apiserver".into(),

@@ -1,4 +1,4 @@
-//! Looks for risks to this host's key and data that no plan can remove. Status shows them as notes.
+//! Looks for risks to this host's key, data and clock that no plan can remove. Status shows them as notes.
 
 use crate::code::Code;
 use crate::etcd::cluster::advice::Advice;
@@ -13,7 +13,14 @@ use rustls::pki_types::pem::PemObject;
 use rustls::server::ParsedCertificate;
 use std::fs;
 use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
 use zeroize::Zeroizing;
+
+/// Enough for the network and DNS to come up after a boot.
+const FIRST_SYNCHRONISATION: Duration = Duration::from_secs(10 * 60);
+/// Ten of timesyncd's longest poll intervals.
+const SYNCHRONISED_EVERY: Duration = Duration::from_secs(6 * 3600);
 
 const FREE_THE_TPM: &str = "an owner password is the usual cause: remove it with 'tpm2_changeauth -c owner -p PASSWORD' \
                             (from a rescue system if need be), then 'quorate reboot'";
@@ -22,7 +29,7 @@ const FREE_THE_TPM: &str = "an owner password is the usual cause: remove it with
 pub(super) fn look(paths: &Paths) -> impl Iterator<Item = Advice> {
     // Without a marker, the data is another etcd's.
     let own_data = shared_directory(paths).filter(|_| crate::etcd::marker::store::path(paths).exists());
-    [key(paths), counter(paths), own_data, rescued(paths)].into_iter().flatten()
+    [key(paths), counter(paths), own_data, rescued(paths), clock(paths)].into_iter().flatten()
 }
 
 fn key(paths: &Paths) -> Option<Advice> {
@@ -46,6 +53,21 @@ fn counter(paths: &Paths) -> Option<Advice> {
     let why = fs::read_to_string(paths.uncounted()).ok()?;
     let what = format!("a TPM is present but unusable, so an earlier copy of this disk would not be noticed ({why})");
     Some(Advice { code: Code::TpmUnusable, what, remedy: FREE_THE_TPM.into() })
+}
+
+/// timesyncd creates its directory when it starts, and touches a file in it at each synchronisation.
+fn clock(paths: &Paths) -> Option<Advice> {
+    let age = |path: &Path| fs::metadata(path).ok()?.modified().ok()?.elapsed().ok();
+    let file = paths.timesync_synchronized();
+    let what = match age(&file) {
+        Some(age) if age > SYNCHRONISED_EVERY => "this master's clock has not been synchronised for over six hours",
+        None if !file.exists() && age(file.parent()?)? > FIRST_SYNCHRONISATION => {
+            "this master's clock is not synchronised"
+        }
+        _ => return None,
+    };
+    let remedy = "read 'timedatectl timesync-status'; correct 'spec.host.ntp', DNS, or the firewall for UDP port 123";
+    Some(Advice { code: Code::ClockUnsynchronised, what: what.into(), remedy: remedy.into() })
 }
 
 fn shared_directory(paths: &Paths) -> Option<Advice> {
@@ -78,4 +100,27 @@ pub(super) fn lacks_vip(pem: &[u8], vips: &[IpAddr]) -> Option<Advice> {
             "run 'quorate pki issue' and 'quorate apply' on the workstation; check the API server's certificate too"
                 .into(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clock_that_stays_unsynchronised_gets_a_note() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::below(root.path());
+        let (file, is_noted) =
+            (paths.timesync_synchronized(), || look(&paths).any(|note| note.code == Code::ClockUnsynchronised));
+        let backdate = |path: &Path| fs::File::open(path).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        assert!(!is_noted(), "another service may keep the time");
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        assert!(!is_noted(), "timesyncd has just started");
+        backdate(file.parent().unwrap());
+        assert!(is_noted());
+        fs::write(&file, "").unwrap();
+        assert!(!is_noted());
+        backdate(&file);
+        assert!(is_noted());
+    }
 }

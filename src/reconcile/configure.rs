@@ -4,13 +4,12 @@ use super::observe;
 use crate::downtime::trial::{self, Change, Verdict};
 use crate::etcd::marker::{self, Held, Marker};
 use crate::host::change::{self, Method, Path, Peers};
-use crate::host::{Record, Report, State, probe, render, store, system};
+use crate::host::{Record, Report, State, lease, links, probe, render, services, store, system};
 use crate::journal::chain;
 use crate::manifest::host::Network;
 use crate::manifest::identity;
 use crate::manifest::intake::{in_force, in_force_or_first};
 use crate::manifest::{Manifest, Master};
-use crate::network::{self, Link};
 use crate::paths::Paths;
 use crate::systemd::bus::Bus;
 use std::io;
@@ -95,7 +94,7 @@ impl Job<'_> {
         }
         // A failure here does not hold the network back.
         let basics =
-            if accepted { system::set_basics(self.paths, &host, record.hostname.as_ref()).await } else { Ok(()) };
+            if accepted { services::apply(self.paths, self.manifest, record.hostname.as_ref()).await } else { Ok(()) };
         let outcome = match me {
             _ if is_outdated => (State::Applied, String::new()),
             Ok(me) => self.network(record, me, host.networks.get(&me.name)).await?,
@@ -119,7 +118,7 @@ impl Job<'_> {
         }
         system::has_networkd().await?;
         if let Some(wanted) = wanted {
-            for port in change::ports(wanted, &links().await?).map_err(io::Error::other)? {
+            for port in links::ports(wanted, &system::links().await?).map_err(io::Error::other)? {
                 if let Some(mtu) = system::mtu(&port.name) {
                     record.original_mtus.entry(port.name.clone()).or_insert(mtu);
                 }
@@ -132,7 +131,7 @@ impl Job<'_> {
         }
         let may_vote =
             !matches!(marker::store::read(self.paths), Held::Nothing | Held::Marker(Marker::Prepared { .. }));
-        let has_address = links().await?.iter().any(|link| link.holds(me.address));
+        let has_address = system::links().await?.iter().any(|link| link.holds(me.address));
         let method = change::method(may_vote, has_address, &before, self.connected.elapsed());
         let is_cut_off = method == Method::Unlocked && before.values().max().is_some_and(|best| *best < Path::HostOnly);
         let (paths, limit) = (self.paths, if is_cut_off { CUT_OFF_TRIAL } else { TRIAL });
@@ -177,17 +176,9 @@ impl Change for Candidate<'_, '_> {
     }
 
     async fn check(&self) -> io::Result<Verdict> {
-        let (links, wanted) = (links().await?, self.wanted);
-        let link = match change::carrier(wanted, self.me.address, &links) {
-            Ok(link) => &link.name,
-            Err(why) => return Ok(Err(why)),
-        };
-        let mtu = system::mtu(link).ok_or_else(|| io::Error::other(format!("cannot read the MTU of {link}")))?;
-        if let Some(wanted) = wanted.filter(|wanted| wanted.mtu != u64::from(mtu)) {
-            return Ok(Err(format!("{link} does not accept the MTU {}", wanted.mtu)));
-        }
-        let silent = probe::silent_gateways(link, wanted.map_or(&[], |wanted| &wanted.gateways)).await?;
-        Ok(change::verdict(&self.before, &self.job.peers(self.me).await, &silent))
+        let silent = probe::silent_routers(self.wanted, self.me.address, &system::links().await?).await?;
+        let after = self.job.peers(self.me).await;
+        Ok(silent.and_then(|silent| change::verdict(&self.before, &after, &silent)))
     }
 
     fn record(&mut self, verdict: &Verdict) -> io::Result<()> {
@@ -208,10 +199,17 @@ async fn bus() -> io::Result<Bus> {
     Bus::connect().await.map_err(io::Error::other)
 }
 
-async fn links() -> io::Result<Vec<Link>> {
-    match network::kernel::observe().await {
-        network::Observed::Links(links) => Ok(links),
-        network::Observed::Unknown { why } => Err(io::Error::other(why)),
+/// Stores this master's DHCP lease, for a boot without the DHCP server.
+pub(super) async fn remember_lease(desired: &super::Desired) {
+    let network = desired.manifest().host.as_ref().and_then(|host| host.networks.get(&desired.me().name));
+    if network.is_some_and(|network| network.dhcp)
+        && let Err(error) = lease::remember(desired.paths(), desired.me().address).await
+    {
+        quorate_base::warning!(
+            LeaseNotStored,
+            "cannot store the DHCP lease: {}; the next run tries again",
+            chain(&error)
+        );
     }
 }
 

@@ -202,6 +202,7 @@ async fn meanwhile(desired: &Desired) -> Infallible {
     loop {
         sleep(Duration::from_secs(15)).await;
         configure::request(desired.paths(), desired.manifest()).await;
+        configure::remember_lease(desired).await;
         consult::sync(desired).await;
     }
 }
@@ -288,6 +289,7 @@ async fn pass(
         never = shutdown::keep_in_step_meanwhile(desired.etcd(), paths) => match never {},
         never = meanwhile(&desired) => match never {},
     };
+    configure::remember_lease(&desired).await;
     if let Some(error) = recorder.trouble() {
         tell(Told::Ignored(&format!("decisions are missing in the recording: {}, ignoring", chain(&error))));
     }

@@ -45,6 +45,14 @@ pub enum BusError {
         #[source]
         source: zbus::Error,
     },
+    /// Another program's service did not restart.
+    #[error("the restart of {unit} ended '{result}'; see 'journalctl -u {unit}'")]
+    Restart {
+        /// The service.
+        unit: &'static str,
+        /// systemd's word for the end of the job.
+        result: String,
+    },
     /// The job is still running.
     #[error("systemd did not {action} within {} s; see 'systemctl list-jobs'", waited.as_secs())]
     Deadline {
@@ -68,6 +76,18 @@ pub(super) fn is_absence(error: &str) -> bool {
     ["ServiceUnknown", "NameHasNoOwner", "NoSuchUnit", "UnitMasked", "Spawn.ServiceNotFound", "LoadFailed"]
         .iter()
         .any(|kind| error.ends_with(kind))
+}
+
+/// The longest wait for the restart of another program's service.
+const RESTART_LIMIT: Duration = Duration::from_secs(60);
+
+/// The states in which a service is restarted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Restart {
+    /// A stopped service is started.
+    Always,
+    /// A service that is stopped or not installed is left alone.
+    IfRunning,
 }
 
 /// A connection to the system's service manager.
@@ -268,15 +288,7 @@ impl Bus {
             Verb::Stop => self.manager.stop_unit(name, Mode::Replace).await,
         }
         .map_err(refused)?;
-        let ended = async {
-            while let Some(signal) = removed.next().await {
-                let Ok(ended) = signal.args() else { continue };
-                if ended.job.as_str() == job.as_str() {
-                    return foreign::line(ended.result);
-                }
-            }
-            "bus closed".to_owned()
-        };
+        let ended = result_of(job.as_str(), &mut removed);
         match tokio::time::timeout(deadline, ended).await {
             Ok(result) if result == "done" => Ok(()),
             Ok(result) => {
@@ -286,4 +298,35 @@ impl Bus {
             Err(_) => Err(BusError::Deadline { action, waited: deadline }),
         }
     }
+
+    /// Restarts another program's service, and waits for the result.
+    ///
+    /// # Errors
+    /// systemd refuses, or the service does not come up.
+    pub async fn restart(&self, unit: &'static str, when: Restart) -> Result<(), BusError> {
+        let ended = async {
+            let mut removed = self.manager.receive_job_removed().await?;
+            let job = match when {
+                Restart::Always => self.manager.restart_unit(unit, Mode::Replace).await?,
+                Restart::IfRunning => self.manager.try_restart_unit(unit, Mode::Replace).await?,
+            };
+            Ok(result_of(job.as_str(), &mut removed).await)
+        };
+        match tokio::time::timeout(RESTART_LIMIT, ended).await.unwrap_or_else(|_| Ok("timeout".into())) {
+            Ok(result) if result == "done" => Ok(()),
+            Ok(result) => Err(BusError::Restart { unit, result }),
+            Err(zbus::Error::MethodError(name, ..)) if when == Restart::IfRunning && is_absence(&name) => Ok(()),
+            Err(source) => Err(BusError::Queue { unit, source }),
+        }
+    }
+}
+
+/// Waits for the end of a job, and returns systemd's word for it.
+async fn result_of(job: &str, removed: &mut systemd_zbus::JobRemovedStream) -> String {
+    while let Some(signal) = removed.next().await {
+        if let Some(ended) = signal.args().ok().filter(|ended| ended.job.as_str() == job) {
+            return foreign::line(ended.result);
+        }
+    }
+    "bus closed".to_owned()
 }

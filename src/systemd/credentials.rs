@@ -30,7 +30,7 @@ pub enum CredentialError {
         source: io::Error,
     },
     /// It was sealed by another machine or another installation, or it is damaged.
-    #[error("it was sealed on another machine or installation, or is damaged ({0})")]
+    #[error("it was sealed on another machine or installation, or by a TPM that was replaced or cleared since ({0})")]
     Elsewhere(String),
     /// It is bound to PCR values that the machine no longer has.
     #[error("it was sealed to a Secure Boot state that a firmware or db/dbx update has changed since")]

@@ -80,6 +80,13 @@ impl Findings {
         Self { left_out: both.left_out + left_out + more.left_out, ..both }
     }
 
+    /// Returns the findings that `wanted` selects.
+    #[must_use]
+    pub fn only(mut self, wanted: impl Fn(&Finding) -> bool) -> Self {
+        self.list.retain(wanted);
+        self
+    }
+
     /// Returns the findings, in the order of lines.
     pub fn list(&self) -> &[Finding] {
         &self.list

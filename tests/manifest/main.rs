@@ -9,6 +9,8 @@ mod bad_input;
 mod diff;
 mod host;
 mod killed;
+mod login;
+mod mistakes;
 mod openssh;
 mod pages;
 mod schema;
@@ -100,6 +102,23 @@ impl Workstation {
 
     fn quorate(&self, arguments: &[&str]) -> Output {
         quorate(self.place.path(), arguments)
+    }
+
+    /// Runs shell commands up to the first that fails. `init` writes a manifest for three servers at `${NET}11` to 13.
+    fn shell(&self, script: &str) -> String {
+        let init = r#"init() {
+            for n in 1 2 3; do set -- "$@" --master "m$n,${NET:-10.20.0.}1$n${SECOND:+,${SECOND}1$n},52540000000$n"; done
+            quorate init --ssh-key ed25519.pub "$@" >manifest.yaml
+        }"#;
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", &format!("PATH=$PWD:${{0%/*}}:$PATH\n{init}\n{script}"), QUORATE]);
+        transcript(&shell.current_dir(self.place.path()).env_remove("SSH_AUTH_SOCK").output().unwrap())
+    }
+
+    /// Checks that `script` ends with `code` and prints `text`.
+    fn expect(&self, script: &str, code: i32, text: &str) {
+        let seen = self.shell(script);
+        assert!(seen.contains(text) && seen.ends_with(&format!("exit code {code}\n")), "{script}\n{text}\n{seen}");
     }
 
     /// Returns whether `ssh-keygen -Y verify` accepts the signature.

@@ -88,6 +88,9 @@ impl Access {
                 failed(Fault::Authority(why))
             })?,
         };
+        let site = trust::read(&paths.site_ca()).map_err(|error| failed(Fault::Authority(error.to_string())))?;
+        // A bucket's own 'ca' is the only one that counts for it.
+        let authorities = [site.filter(|_| place.ca.is_none()).unwrap_or_default(), authorities].concat();
         Ok(Self { key, authorities, upload_note: paths.backup_upload() })
     }
 }

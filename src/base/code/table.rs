@@ -109,6 +109,9 @@ codes! {
         KeyLeftInSource "key-left-in-source"
             "A source that quorate cannot change still holds this master's private key."
             "Delete the key there."
+        KeySealedElsewhere "key-sealed-elsewhere" "This master's key was sealed by another TPM or installation."
+            "Run 'quorate pki issue' and 'quorate apply' on the workstation. An enrolled master needs \
+             'quorate pki sign --anew' instead; status prints that command."
         KeyNotSealed "key-not-sealed" "A key could not be sealed with the TPM as it should be."
             "Read 'journalctl -u \"quorate-seal*\"'. Remove the TPM's owner password, if any, then run 'quorate reboot'."
         TpmUnusable "tpm-unusable" "The TPM's counter cannot be used, so an older copy of this disk would go unnoticed."
@@ -159,6 +162,10 @@ codes! {
             "Choose a free host address."
         NetworkChangePending "network-change-pending" "A change to 'spec.host.network' waits for its trial."
             "Wait. The masters test it one at a time."
+        GatewayUntested "gateway-untested" "A router has a static neighbour entry, so a network trial cannot test it."
+            "Check by hand that the master reaches hosts behind that router."
+        LeaseNotStored "lease-not-stored" "The DHCP lease could not be stored, so a boot may need the DHCP server."
+            "Check that systemd-networkd runs and that /var has room."
         NetworkChangeReverted "network-change-reverted" "The new network failed its trial, and the old one is back."
             "Correct 'spec.host.network' or the switch, then sign and apply a new generation."
         HostSettingsFailed "host-settings-failed" "'spec.host' could not be applied."
@@ -317,6 +324,8 @@ codes! {
             "Use a faster disk, keep other load off it, or raise 'spec.etcd.election'."
         NetworkSlow "network-slow" "The round trip to another master is long for etcd's timeouts."
             "Raise 'spec.etcd.heartbeat' and 'spec.etcd.election'."
+        ClockUnsynchronised "clock-unsynchronised" "systemd-timesyncd gets no usable answer from its time servers."
+            "Read 'timedatectl timesync-status'. Correct 'spec.host.ntp', DNS, or the firewall for UDP port 123."
         ClockSkew "clock-skew" "The clocks of two masters differ by over a second."
             "Enable NTP on both; see 'timedatectl'."
         FirewallPending "firewall-pending" "The firewall for etcd's ports is not installed yet."
@@ -371,9 +380,11 @@ pub const RULES: &[(&str, &str)] = &[
     ("advertise-interval", "VRRP cannot carry this advertisement interval."),
     ("anchor", "The file uses a YAML anchor or alias."),
     ("api-services", "A serving certificate is requested without the service range."),
+    ("api-without-probe", "No probe asks the API server."),
     ("backup-every", "The backup interval is too short or too long."),
     ("backup-recipients", "Backups have no recipient key, or list one twice."),
     ("backup-store", "Backups need exactly one store."),
+    ("cluster-ranges", "Kubernetes cannot use a pod or service range with kubeadm's defaults."),
     ("directive", "The file has a %TAG or unknown YAML directive."),
     ("duplicate-address", "Two masters have the same address."),
     ("duplicate-identity", "One host could match two masters."),
@@ -407,9 +418,11 @@ pub const RULES: &[(&str, &str)] = &[
     ("no-vip", "The manifest has no VIP."),
     ("not-utf8", "The file is not UTF-8."),
     ("other-network", "A master seems to be outside the other masters' network."),
+    ("other-prefix", "A master's address is written with another prefix length than it gets."),
     ("out-of-bounds", "A number is out of range, or could be read as octal."),
     ("pki-renewal", "Renewal is configured for certificates that the masters do not have."),
     ("pki-trust", "'spec.pki.trust' lacks the pinned CA, or lists a CA twice."),
+    ("placeholder", "A placeholder of 'quorate import' was not replaced."),
     ("preempt-delay", "The delay is set without preemption, or exceeds ten minutes."),
     ("probe-at-master", "Every master would probe the same master."),
     ("probe-at-vip", "Every master would probe the VIP's holder."),
@@ -418,6 +431,7 @@ pub const RULES: &[(&str, &str)] = &[
     ("probe-interval", "The probe interval is too short or too long."),
     ("probe-other-port", "A probe uses a different port than the API server."),
     ("probe-target", "A probe needs exactly one target."),
+    ("probe-twice", "Two probes have the same target."),
     ("recovery-from", "The recovery's source is not one of the masters."),
     ("recovery-instead", "'insteadOf' names the same master as 'from'."),
     ("recovery-source", "A recovery names both a snapshot and a backup."),
@@ -425,6 +439,7 @@ pub const RULES: &[(&str, &str)] = &[
     ("reserved-name", "A master's name would be read as localhost or as an address."),
     ("routers", "Two virtual routers share an id or an address."),
     ("second-document", "The file has more than one YAML document."),
+    ("server-unreachable", "The masters can neither resolve nor route to a server."),
     ("succession", "Masters that have begun the bootstrap would refuse this change."),
     ("syntax", "The file is not valid YAML."),
     ("tag", "The file uses a YAML tag."),

@@ -1,11 +1,11 @@
 //! The flags of `quorate init` that describe real servers, and the part of the manifest that they give.
 
-use crate::cli::{Exit, report};
-use crate::foreign;
+use crate::cli::Exit;
 use crate::ident::{Mac, NodeName};
 use crate::manifest::host::BondMode;
-use crate::manifest::host::scalar::{Server, SshKey};
-use crate::manifest::scalar::Cidr;
+use crate::manifest::host::proxy::ProxyUrl;
+use crate::manifest::host::scalar::Server;
+use crate::manifest::scalar::{Cidr, HostName};
 use crate::yaml::read::Scalar;
 use anyhow::{Context, Result, anyhow};
 use serde_json::json;
@@ -17,21 +17,31 @@ use std::path::PathBuf;
 #[command(next_help_heading = "A manifest that needs no editing")]
 #[group(requires_all = ["vip", "master", "ssh_key"], conflicts_with = "masters")]
 pub(super) struct Site {
-    /// The VIP, with the prefix length of the masters' subnet: 10.20.0.100/24
-    #[arg(long, value_name = "ADDRESS/LENGTH", value_parser = scalar::<Cidr>)]
-    vip: Option<Cidr>,
-    /// A master, with the MAC address of its network port, or of each port of its bond; once for each master
+    /// The VIP, with the prefix length of the masters' subnet: 10.20.0.100/24. For dual stack, one of each family
+    #[arg(long, value_name = "ADDRESS/LENGTH", value_delimiter = ',', value_parser = address)]
+    vip: Vec<Address>,
+    /// A master, with its address (two for dual stack) and the MAC address of its port, or of each port of its bond;
+    /// once for each master
     #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master)]
     pub(super) master: Vec<Master>,
     /// A file with public keys that may log in as root; may be repeated
     #[arg(long, value_name = "FILE")]
     ssh_key: Vec<PathBuf>,
-    /// The default gateway
-    #[arg(long, value_name = "ADDRESS")]
-    gateway: Option<IpAddr>,
+    /// The default gateway; one of each family
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = scalar::<IpAddr>)]
+    gateway: Vec<IpAddr>,
+    /// The gateway is on the masters' link although it is outside their subnet
+    #[arg(long, requires = "gateway")]
+    on_link: bool,
     /// DNS servers
-    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',')]
+    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', value_parser = scalar::<IpAddr>)]
     dns: Vec<IpAddr>,
+    /// DNS search domains
+    #[arg(long, value_name = "DOMAIN,...", value_delimiter = ',', value_parser = scalar::<HostName>)]
+    search: Vec<HostName>,
+    /// The HTTP proxy for containerd and quorate's downloads
+    #[arg(long, value_name = "URL", value_parser = scalar::<ProxyUrl>)]
+    proxy: Option<ProxyUrl>,
     /// NTP servers
     #[arg(long, value_name = "SERVER,...", value_delimiter = ',', value_parser = scalar::<Server>)]
     ntp: Vec<Server>,
@@ -50,28 +60,54 @@ pub(super) struct Site {
     /// The masters will run kubeadm's API servers: give them etcd certificates, and let the VIP follow their health
     #[arg(long)]
     kubernetes: bool,
+    /// A DNS name that resolves to the VIP, for kubeconfigs and the API's certificate
+    #[arg(long, value_name = "NAME", requires = "kubernetes", value_parser = scalar::<HostName>)]
+    api_endpoint: Option<HostName>,
+    /// The address ranges of pods
+    #[arg(long, value_name = "RANGE,...", value_delimiter = ',', value_parser = scalar::<Cidr>)]
+    pods: Vec<Cidr>,
+    /// The address ranges of services [default: 10.96.0.0/12 or fd00:10:96::/112]
+    #[arg(long, value_name = "RANGE,...", value_delimiter = ',', value_parser = scalar::<Cidr>)]
+    services: Vec<Cidr>,
+}
+
+/// An address, with its prefix length if one was typed.
+#[derive(Debug, Clone, Copy)]
+struct Address {
+    ip: IpAddr,
+    prefix: Option<u8>,
 }
 
 #[derive(Debug, Clone)]
 pub(super) struct Master {
     name: NodeName,
-    address: IpAddr,
+    /// Never empty; etcd uses the first.
+    addresses: Vec<Address>,
+    /// Never empty.
     ports: Vec<Mac>,
 }
 
 fn scalar<T: Scalar>(text: &str) -> Result<T, String> {
-    T::from_text(text.trim()).map_err(|why| format!("'{text}' is not {}, such as {}. {why}", T::WHAT, T::EXAMPLE))
+    let example = if T::words().is_empty() { T::EXAMPLE.to_owned() } else { T::words().join(" or ") };
+    T::from_text(text.trim()).map_err(|why| format!("'{text}' is not {}, such as {example}. {why}", T::WHAT))
+}
+
+fn address(text: &str) -> Result<Address, String> {
+    Ok(Address { ip: scalar(text)?, prefix: Cidr::from_text(text.trim()).ok().map(|cidr| cidr.prefix) })
 }
 
 fn master(text: &str) -> Result<Master, String> {
-    match text.split(',').collect::<Vec<_>>().as_slice() {
-        [name, address, ports @ ..] if !ports.is_empty() => Ok(Master {
-            name: scalar(name)?,
-            address: scalar(address)?,
-            ports: ports.iter().map(|mac| scalar(mac)).collect::<Result<_, _>>()?,
-        }),
-        _ => Err("write its name, address and MAC address, such as m1,10.20.0.11,52:54:00:00:00:01".into()),
+    let usage = "write its name, address and MAC address, such as m1,10.20.0.11,52:54:00:00:00:01";
+    let words: Vec<&str> = text.split(',').collect();
+    let [name, first, rest @ ..] = words.as_slice() else { return Err(usage.into()) };
+    let mut master = Master { name: scalar(name)?, addresses: vec![address(first)?], ports: Vec::new() };
+    for word in rest {
+        match address(word) {
+            Ok(second) if second.ip.is_ipv4() != master.addresses[0].ip.is_ipv4() => master.addresses.push(second),
+            _ => master.ports.push(scalar(word)?),
+        }
     }
+    if master.ports.is_empty() { Err(usage.into()) } else { Ok(master) }
 }
 
 /// Returns a YAML list of quoted texts.
@@ -79,53 +115,90 @@ fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     json!(items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>()).to_string()
 }
 
+/// Returns `key` with its list; none for an empty list.
+fn entry<T: ToString>(key: &str, items: impl IntoIterator<Item = T>) -> Option<String> {
+    let mut items = items.into_iter().peekable();
+    items.peek().is_some().then(|| format!("{key}: {}", list(items)))
+}
+
+/// Returns `key` with a mapping of these entries; none if there are none.
+fn mapping(key: &str, entries: [Option<String>; 2]) -> Option<String> {
+    let entries: Vec<String> = entries.into_iter().flatten().collect();
+    (!entries.is_empty()).then(|| format!("{key}: {{ {} }}", entries.join(", ")))
+}
+
 impl Site {
     /// Returns the lines of `spec` for these servers; none when no flag was given.
     pub(super) fn spec(&self) -> Result<Option<String>> {
-        let Some(vip) = self.vip else { return Ok(None) };
-        let mut lines = vec![format!("vip: {{ addresses: {}, interface: auto }}", list([vip.address]))];
+        let Some(first) = self.master.first().map(|master| master.addresses[0].ip) else { return Ok(None) };
+        let vips = list(self.vip.iter().map(|vip| vip.ip));
+        let mut lines = vec![format!("vip: {{ addresses: {vips}, interface: auto }}")];
         lines.push("masters:   # in order of preference for the VIP".into());
-        for Master { name, address, ports } in &self.master {
-            let host = if ports.len() > 1 { format!(", host: {{ ports: {} }}", list(ports)) } else { String::new() };
-            lines.push(format!(
-                r#"  - {{ name: "{name}", address: "{address}", identity: {{ mac: "{}" }}{host} }}"#,
-                ports[0]
-            ));
+        for master in &self.master {
+            lines.push(self.master_line(master)?);
         }
         lines.extend(["host:".into(), "  network:".into()]);
-        lines.push(if self.dhcp { "    dhcp: true".into() } else { format!("    prefixLength: {}", vip.prefix) });
-        lines.extend(self.gateway.map(|gateway| format!("    gateways: {}", list([gateway]))));
+        lines.extend(self.dhcp.then(|| "    dhcp: true".into()));
+        let prefix = if self.dhcp { self.typed_prefix(first)? } else { Some(self.prefix(first)?) };
+        lines.extend(prefix.map(|prefix| format!("    prefixLength: {prefix}")));
+        lines.extend(entry("    gateways", &self.gateway));
+        lines.extend(self.on_link.then(|| "    onLink: true".into()));
         lines.extend(self.bond.map(|mode| format!("    bond: {mode}")));
         lines.extend(self.vlan.map(|id| format!("    vlan: {id}")));
         lines.extend(self.mtu.map(|mtu| format!("    mtu: {mtu}")));
         lines.push(format!("  dns: {}", list(&self.dns)));
+        lines.extend(entry("  search", self.search.iter().map(|domain| &domain.0)));
         lines.push(format!("  ntp: {}", list(self.ntp.iter().map(|server| &server.0))));
+        lines.extend(self.proxy.iter().map(|proxy| format!("  proxy: {{ url: {} }}", json!(proxy.url))));
         lines.push("  sshKeys:".into());
-        lines.extend(self.keys()?.iter().map(|key| format!("    - {}", json!(key))));
+        for file in &self.ssh_key {
+            lines.extend(super::keys::read(file)?.iter().map(|key| format!("    - {}", json!(key))));
+        }
         lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
         if self.kubernetes {
-            lines.push("api: { port: 6443 }".into());
+            let endpoint = self.api_endpoint.as_ref().map(|name| format!("endpoint: {}", json!(name.0)));
+            lines.extend(mapping("api", [Some("port: 6443".into()), endpoint]));
             lines.push(format!("health: [{}]", super::API_PROBE));
         }
+        lines.extend(mapping("networks", [entry("pods", &self.pods), entry("services", &self.services)]));
         Ok(Some(lines.iter().map(|line| format!("  {line}\n")).collect()))
     }
 
-    fn keys(&self) -> Result<Vec<String>> {
-        let mut keys = Vec::new();
-        for file in &self.ssh_key {
-            let text = String::from_utf8_lossy(&report::read(file)?).into_owned();
-            let (shown, before) = (foreign::path(file), keys.len());
-            let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
-            for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
-                // The line is not shown: it may be part of a private key.
-                let wrong = |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; name a .pub file");
-                SshKey::from_text(line).map_err(wrong).context(Exit::Usage)?;
-                keys.push(line.split_whitespace().collect::<Vec<_>>().join(" "));
-            }
-            if keys.len() == before {
-                return Err(anyhow!("'{shown}' holds no public key; name a .pub file")).context(Exit::Usage);
-            }
+    fn master_line(&self, Master { name, addresses, ports }: &Master) -> Result<String> {
+        let lacks = |vip: &&Address| addresses.iter().all(|own| own.ip.is_ipv4() != vip.ip.is_ipv4());
+        if let Some(vip) = self.vip.iter().find(lacks) {
+            let advice = format!("write '--master {name},{},ADDRESS,{}'", addresses[0].ip, ports[0]);
+            return Err(anyhow!("{name} has no address in the subnet of the VIP {}; {advice}", vip.ip))
+                .context(Exit::Invalid);
         }
-        Ok(keys)
+        let further = addresses[1..].iter().map(|own| Ok(format!("{}/{}", own.ip, self.prefix(own.ip)?)));
+        let further = entry("addresses", further.collect::<Result<Vec<_>>>()?);
+        let host = mapping(", host", [entry("ports", ports).filter(|_| ports.len() > 1), further]).unwrap_or_default();
+        let (address, mac) = (addresses[0].ip, ports[0]);
+        Ok(format!(r#"  - {{ name: "{name}", address: "{address}", identity: {{ mac: "{mac}" }}{host} }}"#))
+    }
+
+    /// Returns the one prefix length that was typed for the family of `like`.
+    fn typed_prefix(&self, like: IpAddr) -> Result<Option<u8>> {
+        let all = self.vip.iter().chain(self.master.iter().flat_map(|master| &master.addresses));
+        let mut typed =
+            all.filter(|one| one.ip.is_ipv4() == like.is_ipv4()).filter_map(|one| Some((one.ip, one.prefix?)));
+        let Some((first, prefix)) = typed.next() else { return Ok(None) };
+        match typed.find(|(_, other)| *other != prefix) {
+            None => Ok(Some(prefix)),
+            Some((second, other)) => Err(anyhow!(
+                "{first}/{prefix} and {second}/{other} differ in prefix length; give --vip and --master that of their subnet"
+            ))
+            .context(Exit::Usage),
+        }
+    }
+
+    fn prefix(&self, like: IpAddr) -> Result<u8> {
+        let usual = if like.is_ipv4() { 24 } else { 64 };
+        let vip = self.vip.iter().find(|vip| vip.ip.is_ipv4() == like.is_ipv4());
+        let example =
+            vip.map_or_else(|| format!("{like}/{usual} in --master"), |vip| format!("'--vip {}/{usual}'", vip.ip));
+        let missing = || anyhow!("the prefix length of the masters' subnet is missing; write it as in {example}");
+        self.typed_prefix(like)?.ok_or_else(missing).context(Exit::Usage)
     }
 }

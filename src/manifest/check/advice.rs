@@ -36,7 +36,7 @@ fn shared_id(id: &str) -> Option<&'static str> {
     }
 }
 
-pub(super) fn document(document: &Document, found: &mut Found<'_>) {
+pub(super) fn document(document: &Document, text: &str, found: &mut Found<'_>) {
     if let Some(id) = document.metadata.as_ref().and_then(|metadata| metadata.value.cluster_id.as_ref())
         && let Some(what) = shared_id(id.value.as_str())
     {
@@ -65,6 +65,28 @@ pub(super) fn document(document: &Document, found: &mut Found<'_>) {
     super::probe::elsewhere(&spec.value, found);
     super::api::by_connection(&spec.value, found);
     super::api::other_port(&spec.value, found);
+    super::api::unprobed(&spec.value, found);
+    super::api::probed_twice(&spec.value, found);
+    super::host::other_prefix(&spec.value, text, found);
+    super::servers::unreachable(&spec.value, found);
+    super::ranges::ranges(&spec.value, found);
+    placeholders(&spec.value, found);
+}
+
+fn placeholders(spec: &Spec, found: &mut Found<'_>) {
+    for (at, master) in spec.masters.iter().flat_map(|masters| masters.value.iter().enumerate()) {
+        let name = master.value.identity.as_ref().and_then(|identity| identity.value.hostname.as_ref());
+        if let Some(name) = name.filter(|name| name.value.0.starts_with("replace-me")) {
+            found.warning(
+                crate::manifest::parse::PLACEHOLDER,
+                &format!("spec.masters[{at}].identity.hostname"),
+                &name.place,
+                format!("'{}' is a placeholder of 'quorate import'", name.value.0),
+                "no host has that name, so 'quorate sign' refuses the manifest",
+                "write what 'hostname' prints on that master, and check its 'address'",
+            );
+        }
+    }
 }
 
 /// Addresses that would be odd in the networks that the masters' addresses suggest. How large those really are only the

@@ -1,8 +1,9 @@
 //! The API server beside each master, and the probe of it.
 
 use super::Found;
-use crate::manifest::document::Spec;
+use crate::manifest::document::{Probe, Spec};
 use crate::manifest::parse::API_PORT;
+use std::collections::BTreeSet;
 
 /// Pods verify the API server by the address of its service, so a certificate for it has that among its names.
 pub(super) fn serving(spec: &Spec, found: &mut Found<'_>) {
@@ -60,5 +61,54 @@ pub(super) fn other_port(spec: &Spec, found: &mut Found<'_>) {
             "if nothing answers there, every master is unhealthy and the VIP follows no API server",
             &format!("write https: \"{}\"", url.value.0.replacen(&usual, &own, 1)),
         );
+    }
+}
+
+/// Returns the URL or socket that a probe asks.
+fn target(probe: &Probe) -> Option<&String> {
+    let url = probe.https.as_ref().map(|url| &url.value.0).or(probe.http.as_ref().map(|url| &url.value.0));
+    url.or(probe.tcp.as_ref().map(|socket| &socket.value.0))
+}
+
+/// Warns when `health` replaces the default probe of the API server with none.
+pub(super) fn unprobed(spec: &Spec, found: &mut Found<'_>) {
+    let (Some(api), Some(health)) = (&spec.api, &spec.health) else { return };
+    let port = api.value.port.as_ref().map_or(API_PORT.into(), |port| port.value.number);
+    let asks = |target: &String| {
+        let socket = target.split('/').nth(2).unwrap_or(target);
+        let written = socket.rsplit_once(':').and_then(|(_, port)| port.parse::<u64>().ok());
+        !target.starts_with("http:") && written.unwrap_or(443) == port
+    };
+    let is_told = found.list.iter().any(|finding| finding.rule == "probe-other-port");
+    if !is_told
+        && found.all_read("spec.health")
+        && !health.value.iter().filter_map(|probe| target(&probe.value)).any(asks)
+    {
+        found.warning(
+            "api-without-probe",
+            "spec.health",
+            &health.place,
+            format!("no probe asks the API server at port {port}"),
+            "the VIP stays on a master whose API server has died",
+            &format!("add {{ https: \"https://127.0.0.1:{port}/livez\" }} to 'health'"),
+        );
+    }
+}
+
+/// Warns of two probes of one router with the same target.
+pub(super) fn probed_twice(spec: &Spec, found: &mut Found<'_>) {
+    for (path, router) in spec.all_routers() {
+        let mut seen = BTreeSet::new();
+        let mut probes = router.health.iter().flat_map(|health| health.value.iter().enumerate());
+        if let Some((at, probe)) = probes.find(|(_, probe)| target(&probe.value).is_some_and(|url| !seen.insert(url))) {
+            found.warning(
+                "probe-twice",
+                &format!("{path}.health[{at}]"),
+                &probe.place,
+                "an earlier probe has the same target".into(),
+                "both run, and the stricter one moves the VIP",
+                "remove one of the two",
+            );
+        }
     }
 }

@@ -1,114 +1,149 @@
-//! The rules for `spec.host`.
+//! The rules for `spec.host` that concern several masters or sections. [`links`] has those for one master's network.
 
-use super::Found;
+use super::{Found, links};
 use crate::manifest::document::{Master, Spec, host};
-use crate::manifest::host::{AUTO_INTERFACE, Host, Network, values};
-use crate::yaml::read::Written;
+use crate::manifest::host::{AUTO_INTERFACE, Host, Network, Port, values};
+use crate::manifest::scalar::Cidr;
+use crate::yaml::read::{Scalar, Written};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// A broken rule: the fault, and what to write instead.
-type Fault = (String, &'static str);
+/// Several rules compare all pairs, so the lists are bounded.
+const MOST_ENTRIES: usize = 64;
+
+/// A broken rule.
+pub(super) struct Fault {
+    field: &'static str,
+    what: String,
+    instead: &'static str,
+}
+
+/// Returns the fault `what` of `field`, with what to write instead.
+pub(super) fn fault(field: &'static str, what: impl Into<String>, instead: &'static str) -> Option<Fault> {
+    Some(Fault { field, what: what.into(), instead })
+}
 
 pub(super) fn host(spec: &Spec, found: &mut Found<'_>) {
     let Some(masters) = &spec.masters else { return };
     if !["spec.host", "spec.masters", "spec.vip"].iter().all(|field| found.all_read(field)) {
         return;
     }
-    let mut report = |field, place, (what, instead): Fault| {
+    let mut report = |place, fault: Option<Fault>| {
+        let Some(Fault { field, what, instead }) = fault else { return };
         found.invalid("host-settings", field, place, what, "the masters could not be configured this way", instead);
     };
     let shared = spec.host.as_ref().and_then(|host| host.value.network.as_ref());
     if let Some(shared) = shared
-        && let Some(fault) = cluster(spec, &shared.value, &masters.value)
+        && let fault @ Some(_) = cluster(spec, &shared.value, &masters.value)
     {
-        return report("spec.host.network", &shared.place, fault);
+        return report(&shared.place, fault);
     }
     for master in &masters.value {
-        let fault = overrides(spec, &master.value).or_else(|| network(spec, &shared?.value, &master.value));
-        fault.into_iter().for_each(|fault| report("spec.masters", &master.place, fault));
+        report(
+            &master.place,
+            overrides(spec, &master.value).or_else(|| links::check(spec, &shared?.value, &master.value)),
+        );
     }
     let mut seen = BTreeSet::new();
     let mut names = Host::of(spec).unwrap_or_default().names.into_values();
     if let Some(name) = names.find(|name| !seen.insert(name.to_ascii_lowercase())) {
         let what = format!("two masters get the same host name '{name}'");
-        report("spec.masters", &masters.place, (what, "give each its own 'host.name'"));
+        report(&masters.place, fault("spec.masters", what, "give each its own 'host.name'"));
     }
 }
 
-fn vips(spec: &Spec) -> Vec<IpAddr> {
-    spec.vip.iter().flat_map(|vip| values(&vip.value.addresses)).collect()
+/// Returns the addresses of all virtual routers.
+pub(super) fn vips(spec: &Spec) -> Vec<IpAddr> {
+    spec.all_routers().iter().flat_map(|(_, router)| &router.vip).flat_map(|vip| values(&vip.value.addresses)).collect()
 }
 
 /// Checks the settings that all masters share.
 fn cluster(spec: &Spec, shared: &host::Network, masters: &[Written<Master>]) -> Option<Fault> {
     let masters = || masters.iter().map(|master| &master.value);
-    if shared.prefix_length.is_some() == shared.dhcp.as_ref().is_some_and(|dhcp| dhcp.value) {
-        let what = "'network' needs exactly one of 'prefixLength' and 'dhcp: true'";
-        return Some((what.into(), "for static addresses write 'prefixLength: 24' and no 'dhcp'"));
+    if shared.prefix_length.is_none() && !shared.dhcp.as_ref().is_some_and(|dhcp| dhcp.value) {
+        let what = "'network' needs 'prefixLength' or 'dhcp: true'";
+        return fault("spec.host.network", what, "for static addresses write 'prefixLength: 24'");
+    }
+    if values(&shared.links).len().max(values(&shared.routes).len()) > MOST_ENTRIES {
+        let what = format!("there are more than {MOST_ENTRIES} links or routes");
+        return fault("spec.host.network", what, "remove some, or combine routes into larger ranges");
     }
     let labels = spec.vip.iter().map(|vip| &vip.value.interface).chain(masters().map(|master| &master.interface));
     if let Some(label) = labels.flatten().find(|label| label.value.as_str() != AUTO_INTERFACE) {
         let what = format!("the VIP's interface is '{}', but 'host.network' decides which link that is", label.value);
-        return Some((what, "write 'interface: auto', and name the port in 'host.network.ports'"));
+        return fault("spec.host.network", what, "write 'interface: auto', and name the port in 'host.network.ports'");
     }
     let mut used: BTreeSet<IpAddr> = masters().filter_map(|master| Some(master.address.as_ref()?.value)).collect();
     used.extend(vips(spec));
-    let mut further = masters().flat_map(|master| &master.host).flat_map(|own| values(&own.value.addresses));
+    let mut further = masters().flat_map(|master| &master.host).flat_map(|own| {
+        let on_links = values(&own.value.links).into_iter().flat_map(|link| values(&link.addresses));
+        values(&own.value.addresses).into_iter().chain(on_links)
+    });
     if let Some(twice) = further.find(|cidr| !used.insert(cidr.address)) {
-        return Some((format!("the address {} is used twice", twice.address), "remove it from 'host.addresses'"));
+        let what = format!("the address {} is used twice", twice.address);
+        return fault("spec.masters", what, "give each master and link its own address");
+    }
+    let mut macs = BTreeSet::new();
+    for network in masters().map(|master| Network::of(shared, master)) {
+        let ports = network.all_links().into_iter().flat_map(|link| link.ports);
+        let own: BTreeSet<_> = ports.filter(|port| matches!(port, Port::Mac(_))).map(|port| port.to_string()).collect();
+        if let Some(mac) = own.into_iter().find(|mac| !macs.insert(mac.clone())) {
+            let what = format!("several masters use the port with the MAC address {mac}");
+            return fault(
+                "spec.masters",
+                what,
+                "write shared 'ports' by name, and MAC addresses in each master's 'host'",
+            );
+        }
+        if let Some(router) = network.routers().find(|router| used.contains(router)) {
+            let what = format!("the gateway {router} is a master or the VIP");
+            return fault(links::GATEWAYS, what, "write the address of the router");
+        }
     }
     let gateways = values(&shared.gateways);
-    if let Some(gateway) = gateways.iter().find(|gateway| used.contains(gateway)) {
-        return Some((format!("the gateway {gateway} is a master or the VIP"), "write the address of the router"));
-    }
     let families: BTreeSet<bool> = gateways.iter().map(IpAddr::is_ipv4).collect();
-    (families.len() < gateways.len()).then(|| ("there are two gateways of one address family".into(), "keep one"))
+    fault(links::GATEWAYS, "there are two gateways of one address family", "keep one")
+        .filter(|_| families.len() < gateways.len())
 }
 
 /// Checks `masters[].host` against the sections that it overrides.
 fn overrides(spec: &Spec, master: &Master) -> Option<Fault> {
     let own = &master.host.as_ref()?.value;
     let Some(shared) = &spec.host else {
-        return Some(("a master's 'host' has no effect without 'spec.host'".into(), "add 'host: {}' to 'spec'"));
+        return fault(
+            "spec.masters",
+            "a master's 'host' has no effect without 'spec.host'",
+            "add 'host: {}' to 'spec'",
+        );
     };
-    if shared.value.network.is_none() && (own.ports.is_some() || own.addresses.is_some()) {
-        let what = "a master's 'ports' and 'addresses' have no effect without 'spec.host.network'";
-        return Some((what.into(), "add 'network: { prefixLength: 24 }' to 'spec.host', or remove them"));
+    if shared.value.network.is_none() && (own.ports.is_some() || own.addresses.is_some() || own.links.is_some()) {
+        let what = "a master's 'ports', 'addresses' and 'links' have no effect without 'spec.host.network'";
+        return fault("spec.masters", what, "add 'network: { prefixLength: 24 }' to 'spec.host', or remove them");
     }
     let (set, known) = (&own.name.as_ref()?.value.0, &master.identity.as_ref()?.value.hostname.as_ref()?.value.0);
     let what = format!("the host is recognised by the name '{known}' and would be renamed to '{set}'");
-    (!set.eq_ignore_ascii_case(known)).then_some((what, "recognise it by 'identity.mac', or remove 'host.name'"))
+    fault("spec.masters", what, "recognise it by 'identity.mac', or remove 'host.name'")
+        .filter(|_| !set.eq_ignore_ascii_case(known))
 }
 
-/// Checks the network of one master.
-fn network(spec: &Spec, shared: &host::Network, master: &Master) -> Option<Fault> {
-    let (name, address) = (&master.name.as_ref()?.value, master.address.as_ref()?.value);
-    let network = Network::of(shared, master);
-    if network.ports.is_empty() {
-        return Some((
-            format!("'{name}' has no network port"),
-            "add 'identity.mac', or 'ports: [eno1]' to 'host.network'",
-        ));
+/// Warns of a master's address that is written with another prefix length than it gets.
+pub(super) fn other_prefix(spec: &Spec, text: &str, found: &mut Found<'_>) {
+    let length = spec.host.as_ref().and_then(|host| host.value.network.as_ref()?.value.prefix_length.as_ref());
+    let Some(length) = length.map(|length| length.value.number) else { return };
+    for (at, master) in spec.masters.iter().flat_map(|masters| masters.value.iter().enumerate()) {
+        if let Some(address) = &master.value.address
+            && let Some(written) = text.get(address.place.clone())
+            && let Ok(written) = Cidr::from_text(written.trim().trim_matches(['"', '\'']))
+            && u64::from(written.prefix) != length
+        {
+            found.warning(
+                "other-prefix",
+                &format!("spec.masters[{at}].address"),
+                &address.place,
+                format!("'{written}' gets the prefix length {length}"),
+                "only 'host.network.prefixLength' counts",
+                "correct 'prefixLength', or write the address without a prefix length",
+            );
+        }
     }
-    if network.ports.len() > 1 && network.bond.is_none() {
-        return Some((
-            format!("'{name}' has several ports and no bond"),
-            "add 'bond: active-backup' to 'host.network'",
-        ));
-    }
-    if network.dhcp {
-        return None;
-    }
-    if !network.addresses.iter().any(|net| net.addr() == address) {
-        return Some((format!("'prefixLength' is too long for {address}"), "write at most 32 for IPv4"));
-    }
-    let routers =
-        network.gateways.iter().filter(|gateway| !matches!(gateway, IpAddr::V6(v6) if v6.is_unicast_link_local()));
-    let mut on_link =
-        vips(spec).into_iter().map(|vip| ("VIP", vip)).chain(routers.map(|gateway| ("gateway", *gateway)));
-    let (kind, outside) = on_link.find(|(_, address)| !network.addresses.iter().any(|net| net.contains(address)))?;
-    let instead =
-        "correct that address or 'prefixLength', or add an address in its subnet to the master's 'host.addresses'";
-    Some((format!("the {kind} {outside} is outside the subnets of '{name}'"), instead))
 }

@@ -1,6 +1,10 @@
 //! `spec.host` and `masters[].host` as written.
 
-use crate::manifest::host::scalar::{Server, SshKey};
+use crate::ident::NodeName;
+use crate::manifest::authority::CaBundle;
+use crate::manifest::host::proxy::{Bypass, ProxyUrl};
+use crate::manifest::host::scalar::Server;
+use crate::manifest::host::ssh_key::SshKey;
 use crate::manifest::host::{BondMode, Port};
 use crate::manifest::scalar::{Cidr, HostName};
 use crate::yaml::object::object;
@@ -10,10 +14,16 @@ use std::net::IpAddr;
 object! {
     /// The settings of the masters' operating system.
     Host, "'host'" {
-        /// Public keys that may log in as root, one key in each entry.
+        /// Public keys that may log in as root, one key in each entry. Options such as `cert-authority` go before it.
         "sshKeys" ssh_keys: Vec<Written<SshKey>> = default("none"),
         /// DNS servers.
         "dns" dns: Vec<Written<IpAddr>> = default("those of DHCP or the image"),
+        /// DNS search domains.
+        "search" search: Vec<Written<HostName>> = default("those of DHCP or the image"),
+        /// The HTTP proxy of containerd and of quorate's downloads.
+        "proxy" proxy: Proxy = default("no proxy"),
+        /// The site's CA certificates, which containerd and quorate's downloads trust in addition.
+        "ca" ca: CaBundle = default("none"),
         /// NTP servers, by name or address.
         "ntp" ntp: Vec<Written<Server>> = default("those of DHCP or the image"),
         /// The link that carries each master's address and the VIP.
@@ -22,10 +32,10 @@ object! {
 }
 
 object! {
-    /// The link that carries each master's address and the VIP; exactly one of 'prefixLength' and 'dhcp'.
+    /// The link that carries each master's address and the VIP; it needs 'prefixLength', 'dhcp' or both.
     Network, "'network'" {
         /// The prefix length of each master's 'address'.
-        "prefixLength" prefix_length: Bounded<PrefixBounds> = default("'dhcp' is given"),
+        "prefixLength" prefix_length: Bounded<PrefixBounds> = default("that of the DHCP lease; 64 for IPv6"),
         /// True when a DHCP reservation gives each master its 'address'.
         "dhcp" dhcp: bool = default("false"),
         /// Default gateways, at most one for IPv4 and one for IPv6.
@@ -38,6 +48,60 @@ object! {
         "vlan" vlan: Bounded<VlanBounds> = default("untagged"),
         /// The MTU in bytes, 1280 to 9216.
         "mtu" mtu: Bounded<MtuBounds> = default("1500"),
+        /// True when routers outside the master's subnets are on this link all the same.
+        "onLink" on_link: bool = default("false"),
+        /// Static routes. Each uses the link whose subnet has its router.
+        "routes" routes: Vec<Written<Route>> = default("none"),
+        /// Further links, such as a storage VLAN. Each master's 'host.links' has its addresses there.
+        "links" links: Vec<Written<Link>> = default("none"),
+    }
+}
+
+object! {
+    /// A static route.
+    Route, "a route" {
+        /// The destination network.
+        "to" to: Cidr = required("a route needs a destination"),
+        /// The router.
+        "via" via: IpAddr = required("a route needs a router"),
+    }
+}
+
+object! {
+    /// A further link.
+    Link, "a link" {
+        /// The name by which each master's 'host.links' refers to it.
+        "name" name: NodeName = required("the masters' addresses refer to it"),
+        /// Its network ports, by name or MAC address. Several need 'bond'.
+        "ports" ports: Vec<Written<Port>> = default("the port or bond of the main link"),
+        /// Bonds its ports: active-backup or 802.3ad.
+        "bond" bond: BondMode = default("no bond of its own"),
+        /// The VLAN id, 1 to 4094.
+        "vlan" vlan: Bounded<VlanBounds> = default("untagged"),
+        /// The MTU in bytes, 1280 to 9216.
+        "mtu" mtu: Bounded<MtuBounds> = default("1500"),
+    }
+}
+
+object! {
+    /// One master's part of a further link.
+    MasterLink, "a link" {
+        /// The name of an entry of 'host.network.links'.
+        "name" name: NodeName = required("it says which link gets the addresses"),
+        /// This master's addresses there, with their prefix length.
+        "addresses" addresses: Vec<Written<Cidr>> = required("each master needs its own address on the link"),
+        /// The network ports of this master.
+        "ports" ports: Vec<Written<Port>> = default("those of that entry"),
+    }
+}
+
+object! {
+    /// An HTTP proxy.
+    Proxy, "'proxy'" {
+        /// Its URL, without a password.
+        "url" url: ProxyUrl = required("it says where the proxy is"),
+        /// Domains, addresses and ranges to reach directly. Masters, VIPs and cluster ranges always are.
+        "bypass" bypass: Vec<Written<Bypass>> = default("no others"),
     }
 }
 
@@ -50,6 +114,8 @@ object! {
         "ports" ports: Vec<Written<Port>> = default("'host.network.ports'"),
         /// Further addresses with their prefix length, such as the IPv6 address of a dual-stack master.
         "addresses" addresses: Vec<Written<Cidr>> = default("none"),
+        /// Its addresses on each of 'host.network.links'.
+        "links" links: Vec<Written<MasterLink>> = default("none"),
     }
 }
 

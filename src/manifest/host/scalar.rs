@@ -5,39 +5,7 @@ use crate::ident::Mac;
 use crate::manifest::scalar::HostName;
 use crate::yaml::read::Scalar;
 use serde_json::{Value as Json, json};
-use ssh_key::{HashAlg, PublicKey};
 use std::net::IpAddr;
-
-/// An OpenSSH public key.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SshKey {
-    /// Its line in an authorized_keys file, without options or comment.
-    pub line: String,
-    /// As `ssh-keygen -l` prints it.
-    pub fingerprint: String,
-}
-
-impl Scalar for SshKey {
-    const WHAT: &'static str = "an SSH public key";
-    const EXAMPLE: &'static str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g";
-    const NOTE: &'static str = ", as ~/.ssh/id_ed25519.pub has it";
-
-    fn from_text(text: &str) -> Result<Self, String> {
-        let words: Vec<&str> = text.split_whitespace().collect();
-        let key = |pair: &[&str]| PublicKey::from_openssh(&pair.join(" ")).ok();
-        let Some(first) = words.get(..2).and_then(key) else {
-            return Err("it is the key's type and its base64 text, with no options before them".into());
-        };
-        if crate::trust::keyring::has_second_key(text) {
-            return Err("it holds a second key, which needs an entry of its own".into());
-        }
-        Ok(Self { line: words[..2].join(" "), fingerprint: first.fingerprint(HashAlg::Sha256).to_string() })
-    }
-
-    fn schema() -> Json {
-        json!({ "type": "string", "pattern": r"^\s*\S+\s+AAAA" })
-    }
-}
 
 /// The name or address of a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,11 +52,14 @@ impl Scalar for BondMode {
     const EXAMPLE: &'static str = "active-backup";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        let modes = [BondMode::ActiveBackup, BondMode::Lacp];
-        modes.into_iter().find(|mode| text.eq_ignore_ascii_case(&mode.to_string())).ok_or_else(String::new)
+        match text.to_ascii_lowercase().as_str() {
+            "active-backup" => Ok(BondMode::ActiveBackup),
+            "802.3ad" | "lacp" => Ok(BondMode::Lacp),
+            _ => Err(String::new()),
+        }
     }
 
     fn words() -> &'static [&'static str] {
-        &["active-backup", "802.3ad"]
+        &["active-backup", "802.3ad", "lacp"]
     }
 }

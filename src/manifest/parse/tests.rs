@@ -226,10 +226,10 @@ fn an_api_server_that_is_named_is_probed_unless_probes_are_written() {
     let targets =
         |manifest: &Manifest| manifest.health.iter().map(|probe| probe.target.to_string()).collect::<Vec<_>>();
     let named = of("", "  api: { port: 7443, user: kube-apiserver }\n");
-    assert_eq!(named.api, Some(Api { port: 7443, user: "kube-apiserver".into(), serving: None }));
+    assert_eq!(named.api, Some(Api { port: 7443, user: "kube-apiserver".into(), ..Api::default() }));
     assert_eq!(targets(&named), ["https://127.0.0.1:7443/livez"]);
     assert_eq!(named.health[0], Probe { target: named.health[0].target.clone(), ..of(probes, "").health[0].clone() });
-    assert_eq!(of("", "  api: {}\n").api, Some(Api { port: 6443, user: "root".into(), serving: None }));
+    assert_eq!(of("", "  api: {}\n").api, Some(Api { port: 6443, user: "root".into(), ..Api::default() }));
     // The second address of each range of services, wherever in it the range is written.
     let ranges = "  networks: { services: [10.96.0.0/12, \"fd00:96::5/112\"] }\n";
     let served = of("", &format!("  api: {{ serving: true }}\n{ranges}")).api.unwrap().serving.unwrap();

@@ -35,11 +35,12 @@ impl Scalar for Mac {
     const NOTE: &'static str = ", in quotes";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        // Windows and BMCs write hyphens, switches write three groups with dots.
-        let groups: Option<Vec<_>> = text.split('.').map(|group| group.split_at_checked(2)).collect();
-        let text = match groups.as_deref() {
-            Some([(a, b), (c, d), (e, f)]) => format!("{a}:{b}:{c}:{d}:{e}:{f}"),
-            _ => text.replace('-', ":"),
+        // Windows and BMCs write hyphens, switches write two or three groups, and labels have no separator.
+        let groups: Vec<&str> = text.split(['.', '-', ':']).collect();
+        let is_even = groups.iter().all(|group| group.len() % 2 == 0 && group.len() * groups.len() == 12);
+        let text = match is_even {
+            true => groups.concat().as_bytes().chunks(2).map(String::from_utf8_lossy).collect::<Vec<_>>().join(":"),
+            false => text.replace('-', ":"),
         };
         let mac: Mac = text.parse().map_err(|_| "it is six pairs of hexadecimal digits with colons".to_owned())?;
         if mac.0[0] & 1 == 1 || mac.0 == [0; 6] {
@@ -49,7 +50,7 @@ impl Scalar for Mac {
     }
 
     fn schema() -> Json {
-        json!({ "type": "string", "pattern": "^(([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}|([0-9A-Fa-f]{4}[.]){2}[0-9A-Fa-f]{4})$" })
+        json!({ "type": "string", "pattern": "^(([0-9A-Fa-f]{2}[.:-]){5}[0-9A-Fa-f]{2}|([0-9A-Fa-f]{4}[.:-]){2}[0-9A-Fa-f]{4}|[0-9A-Fa-f]{6}[.:-]?[0-9A-Fa-f]{6})$" })
     }
 }
 
@@ -63,6 +64,11 @@ pub struct Cidr {
 }
 
 impl Cidr {
+    /// Returns the address with its prefix length.
+    pub fn net(&self) -> ipnet::IpNet {
+        ipnet::IpNet::new(self.address, self.prefix).unwrap_or_else(|_| self.address.into())
+    }
+
     /// Returns whether `address` lies in it.
     pub fn contains(&self, address: IpAddr) -> bool {
         match (self.address, address) {

@@ -23,9 +23,7 @@ pub fn tls(authority: &Authority, paths: &Paths, now: Timestamp) -> Result<Clien
         Authority::Key(digest) => trust::key(*digest, now)?,
         Authority::File(path) => trust::file(path, now)?
             .ok_or_else(|| AuthorityError::Unreadable { path: path.clone(), source: ErrorKind::NotFound.into() })?,
-        Authority::Image => {
-            trust::file(&paths.https_ca(), now)?.ok_or_else(|| AuthorityError::None(paths.https_ca()))?
-        }
+        Authority::Image => trust::downloads(paths, now)?.ok_or_else(|| AuthorityError::None(paths.https_ca()))?,
     };
     Ok(trust.with_no_client_auth())
 }

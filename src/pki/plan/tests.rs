@@ -141,7 +141,16 @@ fn a_key_that_lies_in_clear_is_sealed_once_it_is_in_force() {
 fn a_key_that_was_sealed_elsewhere_is_asked_for_anew_and_one_that_cannot_be_opened_now_is_not() {
     let elsewhere = plan(&desired(), &observed(Installed::Broken(Fault::Sealed("another TPM".into())), Vec::new()));
     assert!(matches!(&elsewhere.steps[..], [Step { action: Action::Ask(_), .. }]), "{elsewhere:?}");
-    assert!(elsewhere.blocked[0].why.contains("another TPM"), "{elsewhere:?}");
+    let Action::Ask(ask) = &elsewhere.steps[0].action else { unreachable!() };
+    for (is_enrolled, remedy) in [(false, "'quorate pki issue && quorate apply'"), (true, "--anew m1 --fingerprint")] {
+        let mut asked = observed(Installed::Broken(Fault::Sealed("another TPM".into())), Vec::new());
+        asked.enrolment = enrol::Seen { is_enrolled, ..asked.enrolment.after(ask) };
+        let blocked = plan(&desired(), &asked).blocked;
+        assert!(
+            matches!(&blocked[..], [one] if one.why == "another TPM" && one.unblock.contains(remedy)),
+            "{blocked:?}"
+        );
+    }
     let not_now = plan(&desired(), &observed(Installed::Broken(Fault::Unreadable("no answer".into())), Vec::new()));
     assert!(not_now.steps.is_empty() && not_now.blocked.len() == 1, "{not_now:?}");
 }

@@ -29,7 +29,12 @@ impl Site {
     fn new(serving_url: Option<&str>) -> Self {
         let text = include_bytes!("../../../spec/examples/three-masters.yaml");
         let mut manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
-        manifest.api = Some(crate::manifest::Api { port: 6443, user: "root".into(), serving: Some(Vec::new()) });
+        manifest.api = Some(crate::manifest::Api {
+            port: 6443,
+            user: "root".into(),
+            serving: Some(Vec::new()),
+            ..Default::default()
+        });
         manifest.renewal = Some(Service {
             url: "https://est/.well-known/est".into(),
             serving_url: serving_url.map(str::to_owned),

@@ -1,0 +1,42 @@
+//! Reads the files of `quorate init --ssh-key`.
+
+use crate::cli::{Exit, report};
+use crate::foreign;
+use crate::manifest::host::ssh_key::SshKey;
+use crate::yaml::read::Scalar;
+use anyhow::{Context, Result, anyhow};
+use base64ct::{Base64, Encoding};
+use std::path::Path;
+
+/// Returns the keys in `file` as lines of an authorized_keys file.
+pub(super) fn read(file: &Path) -> Result<Vec<String>> {
+    let (bytes, shown) = (report::read(file)?, foreign::path(file));
+    if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+        return Err(anyhow!("'{shown}' is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8'")).context(Exit::Usage);
+    }
+    let text = String::from_utf8_lossy(&bytes).replace("\r\n", "\n").replace('\r', "\n");
+    let text = text.trim_start_matches('\u{feff}');
+    if let Some(key) = rfc4716(text) {
+        return Ok(vec![key]);
+    }
+    let mut keys = Vec::new();
+    let lines = (1..).zip(text.lines().map(str::trim));
+    for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+        // The line is not shown: it may be part of a private key.
+        let wrong = |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; give --ssh-key a .pub file");
+        SshKey::from_text(line).map_err(wrong).context(Exit::Usage)?;
+        keys.push(line.replace('\t', " "));
+    }
+    if keys.is_empty() {
+        return Err(anyhow!("'{shown}' holds no public key; give --ssh-key a .pub file")).context(Exit::Usage);
+    }
+    Ok(keys)
+}
+
+/// Converts one public key as PuTTY saves it (RFC 4716).
+fn rfc4716(text: &str) -> Option<String> {
+    let body =
+        text.trim().strip_prefix("---- BEGIN SSH2 PUBLIC KEY ----")?.strip_suffix("---- END SSH2 PUBLIC KEY ----")?;
+    let encoded: String = body.replace("\\\n", "").lines().filter(|line| !line.contains(':')).map(str::trim).collect();
+    ssh_key::PublicKey::from_bytes(&Base64::decode_vec(&encoded).ok()?).ok()?.to_openssh().ok()
+}

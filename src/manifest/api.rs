@@ -1,0 +1,30 @@
+//! The names of the API server and the default service range, which certificates, kubeadm and the proxy share.
+
+use super::scalar::Cidr;
+use super::{Manifest, Master};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+/// Returns the service range for a master at `address` if the manifest names none. For IPv4 it is kubeadm's default; an
+/// API server with an IPv6 address refuses to start with that one.
+pub fn default_services(address: IpAddr) -> Cidr {
+    match address {
+        IpAddr::V4(_) => Cidr { address: Ipv4Addr::new(10, 96, 0, 0).into(), prefix: 12 },
+        IpAddr::V6(_) => Cidr { address: Ipv6Addr::new(0xfd00, 0x10, 0x96, 0, 0, 0, 0, 0).into(), prefix: 112 },
+    }
+}
+
+/// Returns each address and DNS name by which clients may reach the API servers of `masters`, once and in lower case.
+pub fn names(manifest: &Manifest, masters: &[Master]) -> Vec<String> {
+    let addresses = manifest.vip.addresses.iter().chain(masters.iter().map(|master| &master.address));
+    let mut names: Vec<String> = addresses.map(IpAddr::to_string).collect();
+    for master in masters {
+        names.push(master.name.to_string());
+        let Some(host) = &manifest.host else { continue };
+        names.extend(host.names.get(&master.name).cloned());
+        let further = host.networks.get(&master.name).into_iter().flat_map(|network| &network.addresses);
+        names.extend(further.map(|net| net.addr().to_string()));
+    }
+    names.extend(manifest.api.iter().flat_map(|api| api.endpoint.iter().chain(&api.names)).cloned());
+    let mut seen = std::collections::BTreeSet::new();
+    names.iter().map(|name| name.to_ascii_lowercase()).filter(|name| seen.insert(name.clone())).collect()
+}
