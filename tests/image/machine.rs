@@ -103,7 +103,7 @@ impl Machine {
         must(&mut create).map(drop)
     }
 
-    /// Returns its id as firmware tells it and machine-id(5) has it.
+    /// Returns the digits of its SMBIOS UUID.
     pub fn machine_id(&self) -> String {
         format!("0b7e5ac0ffee40d1a1b2c3d4e5f608{:02x}", self.number)
     }
@@ -145,6 +145,7 @@ impl Machine {
         ensure!(self.power.is_none(), "{} is already on", self.name);
         let id = self.machine_id();
         let uuid = [&id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]].join("-");
+        let uuid = self.server.as_ref().and_then(|server| server.uuid).map_or(uuid, str::to_owned);
         let tap = format!("tap-{}", self.name);
         if !network::exists(&tap) {
             must(Command::new("ip").args(["tuntap", "add", &tap, "mode", "tap"]))?;
@@ -168,7 +169,9 @@ impl Machine {
             self.fit_as_guest(&mut qemu)?;
         }
         let mut tpm = None;
-        if let Some(device) = self.processor.tpm() {
+        if let Some(device) =
+            self.processor.tpm().filter(|_| !self.server.as_ref().is_some_and(|server| server.without_tpm))
+        {
             let running = Tpm::start(self.tool("swtpm"), &self.tpm())?;
             qemu.args(running.arguments(device));
             tpm = Some(running);

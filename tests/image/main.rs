@@ -6,6 +6,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test drives real programs by the real clock")]
 
+mod boards;
 mod cluster;
 mod damage;
 mod extension;
@@ -15,6 +16,7 @@ mod machine;
 mod metal;
 mod processor;
 mod roll;
+mod saturated;
 mod scenarios;
 mod serial;
 mod server;
@@ -41,8 +43,10 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         "update" => UPDATE,
         "roll" => ROLL,
         "metal" => return harness::runner::main(METAL),
+        "boards" => return harness::runner::main(BOARDS),
+        "saturated" => return harness::runner::main(SATURATED),
         "kubernetes" => return harness::runner::main(KUBERNETES),
-        other => anyhow::bail!("no IMAGE_SUITE '{other}': boot, update, roll, metal or kubernetes"),
+        other => anyhow::bail!("no IMAGE_SUITE '{other}': boot, update, roll, metal, boards, saturated or kubernetes"),
     })
 }
 
@@ -55,6 +59,15 @@ const METAL: &[Named<Site>] = scenarios![
     metal::getting_started_works_on_a_virtual_server,
     metal::a_server_waits_with_dhcp_and_a_seed_moves_it_to_a_bond_and_vlan,
 ];
+
+const BOARDS: &[Named<Site>] = scenarios![
+    boards::a_disk_keeps_its_key_with_another_uuid_with_none_and_beside_an_old_disk,
+    boards::another_tpm_gets_one_remedy_and_the_old_board_still_works,
+    boards::a_released_disk_without_a_uuid_keeps_its_id_and_key_across_update_and_fallback,
+];
+
+/// A benchmark.
+const SATURATED: &[Named<Site>] = scenarios![saturated::measure_etcd_beside_busy_pods,];
 
 const KUBERNETES: &[Named<Site>] = scenarios![metal::kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut,];
 

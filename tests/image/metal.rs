@@ -11,18 +11,32 @@ use std::process::Command;
 use std::time::Instant;
 
 const PAGE: &str = "getting-started.md";
-const M1: Ipv4Addr = Ipv4Addr::new(10, 20, 0, 11);
-const SSH: &str = "ssh -oConnectTimeout=20 root@10.20.0.11";
+pub const M1: Ipv4Addr = Ipv4Addr::new(10, 20, 0, 11);
+pub const SSH: &str = "ssh -oConnectTimeout=20 root@10.20.0.11";
 const HEALTHY: &str = "3 of 3 voters healthy";
 /// Seconds for a boot on an emulated processor of a busy machine.
-const BOOT: u64 = 600;
+pub const BOOT: u64 = 600;
 /// An emulated processor cannot keep up with the timing that `init` writes. `make test-servers` runs the page with it.
 const SLOW_VRRP: &str =
     "sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/; s/interval: 300ms/interval: 1s/' manifest.yaml";
 
 /// Installs onto a disk that holds the same image, as in a reinstallation.
 fn install(site: &mut Site) -> anyhow::Result<()> {
-    site.start(Server { medium: Some(site.image.join("bareos-installer_1.raw")), seed: None })?;
+    let (old, blank) = (site.image.join("bareos_1.raw"), site.work.join("blank.raw"));
+    fs::File::create(&blank)?.set_len(5 << 30)?;
+    // A second BareOS disk, and a disk behind a controller that only the root has a driver for.
+    let devices = [
+        "-drive",
+        &format!("if=virtio,format=raw,readonly=on,file={}", old.display()),
+        "-drive",
+        &format!("if=none,id=blank,format=raw,file={}", blank.display()),
+        "-device",
+        "lsi53c895a",
+        "-device",
+        "scsi-hd,drive=blank",
+    ];
+    let medium = Some(site.image.join("bareos-installer_1.raw"));
+    site.start(Server { medium, devices: devices.map(str::to_owned).into(), ..Server::default() })?;
     let machine = &site.machine;
     let answer = |question: &str, times, text: &str| {
         machine.await_on_console(question, times).and_then(|()| machine.type_line(text))
@@ -33,11 +47,14 @@ fn install(site: &mut Site) -> anyhow::Result<()> {
     site.screenshot("installer")?;
     let console = String::from_utf8_lossy(&fs::read(machine.console())?).into_owned();
     let disk = if console.contains("running from sda") { "sdb" } else { "sda" };
-    answer("Install on which disk", 2, disk)?;
-    answer("holds data", 1, "yes")?;
+    answer("Install on which disk", 2, "sdc")?;
+    machine.await_on_console("its initrd lacks the driver sym53c8xx.", 1)?;
     answer("Install on which disk", 3, disk)?;
+    answer("holds data", 1, "yes")?;
+    answer("Install on which disk", 4, disk)?;
     ensure!(written()? == before, "the disk was written to without consent");
     answer("holds data", 2, &format!("erase {disk}"))?;
+    answer("Type 'erase vda'", 1, "")?;
     answer("BareOS is installed", 1, "")?;
     machine.await_on_console("Power down", 1)?;
     ensure!(written()? > before + (100 << 20), "the installer copied nothing");
@@ -55,7 +72,7 @@ pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Res
     }
     site.boot_peers()?;
     let start = Instant::now();
-    site.start(Server { medium: None, seed: Some(desk.folder.join("seeds/m1.iso")) })?;
+    site.start(Server { seed: Some(desk.folder.join("seeds/m1.iso")), ..Server::default() })?;
     site.peers.iter().try_for_each(|peer| desk.accept_host_key(peer.address, 90).map(drop))?;
     site.machine.await_on_console(&desk.accept_host_key(M1, BOOT)?, 1)?;
     desk.expect(&blocks(PAGE, "4.")?[0], 0, "is in force on 3 of 3 masters")?;
@@ -86,6 +103,13 @@ pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Res
 fn single(site: &mut Site, flags: &str, seed: &str) -> anyhow::Result<Workstation> {
     site.switch_off()?;
     site.machine.new_disk(&site.image.join("bareos_1.raw"))?;
+    let desk = seed_for_one(site, flags)?;
+    site.start(Server { seed: Some(desk.folder.join(seed)), ..Server::default() })?;
+    Ok(desk)
+}
+
+/// Returns a workstation with the seed of a cluster of one.
+pub fn seed_for_one(site: &Site, flags: &str) -> anyhow::Result<Workstation> {
     let desk = site.workstation()?;
     desk.run(&format!(
         "quorate init --test --vip 10.20.0.100/24 --gateway 10.20.0.1 --ssh-key ~/.ssh/id_ed25519.pub {flags} >manifest.yaml
@@ -93,7 +117,6 @@ fn single(site: &mut Site, flags: &str, seed: &str) -> anyhow::Result<Workstatio
          quorate pki init; quorate pki issue; {SIGN}; quorate seed
          echo 'hostname: unsigned' >user-data; xorrisofs -quiet -J -R -V cidata -o cidata.iso user-data"
     ))?;
-    site.start(Server { medium: None, seed: Some(desk.folder.join(seed)) })?;
     Ok(desk)
 }
 
@@ -118,13 +141,21 @@ pub fn a_server_waits_with_dhcp_and_a_seed_moves_it_to_a_bond_and_vlan(site: &mu
     desk.run("quorate apply")?;
     desk.revise(&[("vlan: 20", "vlan: 21")])?;
     desk.expect("quorate apply", 7, "the gateway 10.20.0.1 does not answer")?;
+    let names = desk.run(&format!("{SSH} ls /sys/class/net | grep ^en | paste -sd,"))?;
     desk.revise(&[
-        ("vlan: 21", "vlan: 20\n      mtu: 1400"),
+        ("vlan: 21", "vlan: 20\n      mtu: 1400\n      dhcp: true\n      links: [{ name: storage, vlan: 30 }]"),
+        (
+            "[\"52:54:00:00:00:01\",\"52:54:00:00:01:01\"]",
+            &format!("[{}], links: [{{ name: storage, addresses: [10.30.0.11/24] }}]", names.trim()),
+        ),
         ("active-backup", "802.3ad"),
         ("host: { ports", "host: { addresses: [\"fd00:20::11/64\"], ports"),
         ("gateways: [", "gateways: [\"fd00:20::1\", "),
     ])?;
     desk.run("quorate apply")?;
+    desk.expect(&format!("{SSH} ip address show quorate-v30"), 0, "10.30.0.11/24")?;
+    desk.expect(&format!("{SSH} ip link show quorate-bond"), 0, "link/ether 52:54:00:00:00:01")?;
+    desk.await_output(&format!("{SSH} networkctl status quorate-vlan"), "DHCPv4 via 10.20.0.1", 120)?;
     desk.expect("ssh -oHostKeyAlias=10.20.0.11 root@fd00:20::11 cat /proc/net/bonding/quorate-bond", 0, "802.3ad")?;
     desk.await_output("ssh -oHostKeyAlias=10.20.0.11 root@10.20.0.100 ip link show quorate-vlan", "mtu 1400", 60)
 }
@@ -138,7 +169,7 @@ pub fn the_initrd_has_the_disk_drivers_of_servers_and_microcode(site: &mut Site)
     let mut shell = Command::new("sh");
     shell.args(["-c", list]).arg(site.image.join("bareos_1.efi")).env("LC_ALL", "C").current_dir(&site.work);
     let files = String::from_utf8_lossy(&must(&mut shell)?.stdout).into_owned();
-    for name in "megaraid_sas mpt3sas smartpqi hpsa vmd vmw_pvscsi hv_storvsc uas GenuineIntel AuthenticAMD".split(' ')
+    for name in "megaraid_sas mpt3sas smartpqi hpsa vmd vmw_pvscsi hv_storvsc uas aacraid isci mptsas mptspi lpfc qla2xxx mmc_block sdhci ata_piix GenuineIntel AuthenticAMD".split(' ')
     {
         ensure!(files.contains(&format!("/{name}.")), "the kernel image lacks {name}");
     }

@@ -28,7 +28,8 @@ pub fn a_master_without_a_manifest_boots_and_says_on_its_console_what_it_waits_f
     let console = String::from_utf8_lossy(&std::fs::read(image.machine.console())?).into_owned();
     ensure!(!console.contains("Failed to start"), "{console}");
     let id = image.machine.must("cat /etc/machine-id")?;
-    ensure!(id == image.machine.machine_id(), "the machine id is {id}, not that of the firmware");
+    let stored = image.machine.must("cat /boot/loader/credentials/bareos.machine_id.cred")?;
+    ensure!(id == stored, "the machine id is {id}, and the disk has {stored}");
     Ok(())
 }
 

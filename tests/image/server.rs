@@ -2,13 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
-/// The media that its owner has attached.
+/// Its board, and the media that its owner has attached.
 #[derive(Debug, Clone, Default)]
 pub struct Server {
     /// A read-only USB disk, which boots first.
     pub medium: Option<PathBuf>,
     /// A CD.
     pub seed: Option<PathBuf>,
+    /// Another SMBIOS UUID than the machine's own.
+    pub uuid: Option<&'static str>,
+    pub without_tpm: bool,
+    /// True for an NVMe disk in place of the SATA disk.
+    pub nvme: bool,
+    /// QEMU's arguments for further devices.
+    pub devices: Vec<String>,
 }
 
 impl Server {
@@ -21,7 +28,10 @@ impl Server {
             ("-vga", "std".into()),
             // Like a controller with a protected cache. Flushes to the host's shared disk fail quorate's latency check.
             ("-drive", format!("if=none,id=disk,cache=unsafe,file={}", disk.display())),
-            ("-device", "ide-hd,drive=disk,bus=ide.0,bootindex=2".into()),
+            (
+                "-device",
+                format!("{},drive=disk,bootindex=2", if self.nvme { "nvme,serial=boot" } else { "ide-hd,bus=ide.0" }),
+            ),
             ("-device", "e1000e,netdev=lan,mac=52:54:00:00:00:01,romfile=".into()),
             ("-device", "e1000e,id=spare,mac=52:54:00:00:01:01,romfile=".into()),
             (
@@ -43,6 +53,6 @@ impl Server {
             // server gives itself 10 s for dozens of TLS handshakes, which an emulator does not finish in real time.
             pairs.push(("-icount", "shift=0".into()));
         }
-        pairs.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
+        pairs.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]).chain(self.devices.clone()).collect()
     }
 }

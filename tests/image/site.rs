@@ -39,7 +39,24 @@ pub fn kubernetes() -> anyhow::Result<Option<String>> {
     Ok(Some(String::from_utf8(must(&mut Command::new(checkout().join("tests/kube/node")))?.stdout)?.trim().into()))
 }
 
+/// The last release that took the machine id from the firmware.
+const FIRMWARE_ID_RELEASE: &str = "5cdbffd5";
+
+/// Returns the folder of the image that this suite boots.
+fn image_name() -> &'static str {
+    if crate::suite() == "kubernetes" { "kubernetes" } else { "metal" }
+}
+
 impl Site {
+    /// Returns a disk image of [`FIRMWARE_ID_RELEASE`], as version 0.
+    pub fn released_disk(&self) -> anyhow::Result<PathBuf> {
+        versions::released_disk(
+            FIRMWARE_ID_RELEASE,
+            0,
+            &versions::directory(&self.programs).join("desk/allowed_signers"),
+        )
+    }
+
     /// Returns a workstation with an empty folder and the key that the image trusts.
     pub fn workstation(&self) -> anyhow::Result<Workstation> {
         let key = versions::directory(&self.programs).join("desk/admin");
@@ -77,8 +94,10 @@ impl World for Site {
     fn prepare(programs: &Programs) -> anyhow::Result<()> {
         let directory = versions::directory(programs);
         let trust = Desk::kept(&directory.join("desk"), &programs.quorate())?.trust();
-        let desk =
-            Workstation::new(&directory.join(crate::suite()), &directory.join("desk/admin"), &programs.quorate())?;
+        if crate::suite() == "boards" {
+            versions::released_disk(FIRMWARE_ID_RELEASE, 0, &trust)?;
+        }
+        let desk = Workstation::new(&directory.join(image_name()), &directory.join("desk/admin"), &programs.quorate())?;
         let (stamp, stamped) = (versions::stamp(&versions::released(programs)?, &trust)?, desk.folder.join("stamp"));
         if fs::read_to_string(&stamped).is_ok_and(|found| found == stamp) {
             return Ok(());
@@ -89,7 +108,7 @@ impl World for Site {
     }
 
     fn furnish(inside: Inside, programs: &Programs) -> anyhow::Result<Self> {
-        let image = versions::directory(programs).join(crate::suite()).join("site/image");
+        let image = versions::directory(programs).join(image_name()).join("site/image");
         let (work, tools) = world::set_up(&inside, programs, Processor::X86, &versions::root(&image)?)?;
         let machine = Machine::new(1, Processor::X86, &work, &image.join("bareos_1.raw"), &tools)?;
         let peers = [2, 3].map(|number| Master::new(number, &work)).into_iter().collect::<anyhow::Result<_>>()?;
@@ -132,8 +151,10 @@ fn serve_time(socket: &UdpSocket) -> anyhow::Result<()> {
         let now = UNIX_EPOCH.elapsed()?;
         let fraction = (u64::from(now.subsec_nanos()) << 32) / 1_000_000_000;
         let now = ((now.as_secs() + SECONDS_BEFORE_1970) << 32 | fraction).to_be_bytes();
-        // Version 4, server, stratum 1.
-        socket
-            .send_to(&[&[0x24, 1, 4, 0xec][..], &[0; 8], b"LOCL", &now, &request[40..], &now, &now].concat(), client)?;
+        // Version 4, server, stratum 1, with the root dispersion of a Windows server on its own clock: 10 s.
+        socket.send_to(
+            &[&[0x24, 1, 4, 0xec][..], &[0, 0, 0, 0, 0, 10, 0, 0], b"LOCL", &now, &request[40..], &now, &now].concat(),
+            client,
+        )?;
     }
 }

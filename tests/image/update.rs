@@ -43,7 +43,7 @@ pub fn a_disk_of_the_last_release_updates_to_this_image(image: &mut Image) -> an
     }
     image.peers.iter_mut().try_for_each(Master::wipe)?;
     image.sign_manifest()?;
-    image.machine.new_disk(&versions::released_disk(&image.desk.trust())?)?;
+    image.machine.new_disk(&versions::released_disk("ba6152c", 1, &image.desk.trust())?)?;
     an_update_boots_and_is_blessed(image)
 }
 

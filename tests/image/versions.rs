@@ -48,9 +48,10 @@ pub fn root(directory: &Path) -> anyhow::Result<PathBuf> {
     root.context("the root of version 1 was not split off")
 }
 
-/// Returns the disk image of the last release, which is built once.
-pub fn released_disk(trust: &Path) -> anyhow::Result<PathBuf> {
-    let built = must(Command::new(checkout().join("tests/image/released")).arg("ba6152c").arg(trust))?;
+/// Returns the disk image of a release, which is built once.
+pub fn released_disk(commit: &str, version: u8, trust: &Path) -> anyhow::Result<PathBuf> {
+    let built =
+        must(Command::new(checkout().join("tests/image/released")).arg(commit).arg(trust).arg(version.to_string()))?;
     Ok(String::from_utf8(built.stdout)?.trim().into())
 }
 

@@ -50,7 +50,7 @@ impl World for Image {
         let desk = Desk::kept(&built.join("desk"), &programs.quorate())?;
         versions::build(programs, &desk.trust())?;
         if std::env::var("IMAGE_SUITE").is_ok_and(|suite| suite == "roll") {
-            versions::released_disk(&desk.trust())?;
+            versions::released_disk("ba6152c", 1, &desk.trust())?;
         }
         if asked() == Processor::Arm64 { versions::build_arm64(programs, &desk.trust()) } else { Ok(()) }
     }

@@ -26,7 +26,8 @@ pub struct Master {
     machine_id: String,
     directory: PathBuf,
     power: Power,
-    fittings: Fittings,
+    /// What its next boots find.
+    pub fittings: Fittings,
 }
 
 /// The fittings of a machine beside its disk, as a hypervisor or container manager gives them.
@@ -42,6 +43,8 @@ pub struct Fittings {
     pub command_line: Vec<String>,
     /// True for a server as it is delivered: a known MAC address, no host name, no network configuration.
     pub bare: bool,
+    /// The MAC address of a bare server that has got a new board.
+    pub mac: Option<&'static str>,
     /// A root file system of its own that keeps changes, in place of the volatile image.
     pub root: Option<PathBuf>,
 }
@@ -199,6 +202,7 @@ impl Master {
     fn bare_link(&self) -> anyhow::Result<String> {
         let (port, name) = (self.port(), &self.name);
         let mac = format!("52:54:00:00:00:{}", &self.machine_id[30..]);
+        let mac = self.fittings.mac.unwrap_or(&mac);
         let script = format!(
             "ip link delete {port}; ip netns delete {name}
              ip netns add {name} && ip link add {port} type veth peer eth0 address {mac} netns {name}"

@@ -9,6 +9,7 @@ mod care;
 mod chaos;
 mod converge;
 mod current;
+mod dhcp;
 mod enrol;
 mod faults;
 mod kubeadm;
@@ -27,6 +28,7 @@ mod renewal;
 mod roll;
 mod safety;
 mod servers;
+mod site;
 mod sources;
 mod speed_up;
 mod stays;
@@ -57,6 +59,10 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall,
     servers::new_seeds_renumber_a_site_in_one_generation,
     servers::a_wrong_gateway_vlan_or_mtu_is_reverted_and_writes_go_on,
+    servers::a_disk_in_a_new_board_votes_again_once_a_seed_names_its_port,
+    site::one_manifest_describes_a_whole_site_and_a_wrong_route_is_reverted,
+    dhcp::masters_outlast_their_leases_and_boot_without_the_dhcp_server,
+    dhcp::ipv6_masters_with_dhcp_hold_the_vip_without_router_advertisements,
 ];
 
 /// Clusters that other software runs: `make test-migration`.

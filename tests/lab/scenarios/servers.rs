@@ -9,15 +9,18 @@ use anyhow::{Context as _, ensure};
 use std::process::Command;
 use std::time::Duration;
 
-const HEALTHY: &str = "3 of 3 voters healthy";
+pub(super) const HEALTHY: &str = "3 of 3 voters healthy";
 
-/// Returns the commands that write the seeds. The lab's tree has neither resolved nor timesyncd.
-fn seeds() -> anyhow::Result<String> {
+/// Returns the commands that write the seeds. The lab's tree has no timesyncd.
+pub(super) fn seeds() -> anyhow::Result<String> {
     Ok(blocks("getting-started.md", "2.")?[0].replace("--dns 10.20.0.1 --ntp ntp.example.net", ""))
 }
 
 /// Runs `scenario` with the seeds of Getting started attached to blank masters, and leaves blank masters behind.
-fn seeded(lab: &mut Lab, scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Result<()>) -> anyhow::Result<()> {
+pub(super) fn seeded(
+    lab: &mut Lab,
+    scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     lab.wipe_all()?;
     let mut desk = lab.workstation()?;
     desk.run(&seeds()?)?;
@@ -32,18 +35,18 @@ fn seeded(lab: &mut Lab, scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Res
     outcome
 }
 
-fn form(lab: &mut Lab, desk: &Workstation) -> anyhow::Result<()> {
+pub(super) fn form(lab: &mut Lab, desk: &Workstation) -> anyhow::Result<()> {
     lab.boot_all()?;
     lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 90).map(drop))?;
     seal(desk)
 }
 
-fn seal(desk: &Workstation) -> anyhow::Result<()> {
+pub(super) fn seal(desk: &Workstation) -> anyhow::Result<()> {
     desk.expect(&blocks("getting-started.md", "4.")?[0], 0, "is in force on 3 of 3 masters")?;
     desk.expect(&blocks("getting-started.md", "5.")?[0], 0, HEALTHY)
 }
 
-fn until(what: &str, mut holds: impl FnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
+pub(super) fn until(what: &str, mut holds: impl FnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     wait::until(what, Duration::from_secs(150), |_, _| {}, || holds()?.then_some(()).context("not yet")).map(drop)
 }
 
@@ -206,7 +209,7 @@ pub fn the_manual_works_with_ipv6_alone(lab: &mut Lab) -> anyhow::Result<()> {
 }
 
 /// Boots every master with a new seed.
-fn reseed(lab: &mut Lab, desk: &mut Workstation) -> anyhow::Result<()> {
+pub(super) fn reseed(lab: &mut Lab, desk: &mut Workstation) -> anyhow::Result<()> {
     desk.run(&format!("quorate pki issue; {SIGN}; quorate seed"))?;
     for master in &mut lab.masters {
         if master.is_on() {
@@ -252,6 +255,23 @@ pub fn new_seeds_renumber_a_site_in_one_generation(lab: &mut Lab) -> anyhow::Res
         lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 240).map(drop))?;
         seal(desk)?;
         ensure!(lab.masters[0].etcdctl(&["get", "witness"])?.contains("kept"));
+        Ok(())
+    })
+}
+
+pub fn a_disk_in_a_new_board_votes_again_once_a_seed_names_its_port(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        let members = lab.masters[0].etcdctl(&["member", "list"])?;
+        lab.masters[2].cut_power()?;
+        desk.revise(&[("00:00:03", "00:00:33")])?;
+        desk.run("quorate seed --master m3 --no-bundle")?;
+        desk.attach(&mut lab.masters[2], "seeds/m3.iso")?;
+        lab.masters[2].fittings.mac = Some("52:54:00:00:00:33");
+        lab.boot_all()?;
+        desk.accept_host_key(lab.masters[2].address, 240)?;
+        desk.expect("quorate apply --wait 4m", 0, "on 3 of 3 masters")?;
+        ensure!(lab.masters[2].etcdctl(&["member", "list"])? == members, "m3 is not the member that it was");
         Ok(())
     })
 }
