@@ -28,6 +28,12 @@ pub fn named(name: &str) -> impl Iterator<Item = Process> {
     all().filter(move |process| process.text("comm").trim_end() == name)
 }
 
+/// Returns whether the process list can be read, so that a process missing from it does not run.
+pub fn is_readable() -> bool {
+    fs::read_dir("/proc").is_ok_and(|mut entries| entries.all(|entry| entry.is_ok()))
+        && fs::read("/proc/1/comm").is_ok()
+}
+
 impl Process {
     fn path(self, name: &str) -> PathBuf {
         format!("/proc/{}/{name}", self.0).into()

@@ -113,7 +113,7 @@ impl Software for Master<'_> {
 
     fn member_may_run(&self) -> bool {
         let own = service::run("systemctl", &["show", "--property=MainPID", "--value", Unit::Etcd.name()]);
-        !own.is_ok_and(|pid| pid.trim() == "0") || old_etcd::running().is_some()
+        !own.is_ok_and(|pid| pid.trim() == "0") || !process::is_readable() || old_etcd::running().is_some()
     }
 
     async fn execute<L>(&self, step: Step<'_>, runs: &mut Option<L>) -> Result {
