@@ -84,7 +84,7 @@ impl Software for Seat {
         Ok(())
     }
 
-    /// The model has no certificates.
+    /// Admits every stage: the model has no certificates.
     async fn admits(&self, _: Stage, _: Direction) -> Result {
         Ok(())
     }

@@ -120,7 +120,11 @@ fn the_names_of_the_api_reach_kubeadm_and_the_serving_certificate() {
     for (kind, name) in [("DNS", "api.example.net"), ("DNS", "old.lan"), ("DNS", "m1.lan"), ("IP Address", "10.1.1.1")]
     {
         desk.expect("quorate kubeadm", 0, &format!("- \"{name}\""));
-        desk.expect("openssl storeutl -noout -text -certs pki/nodes/m1/node.pem", 0, &format!("{kind}:{name}"));
+        desk.expect(
+            "openssl crl2pkcs7 -nocrl -certfile pki/nodes/m1/node.pem | openssl pkcs7 -print_certs -text",
+            0,
+            &format!("{kind}:{name}"),
+        );
     }
 }
 

@@ -192,7 +192,7 @@ fn what_is_most_likely_a_mistake_is_said_at_the_desk() {
     let before = format!("health:\n    - {{ {probe}");
     let elsewhere = |asked: u16| format!("api: {{ port: 7443 }}\n  health:\n    - {{ tcp: \"127.0.0.1:{asked}\"");
     assert_eq!(advised(&before, &elsewhere(7443)), ["probe-by-connection"]);
-    assert_eq!(advised(&before, &elsewhere(6443)), Vec::<&str>::new());
+    assert_eq!(advised(&before, &elsewhere(6443)), ["api-without-probe"]);
     assert_eq!(advised("health:", "api: { port: 7443 }\n  health:"), ["probe-other-port"]);
     assert_eq!(advised("health:", "api: { port: 6443 }\n  health:"), Vec::<&str>::new());
     let parsed = parse("manifest.yaml", example.as_bytes()).unwrap();

@@ -74,7 +74,7 @@ fn observed(installed: Installed, dropped: Vec<Result<Bundle, Fault>>) -> Observ
     let named = |(at, bundle)| Dropped {
         origin: PathBuf::from(format!("/drop{at}/node.pem")),
         attached: false,
-        key: DroppedKey::None,
+        key: DroppedKey::Kept("a volume".into()),
         bundle,
     };
     Observed {

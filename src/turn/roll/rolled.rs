@@ -44,7 +44,7 @@ impl Rolled {
 impl fmt::Display for Rolled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let masters: Vec<_> = self.masters.iter().map(ToString::to_string).collect();
-        write!(f, "the roll of image {} took {:#} on {}", self.version, self.took(), masters.join(", "))
+        write!(f, "the update to image {} took {:#} on {}", self.version, self.took(), masters.join(", "))
     }
 }
 
@@ -62,12 +62,12 @@ mod tests {
         };
         assert_eq!(Rolled::after(None, &away(2, None, 0), at(90)), None, "a plain reboot");
         let first = Rolled::after(None, &away(2, Some("2"), 0), at(90)).unwrap();
-        assert_eq!(first.to_string(), "the roll of image 2 took 1m 30s on m2");
+        assert_eq!(first.to_string(), "the update to image 2 took 1m 30s on m2");
         let second = Rolled::after(Some(first), &away(1, Some("2"), 100), at(200)).unwrap();
-        assert_eq!(second.to_string(), "the roll of image 2 took 3m 20s on m1, m2");
+        assert_eq!(second.to_string(), "the update to image 2 took 3m 20s on m1, m2");
         let again = Rolled::after(Some(second.clone()), &away(1, Some("2"), 5000), at(5060)).unwrap();
-        assert_eq!(again.to_string(), "the roll of image 2 took 1m on m1", "the same master once more");
+        assert_eq!(again.to_string(), "the update to image 2 took 1m on m1", "the same master once more");
         let next = Rolled::after(Some(second), &away(2, Some("3"), 300), at(250)).unwrap();
-        assert_eq!(next.to_string(), "the roll of image 3 took 0s on m2", "another version, and a clock set back");
+        assert_eq!(next.to_string(), "the update to image 3 took 0s on m2", "another version, and a clock set back");
     }
 }

@@ -26,7 +26,7 @@ pub struct Master {
     machine_id: String,
     directory: PathBuf,
     power: Power,
-    /// What its next boots find.
+    /// The fittings of its next boots.
     pub fittings: Fittings,
 }
 

@@ -90,7 +90,7 @@ fn tells_how_long_it_took(lab: &Lab, master: usize) -> anyhow::Result<()> {
         master.must("systemctl", &["start", "quorate-reconcile.service"])?;
         let diff = master.ask("quorate", &["diff", "/run/old.yaml", "/run/new.yaml"])?;
         let text = String::from_utf8_lossy(&diff.stdout).into_owned();
-        let line = text.lines().find(|line| line.contains("the roll of image 2 took")).map(str::to_owned);
+        let line = text.lines().find(|line| line.contains("the update to image 2 took")).map(str::to_owned);
         line.filter(|line| line.ends_with("on m1, m2, m3")).with_context(|| format!("the length is missing: {text}"))
     };
     let (line, _) = wait::until("the length of the roll", SOON, |_, _| {}, told)?;
