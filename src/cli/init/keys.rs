@@ -23,7 +23,8 @@ pub(super) fn read(file: &Path) -> Result<Vec<String>> {
     let lines = (1..).zip(text.lines().map(str::trim));
     for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
         // The line is not shown: it may be part of a private key.
-        let wrong = |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; give --ssh-key a .pub file");
+        let wrong =
+            |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; correct the file of --ssh-key");
         SshKey::from_text(line).map_err(wrong).context(Exit::Usage)?;
         keys.push(line.replace('\t', " "));
     }

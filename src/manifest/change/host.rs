@@ -39,12 +39,12 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         }
     }
     if old.proxy != new.proxy {
-        let what = match &new.proxy {
-            Some(Proxy { url, bypass }) => {
-                format!("downloads use the proxy {url}, except from the cluster itself and [{}]", bypass.join(", "))
-            }
-            None => "downloads no longer use a proxy".into(),
-        };
+        let [was, is] = [&old, &new].map(|host| match &host.proxy {
+            Some(Proxy { url, bypass }) if bypass.is_empty() => format!("the proxy {url}"),
+            Some(Proxy { url, bypass }) => format!("the proxy {url} (not for {})", bypass.join(", ")),
+            None => "no proxy".into(),
+        });
+        let what = format!("downloads use {is} instead of {was}");
         effects.add(Part::Network, what, RESTART, Some("if this is wrong, image pulls and downloads fail"));
     }
     if old.ca != new.ca {
@@ -57,12 +57,24 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             let risk = "a kubelet that joined under another host name has to join again";
             effects.add(Part::Network, format!("'{name}' gets the host name '{hostname}'"), AT_ONCE, Some(risk));
         }
-        let [was, is] = [&old, &new]
-            .map(|host| host.networks.get(name).map_or_else(|| "the host's own network".into(), Network::to_string));
-        if was != is {
-            effects.add(Part::Network, format!("'{name}' gets {is} instead of {was}"), TRIAL, None);
-        }
+        let [was, is] = [&old, &new].map(|host| parts(host.networks.get(name)));
+        let only = |these: &[String], not: &[String]| joined(these.iter().filter(|part| !not.contains(part)), "; ");
+        let what = match (only(&is, &was).as_str(), only(&was, &is).as_str()) {
+            _ if was == is => continue,
+            ("", "") => format!("'{name}' gets its links and routes in another order"),
+            (added, "") => format!("'{name}' gets {added}"),
+            ("", removed) => format!("'{name}' loses {removed}"),
+            (added, removed) => format!("'{name}' gets {added} instead of {removed}"),
+        };
+        effects.add(Part::Network, what, TRIAL, None);
     }
+}
+
+/// Describes each link and each route.
+fn parts(network: Option<&Network>) -> Vec<String> {
+    let Some(network) = network else { return vec!["the host's own network".into()] };
+    let routes = network.routes.iter().map(|route| format!("a route to {} via {}", route.to, route.via));
+    [network.to_string()].into_iter().chain(network.links.iter().map(ToString::to_string)).chain(routes).collect()
 }
 
 fn described(key: &SshKey) -> String {

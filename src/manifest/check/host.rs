@@ -2,7 +2,7 @@
 
 use super::{Found, links};
 use crate::manifest::document::{Master, Spec, host};
-use crate::manifest::host::{AUTO_INTERFACE, Host, Network, Port, values};
+use crate::manifest::host::{AUTO_INTERFACE, Host, Network, Port, joined, values};
 use crate::manifest::scalar::Cidr;
 use crate::yaml::read::{Scalar, Written};
 use std::collections::BTreeSet;
@@ -83,8 +83,16 @@ fn cluster(spec: &Spec, shared: &host::Network, masters: &[Written<Master>]) -> 
         let what = format!("the address {} is used twice", twice.address);
         return fault("spec.masters", what, "give each master and link its own address");
     }
-    let mut macs = BTreeSet::new();
+    let (mut macs, first) = (BTreeSet::new(), Network::of(shared, masters().next()?).links);
     for network in masters().map(|master| Network::of(shared, master)) {
+        let mut pairs = network.links.iter().zip(&first).filter(|_| network.links.len() == first.len());
+        if let Some((link, other)) =
+            pairs.find(|(link, other)| !link.addresses.iter().any(|net| other.reaches(net.addr())))
+        {
+            let (one, other) = (joined(&link.addresses, ", "), joined(&other.addresses, ", "));
+            let what = format!("[{one}] and [{other}] are on the same link, but not in one subnet");
+            return fault("spec.masters", what, "correct that address in the master's 'host.links'");
+        }
         let ports = network.all_links().into_iter().flat_map(|link| link.ports);
         let own: BTreeSet<_> = ports.filter(|port| matches!(port, Port::Mac(_))).map(|port| port.to_string()).collect();
         if let Some(mac) = own.into_iter().find(|mac| !macs.insert(mac.clone())) {

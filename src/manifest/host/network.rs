@@ -156,6 +156,7 @@ impl Link {
 }
 
 impl fmt::Display for Network {
+    /// Describes the main link.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let addresses = self.dhcp.then(|| "DHCP".to_owned()).into_iter();
         let addresses = addresses.chain(self.addresses.iter().map(IpNet::to_string));
@@ -163,9 +164,7 @@ impl fmt::Display for Network {
         self.bond.iter().try_for_each(|mode| write!(f, ", {mode} bond"))?;
         self.vlan.iter().try_for_each(|id| write!(f, ", VLAN {id}"))?;
         self.gateways.iter().try_for_each(|gateway| write!(f, ", gateway {gateway}"))?;
-        write!(f, "{}, MTU {}", if self.on_link { " (on-link)" } else { "" }, self.mtu)?;
-        self.links.iter().try_for_each(|link| write!(f, "; {link}"))?;
-        self.routes.iter().try_for_each(|Route { to, via }| write!(f, "; a route to {to} via {via}"))
+        write!(f, "{}, MTU {}", if self.on_link { " (on-link)" } else { "" }, self.mtu)
     }
 }
 

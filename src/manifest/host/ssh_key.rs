@@ -33,6 +33,9 @@ impl Scalar for SshKey {
         if text.starts_with("---- BEGIN SSH2") {
             return Err("it is in the format of RFC 4716; convert it with 'ssh-keygen -i -f FILE'".into());
         }
+        if text.contains("-cert-v01@openssh.com ") {
+            return Err("it is a certificate; write 'cert-authority' and the public key of its CA instead".into());
+        }
         let after = |options: &str| {
             let key = text[options.len()..].split_whitespace().take(2).collect::<Vec<_>>().join(" ");
             let fingerprint = PublicKey::from_openssh(&key).ok()?.fingerprint(HashAlg::Sha256).to_string();
@@ -71,6 +74,9 @@ fn check_option(option: &str) -> Result<(), String> {
         Some((name, value)) => {
             let value = value.replace("\\\"", "");
             let inner = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+            if name == "from" {
+                inner.unwrap_or_default().split(',').try_for_each(check_source)?;
+            }
             WITH_VALUE.contains(&name) && inner.is_some_and(|inner| !inner.contains('"'))
         }
     };
@@ -79,4 +85,16 @@ fn check_option(option: &str) -> Result<(), String> {
     }
     let option = crate::foreign::line(option);
     Err(format!("sshd does not accept the option '{option}'; write options as in cert-authority,from=\"10.0.0.0/8\""))
+}
+
+/// sshd refuses every login with a key whose `from=` has a malformed range.
+fn check_source(source: &str) -> Result<(), String> {
+    let is_range = source.trim_start_matches('!').parse::<ipnet::IpNet>().is_ok_and(|net| net == net.trunc());
+    if source.is_empty() || source.contains(' ') || (source.contains('/') && !is_range) {
+        let source = crate::foreign::line(source);
+        return Err(format!(
+            "sshd does not accept '{source}' in 'from'; write networks as in from=\"10.1.0.0/16,10.2.3.0/24\""
+        ));
+    }
+    Ok(())
 }

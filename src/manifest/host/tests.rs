@@ -86,7 +86,16 @@ fn an_ssh_key_keeps_the_options_that_sshd_accepts() {
     for options in ["cert-authority", r#"from="10.0.0.0/8,!10.1.*",No-Pty"#, r#"command="echo \"a,  b\"""#] {
         assert_eq!(with(options).unwrap().line, format!("{options} {}", SshKey::EXAMPLE));
     }
-    for options in ["cert_authority", "from=10.0.0.1", "from=\"a", "command=\"a\nb\"", "pty, restrict", "#", "m1.lan"] {
+    for options in [
+        "cert_authority",
+        "from=\"10.9.0.5/24\"",
+        "from=10.0.0.1",
+        "from=\"a",
+        "command=\"a\nb\"",
+        "pty, restrict",
+        "#",
+        "m1.lan",
+    ] {
         assert!(with(options).is_err(), "{options}");
     }
 }
@@ -147,4 +156,13 @@ fn diff_warns_when_the_last_ssh_key_goes() {
         assert!(effects.iter().filter_map(|effect| effect.risk.as_ref()).any(|risk| risk.contains("last SSH key")));
     }
     assert_eq!(change::effects(&before, &before), []);
+}
+
+#[test]
+fn masters_share_the_subnet_of_a_further_link() {
+    let own = |n, address| format!("name: m{n}, host: {{ links: [{{ name: s, addresses: [{address}/24] }}] }},");
+    let (first, second) = (own(1, "10.30.0.11"), own(2, "10.31.0.12"));
+    let refused =
+        edited(&[("mtu: 1500", "links: [{ name: s, vlan: 3 }]"), ("name: m1,", &first), ("name: m2,", &second)]);
+    assert!(refused.unwrap_err().contains("[10.31.0.12/24] and [10.30.0.11/24] are on the same link"));
 }

@@ -113,7 +113,10 @@ impl Scalar for Cidr {
 
     fn from_text(text: &str) -> Result<Self, String> {
         let why = || "it is an address, '/' and a prefix length".to_owned();
-        let (address, prefix) = text.split_once('/').ok_or_else(why)?;
+        let (address, prefix) = text.split_once('/').ok_or_else(|| match text.parse::<IpAddr>() {
+            Ok(address) => format!("{}, such as {address}/{}", why(), if address.is_ipv4() { 24 } else { 64 }),
+            Err(_) => why(),
+        })?;
         let address: IpAddr = address.parse().map_err(|_| why())?;
         let prefix = number(prefix).and_then(|prefix| u8::try_from(prefix).ok()).ok_or_else(why)?;
         let most = if address.is_ipv4() { 32 } else { 128 };

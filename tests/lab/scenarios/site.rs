@@ -35,6 +35,7 @@ impl Drop for Daemon {
     }
 }
 
+const CONTAINERD: &str = "[Service]\nType=notify\nExecStart=/opt/node/debian/usr/bin/containerd\n";
 const NETWORK: &str = "gateways: [10.21.0.1]
       onLink: true
       links: [{ name: storage, ports: [eth1], mtu: 9000 }]
@@ -52,13 +53,10 @@ pub fn one_manifest_describes_a_whole_site_and_a_wrong_route_is_reverted(lab: &m
         let _dns = Daemon::dnsmasq("--local=/example.net/ --host-record=api.example.net,10.20.0.100")?;
         let _proxy = Daemon::start(Command::new("tinyproxy").arg("-dc").arg(desk.folder.join("proxy.conf")))?;
         let server = Server::start([10, 60, 0, 1].into(), "10.60.0.1", Pages::new());
-        let kube = checkout().join("tests/kube");
-        let node = String::from_utf8(must(Command::new(kube.join("node")).arg("--kept"))?.stdout)?;
-        let fittings = &mut lab.masters[0].fittings;
-        fittings.directories =
-            vec![(node.trim().into(), "/opt/node"), (kube.join("lab"), "/usr/local/lib/systemd/system")];
-        fittings.command_line = vec![format!("quorate.manifest={}", server.url("/manifest.yaml"))];
+        let node = String::from_utf8(must(Command::new(checkout().join("tests/kube/node")).arg("--kept"))?.stdout)?;
+        lab.masters[0].fittings.directories = vec![(node.trim().into(), "/opt/node")];
         form(lab, desk)?;
+        lab.masters[0].put_file("/run/systemd/system/containerd.service", CONTAINERD.as_bytes())?;
         lab.masters[0].must("systemctl", &["start", "containerd"])?;
         until("containerd to refuse the unknown CA", || Ok(pull(&lab.masters[0], desk, &server)?.contains("x509")))?;
         let writer = Writer::start(lab)?;
@@ -79,6 +77,7 @@ pub fn one_manifest_describes_a_whole_site_and_a_wrong_route_is_reverted(lab: &m
         let written = writer.end()?;
         // Two masters on trial at once would stop writes for most of 45 s.
         ensure!(written.longest < Duration::from_secs(15), "the quorum was lost: {written:?}");
+        check_boot(lab, desk, &server)?;
         desk.run("ip link delete br-store").map(drop)
     })
 }
@@ -112,19 +111,26 @@ fn check_services(master: &Master, desk: &Workstation, server: &Server) -> anyho
     desk.expect("ssh root@10.20.0.11 resolvectl query api", 0, "10.20.0.100")?;
     let served = "ssh root@10.20.0.11 cat /run/quorate/apiserver/apiserver.crt | openssl x509 -noout -text";
     desk.expect(served, 0, "DNS:api.example.net, DNS:k8s.example.net")?;
-    master.must("systemctl", &["stop", "quorate-fetch.timer", "quorate-fetch.service"])?;
-    let tunnels =
-        || anyhow::Ok(fs::read_to_string(desk.folder.join("proxy.log"))?.matches("CONNECT 10.60.0.1").count());
-    let before = tunnels()?;
     let pulled = pull(master, desk, server)?;
-    ensure!(pulled.contains("not found") && tunnels()? > before, "containerd did not ask through the proxy: {pulled}");
-    let before = tunnels()?;
+    ensure!(pulled.contains("not found") && tunnels(desk)? > 0, "containerd did not ask through the proxy: {pulled}");
+    Ok(())
+}
+
+fn tunnels(desk: &Workstation) -> anyhow::Result<usize> {
+    Ok(fs::read_to_string(desk.folder.join("proxy.log"))?.matches("CONNECT 10.60.0.1").count())
+}
+
+/// Boots m1 without its storage port, and has it fetch the manifest with the stored proxy and CA.
+fn check_boot(lab: &mut Lab, desk: &Workstation, server: &Server) -> anyhow::Result<()> {
     for name in ["manifest.yaml", "manifest.yaml.sig"] {
         server.answer(&format!("/{name}"), Answer::file(&fs::read(desk.folder.join(name))?));
     }
-    master.must("systemctl", &["start", "quorate-fetch.service"])?;
-    desk.await_output("ssh root@10.20.0.11 journalctl -u quorate-fetch", "copy manifest.yaml", 60)?;
-    ensure!(tunnels()? > before, "quorate did not fetch through the proxy");
+    lab.masters[0].cut_power()?;
+    let before = tunnels(desk)?;
+    lab.masters[0].fittings.command_line = vec![format!("quorate.manifest={}", server.url("/manifest.yaml"))];
+    lab.boot_all()?;
+    desk.await_output("ssh root@10.20.0.11 journalctl -u quorate-fetch", "copy manifest.yaml", 90)?;
+    ensure!(tunnels(desk)? > before, "quorate did not fetch through the proxy");
     Ok(())
 }
 
