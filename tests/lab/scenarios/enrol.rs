@@ -81,7 +81,8 @@ pub fn a_disk_in_another_machine_has_no_key_and_asks_for_another_one(lab: &mut L
     let moved = (lab.holder()? + 1) % lab.masters.len();
     lab.masters[moved].cut_power()?;
     // A machine without a TPM seals by this secret alone. Another machine, or installation, has another one.
-    std::fs::remove_file(lab.masters[moved].var().join("lib/systemd/credential.secret"))?;
+    let secret = lab.masters[moved].var().join("lib/systemd/credential.secret");
+    std::fs::rename(&secret, secret.with_extension("first"))?;
     lab.boot_all()?;
     let master = &lab.masters[moved];
     let quiet = |_: Duration, _: &str| {};
@@ -98,5 +99,13 @@ pub fn a_disk_in_another_machine_has_no_key_and_asks_for_another_one(lab: &mut L
     lab.desk.quorate(&["pki", "sign", &file, "--anew", &master.name, "--fingerprint", &fingerprint])?;
     let certificates = lab.desk.file("pki/node.pem")?;
     master.put_drop(DropPlace::Run, &[("node.pem", &certificates)])?;
-    lab.await_converged()
+    lab.await_converged()?;
+    // Back in the first machine, the archived key opens again.
+    lab.masters[moved].cut_power()?;
+    std::fs::rename(secret.with_extension("first"), &secret)?;
+    lab.boot_all()?;
+    lab.await_converged()?;
+    let journal = lab.masters[moved].must("journalctl", &["--boot", "--unit=quorate-*"])?;
+    ensure!(journal.contains("certificates of '/var/lib/quorate/pki-archive/"), "{journal}");
+    Ok(())
 }
