@@ -39,6 +39,9 @@ pub fn kubernetes() -> anyhow::Result<Option<String>> {
     Ok(Some(String::from_utf8(must(&mut Command::new(checkout().join("tests/kube/node")))?.stdout)?.trim().into()))
 }
 
+/// Signs the image with the Secure Boot key of the released ones, so that their firmware accepts it as an update.
+const SAME_KEYS: &str = "ln -s ~/quorate/target/image/keys keys";
+
 /// The last release that took the machine id from the firmware.
 const FIRMWARE_ID_RELEASE: &str = "5cdbffd5";
 
@@ -103,7 +106,10 @@ impl World for Site {
             return Ok(());
         }
         let profile = kubernetes()?.map(|folder| format!("KUBERNETES={folder}")).unwrap_or_default();
-        desk.run(&format!("rm -rf image stamp\n{} {profile}", blocks("getting-started.md", "1.")?[0]))?;
+        desk.run(&format!(
+            "rm -rf image stamp keys; {SAME_KEYS}\n{} {profile}",
+            blocks("getting-started.md", "1.")?[0]
+        ))?;
         Ok(fs::write(stamped, stamp)?)
     }
 
