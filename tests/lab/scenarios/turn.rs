@@ -91,7 +91,7 @@ pub(super) fn everybody_may_go(lab: &Lab) -> anyhow::Result<()> {
     let may_go = |master: &Master| {
         let turn = master.ask("quorate", &["turn"])?;
         let said = String::from_utf8_lossy(&turn.stdout).into_owned() + &String::from_utf8_lossy(&turn.stderr);
-        ensure!(turn.status.success() && said.contains("no master has"), "{}: {}: {said}", master.name, turn.status);
+        ensure!(turn.status.success() && said.contains("no master holds"), "{}: {}: {said}", master.name, turn.status);
         Ok(())
     };
     let look = || {
