@@ -65,6 +65,14 @@ paths! {
     timesync_clock: "var/lib/systemd/timesync/clock",
     /// Present once systemd-timesyncd has synchronised the clock in this boot.
     timesync_synchronized: "run/systemd/timesync/synchronized",
+    /// chrony's daemon, on hosts that have it.
+    chronyd: "usr/sbin/chronyd",
+    /// chrony's client.
+    chronyc: "usr/bin/chronyc",
+    /// Touched whenever chrony reports a synchronised clock.
+    chrony_synchronized: "run/quorate/chrony/synchronized",
+    /// `spec.host.ntp` for chrony. Debian, Ubuntu and RHEL name this directory in chrony.conf.
+    chrony_sources: "run/chrony-dhcp/quorate.sources",
     /// A manifest baked into the image (optional; its signature beside it with `.sig`).
     baked_manifest: "usr/lib/quorate/manifest.yaml",
     /// Certificates of whoever may serve a manifest over HTTPS (optional).
@@ -159,7 +167,9 @@ paths! {
     public_authorities: "etc/ssl/certs/ca-certificates.crt",
     /// The state of the backups; one writer, 'quorate backup take'.
     backup_state: "run/quorate/backup.json",
-    /// The program that quorate-etcd.service starts.
+    /// The programs of a quorate-etcd package, which take the place of the next two.
+    packaged_etcd: "usr/libexec/quorate",
+    /// The system's etcd.
     etcd: "usr/bin/etcd",
     /// etcd's tool for data directories at rest; a recovery restores with it.
     etcdutl: "usr/bin/etcdutl",

@@ -4,6 +4,7 @@
 //! the gateway have answered over it, so that a crash or a power cut returns to the last network that worked.
 
 pub mod change;
+pub mod chrony;
 pub mod lease;
 pub mod links;
 pub mod networkd;

@@ -78,6 +78,12 @@ pub fn files(network: Option<&Network>) -> BTreeMap<String, String> {
     files
 }
 
+/// Returns a drop-in for systemd before 251, which ignores `Kind=` and would match a VLAN by its port's MAC address.
+/// The file itself stays as it is, because a change would make an upgraded master reconfigure its links.
+pub fn older_match(file: &str) -> Option<&'static str> {
+    file.contains("\nKind=!").then_some("[Match]\nType=!bond bridge vlan\n")
+}
+
 fn network_file(matches: &str, mtu: u64, settings: &str) -> String {
     format!("[Match]\n{matches}\n\n[Link]\nMTUBytes={mtu}\n\n[Network]\n{settings}")
 }

@@ -1,7 +1,7 @@
 //! Applies the settings that need no trial: host name, DNS, NTP, proxy and CA.
 
 use super::store::put;
-use super::{render, system};
+use super::{chrony, render, system};
 use crate::manifest::Manifest;
 use crate::paths::Paths;
 use crate::systemd::bus::{Bus, Restart};
@@ -19,9 +19,13 @@ pub async fn apply(paths: &Paths, manifest: &Manifest, hostname: Option<&String>
         outcome = system::call("hostname1", "", "SetHostname", &(name, false)).await.map(drop);
     }
     let site = vec![(paths.site_ca(), host.ca.clone()), (paths.site_environment(), render::environment(manifest))];
+    let (clock, servers) = match chrony::keeps_time(paths) {
+        true => ("chronyd.service", (paths.chrony_sources(), chrony::sources(&host))),
+        false => ("systemd-timesyncd.service", (paths.timesyncd_settings(), render::timesyncd(&host))),
+    };
     for (unit, when, files) in [
         ("systemd-resolved.service", Restart::Always, vec![(paths.resolved_settings(), render::resolved(&host))]),
-        ("systemd-timesyncd.service", Restart::Always, vec![(paths.timesyncd_settings(), render::timesyncd(&host))]),
+        (clock, Restart::Always, vec![servers]),
         ("containerd.service", Restart::IfRunning, site),
     ] {
         let when = if files.iter().all(|(_, text)| text.is_none()) { Restart::IfRunning } else { when };

@@ -37,6 +37,7 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
         // networkd reconfigures only the links whose files are new.
         put(&place.join(name), None)?;
         put(&place.join(name), files.get(name).map(String::as_str))?;
+        put(&place.join(format!("{name}.d/match.conf")), files.get(name).and_then(|text| networkd::older_match(text)))?;
     }
     let (kernel, present) = (netlink()?, links().await?);
     let first = network.and_then(|network| links::port(network.ports.first()?, true, &present));

@@ -8,8 +8,8 @@ use super::{EntryState, TreeKind};
 use crate::etcd::service::version::{self, Soundness};
 use std::path::{Path, PathBuf};
 
-/// The oldest systemd that starts every unit: `Type=notify-reload` (systemd.service(5)).
-const OLDEST_SYSTEMD: u32 = 253;
+/// The oldest systemd that masters support.
+const OLDEST_SYSTEMD: u32 = 249;
 /// The oldest one that leaves out nothing of them: `PrivateUsers=identity` (systemd.exec(5)).
 const WHOLE_SYSTEMD: u32 = 257;
 
@@ -140,7 +140,7 @@ pub fn judge(stock: &Stock, own: Machine) -> Needs {
         Some(version) if version < OLDEST_SYSTEMD => needs.lacks.push(Lack {
             path: MANAGER.into(),
             state: EntryState::Unusable,
-            why: format!("it is systemd {version}; quorate-vrrpd.service needs {OLDEST_SYSTEMD} (Type=notify-reload)"),
+            why: format!("it is systemd {version}; the units need {OLDEST_SYSTEMD}"),
         }),
         Some(version) if version < WHOLE_SYSTEMD => needs.notes.push(format!(
             "systemd {version} leaves out part of the units: PrivateUsers=identity needs {WHOLE_SYSTEMD}, ImportCredential= \

@@ -181,7 +181,7 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
     if !clock.trusted {
         notes.push(format!(
             "this host's clock is not synchronised (it says {}); expiry is judged by it until systemd-timesyncd \
-             has synchronised it",
+             or chrony has synchronised it",
             clock.now.strftime("%FT%TZ")
         ));
     }

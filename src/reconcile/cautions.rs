@@ -58,7 +58,10 @@ fn counter(paths: &Paths) -> Option<Advice> {
 /// timesyncd creates its directory when it starts, and touches a file in it at each synchronisation.
 fn clock(paths: &Paths) -> Option<Advice> {
     let age = |path: &Path| fs::metadata(path).ok()?.modified().ok()?.elapsed().ok();
-    let file = paths.timesync_synchronized();
+    let (file, command) = match crate::host::chrony::keeps_time(paths) {
+        true => (paths.chrony_synchronized(), "chronyc sources"),
+        false => (paths.timesync_synchronized(), "timedatectl timesync-status"),
+    };
     let what = match age(&file) {
         Some(age) if age > SYNCHRONISED_EVERY => "this master's clock has not been synchronised for over six hours",
         None if !file.exists() && age(file.parent()?)? > FIRST_SYNCHRONISATION => {
@@ -66,8 +69,8 @@ fn clock(paths: &Paths) -> Option<Advice> {
         }
         _ => return None,
     };
-    let remedy = "read 'timedatectl timesync-status'; correct 'spec.host.ntp', DNS, or the firewall for UDP port 123";
-    Some(Advice { code: Code::ClockUnsynchronised, what: what.into(), remedy: remedy.into() })
+    let remedy = format!("read '{command}'; correct 'spec.host.ntp', DNS, or the firewall for UDP port 123");
+    Some(Advice { code: Code::ClockUnsynchronised, what: what.into(), remedy })
 }
 
 fn shared_directory(paths: &Paths) -> Option<Advice> {

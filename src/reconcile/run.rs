@@ -111,6 +111,9 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
     if let Err(error) = location::choose(paths, marker::store::read(paths) != marker::Held::Nothing) {
         tell(Told::Ignored(&format!("cannot choose the data directory of etcd: {}", chain(&error))));
     }
+    if let Err(error) = crate::host::chrony::note_synchronisation(paths) {
+        tell(Told::Ignored(&format!("cannot ask chrony whether the clock is synchronised: {error}")));
+    }
     let mut tried = None;
     if let Some(trial) = trial {
         let ended = attempt::attempt(trial, paths, tell).await?;

@@ -265,6 +265,14 @@ fn copied(place: &str) -> Warning {
 pub(super) fn fence(state: &ObservedState) -> Option<Warning> {
     let ObservedState::Present(state) = state else { return None };
     let problem = state.fence_problem.as_ref()?;
+    if state.fence == quorate_vrrp::config::Fence::Lease {
+        return Some(Warning {
+            code: Code::FencePartial,
+            part: Part::Vrrp,
+            what: format!("{problem}, so forwarded and raw packets can still leave from a VIP that has moved away"),
+            remedy: "use Linux 5.16 or newer; failover is not affected".into(),
+        });
+    }
     Some(Warning {
         code: Code::FenceUnavailable,
         part: Part::Vrrp,

@@ -210,7 +210,7 @@ fn os_release(paths: &Paths) -> Result<Option<String>, ImageError> {
     }
 }
 
-/// Reads the clock of this host. It is trusted when systemd-timesyncd says that it is synchronised:
+/// Reads the clock of this host. It is trusted when systemd-timesyncd or chrony says that it is synchronised:
 /// asking the kernel (adjtimex) is what the sandbox of the units forbids, together with setting it.
 #[expect(clippy::disallowed_methods, reason = "the driver that reads the clock for all others")]
 pub fn clock(paths: &Paths) -> Clock {
@@ -226,7 +226,7 @@ fn floor(paths: &Paths, system: Timestamp) -> Clock {
         Timestamp::try_from(time).ok()
     };
     let image = [paths.clock_epoch(), paths.allowed_signers()];
-    let trusted = std::fs::symlink_metadata(paths.timesync_synchronized()).is_ok();
+    let trusted = paths.timesync_synchronized().exists() || paths.chrony_synchronized().exists();
     let image = image.iter().filter_map(|path| modified(path));
     Clock::floor(system, image, modified(&paths.timesync_clock()), trusted)
 }

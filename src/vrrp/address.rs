@@ -15,6 +15,8 @@ use std::time::Duration;
 
 /// `IFA_PROTO` of our addresses: the protocol number of VRRP. The kernel itself uses 1 to 3.
 pub const TAG: u8 = super::packet::PROTOCOL;
+/// A second tag, for kernels before 5.18, which drop `IFA_PROTO`. A VIP has no prefix route, so its metric has no effect.
+const METRIC: u32 = 112_112;
 
 /// The time that an address that is put back for the sake of its clients stays, should we end before it is taken off.
 pub const FOR_A_RESET: Duration = Duration::from_secs(1);
@@ -70,6 +72,7 @@ pub fn install(route: &mut Route, index: u32, vip: IpAddr, lifetime: Duration) -
         AddressAttribute::Flags(AddressFlags::Nodad | AddressFlags::Noprefixroute),
         AddressAttribute::CacheInfo(lifetimes),
         AddressAttribute::Protocol(AddressProtocol::Other(TAG)),
+        AddressAttribute::RoutePriority(METRIC),
     ]);
     route.change("install the VIP", RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE | NLM_F_REPLACE)
 }
@@ -202,7 +205,9 @@ pub(super) fn found(message: &AddressMessage) -> Option<Found> {
         match attribute {
             AddressAttribute::Address(is) => address = Some(*is),
             AddressAttribute::Local(is) => local = Some(*is),
-            AddressAttribute::Protocol(AddressProtocol::Other(TAG)) => owner = Owner::Us,
+            AddressAttribute::Protocol(AddressProtocol::Other(TAG)) | AddressAttribute::RoutePriority(METRIC) => {
+                owner = Owner::Us
+            }
             AddressAttribute::Flags(are) => flags = *are,
             _ => {}
         }

@@ -29,6 +29,9 @@ pub struct Arguments {
     /// Append each virtual router's events and actions to this file, about 100 KB a minute
     #[arg(long, value_name = "FILE", requires = "config")]
     pub record: Option<PathBuf>,
+    /// Internal: make the daemon with this process id reload --config, and wait until --state shows that
+    #[arg(long, value_name = "PID", requires = "config", hide = true, value_parser = clap::value_parser!(i32).range(2..))]
+    pub reload: Option<i32>,
     /// Validate a configuration and explain what it means
     #[arg(long, value_name = "FILE", group = "what")]
     pub check: Option<PathBuf>,

@@ -299,7 +299,10 @@ fn open_lease(config: &Config, now: Time) -> (Option<Lease>, Fence, Option<Strin
     match Lease::open(Ground::of(config)) {
         Err(error) => (None, Fence::LifetimeOnly, Some(lease::problem(&error))),
         Ok(mut lease) => match lease.establish(now) {
-            Ok(()) => (Some(lease), Fence::Lease, None),
+            Ok(()) => {
+                let shortfall = lease.shortfall();
+                (Some(lease), Fence::Lease, shortfall)
+            }
             // Kept all the same: what is in the way may go.
             Err(problem) => (Some(lease), Fence::LifetimeOnly, Some(problem)),
         },

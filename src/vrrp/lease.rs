@@ -10,7 +10,7 @@
 
 use super::config::Fence;
 use super::fact::{EventQueue, Fact};
-use super::fence::{self, Family, Ground, TABLE, keys};
+use super::fence::{self, Family, Ground, Hook, TABLE, keys};
 use super::netlink::NetlinkError;
 use super::nft::{self, Nft, Seen, Spans};
 use super::reporter::{Note, Notes, Pulse};
@@ -75,6 +75,8 @@ pub struct Lease {
     measure: Option<Seen>,
     /// The addresses that may be answered for, each with its end.
     held: BTreeMap<IpAddr, Time>,
+    /// True when the kernel has refused netdev's egress hook.
+    lacks_egress: bool,
 }
 
 impl Lease {
@@ -85,7 +87,7 @@ impl Lease {
     pub fn open(ground: Ground) -> Result<Self, NetlinkError> {
         let nft = Nft::open()?;
         let (links, loaded, measure, held) = (BTreeSet::new(), Vec::new(), None, BTreeMap::new());
-        Ok(Self { nft, ground, links, loaded, measure, held })
+        Ok(Self { nft, ground, links, loaded, measure, held, lacks_egress: false })
     }
 
     /// Loads the fence, in the place of whatever is there; what is held stays held.
@@ -95,7 +97,10 @@ impl Lease {
     pub fn establish(&mut self, now: Time) -> Result<(), String> {
         let exists = |link: &str| nix::net::if_::if_nametoindex(link).is_ok();
         self.links = self.ground.links.iter().filter(|link| exists(link)).cloned().collect();
-        let tables = fence::tables(&self.ground, |link| self.links.contains(link));
+        let mut tables = fence::tables(&self.ground, |link| self.links.contains(link));
+        for table in tables.iter_mut().filter(|_| self.lacks_egress) {
+            table.chains.retain(|chain| !matches!(chain.hook, Hook::Egress(_)));
+        }
         let spans = self.spans(now);
         (self.loaded, self.measure) = (Vec::new(), None);
         let mut result = Ok(());
@@ -105,6 +110,10 @@ impl Lease {
         for layer in [everywhere, std::slice::from_ref(links)] {
             match self.nft.replace(layer, &spans) {
                 Ok(()) => self.loaded.extend(layer.iter().map(|table| table.family)),
+                Err(error) if error.is(libc::EOPNOTSUPP) && !self.loaded.is_empty() && !self.lacks_egress => {
+                    self.lacks_egress = true;
+                    return self.establish(now);
+                }
                 Err(error) => result = result.and(Err(problem(&error))),
             }
         }
@@ -113,6 +122,11 @@ impl Lease {
         nft::expected(&tables, &seen)?;
         self.measure = Some(seen);
         Ok(())
+    }
+
+    /// Returns what the kernel lacks for the whole fence, although the lease works.
+    pub fn shortfall(&self) -> Option<String> {
+        self.lacks_egress.then(|| "this kernel's nftables has no egress hook".to_owned())
     }
 
     /// Looks whether the fence stands as it was loaded, and loads it again if not.
@@ -244,10 +258,10 @@ pub fn run(
         // A moment longer than the kernel keeps them, whose clock ticks: what it still shows then is not ours.
         lease.held.retain(|_, until| until.after(LOOK_EVERY) > now);
         let (fence, problem) = match kept {
-            Ok(Kept::Whole) => (Fence::Lease, None),
+            Ok(Kept::Whole) => (Fence::Lease, lease.shortfall()),
             Ok(Kept::Restored(why)) => {
                 notes.tell(Note::FenceRestored(why));
-                (Fence::Lease, None)
+                (Fence::Lease, lease.shortfall())
             }
             Err(problem) => (Fence::LifetimeOnly, Some(problem)),
         };

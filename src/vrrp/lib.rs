@@ -59,6 +59,7 @@ pub mod packet;
 pub mod process;
 pub mod recording;
 pub mod release;
+pub mod reload;
 pub mod reporter;
 pub mod router;
 pub mod socket;

@@ -56,6 +56,10 @@ fn main() -> ExitCode {
     if let Some(path) = arguments.replay {
         return replay(&path);
     }
+    if let (Some(pid), Some(config), Some(state)) = (arguments.reload, &arguments.config, &arguments.state) {
+        return quorate_vrrp::reload::request(pid, config, state)
+            .map_or_else(|error| failed(&error, 1), |()| ExitCode::SUCCESS);
+    }
     match (arguments.config, arguments.state) {
         (Some(config), Some(state)) => driver::run(&config, &state, arguments.record.as_deref())
             .map_or_else(|error| failed(&error, 1), |()| ExitCode::SUCCESS),

@@ -227,6 +227,9 @@ impl Reporter {
                 if let Some(more) = draft.limiter.admits("changes of the fence", moment()) {
                     match &problem {
                         None => tracing::info!("the kernel lease is in force{more}"),
+                        Some(problem) if fence == Fence::Lease => {
+                            warning!(FencePartial, "the kernel lease is in force, but {problem}{more}")
+                        }
                         Some(problem) => {
                             warning!(FenceUnavailable, "only the address lifetime fences the VIP: {problem}{more}")
                         }
