@@ -21,9 +21,8 @@ quorum. This package has the program: it writes, checks and signs manifests on a
 %package master
 Summary: Virtual IP and etcd membership of a master, by a signed manifest
 Requires: quorate = %{version}-%{release}
-Requires: systemd >= 253
-# Fedora has etcd, others bring the program themselves.
-Requires: /usr/bin/etcd
+Requires: systemd >= 249
+Requires: (quorate-etcd or /usr/bin/etcd)
 AutoReqProv: no
 
 %description master

@@ -33,7 +33,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
-          go-version-file: image/etcd/go.mod
+          go-version-file: image/etcd/3.5/go.mod
           cache: false
       - run: git config --global --add safe.directory '*' && rustup component add clippy rustfmt
       - run: make ${{ matrix.target }}

@@ -11,6 +11,7 @@ use crate::durable::{self, DurableError};
 use crate::etcd::client::ClientError;
 use crate::etcd::cluster::Condition;
 use crate::etcd::cluster::compare::MOST_HASHED_BYTES;
+use crate::etcd::local::programs;
 use crate::etcd::recovery::snapshot::{self, Checked};
 use crate::etcd::survey::inspect::{InspectError, Inspector, Look};
 use crate::etcd::{EtcdError, Role};
@@ -315,7 +316,7 @@ impl Taker<'_> {
         let _gone = paced::remove(&scratch.sealed());
         let (_, read_back) = checked.end();
         let read_back = read_back.ok_or_else(|| unproven("the stored snapshot is incomplete".into()))?;
-        let tools = Tools { etcd: self.paths.etcd(), etcdutl: self.paths.etcdutl() };
+        let tools = Tools { etcd: programs::etcd(self.paths), etcdutl: programs::etcdutl(self.paths) };
         let (copy, restored) = scratch.restore(&tools, read_back.digest).await?;
         let before = taken.revisions.0.min(restored.revision);
         let held = scratch::held(&copy, before, taken.held.hash.is_some()).await.map_err(ScratchError::from)?;

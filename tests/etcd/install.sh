@@ -2,12 +2,12 @@
 # Prints the path of an etcd binary, or of a server beside it, fetching or building it once into the cache.
 #
 #   tests/etcd/install.sh SUITE        as Debian packages it: bookworm (3.4), trixie (3.5.16) or forky (3.5.30)
-#   tests/etcd/install.sh SERIES       as upstream releases it, built with Go: 3.6 or 3.7
+#   tests/etcd/install.sh SERIES       as our packages have it, built with Go: 3.5, 3.6 or 3.7
 #   tests/etcd/install.sh s3           versitygw, an S3 server on a directory, built with Go
 #   tests/etcd/install.sh est          a signing service that speaks EST, built with Go from upstream/est/main.go
 #   tests/etcd/install.sh s3 --kept    only says where it is; ends with 1 when it is not there
 #
-# The version of what is built stands in upstream/SERIES/go.mod. A package is only unpacked, never installed: several
+# The version of what is built stands in its go.mod. A package is only unpacked, never installed: several
 # versions stand side by side, and the machine's own services stay as they are. apt works in a directory of its own,
 # with the archive keys of the host. Go takes modules from the proxy that it is set to; what they contain stands in
 # go.sum.
@@ -24,10 +24,9 @@ version_of() {
 # The programs of one release lie side by side as a package has them: restoring needs etcdutl.
 case $which in
 3.*)
-	version=$(version_of go.etcd.io/etcd/server/v3)
-	tree=$cache/etcd-${version:?"no version in upstream/$which/go.mod"}
-	binary=$tree/etcd
-	programs='go.etcd.io/etcd/server/v3:etcd go.etcd.io/etcd/etcdutl/v3:etcdutl'
+	tree=$("$here/../../image/etcd/build" "$(dpkg --print-architecture)" "$which")
+	echo "$tree/usr/bin/etcd"
+	exit
 	;;
 s3)
 	version=$(version_of github.com/versity/versitygw)
@@ -97,7 +96,7 @@ flock 9
 
 if [ ! -x "$binary" ]; then
 	case $which in
-	3.* | s3 | est) build ;;
+	s3 | est) build ;;
 	*) fetch ;;
 	esac
 fi

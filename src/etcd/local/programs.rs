@@ -32,10 +32,24 @@ pub fn ran(paths: &Paths) -> Result<Option<String>, DurableError> {
     }
 }
 
+/// Returns the etcd that the unit starts: that of a quorate-etcd package, or else the system's.
+pub fn etcd(paths: &Paths) -> PathBuf {
+    packaged(paths, "etcd").unwrap_or_else(|| paths.etcd())
+}
+
+/// Returns the etcdutl that goes with it.
+pub fn etcdutl(paths: &Paths) -> PathBuf {
+    packaged(paths, "etcdutl").unwrap_or_else(|| paths.etcdutl())
+}
+
+fn packaged(paths: &Paths, name: &str) -> Option<PathBuf> {
+    Some(paths.packaged_etcd().join(name)).filter(|program| program.exists())
+}
+
 /// Returns the version of the etcd that the unit starts, as that program says; none when it says nothing.
 #[expect(clippy::disallowed_methods, reason = "a driver: it asks etcd itself")]
 pub fn own(paths: &Paths) -> Option<String> {
-    let said = Command::new(paths.etcd()).arg("--version").env_clear().output().ok()?;
+    let said = Command::new(etcd(paths)).arg("--version").env_clear().output().ok()?;
     let said = String::from_utf8(said.stdout).ok()?;
     said.lines().next()?.strip_prefix("etcd Version: ").map(|version| version.trim().to_owned())
 }

@@ -5,6 +5,7 @@
 
 use super::{dropped, snapshot};
 use crate::etcd::local::highwater;
+use crate::etcd::local::programs;
 use crate::etcd::local::storage;
 use crate::etcd::marker::Begun;
 use crate::etcd::task::Task;
@@ -53,7 +54,7 @@ impl Restore<'_> {
     /// Checks that the tool is there and knows the options that are needed.
     #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd's own tool")]
     fn able(&self) -> Result<(), EtcdError> {
-        let tool = self.task.paths.etcdutl();
+        let tool = programs::etcdutl(self.task.paths);
         let help = Command::new(&tool).args(["snapshot", "restore", "--help"]).output();
         let help = help.map_err(|error| self.task.refused(format!("'{}' cannot be run: {error}", tool.display())))?;
         if String::from_utf8_lossy(&help.stdout).contains("--bump-revision") {
@@ -87,7 +88,7 @@ impl Restore<'_> {
         self.sweep()?;
         let name = format!("{UNFINISHED}{}-{}", begun.nonce, std::process::id());
         let place = data.make(&name, 0o700)?;
-        let (tool, url) = (self.task.paths.etcdutl(), peer_url(self.task.desired.address));
+        let (tool, url) = (programs::etcdutl(self.task.paths), peer_url(self.task.desired.address));
         let ran = Command::new(&tool)
             .args(["snapshot", "restore", "--skip-hash-check", "--mark-compacted", "--bump-revision", REVISIONS])
             .args(["--name", self.task.desired.me.as_str(), "--initial-advertise-peer-urls", &url])
