@@ -86,6 +86,7 @@ fn router(manifest: &Manifest, master: &Master, link: &str, vip: &manifest::Vip,
         password: wanted.password.clone(),
         probes: None,
         ignore_conflicts: !vip.detect_conflicts,
+        yields: manifest.migration.is_some(),
     }
 }
 

@@ -76,6 +76,9 @@ pub struct Router {
     /// True when it does not look for other hosts that answer for its addresses.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ignore_conflicts: bool,
+    /// True during a migration: it leaves its addresses to any other software that holds them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub yields: bool,
 }
 
 fn ttl_default() -> u8 {

@@ -29,12 +29,16 @@ pub fn run(requests: &Receiver<Vec<Search>>, events: &EventQueue, notes: &Notes)
         let open = |key: (u32, Family)| Some((key, FrameSocket::for_probes(key.0, key.1).inspect_err(warn).ok()?));
         let sockets: BTreeMap<_, _> = keys.into_iter().filter_map(open).collect();
         for _ in 0..PROBES {
-            for search in searches.iter().filter(|search| search.holders.is_empty()) {
+            for search in searches.iter().filter(|search| search.held || search.holders.is_empty()) {
                 // A link that sends nothing sends no advertisement either, and that is reported.
                 let _ = sockets.get(&key(search)).map(|socket| socket.send(&search.question()));
             }
             std::thread::sleep(PROBE_WAIT);
             sockets.iter().for_each(|((index, _), socket)| collect(*index, socket, &mut searches));
+            // Two holders are reported at once.
+            if searches.iter().all(|search| search.held) && searches.iter().any(has_other_holder) {
+                break;
+            }
         }
         if searches.iter().any(|search| !search.holders.is_empty()) {
             let own = own_macs();
@@ -42,6 +46,10 @@ pub fn run(requests: &Receiver<Vec<Search>>, events: &EventQueue, notes: &Notes)
         }
         events.tell(Fact::Searched(searches));
     }
+}
+
+fn has_other_holder(search: &Search) -> bool {
+    search.holders.iter().any(|mac| !own_macs().contains(mac))
 }
 
 fn collect(index: u32, socket: &FrameSocket, searches: &mut [Search]) {

@@ -272,7 +272,7 @@ pub fn decode_with<'a>(
 }
 
 /// Returns which accepted form the checksum has, if any.
-fn checksum_form(datagram: &Datagram<'_>, version: Version) -> Option<ChecksumForm> {
+pub fn checksum_form(datagram: &Datagram<'_>, version: Version) -> Option<ChecksumForm> {
     let valid = |pseudo: u32| fold(pseudo + sum(datagram.message)) == 0xffff;
     let pseudo = || pseudo_header(datagram.source, datagram.destination, datagram.message.len());
     match (Family::of(datagram.source), version) {

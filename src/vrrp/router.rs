@@ -1,5 +1,7 @@
 //! One virtual router as the daemon runs it: its machine, and what the machine does not need to know.
 
+mod yielding;
+
 use super::address_worker::Place;
 use super::client_list::Terms;
 use super::client_worker::{Key, Position};
@@ -51,6 +53,7 @@ pub struct Router {
     pub unchecked: bool,
     /// The MAC address of the last other router that advertised.
     pub peer: Option<Mac>,
+    yielding: yielding::Evidence,
     families: Vec<Outlet>,
     /// The kernel refused the last advertisement, to all or to another Active: so many have to leave until it counts as
     /// able to send again.
@@ -96,6 +99,8 @@ pub struct Sent {
 pub struct Accepted {
     /// The oddities of it.
     pub remarks: [Option<Remark>; 2],
+    /// True when the machine waits long enough for the sender's next advertisement.
+    pub is_followed: bool,
 }
 
 impl Router {
@@ -109,6 +114,7 @@ impl Router {
             fenced: true,
             unchecked: !config.ignore_conflicts && config.priority != OWNER,
             peer: None,
+            yielding: yielding::Evidence::default(),
             counters: Arc::default(),
             silenced: 0,
             rival: None,
@@ -161,7 +167,7 @@ impl Router {
         let changed =
             if self.config.addresses == config.addresses { AddressesChanged::No } else { AddressesChanged::Yes };
         self.config = config.clone();
-        self.unchecked &= !config.ignore_conflicts;
+        self.unchecked &= !config.ignore_conflicts || config.yields;
         self.addresses = config.addresses.clone().into();
         self.families = outlets(config);
         self.stood = None;
@@ -281,10 +287,9 @@ impl Router {
         let own = self.families.iter().find(|outlet| outlet.family == family);
         if !own.is_some_and(|own| own.addresses.iter().copied().eq(advert.addresses())) {
             accepted.remarks[1] = Some(Remark::Addresses);
-        } else {
-            self.unchecked = false;
         }
-        let heard = Heard { source: datagram.source, priority: advert.priority, interval: advert.interval };
+        let priority = self.weigh(advert.priority, now);
+        let heard = Heard { source: datagram.source, priority, interval: advert.interval };
         self.rival = (advert.priority > WITNESS).then_some((datagram.source, now));
         // A Backup counts from the moment of arrival; an Active must not send on the strength of an old one.
         let moment = if self.machine.state() == State::Backup { at.min(now) } else { now };
@@ -292,6 +297,10 @@ impl Router {
             self.end_return(moment);
         }
         self.handle(Event::Heard(heard), moment);
+        // Until the machine believes a longer interval, it would time out between two advertisements of the holder.
+        let outwaits = self.machine.next_timeout().is_some_and(|at| at > moment.after(advert.interval.span()));
+        accepted.is_followed = outwaits || advert.interval.span() <= self.config.advert_interval_cs.span();
+        self.unchecked &= !accepted.is_followed || accepted.remarks[1].is_some();
         Ok(accepted)
     }
 
@@ -302,6 +311,9 @@ impl Router {
 
     /// A deadline of the machine has passed.
     pub fn handle_timeout(&mut self, now: Time) {
+        if self.must_search(now) {
+            return self.await_search();
+        }
         let silence = self.config.advert_interval_cs.span() * 3;
         self.rival = self.rival.filter(|(_, heard)| now.since(*heard) <= silence);
         if let Some(due) = self.machine.advert_due().filter(|due| *due <= now) {

@@ -7,8 +7,10 @@
 
 mod ear;
 mod lists;
+mod tap;
 
 pub use lists::{ListBuffer, ListPort, RawSender, wait};
+pub use tap::{AUTHENTICATION_HEADER, Tap};
 
 use super::packet::{Datagram, Discard, Family, PROTOCOL, TTL};
 use super::time::Time;

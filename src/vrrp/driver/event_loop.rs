@@ -132,13 +132,13 @@ impl Loop {
             }
             let now = socket::now().map_err(kernel("read the clock"))?;
             self.ask_again(now);
-            self.search_if_due(now);
             for at in 0..self.routers.len() {
                 if self.routers[at].next_timeout().is_some_and(|deadline| deadline <= now) {
                     self.routers[at].handle_timeout(now);
                     self.perform(at);
                 }
             }
+            self.search_if_due(now);
         }
     }
 
@@ -189,6 +189,7 @@ impl Loop {
 
     /// Takes what waits on one socket.
     fn drain(&mut self, token: u64, buffer: &mut Buffer) -> Result<(), DriverError> {
+        let overhears = self.routers.iter().any(|router| router.config.yields);
         for _ in 0..DATAGRAMS_PER_TURN {
             let Some((link, port)) = self.links.port(token) else { return Ok(()) };
             let received = match port.receive(buffer) {
@@ -205,6 +206,9 @@ impl Loop {
             if source.is_some_and(|source| self.links.is_echo(link, received.sender, source)) {
                 continue;
             }
+            if let (true, Ok(datagram), Some(sender)) = (overhears, &received.datagram, received.sender) {
+                self.routers.iter_mut().for_each(|router| router.overhear(datagram.message, sender));
+            }
             let outcome = match received.datagram {
                 Err(reason) => Err((None, reason)),
                 Ok(datagram) => match datagram.vrid().and_then(|vrid| self.links.router(link, vrid)) {
@@ -216,8 +220,8 @@ impl Loop {
                 },
             };
             match outcome {
-                Ok((at, Accepted { remarks })) => {
-                    self.routers[at].peer = received.sender;
+                Ok((at, Accepted { remarks, is_followed })) => {
+                    self.routers[at].peer = received.sender.filter(|_| is_followed);
                     for remark in remarks.into_iter().flatten() {
                         self.remark(at, remark, source, now);
                     }

@@ -1,7 +1,7 @@
 //! The machine as Active (RFC 9568 §6.4.3): advertising, announcing, and meeting another Active.
 
 use super::words::{Action, Heard, Reason};
-use super::{Health, Machine, Phase, SILENT_INTERVALS};
+use super::{Health, Machine, Phase, SILENT_INTERVALS, Wait};
 use crate::packet::{Family, OWNER, RESIGNING, Remark, Version};
 use crate::time::{Interval, Time};
 use std::time::Duration;
@@ -21,6 +21,9 @@ const DEFIANCE: u8 = 10;
 /// And then this often, for whoever missed them all, or was won by a master that is cut off from the others and not
 /// from clients: its neighbours would ask it for 11 to 16 s more, until they doubt what they learned (RFC 4861 §10).
 const ANNOUNCE_REFRESH: Duration = Duration::from_secs(5);
+/// The pause after giving way, for each master that is preferred. Two masters that do not hear each other would otherwise
+/// claim and give way together, again and again.
+const NEXT_IN_RANK: Duration = Duration::from_millis(500);
 
 /// The time when the addresses are announced next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -88,6 +91,15 @@ impl Machine {
         }
         // Neighbours may have learned the loser's MAC (B8).
         self.announce_soon(now);
+    }
+
+    /// Leaves the addresses to other software. It does not resign, because that would make a Backup claim them.
+    pub fn give_way(&mut self, now: Time) {
+        if matches!(self.phase, Phase::Active { .. }) {
+            self.let_go(Reason::Displaced);
+            self.watch(Reason::Displaced, now, self.rules.interval);
+            self.rearm(NEXT_IN_RANK * u32::from((OWNER - 1).saturating_sub(self.rules.priority)), Wait::Silence, now);
+        }
     }
 
     /// F11: sends, and arms the timer one interval after it was due, so that lateness does not add up.

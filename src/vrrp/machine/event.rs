@@ -37,6 +37,8 @@ pub enum Event {
     Unsent,
     /// [`Machine::handle_rival_unreached`].
     RivalUnreached,
+    /// [`Machine::give_way`].
+    Displaced,
 }
 
 impl Machine {
@@ -57,6 +59,7 @@ impl Machine {
             Event::Timeout => self.handle_timeout(now),
             Event::Unsent => self.handle_unsent(now),
             Event::RivalUnreached => self.handle_rival_unreached(now),
+            Event::Displaced => self.give_way(now),
         }
     }
 }

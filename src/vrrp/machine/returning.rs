@@ -16,6 +16,13 @@ impl Rules {
         if self.preempt == Preempt::Never && masters <= step / 2 { masters } else { 0 }
     }
 
+    /// Returns whether a master of this cluster can advertise `priority`: healthy or not, returning or not.
+    pub fn is_of_cluster(&self, priority: u8) -> bool {
+        let healthy = self.healthy_from.saturating_sub(self.return_penalty())..OWNER;
+        let step = self.priority.saturating_sub(self.unhealthy_priority);
+        healthy.contains(&priority) || healthy.contains(&priority.saturating_add(step))
+    }
+
     /// Returns the rules for the time after the link came back.
     #[must_use]
     pub fn returning(mut self) -> Self {

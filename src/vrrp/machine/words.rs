@@ -130,6 +130,8 @@ pub enum Reason {
     CannotSend,
     /// Its probes fail and no other master is heard: it is cut off, or alone with nothing to offer.
     Alone,
+    /// Other software holds the addresses too, during a migration.
+    Displaced,
     /// The router cannot take part any more.
     Obstacle(Obstacle),
     /// Told to stop.
@@ -150,6 +152,7 @@ impl Reason {
             Reason::VipRefused => "the kernel refuses the addresses",
             Reason::CannotSend => "the kernel refuses to send its advertisements",
             Reason::Alone => "its probes fail and it hears no other master",
+            Reason::Displaced => "other software holds the addresses",
             Reason::Obstacle(Obstacle::NoSocket) => "the kernel gives no socket on the link",
             Reason::Obstacle(Obstacle::CannotSend) => "the kernel refuses to send its advertisements",
             Reason::Obstacle(Obstacle::LinkMissing) => "the link is missing",

@@ -68,7 +68,7 @@ fn r5_r11_r12_what_is_odd_is_remarked_and_heeded() {
     ];
     for (message, remarks) in table {
         let mut router = started(json!({}));
-        assert_eq!(hear(&mut router, &message, TTL), Ok(Accepted { remarks }));
+        assert_eq!(hear(&mut router, &message, TTL), Ok(Accepted { is_followed: true, remarks }));
         assert_eq!(router.machine.active(), Some(PEER.parse().unwrap()), "heeded all the same");
         assert_eq!(router.counters.read().received, 1);
     }
@@ -159,7 +159,7 @@ fn a_link_without_its_sockets_is_named_as_that_and_no_other_obstacle() {
 fn a_checksum_form_that_is_configured_is_not_odd() {
     let mut router = started(json!({ "checksum": "pseudoHeader" }));
     let accepted = hear(&mut router, &message(Version::V3, 100, &[VIP], ChecksumForm::PseudoHeader), TTL);
-    assert_eq!(accepted, Ok(Accepted::default()));
+    assert_eq!(accepted, Ok(Accepted { is_followed: true, ..Accepted::default() }));
 }
 
 #[test]

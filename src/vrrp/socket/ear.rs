@@ -32,7 +32,16 @@ pub(super) fn listen(index: u32, family: Family) -> io::Result<OwnedFd> {
 
 /// Makes a packet socket receive the packets of an Ethernet protocol that have one `octet`, given by offset and value.
 pub(super) fn select(socket: &OwnedFd, index: u32, protocol: c_int, octet: (u32, u8)) -> io::Result<()> {
-    let mut filter = filter(index, octet);
+    attach(socket, index, protocol, &mut filter(index, octet))
+}
+
+/// Makes a packet socket receive the packets of an Ethernet protocol that pass `filter`.
+pub(super) fn attach(
+    socket: &OwnedFd,
+    index: u32,
+    protocol: c_int,
+    filter: &mut [libc::sock_filter],
+) -> io::Result<()> {
     let length = u16::try_from(filter.len()).map_err(io::Error::other)?;
     let program = libc::sock_fprog { len: length, filter: filter.as_mut_ptr() };
     set(socket, libc::SOL_SOCKET, libc::SO_ATTACH_FILTER, program)?;

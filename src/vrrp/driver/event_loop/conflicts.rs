@@ -1,4 +1,5 @@
-//! Other hosts that answer for a virtual address. They delay its first claim; after that they are only reported.
+//! Other hosts that answer for a virtual address. They delay its first claim; after that they are only reported,
+//! except during a migration.
 
 use super::Loop;
 use crate::config::Config;
@@ -41,9 +42,13 @@ impl Conflicts {
     /// Returns the addresses to search for.
     fn wanted(&self, router: &Router) -> Vec<IpAddr> {
         let holds = router.machine.state() == State::Active && !router.config.ignore_conflicts;
-        let own = router.addresses.iter().filter(|_| holds || (router.unchecked && is_up(router)));
+        let own = router.addresses.iter().filter(|_| holds || searches_always(router));
         own.copied().chain(self.added(router)).collect()
     }
+}
+
+fn searches_always(router: &Router) -> bool {
+    (router.unchecked && is_up(router)) || router.may_be_displaced()
 }
 
 fn is_up(router: &Router) -> bool {
@@ -73,7 +78,7 @@ impl Loop {
 
     pub(super) fn search_if_due(&mut self, now: Time) {
         let state = &self.conflicts;
-        let waits = state.pending.is_some() || self.routers.iter().any(|router| router.unchecked && is_up(router));
+        let waits = state.pending.is_some() || self.routers.iter().any(searches_always);
         let pause = if state.found.is_empty() { SEARCH_EVERY } else { SEARCH_EVERY / 10 };
         if state.busy || !(waits || now.since(state.last) >= pause) {
             return;
@@ -101,17 +106,26 @@ impl Loop {
         self.conflicts.busy = false;
         let (mut found, mut may_reload) = (Vec::new(), true);
         for router in self.routers.iter_mut().filter(|router| is_up(router)) {
-            let mut all_free = true;
+            let (mut all_free, mut unanswered, mut is_displaced) = (true, router.unchecked, false);
             for address in self.conflicts.wanted(router) {
                 let (index, held) = (router.place.map(|place| place.index), holds(router, address));
                 let search = searches.iter().find(|it| (Some(it.index), it.address, it.held) == (index, address, held));
-                let holder = search.and_then(|it| it.holders.iter().find(|mac| held || Some(**mac) != router.peer));
+                let mut holders = search.iter().flat_map(|it| &it.holders).filter(|mac| router.counts_as_holder(**mac));
+                unanswered &= search.is_some() && holders.clone().next().is_none();
+                let holder = holders.find(|mac| held || Some(**mac) != router.peer);
+                is_displaced |= held && holder.is_some() && router.may_be_displaced();
                 found.extend(holder.map(|mac| Conflict { address, link: router.config.link.clone(), mac: *mac, held }));
                 all_free &= held || (search.is_some() && holder.is_none());
             }
             may_reload &= all_free || router.unchecked;
             router.unchecked &= !all_free;
+            if is_displaced {
+                router.give_way(now);
+            } else if unanswered {
+                router.found_free(now);
+            }
         }
+        (0..self.routers.len()).for_each(|at| self.perform(at));
         if may_reload {
             self.run_pending(now);
         }
