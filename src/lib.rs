@@ -46,6 +46,8 @@ pub mod migration;
 #[cfg(target_os = "linux")]
 pub mod network;
 pub mod pki;
+#[cfg(target_os = "linux")]
+pub mod preflight;
 pub mod quorum;
 #[cfg(target_os = "linux")]
 pub mod reconcile;

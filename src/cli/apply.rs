@@ -26,21 +26,21 @@ const STUCK_FOR: Duration = Duration::from_secs(45);
 pub struct ApplyArgs {
     /// The signed manifest
     #[arg(value_name = "MANIFEST", default_value = "manifest.yaml")]
-    manifest: PathBuf,
+    pub(super) manifest: PathBuf,
     /// Show the diff and ask each master whether it would accept the manifest; deliver nothing
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// Go on without this master, which is down; may be repeated
     #[arg(long, value_name = "NAME")]
-    skip: Vec<NodeName>,
+    pub(super) skip: Vec<NodeName>,
     /// Longest time to wait for the masters to converge: 90s, 15m
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = super::duration)]
-    wait: Duration,
+    pub(super) wait: Duration,
     /// Directory of the cluster CA; the node bundles in it are delivered too
     #[arg(long, value_name = "DIR", default_value = "pki")]
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
     #[command(flatten)]
-    login: LoginArgs,
+    pub(super) login: LoginArgs,
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 all converged; nothing delivered: 1 a master is unreachable, 3 refused, 5 not \

@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 
 /// The options of the SSH login.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub(super) struct LoginArgs {
     /// Account on the masters; any other than root needs sudo without a password
     #[arg(long, value_name = "NAME", default_value = "root")]

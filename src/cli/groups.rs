@@ -10,7 +10,7 @@ const REFERENCE: &str = "Reference";
 
 fn group(verb: &str) -> &'static str {
     match verb {
-        "status" | "reboot" | "report" | "backup" | "import" | "migrate" => BOTH,
+        "status" | "reboot" | "report" | "backup" | "import" | "migrate" | "preflight" => BOTH,
         "enrol" | "plan" | "collect" | "reconcile" | "turn" | "maintenance" | "etcd" | "image" => MASTER,
         "schema" | "tolerance" | "help" | "completions" | "man" => REFERENCE,
         _ => WORKSTATION,

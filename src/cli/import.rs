@@ -7,6 +7,7 @@ use crate::import::{Draft, files, render};
 use crate::manifest::parse::parse;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{say, warnln};
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 /// Arguments of `quorate import`.
@@ -20,6 +21,9 @@ pub struct ImportArgs {
     /// Name of the cluster
     #[arg(long, default_value = "kubernetes", global = true)]
     name: ClusterName,
+    /// On a master: the API's VIP, if /etc/kubernetes/admin.conf does not name it
+    #[arg(long, value_name = "ADDRESS")]
+    vip: Option<IpAddr>,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -42,7 +46,7 @@ pub fn run(args: &ImportArgs) -> Result<Exit> {
             .map_err(|why| anyhow!(foreign::sentence(&why)))
             .context(Exit::Usage)?
             .for_new_hosts(),
-        None => this_master()?,
+        None => this_master(args.vip)?,
     };
     let text = render::manifest(&draft, &args.name, &init::random_uuid()?, &init::now());
     say!("{text}");
@@ -59,8 +63,8 @@ pub fn run(args: &ImportArgs) -> Result<Exit> {
 
 #[cfg(target_os = "linux")]
 #[tokio::main(flavor = "current_thread")]
-async fn this_master() -> Result<Draft> {
-    let mut draft = crate::import::master::read().await.map_err(super::migrate::classed)?;
+async fn this_master(vip: Option<IpAddr>) -> Result<Draft> {
+    let mut draft = crate::import::master::read(vip).await.map_err(super::migrate::classed)?;
     let paths = crate::paths::Paths::default();
     if paths.ratchet().exists() {
         draft.follows = crate::manifest::intake::in_force(&paths)?.map(|found| found.manifest.get().clone());
@@ -72,6 +76,6 @@ async fn this_master() -> Result<Draft> {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn this_master() -> Result<Draft> {
+fn this_master(_: Option<IpAddr>) -> Result<Draft> {
     Err(anyhow!("run this on a master, or use 'quorate import keepalived FILE'")).context(Exit::Usage)
 }

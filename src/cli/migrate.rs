@@ -1,13 +1,17 @@
 //! `quorate migrate`: takes the VIP and etcd over from the software that `spec.migration` names, or gives them back.
 
-use super::Exit;
+mod finish;
+
 use super::cluster::{self, LoginArgs};
+use super::{Exit, preflight};
+use crate::ident::NodeName;
 use crate::manifest::intake;
-use crate::migration::Error;
 use crate::migration::plan::Direction;
 use crate::migration::run::Run;
+use crate::migration::{Consent, Error, Progress};
 use crate::paths::Paths;
 use crate::reconcile::observe;
+use crate::remote::ssh::Connection;
 use crate::systemd::bus::Bus;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::sayln;
@@ -25,6 +29,18 @@ pub struct MigrateArgs {
     /// Undo the migration, from any point
     #[arg(long)]
     back: bool,
+    /// Drop the old CA and the way back: write the next generation without 'spec.migration'
+    #[arg(long, requires = "all", conflicts_with_all = ["back", "dry_run"])]
+    finish: bool,
+    /// With --finish: sign that generation with this key, and apply it
+    #[arg(long, value_name = "KEY", requires = "finish")]
+    key: Option<PathBuf>,
+    /// Go on without this master, which is lost for good; may be repeated
+    #[arg(long, value_name = "NAME")]
+    without: Vec<NodeName>,
+    /// Accept a loss that a refusal names: a flag, an address, or 'downtime'
+    #[arg(long, value_name = "LOSS", value_delimiter = ',')]
+    accept: Vec<String>,
     /// Longest time to wait for other masters: 0s, 90s, 30m
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::duration)]
     wait: Duration,
@@ -51,8 +67,42 @@ pub(super) fn classed(error: Error) -> anyhow::Error {
 ///
 /// # Errors
 /// The migration is refused, a step fails, or the time is over.
+pub fn run(args: &MigrateArgs) -> Result<Exit> {
+    if args.finish {
+        return finish::run(args);
+    }
+    if args.all && !args.back && progress(args)?.iter().all(|(_, progress)| progress.touched().is_none()) {
+        preflight::on_all(&args.manifest, &args.without, &args.login)?;
+    }
+    migrate(args)
+}
+
+/// Returns the masters that are not lost.
+fn masters(args: &MigrateArgs) -> Result<Vec<Connection>> {
+    let manifest = cluster::manifest(&args.manifest)?.1;
+    cluster::named(&manifest, &args.without)?;
+    let left: Vec<_> =
+        manifest.masters.iter().filter(|it| !args.without.contains(&it.name)).map(|it| args.login.to(it)).collect();
+    (!left.is_empty()).then_some(left).context("--without leaves no master").context(Exit::Usage)
+}
+
+fn unreachable(master: &Connection, error: impl std::fmt::Display) -> anyhow::Error {
+    anyhow!("{error}; then run this command again. If it is lost for good, add '--without {}'", master.name)
+}
+
+/// Reads the progress of each master.
+fn progress(args: &MigrateArgs) -> Result<Vec<(NodeName, Progress)>> {
+    let read = |master: Connection| {
+        let command = ["sh", "-c", r#"[ ! -e "$0" ] || cat "$0""#, "/var/lib/quorate-migration/progress.json"];
+        let text = cluster::output(&master, master.run(&command, &[]).map_err(|error| unreachable(&master, error))?)?;
+        let progress = if text.is_empty() { Ok(Progress::default()) } else { serde_json::from_slice(&text) };
+        Ok((master.name.clone(), progress.with_context(|| format!("cannot read {} on {}", command[3], master.name))?))
+    };
+    masters(args)?.into_iter().map(read).collect()
+}
+
 #[tokio::main(flavor = "current_thread")]
-pub async fn run(args: &MigrateArgs) -> Result<Exit> {
+async fn migrate(args: &MigrateArgs) -> Result<Exit> {
     let (start, mut said) = (Instant::now(), String::new());
     while let Err(error) = if args.all { on_all(args) } else { here(args).await } {
         if Exit::of(&error) != Exit::Waiting || start.elapsed() >= args.wait {
@@ -64,8 +114,11 @@ pub async fn run(args: &MigrateArgs) -> Result<Exit> {
         }
         sleep(Duration::from_secs(1)).await;
     }
+    let without: String = args.without.iter().map(|name| format!(" --without {name}")).collect();
     match (args.all && !args.dry_run, args.back) {
-        (true, false) => sayln!("quorate runs all masters. To finish, remove 'spec.migration' in the next generation."),
+        (true, false) => {
+            sayln!("quorate runs all masters. To finish, run 'quorate migrate --all --finish --key KEY{without}'.")
+        }
         (true, true) => sayln!("The former software runs all masters."),
         (false, _) => {}
     }
@@ -75,11 +128,13 @@ pub async fn run(args: &MigrateArgs) -> Result<Exit> {
 /// Lets each master go as far as it can.
 fn on_all(args: &MigrateArgs) -> Result<()> {
     let flags = [args.back.then_some("--back"), args.dry_run.then_some("--dry-run")];
-    let command: Vec<_> = ["quorate", "migrate", "--wait=0s"].into_iter().chain(flags.into_iter().flatten()).collect();
+    let mut command: Vec<_> =
+        ["quorate", "migrate", "--wait=0s"].into_iter().chain(flags.into_iter().flatten()).collect();
+    command.extend(args.without.iter().flat_map(|name| ["--without", name.as_str()]));
+    command.extend(args.accept.iter().flat_map(|loss| ["--accept", loss]));
     let mut waits = Ok(());
-    for master in &cluster::manifest(&args.manifest)?.1.masters {
-        let master = args.login.to(master);
-        let reply = master.show(&command).map_err(|error| anyhow!("{error}; then run this command again"))?;
+    for master in masters(args)? {
+        let reply = master.show(&command).map_err(|error| unreachable(&master, error))?;
         match cluster::output(&master, reply) {
             Err(error) if Exit::of(&error) == Exit::Waiting => waits = Err(error),
             ended => drop(ended?),
@@ -100,8 +155,15 @@ async fn here(args: &MigrateArgs) -> Result<()> {
     }
     let _lock = lock.context(Exit::Failed)?;
     let direction = if args.back { Direction::Back } else { Direction::Forward };
-    let run = Run::open(&paths, desired.manifest(), &member, direction).await.map_err(classed)?;
+    let consent =
+        Consent { without: args.without.iter().cloned().collect(), accepted: args.accept.iter().cloned().collect() };
+    let run = Run::open(&paths, desired.manifest(), &member, direction, &consent).await.map_err(classed)?;
     let mut tell = |line: &str| sayln!("{name}  {line}");
+    run.check()
+        .await
+        .map_err(classed)?
+        .iter()
+        .for_each(|note| tell(&format!("note      {}", crate::foreign::sentence(note))));
     if args.dry_run {
         return run.outline().map(|lines| lines.iter().for_each(|line| tell(line))).map_err(classed);
     }

@@ -53,6 +53,8 @@ pub mod pki;
 #[cfg(target_os = "linux")]
 pub mod plan;
 #[cfg(target_os = "linux")]
+mod preflight;
+#[cfg(target_os = "linux")]
 pub mod reboot;
 #[cfg(target_os = "linux")]
 mod receive;
@@ -107,6 +109,9 @@ pub enum Verb {
     #[cfg(target_os = "linux")]
     /// Take the VIP and etcd over from the software that runs them, or give them back
     Migrate(migrate::MigrateArgs),
+    #[cfg(target_os = "linux")]
+    /// Test the ports and VRRP between the masters, and print firewall commands for what is blocked
+    Preflight(preflight::PreflightArgs),
     /// Validate a manifest offline
     Check(check::CheckArgs),
     /// Show the effects and risks of a new manifest
@@ -237,6 +242,8 @@ impl Cli {
             Verb::Import(args) => import::run(&args),
             #[cfg(target_os = "linux")]
             Verb::Migrate(args) => migrate::run(&args),
+            #[cfg(target_os = "linux")]
+            Verb::Preflight(args) => preflight::run(&args),
             Verb::Check(args) => check::run(&args),
             Verb::Diff(args) => diff::run(&args),
             Verb::Seed(args) => seed::run(&args),

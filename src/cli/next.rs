@@ -2,13 +2,14 @@
 
 use super::Exit;
 use super::cluster::{self, LoginArgs};
+use crate::manifest::Manifest;
 use crate::manifest::next::successor;
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
 use quorate_base::{sayln, warnln};
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate next`.
 #[derive(Debug, clap::Args)]
@@ -27,8 +28,16 @@ pub struct NextArgs {
 pub fn run(args: &NextArgs) -> Result<Exit> {
     let (text, manifest) = cluster::manifest(&args.manifest)?;
     let file = foreign::path(&args.manifest);
+    write(&args.manifest, &text, &manifest, &args.login)?;
+    sayln!("make your changes, then run 'quorate sign {file} --key KEY' and 'quorate apply {file}'");
+    Ok(Exit::Fine)
+}
+
+/// Writes `text` to `path` as the generation after the one that the masters of `manifest` run.
+pub(super) fn write(path: &Path, text: &str, manifest: &Manifest, login: &LoginArgs) -> Result<()> {
+    let file = foreign::path(path);
     let (mut in_force, mut ids) = (Vec::new(), BTreeSet::new());
-    for master in manifest.masters.iter().map(|master| args.login.to(master)) {
+    for master in manifest.masters.iter().map(|master| login.to(master)) {
         match cluster::in_force(&master).and_then(|found| Ok((found, cluster::status(&master)?.0))) {
             Ok((Some(found), status)) if found.cluster_id == manifest.cluster_id => {
                 in_force.push(found);
@@ -47,9 +56,9 @@ pub fn run(args: &NextArgs) -> Result<Exit> {
     }
     #[expect(clippy::disallowed_methods, reason = "a face: the generation is issued now")]
     let now = Timestamp::from_second(Timestamp::now().as_second())?;
-    let next = successor(&text, newest, ids.first().copied(), now)
+    let next = successor(text, newest, ids.first().copied(), now)
         .with_context(|| format!("it would not be valid with today's date (see 'expiresAt'); {by_hand}"))?;
-    let path = args.manifest.canonicalize()?;
+    let path = path.canonicalize()?;
     let permissions = path.metadata()?.permissions();
     durable::replace(&path, next.as_bytes(), 0o600, None)?;
     std::fs::set_permissions(&path, permissions)?;
@@ -57,6 +66,5 @@ pub fn run(args: &NextArgs) -> Result<Exit> {
     for line in next.lines().filter(|line| !text.lines().any(|old| old == *line)) {
         sayln!("  {}", line.split(" #").next().unwrap_or_default().trim());
     }
-    sayln!("make your changes, then run 'quorate sign {file} --key KEY' and 'quorate apply {file}'");
-    Ok(Exit::Fine)
+    Ok(())
 }

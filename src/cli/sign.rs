@@ -23,19 +23,19 @@ use std::path::{Path, PathBuf};
 pub struct SignArgs {
     /// The manifest; '-' reads standard input and writes the signature to standard output
     #[arg(value_name = "FILE", default_value = "manifest.yaml")]
-    file: PathBuf,
+    pub(super) file: PathBuf,
     /// OpenSSH private key (Ed25519, ECDSA P-256 or RSA), or the '.pub' of a key that ssh-agent holds
     #[arg(long, value_name = "KEY")]
-    key: PathBuf,
+    pub(super) key: PathBuf,
     /// FILE is a trust file ('kind: TrustRoot'), which both the current and the new keys must sign
     #[arg(long)]
-    trust_file: bool,
+    pub(super) trust_file: bool,
     /// Add a signature beside those of others
     #[arg(long)]
-    append: bool,
+    pub(super) append: bool,
     /// Print JSON
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
 }
 
 /// Checks the manifest and writes its signature file.

@@ -24,6 +24,7 @@ use crate::turn::proof::{Over, is_over};
 use crate::turn::{BootId, Held, Maintenance, Owner, Turn};
 use facts::Own;
 use host::Host;
+use std::collections::BTreeSet;
 
 /// The reason why planned downtime does not go on.
 #[derive(Debug, thiserror::Error)]
@@ -123,6 +124,8 @@ pub struct Absence<H = Paths> {
     pub(crate) boot: BootId,
     /// True when other software may run members, under other names.
     pub(crate) migrates: bool,
+    /// The masters that the operator of a migration has declared lost.
+    pub(crate) lost: BTreeSet<NodeName>,
 }
 
 /// The turn, as this master sees it: who has it, and whether this master may go.
@@ -156,7 +159,14 @@ impl Absence {
     /// It has no usable key.
     pub fn new(desired: etcd::Desired, paths: &Paths, boot: BootId) -> Result<Self, AbsenceError> {
         let material = etcd::observe::read_material(paths).map_err(|why| AbsenceError::NotAsked { why })?;
-        Ok(Self { host: paths.clone(), desired, network: Box::new(material), boot, migrates: false })
+        Ok(Self {
+            host: paths.clone(),
+            desired,
+            network: Box::new(material),
+            boot,
+            migrates: false,
+            lost: BTreeSet::new(),
+        })
     }
 }
 
@@ -170,7 +180,7 @@ impl<H: Host> Absence<H> {
     fn made_of(&self, outlook: Result<&Outlook, String>) -> Facts {
         let formed =
             matches!(self.host.marker(), MarkerHeld::Marker(Marker::Formed { .. }) | MarkerHeld::Unknown { .. });
-        facts::facts(&self.desired, outlook, formed || self.migrates)
+        facts::facts(&self.desired, outlook, formed || self.migrates).without(&self.lost)
     }
 
     /// Returns the lock that this master would write now.

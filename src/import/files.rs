@@ -26,12 +26,25 @@ fn text(file: &Path) -> Result<String, String> {
 }
 
 fn included(from: &Path, pattern: &str) -> Result<Vec<(PathBuf, String)>, String> {
-    let pattern = Path::new(&glob::Pattern::escape(&from.to_string_lossy())).with_file_name("").join(pattern);
-    // glob(3), which keepalived uses, has no recursion.
-    let found = glob::glob(&pattern.to_string_lossy().replace("**", "*")).map_err(|error| error.to_string())?;
-    let found: Vec<_> = found.take(MOST_MATCHES + 1).collect::<Result<_, _>>().map_err(|error| error.to_string())?;
-    if found.len() > MOST_MATCHES {
-        return Err(format!("more than {MOST_MATCHES} files match; narrow the pattern"));
+    if pattern.split('/').filter(|part| part.contains(['*', '?', '['])).count() > 2 {
+        return Err("this pattern has wildcards on more than two levels; narrow it".into());
     }
-    found.into_iter().filter(|file| file.is_file()).map(|file| text(&file).map(|text| (file, text))).collect()
+    let pattern = Path::new(&glob::Pattern::escape(&from.to_string_lossy())).with_file_name("").join(pattern);
+    // glob(3), which keepalived uses, has no recursion and skips hidden files.
+    let options = glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
+    let found =
+        glob::glob_with(&pattern.to_string_lossy().replace("**", "*"), options).map_err(|error| error.to_string())?;
+    let (mut files, mut bytes) = (Vec::new(), 0);
+    for (count, file) in (1..).zip(found) {
+        let file = file.map_err(|error| error.to_string())?;
+        if file.is_file() {
+            let text = text(&file)?;
+            bytes += text.len();
+            files.push((file, text));
+        }
+        if count > MOST_MATCHES || bytes > MOST_BYTES {
+            return Err(format!("more than {MOST_MATCHES} files or 1 MiB match; narrow the pattern"));
+        }
+    }
+    Ok(files)
 }

@@ -19,6 +19,8 @@ const SILENT: &str = "advert_int auth_pass auth_type enable_script_security glob
 const REPLACED: &[(&str, &str)] = &[
     ("@", "it depends on the host name; run 'quorate import' on a master"),
     ("include", "no file matches it here; run 'quorate import' on a master"),
+    ("dont_track_primary", "quorate always releases the VIP when its link is down"),
+    ("track_src_ip", "quorate always releases the VIP when its source address is gone"),
     ("track_interface", "quorate follows the VIP's own link only"),
     ("track_", "quorate runs no scripts and adds no weights; write an https, http or tcp probe under 'health'"),
     ("garp", "quorate announces the VIP six times after a move, then every 5 s"),
@@ -38,7 +40,14 @@ const REPLACED: &[(&str, &str)] = &[
 pub fn draft(files: &[Entry]) -> Result<Draft, String> {
     let (mut draft, mut priorities) = (Draft::default(), BTreeMap::<IpAddr, u8>::new());
     for file in files {
-        let mut instances: Vec<_> = file.all("vrrp_instance").collect();
+        let mut instances: Vec<&Entry> = Vec::new();
+        for instance in file.all("vrrp_instance") {
+            match instances.iter().find(|first| first.word(1) == instance.word(1)) {
+                Some(first) => draft
+                    .note(format!("{}: skipped, as in keepalived: {} has the same name", instance.place, first.place)),
+                None => instances.push(instance),
+            }
+        }
         instances.sort_by_key(|instance| !instance.word(1).to_lowercase().contains("api"));
         let settings = file.block.iter().chain(file.inside("global_defs")).chain(file.inside("vrrp_instance"));
         settings.for_each(|entry| remark(entry, &mut draft));
@@ -71,10 +80,24 @@ pub fn draft(files: &[Entry]) -> Result<Draft, String> {
     masters.sort_by_key(|(_, priority)| Reverse(*priority));
     draft.masters = (1..).zip(masters).map(|(number, (address, _))| Master::example(number, address)).collect();
     draft.note("'priority' and 'state' are replaced by the order of 'spec.masters'");
-    if draft.routers.len() > 1 {
-        draft.note("check that 'spec.vip' is the API's address; the other instances are in 'spec.routers'");
-    }
+    join_families(&mut draft);
     Ok(draft)
+}
+
+/// Makes one router of an IPv4 and an IPv6 instance that have the same id on one link.
+fn join_families(draft: &mut Draft) {
+    for router in std::mem::take(&mut draft.routers) {
+        let is_twin = |known: &&mut Router| {
+            (known.id, &known.interface) == (router.id, &router.interface)
+                && known.addresses.iter().all(|own| router.addresses.iter().all(|it| it.is_ipv4() != own.is_ipv4()))
+        };
+        let Some(twin) = draft.routers.iter_mut().find(is_twin) else {
+            draft.routers.push(router);
+            continue;
+        };
+        twin.addresses.extend(router.addresses);
+        draft.note("the IPv4 and IPv6 instances of one router id become one router, whose addresses move together");
+    }
 }
 
 /// Notes a setting that is not carried over. Its value is left out, because it may be secret.
@@ -101,7 +124,12 @@ fn merge(router: Router, instance: &Entry, draft: &mut Draft) -> Result<usize, S
         draft.routers[at].interface = "auto".into();
         draft.note("the masters name different interfaces; 'auto' is the one with each master's own address");
     }
-    if (Router { interface: draft.routers[at].interface.clone(), ..router }) != draft.routers[at] {
+    let common = |router: &Router| {
+        let mut router = Router { interface: String::new(), peers: Vec::new(), ..router.clone() };
+        router.addresses.sort_unstable();
+        router
+    };
+    if common(&router) != common(&draft.routers[at]) {
         return Err(format!(
             "{}: an earlier instance has this address with another id, version, interval, password, transport or \
              address list; make them agree",
@@ -113,7 +141,7 @@ fn merge(router: Router, instance: &Entry, draft: &mut Draft) -> Result<usize, S
 
 fn router(file: &Entry, instance: &Entry, draft: &mut Draft) -> Result<Router, String> {
     let place = &instance.place;
-    let global = |keyword: &str| file.inside("global_defs").find(|entry| entry.word(0) == keyword);
+    let global = |keyword: &str| file.inside("global_defs").filter(|entry| entry.word(0) == keyword).last();
     let has = |keyword: &str| instance.all(keyword).next().is_some();
     let id: NonZeroU8 = setting(instance, "virtual_router_id", "a number from 1 to 255")?
         .ok_or_else(|| format!("{place}: this instance has no 'virtual_router_id'; add it"))?;
@@ -125,21 +153,41 @@ fn router(file: &Entry, instance: &Entry, draft: &mut Draft) -> Result<Router, S
     // keepalived ignores authentication with version 3 and in strict mode.
     let is_on = |entry: &Entry| !["off", "false", "no"].contains(&entry.word(1));
     let is_strict = instance.all("strict_mode").last().or(global("vrrp_strict")).is_some_and(is_on);
-    let words: Vec<_> =
-        instance.inside("authentication").filter(|_| v2 && !is_strict).flat_map(|entry| &entry.words).collect();
-    let auth = |keyword: &str| words.iter().skip_while(|word| **word != keyword).nth(1).map(|word| word.as_str());
+    let auth = |keyword: &str| {
+        let lines = instance.inside("authentication").filter(|entry| v2 && !is_strict && entry.word(0) == keyword);
+        lines.last().map(|entry| entry.word(1))
+    };
     let password = auth("auth_pass").filter(|_| auth("auth_type") == Some("PASS"));
     let unicast = instance.inside("unicast_peer").next().is_some();
+    let peers = instance.inside("unicast_peer").map(|peer| value(peer, 0, "an IP address"));
+    let peers = peers
+        .chain(instance.all("unicast_src_ip").map(|own| value(own, 1, "an IP address")))
+        .collect::<Result<_, _>>()?;
+    let mut lines = file.inside("global_defs").chain(&instance.block).chain(instance.inside("authentication"));
+    let is_unread = |entry: &Entry| match entry.word(0) {
+        host if host.starts_with('@') => !["priority", "state", "router_id", "unicast_src_ip"].contains(&entry.word(1)),
+        keyword => keyword.starts_with("include") && keyword != "include_check",
+    };
     let obstacles = [
         (auth("auth_type") == Some("AH"), "AH authentication"),
         (
-            password.is_some_and(|it| it.contains("${") || it.contains(|c| !matches!(c, ' '..='~'))),
-            "a password with an unknown parameter or letters outside ASCII",
+            password.is_some_and(|it| {
+                it.contains("${") || it.contains(['\\', '\'']) || it.contains(|c| !matches!(c, ' '..='~'))
+            }),
+            "a password with an unknown parameter, a backslash, a quote or letters outside ASCII",
         ),
         (addresses.iter().any(IpAddr::is_ipv6), "IPv6 addresses"),
         (has("virtual_ipaddress_excluded"), "addresses that are not advertised"),
-        (has("use_vmac"), "a virtual MAC address"),
-        (unicast && !instance.all("unicast_ttl").any(|ttl| ttl.word(1) == "255"), "unicast without 'unicast_ttl 255'"),
+        (has("use_vmac") || has("use_ipvlan"), "a virtual MAC address or an ipvlan link"),
+        (has("auth_hmac"), "'auth_hmac'"),
+        (instance.all("old_unicast_checksum").any(|it| it.word(1) != "never"), "'old_unicast_checksum'"),
+        (
+            password.is_some() && global("vrrp_strict").is_some() && !has("strict_mode"),
+            "'vrrp_strict off', with which only versions from 2.3 on send the password",
+        ),
+        (auth("auth_type") == Some("PASS") && password.is_none(), "'auth_type PASS' and no line with a password"),
+        (lines.any(is_unread), "an 'include' or '@' line that cannot be read here"),
+        (unicast && instance.all("unicast_ttl").any(|ttl| ttl.word(1) != "255"), "a 'unicast_ttl' below 255"),
         (
             has("mcast_dst_ip") || global("vrrp_mcast_group4").is_some_and(|it| it.word(1) != "224.0.0.18"),
             "another multicast group",
@@ -150,10 +198,7 @@ fn router(file: &Entry, instance: &Entry, draft: &mut Draft) -> Result<Router, S
         ),
     ];
     if let Some((_, what)) = obstacles.iter().find(|(applies, _)| *applies) {
-        draft.switched = true;
-        draft.note(format!(
-            "{place}: quorate cannot run beside keepalived with {what}; 'quorate migrate' switches to VRRPv3 at once"
-        ));
+        draft.switch(place, what);
     }
     if !has("nopreempt") {
         draft.note("keepalived moves the VIP back to a preferred master; quorate does so only with 'preempt: true' under 'vrrp'");
@@ -161,7 +206,7 @@ fn router(file: &Entry, instance: &Entry, draft: &mut Draft) -> Result<Router, S
     let pseudo_header =
         !v2 && !instance.all("v3_checksum_as_v2").last().or(global("v3_checksum_as_v2")).is_some_and(is_on);
     let password = password.map(|text| Password(text.chars().take(8).collect()));
-    Ok(Router { id: Some(id.get()), interface, addresses, unicast, v2, pseudo_header, interval_ms, password })
+    Ok(Router { id: Some(id.get()), interface, addresses, unicast, peers, v2, pseudo_header, interval_ms, password })
 }
 
 fn addresses(instance: &Entry, interface: &str, draft: &mut Draft) -> Result<Vec<IpAddr>, String> {

@@ -6,6 +6,8 @@ pub mod keepalived;
 pub mod master;
 pub mod render;
 pub mod syntax;
+#[cfg(target_os = "linux")]
+mod vip;
 
 use crate::ident::Password;
 use crate::manifest::migration::Migration;
@@ -36,6 +38,8 @@ struct Router {
     interface: String,
     addresses: Vec<IpAddr>,
     unicast: bool,
+    /// The addresses between which keepalived sends unicast.
+    peers: Vec<IpAddr>,
     v2: bool,
     pseudo_header: bool,
     interval_ms: u128,
@@ -66,6 +70,14 @@ impl Draft {
         }
     }
 
+    /// Decides against sharing the routers, because the keepalived of `place` runs with `what`.
+    fn switch(&mut self, place: &str, what: &str) {
+        self.switched = true;
+        self.note(format!(
+            "{place}: quorate cannot run beside keepalived with {what}; 'quorate migrate' switches to VRRPv3 at once"
+        ));
+    }
+
     /// Fills in what keepalived's configuration does not say.
     #[must_use]
     pub fn for_new_hosts(mut self) -> Self {
@@ -77,6 +89,9 @@ impl Draft {
             self.masters.push(Master::example(number.into(), if is_v6 { v6 } else { [192, 0, 2, number].into() }));
         }
         self.note(format!("keepalived.conf does not identify the masters: replace the {what} in 'spec.masters'"));
+        if self.routers.len() > 1 {
+            self.note("check that 'spec.vip' is the API's address; the other instances are in 'spec.routers'");
+        }
         self.etcd.push("phase: genesis".into());
         self.note("'phase: genesis' makes a new etcd cluster; to keep a running one, run 'quorate import' on a master");
         self

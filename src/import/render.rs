@@ -25,7 +25,7 @@ pub fn manifest(draft: &Draft, name: &ClusterName, cluster_id: &str, issued_at: 
     spec.push("etcd:".into());
     spec.extend(draft.etcd.iter().map(|line| format!("  {line}")));
     if let Some((from, authorities)) = &draft.migration {
-        spec.push("migration:   # remove this section to finish".into());
+        spec.push("migration:   # 'quorate migrate --finish' removes this section".into());
         for (key, service) in
             [("etcd", Some(&from.etcd)), ("apiServer", from.api_server.as_ref()), ("vip", from.vip.as_ref())]
         {

@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 
 /// The limit for all text of one configuration, after includes and substitutions.
 pub const MOST_BYTES: usize = 1 << 20;
-/// The limit for nested blocks, and for nested includes.
+/// The limit for nested blocks, includes and parameters.
 const MOST_DEPTH: usize = 8;
+/// The limit for `include` lines.
+const MOST_INCLUDES: usize = 256;
 
 /// Returns the name and text of the files that a pattern in a file matches.
 pub type Include<'a> = &'a dyn Fn(&Path, &str) -> Result<Vec<(PathBuf, String)>, String>;
@@ -41,6 +43,7 @@ struct Parser<'a> {
     outer: Vec<Entry>,
     parameters: BTreeMap<String, String>,
     budget: usize,
+    includes: usize,
     host: Option<&'a str>,
     include: Include<'a>,
 }
@@ -51,8 +54,15 @@ struct Parser<'a> {
 /// Names the line and the fault.
 pub fn parse(file: &Path, text: &str, host: Option<&str>, include: Include<'_>) -> Result<Entry, String> {
     let current = Entry { place: file.display().to_string(), ..Entry::default() };
-    let mut parser =
-        Parser { current, outer: Vec::new(), parameters: BTreeMap::new(), budget: MOST_BYTES, host, include };
+    let mut parser = Parser {
+        current,
+        outer: Vec::new(),
+        parameters: BTreeMap::new(),
+        budget: MOST_BYTES,
+        includes: 0,
+        host,
+        include,
+    };
     parser.file(file, text, 0)?;
     match parser.outer.is_empty() {
         true => Ok(parser.current),
@@ -81,18 +91,20 @@ impl Parser<'_> {
             let (id, rest) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
             line = if id.strip_prefix('^').map_or(id == host, |other| other != host) { rest.trim() } else { "" };
         }
-        if line.contains("{{") || line.contains("{%") {
+        if !is_command(line) && (line.contains("{{") || line.contains("{%")) {
             return Err("this is a template; import the rendered file from a master".into());
         }
         if let Some((name, value)) = line.strip_prefix('$').and_then(|rest| rest.split_once('=')) {
             if value.ends_with('\\') {
                 return Err("a definition over several lines is not read; write its text where it is used".into());
             }
-            let value = self.substituted(value.trim())?;
-            self.parameters.insert(name.trim().to_owned(), value);
+            self.parameters.insert(name.trim().to_owned(), value.trim().to_owned());
             return Ok(());
         }
-        let words = words(&self.substituted(line)?)?;
+        let words = match line.split_whitespace().next().filter(|_| is_command(line)) {
+            Some(keyword) if !line.ends_with(" }") => vec![keyword.to_owned()],
+            _ => words(&self.substituted(line, 0)?)?,
+        };
         if let [keyword, pattern] = words.as_slice()
             && keyword.starts_with("include")
             && keyword != "include_check"
@@ -100,7 +112,10 @@ impl Parser<'_> {
             if depth == MOST_DEPTH {
                 return Err("the includes form a loop; remove one".into());
             }
-            self.spend(256)?;
+            self.includes += 1;
+            if self.includes > MOST_INCLUDES {
+                return Err(format!("more than {MOST_INCLUDES} includes are read; narrow them, or remove their loop"));
+            }
             let files = (self.include)(file, pattern)?;
             if !files.is_empty() {
                 return files.iter().try_for_each(|(file, text)| self.file(file, text, depth + 1));
@@ -127,20 +142,31 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Replaces `$NAME` and `${NAME}`. An unknown name stays, as in keepalived.
-    fn substituted(&mut self, line: &str) -> Result<String, String> {
+    /// Replaces `$NAME` and `${NAME}` where they are used. An unknown name stays, as in keepalived.
+    fn substituted(&mut self, line: &str, depth: usize) -> Result<String, String> {
+        if depth > MOST_DEPTH {
+            return Err("the parameters form a loop; write the value itself".into());
+        }
         let mut parts = line.split('$');
         let mut text = parts.next().unwrap_or_default().to_owned();
         for part in parts {
             let bare = part.split_at(part.find(char::is_whitespace).unwrap_or(part.len()));
             let (name, rest) = part.strip_prefix('{').and_then(|part| part.split_once('}')).unwrap_or(bare);
-            let replaced =
-                self.parameters.get(name).map_or_else(|| format!("${part}"), |value| format!("{value}{rest}"));
-            self.spend(replaced.len())?;
+            let replaced = match self.parameters.get(name).cloned() {
+                Some(value) => self.substituted(&value, depth + 1)? + rest,
+                None => format!("${part}"),
+            };
+            self.spend(replaced.len() + name.len() + 1)?;
             text += &replaced;
         }
         Ok(text)
     }
+}
+
+/// Returns whether the rest of a line is a command, with braces and quotes of its own.
+fn is_command(line: &str) -> bool {
+    let keyword = line.split_whitespace().next().unwrap_or_default();
+    ["script", "misc_path", "startup_script", "shutdown_script"].contains(&keyword) || keyword.starts_with("notify")
 }
 
 /// Outside double quotes, '#' and '!' begin a comment even within a word.

@@ -36,6 +36,26 @@ pub fn successor(text: &str, in_force: &Manifest, formed: Option<u64>, now: Time
     (Manifest { digest: wanted.digest, ..after } == wanted).then_some(text)
 }
 
+/// Returns `text` without the lines of `spec.migration`. None when the result would differ in anything else.
+pub fn without_migration(text: &str) -> Option<String> {
+    let before = parse("", text.as_bytes()).ok()?.manifest;
+    let key = place(text, &["spec", "migration"])?.start;
+    let start = text[..key].rfind('\n')? + 1;
+    let (mut end, mut read) = (start, start);
+    for line in text[start..].split_inclusive('\n') {
+        let is_inside = read == start || line.len() - line.trim_start_matches(' ').len() > key - start;
+        read += line.len();
+        match line.trim().chars().next() {
+            Some(_) if is_inside => end = read,
+            None | Some('#') => {}
+            Some(_) => break,
+        }
+    }
+    let text = [&text[..start], &text[end..]].concat();
+    let after = parse("", text.as_bytes()).ok()?.manifest;
+    (Manifest { digest: after.digest, trust: after.trust.clone(), migration: None, ..before } == after).then_some(text)
+}
+
 /// Returns the place of the entry at `path`, from its key to the end of its value.
 fn place(text: &str, path: &[&str]) -> Option<Place> {
     let root = yaml::document(text).ok()?;

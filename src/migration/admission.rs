@@ -1,18 +1,20 @@
 //! Judges whether the running cluster is the one that the manifest names.
 
-use super::{Error, Result};
+use super::{Consent, Error, Result};
 use crate::downtime::facts::renamed;
 use crate::etcd::cluster::seats::unhealthy;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::version::series;
 use crate::etcd::{Desired, Role, peer_url};
-use std::collections::BTreeMap;
+use crate::ident::NodeName;
+use crate::quorum::quorum;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns `view` with each member under the name and client URL that quorate gives it.
+/// Returns `view` with each member under the name and client URL that quorate gives it, without the `lost`.
 ///
 /// # Errors
 /// The members are not exactly the manifest's masters.
-pub fn matched(desired: &Desired, view: View) -> Result<View> {
+pub fn matched(desired: &Desired, lost: &BTreeSet<NodeName>, view: View) -> Result<View> {
     let refused = |why: String| Error::Refused(format!("{why}; 'quorate import' on a master prints the right values"));
     if !desired.may_be(view.cluster) {
         return Err(refused(format!(
@@ -20,12 +22,14 @@ pub fn matched(desired: &Desired, view: View) -> Result<View> {
             view.cluster
         )));
     }
-    if view.members.len() < 3 {
+    if desired.members.len() < 3 {
         let why =
             "etcd has fewer than three members and would lose its quorum; start from a snapshot (docs/migration.md)";
         return Err(Error::Refused(why.into()));
     }
-    if view.members.len() != desired.members.len() {
+    let mut view = renamed(desired, view);
+    view.members.retain(|listed| !lost.iter().any(|name| name.as_str() == listed.name));
+    if view.members.len() + lost.len() != desired.members.len() {
         return Err(refused(format!(
             "etcd has {} members, the manifest {}",
             view.members.len(),
@@ -42,7 +46,25 @@ pub fn matched(desired: &Desired, view: View) -> Result<View> {
             return Err(refused(format!("no master has the peer URL {urls} of member {label}")));
         }
     }
-    Ok(renamed(desired, view))
+    Ok(view)
+}
+
+/// Checks that the other masters may go on without the lost ones.
+///
+/// # Errors
+/// They have no quorum, or would have none while a member restarts and the operator has not accepted that.
+pub fn without(desired: &Desired, consent: &Consent, stops_member: bool) -> Result {
+    if let Some(name) = consent.without.iter().find(|name| desired.peers().all(|(peer, _)| peer != *name)) {
+        return Err(Error::Refused(format!("'{name}' is no other master of the manifest; correct '--without'")));
+    }
+    let (all, left) = (desired.members.len(), desired.members.len() - consent.without.len());
+    if left < quorum(all) {
+        return Err(Error::Refused(format!(
+            "{left} of {all} members are no quorum; start from a snapshot (docs/migration.md)"
+        )));
+    }
+    let loss = format!("with {left} of {all} members, the API is down while one restarts; no write is lost");
+    consent.covers((stops_member && left < all && left == quorum(all)).then(|| ("downtime".to_owned(), loss)))
 }
 
 /// Checks that all members are healthy.
@@ -63,9 +85,14 @@ pub fn same_series(own: Option<&str>, running: &str) -> Result {
     if own.and_then(series).is_some_and(|own| Some(own) == series(running)) {
         return Ok(());
     }
+    let remedy = match series(running) {
+        Some((major, minor)) if (major, minor) >= (3, 5) => {
+            format!("run 'apt install ./quorate-etcd-{major}.{minor}_*.deb'")
+        }
+        _ => "upgrade the cluster's etcd to 3.5 first".into(),
+    };
     Err(Error::Refused(format!(
-        "the cluster runs etcd {running} and /usr/bin/etcd is {}, so one could not open the other's data; install etcd \
-         {running} there as docs/migration.md shows",
+        "the cluster runs etcd {running} and quorate's etcd here is {}, so one could not open the other's data; {remedy}",
         own.unwrap_or("missing")
     )))
 }

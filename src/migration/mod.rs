@@ -3,8 +3,12 @@
 //! [`plan`] orders the steps and [`admission`] judges the cluster; `stages` drives them on one master.
 
 pub mod admission;
+mod checks;
 mod data;
+pub mod flags;
+pub mod identify;
 mod kubeadm;
+pub mod listen;
 pub mod old_etcd;
 pub mod plan;
 pub mod pod;
@@ -15,7 +19,9 @@ mod service;
 pub(crate) mod stages;
 mod steps;
 pub mod store;
+pub mod wire;
 
+use crate::ident::NodeName;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -112,6 +118,29 @@ pub struct OldEtcd {
     pub certificate: PathBuf,
     /// The key of that certificate.
     pub key: PathBuf,
+}
+
+/// The operator's decisions for one run.
+#[derive(Debug, Clone, Default)]
+pub struct Consent {
+    /// The masters that are lost for good.
+    pub without: BTreeSet<NodeName>,
+    /// The losses that are accepted, each by the word that its refusal names.
+    pub accepted: BTreeSet<String>,
+}
+
+impl Consent {
+    /// Checks that the operator has accepted each loss, given by its word and its description.
+    ///
+    /// # Errors
+    /// Names all the others, and the option that accepts them.
+    pub fn covers(&self, losses: impl IntoIterator<Item = (String, String)>) -> Result {
+        let (words, texts): (Vec<_>, Vec<_>) = losses.into_iter().filter(|it| !self.accepted.contains(&it.0)).unzip();
+        if words.is_empty() {
+            return Ok(());
+        }
+        Err(Error::Refused(format!("{}. To go on anyway, add '--accept {}'", texts.join(". "), words.join(","))))
+    }
 }
 
 /// Another program at etcd's ports.

@@ -1,5 +1,7 @@
 //! Finds the etcd that other software runs on this host.
 
+use super::flags::{authorities, is_false};
+use super::identify::{only, resolve};
 use super::process::{self, Process};
 use super::{Error, OldEtcd, Result};
 use crate::durable::failed;
@@ -7,14 +9,43 @@ use crate::etcd::PEER_PORT;
 use crate::etcd::client::migration::Mixed;
 use crate::etcd::service::material::Material;
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 /// Returns its process. A second etcd at other ports, as for events, is not it.
 pub fn running() -> Option<Process> {
-    let port = format!(":{PEER_PORT}");
-    process::named("etcd").find(|etcd| etcd.flags().get("listen-peer-urls").is_none_or(|urls| urls.contains(&port)))
+    candidates().next()
+}
+
+fn candidates() -> impl Iterator<Item = Process> {
+    let has_port = |urls: &String| authorities(urls).any(|at| at.ends_with(&format!(":{PEER_PORT}")));
+    let is_proxy = |etcd: &Process| etcd.words().get(1).is_some_and(|word| word == "grpc-proxy" || word == "gateway");
+    process::named("etcd")
+        .filter(move |etcd| !is_proxy(etcd) && etcd.flags().get("listen-peer-urls").is_none_or(has_port))
+}
+
+/// Checks that the API server keeps its data in `etcd`, whose members have these addresses.
+///
+/// # Errors
+/// Names the other server.
+pub fn serves(etcd: Process, members: &[IpAddr], api: Process) -> Result {
+    let list = |process: Process, flag: &str| process.flags().remove(flag).unwrap_or_default();
+    let listens: Vec<_> = authorities(&list(etcd, "listen-client-urls")).flat_map(resolve).collect();
+    let is_member = |at: &SocketAddr| {
+        let reaches = |own: &SocketAddr| {
+            own == at || members.contains(&at.ip()) || (own.ip().is_unspecified() && at.ip().is_loopback())
+        };
+        listens.iter().any(|own| own.port() == at.port() && reaches(own))
+    };
+    match authorities(&list(api, "etcd-servers")).find(|server| !resolve(server).iter().any(is_member)) {
+        None => Ok(()),
+        Some(other) => Err(Error::Refused(format!(
+            "the API server's --etcd-servers names '{}', which is no member of {etcd}; list only its members there, or \
+             start from a snapshot of the other etcd (docs/migration.md)",
+            crate::foreign::line(other)
+        ))),
+    }
 }
 
 /// Reads its layout from the running process.
@@ -22,7 +53,7 @@ pub fn running() -> Option<Process> {
 /// # Errors
 /// None runs, or it cannot be taken over in place.
 pub fn discover() -> Result<(Process, OldEtcd)> {
-    let etcd = running().ok_or_else(|| {
+    let etcd = only(candidates())?.ok_or_else(|| {
         Error::Refused(format!("no etcd with peer port {PEER_PORT} runs here; run this as root on a working master"))
     })?;
     let flags = etcd.flags();
@@ -32,7 +63,7 @@ pub fn discover() -> Result<(Process, OldEtcd)> {
     if let Some(flag) =
         ["config-file", "wal-dir", "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "force-new-cluster"]
             .into_iter()
-            .find(|flag| flags.get(*flag).is_some_and(|value| value != "false"))
+            .find(|flag| flags.get(*flag).is_some_and(|value| !is_false(value)))
     {
         return Err(unfit(format!("runs with --{flag}")));
     }

@@ -98,6 +98,11 @@ pub fn remaining(progress: Progress, direction: Direction) -> Vec<Stage> {
     }
 }
 
+/// Returns whether a remaining step stops this master's member.
+pub(super) fn stops_member(from: &Migration, progress: Progress, direction: Direction) -> bool {
+    remaining(progress, direction).into_iter().any(|stage| steps(from, stage, direction).contains(&Step::Drain))
+}
+
 /// Returns a line for each remaining step.
 pub fn outline(from: &Migration, progress: Progress, direction: Direction) -> Vec<String> {
     let lines = |stage| steps(from, stage, direction).into_iter().map(move |step| format!("{stage:<8}  {step}"));

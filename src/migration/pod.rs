@@ -29,14 +29,31 @@ pub(super) fn print(value: &Value) -> Result<String> {
     serde_saphyr::to_string(value).map_err(|error| Error::Failed(format!("cannot write YAML: {error}")))
 }
 
-/// Returns the container of `pod` that runs `program`, by its name, command or image.
+/// Returns the words of a container's command line, with a shell's script split up.
+pub(super) fn words(container: &Value) -> impl Iterator<Item = &str> {
+    let lists = [&container["command"], &container["args"]].into_iter().filter_map(Value::as_array);
+    lists.flatten().filter_map(Value::as_str).flat_map(str::split_whitespace)
+}
+
+/// Returns the variables that a container sets to a literal value.
+pub(super) fn variables(container: &Value) -> impl Iterator<Item = (&str, &str)> {
+    let pairs = container["env"].as_array().into_iter().flatten();
+    pairs.filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str().filter(|value| !value.contains("$("))?)))
+}
+
+/// Returns the container of `pod` that runs `program`. Its image counts only if it has no command of its own.
 pub fn container<'a>(pod: &'a Value, program: &str) -> Option<&'a Value> {
-    let names =
-        |text: &Value| text.as_str().is_some_and(|text| text.split(['/', ':', '@']).any(|part| part == program));
-    pod["spec"]["containers"]
-        .as_array()?
-        .iter()
-        .find(|it| [&it["name"], &it["command"][0], &it["image"]].into_iter().any(names))
+    let runs = |container: &&Value| {
+        let words: Vec<_> = words(container).collect();
+        let begins = |at: usize| {
+            at == 0 || ["exec", "&&", "--", "-c", "-ec"].contains(&words[at - 1]) || words[at - 1].ends_with(';')
+        };
+        let mut image = container["image"].as_str().unwrap_or_default().split(['/', ':', '@']);
+        container["name"] == program
+            || (0..words.len()).any(|at| begins(at) && words[at].rsplit('/').next() == Some(program))
+            || (container["command"][0].is_null() && image.any(|part| part == program))
+    };
+    pod["spec"]["containers"].as_array()?.iter().find(runs)
 }
 
 /// Returns whether the pod uses quorate's etcd.

@@ -61,6 +61,21 @@ impl Process {
         open.any(|entry| fs::read_link(entry.path()).is_ok_and(|target| target == socket))
     }
 
+    /// Returns the value of one of its environment variables.
+    pub fn variable(self, name: &str) -> Option<String> {
+        self.text("environ").split('\0').find_map(|pair| Some(pair.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+    }
+
+    /// Returns its command line.
+    pub fn words(self) -> Vec<String> {
+        self.text("cmdline").split_terminator('\0').map(str::to_owned).collect()
+    }
+
+    /// Returns whether systemd itself is its parent, and not a container runtime.
+    pub fn is_child_of_init(self) -> bool {
+        self.text("status").lines().any(|line| line == "PPid:\t1")
+    }
+
     /// Returns its flags without their dashes, and etcd's environment variables as the flags that they stand for.
     pub fn flags(self) -> BTreeMap<String, String> {
         let (environment, line) = (self.text("environ"), self.text("cmdline"));
@@ -71,7 +86,11 @@ impl Process {
         while let Some(flag) = words.find(|word| word.starts_with('-')) {
             let separate = || (flag, words.next_if(|word| !word.starts_with('-')).unwrap_or("true"));
             let (name, value) = flag.split_once('=').unwrap_or_else(separate);
-            flags.insert(name.trim_start_matches('-').to_owned(), value.to_owned());
+            let name = name.trim_start_matches('-').replace('_', "-");
+            // The API server adds up repeated lists.
+            let before = flags.get(&name).filter(|_| name.starts_with("etcd-servers"));
+            let value = before.map_or_else(|| value.to_owned(), |before| format!("{before},{value}"));
+            flags.insert(name, value);
         }
         flags.retain(|_, value| !value.is_empty());
         flags
@@ -91,6 +110,11 @@ impl Process {
             .iter()
             .flat_map(|path| host.iter().filter_map(move |(root, point)| rebase(path, root, point)));
         [path.clone()].into_iter().chain(moved).find(|path| id(path) == Some(wanted))?.canonicalize().ok()
+    }
+
+    /// Returns a path to a file in its root directory, which works only while it runs.
+    pub fn inside(self, path: &str) -> PathBuf {
+        self.path("root").join(path.trim_start_matches('/'))
     }
 
     /// Returns each mount's directory within its file system, and its mount point.

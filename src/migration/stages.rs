@@ -80,6 +80,7 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
 
     async fn resume(&self, stage: Stage) -> Result<Option<H::Lock>> {
         let locked = async {
+            self.release_lost().await?;
             if self.absence.holds(Owner::Migration).await? { Ok(None) } else { self.lock(stage, false).await.map(Some) }
         };
         match locked.await {
@@ -112,13 +113,24 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
             Ok(progress) => Ok((name.clone(), progress.unwrap_or_default())),
             Err(_) => Err(Error::Waiting(format!("the progress of {name} is unreadable; run 'quorate migrate' there"))),
         };
-        let others = self.absence.desired.peers().map(|(name, _)| progress(name)).collect::<Result<_>>()?;
+        let others = self.absence.desired.peers().filter(|(name, _)| !self.absence.lost.contains(name));
+        let others = others.map(|(name, _)| progress(name)).collect::<Result<_>>()?;
         let Some(name) = plan::awaited(stage, self.direction, holds_vip, &others) else { return Ok(()) };
         let holder = if holds_vip && stage == Stage::Vip { "; the holder of a VIP goes last" } else { "" };
         Err(Error::Waiting(format!("waiting for 'quorate migrate' on {name} to catch up{holder}")))
     }
 
+    /// Releases the reboot lock if a lost master holds it.
+    async fn release_lost(&self) -> Result {
+        let read = self.absence.endpoint().await?.turn().await?;
+        if let Some(turn) = read.held.turn().filter(|turn| self.absence.lost.contains(&turn.holder)) {
+            self.absence.release(&turn.holder, false).await?;
+        }
+        Ok(())
+    }
+
     async fn release(&self) -> Result {
+        self.release_lost().await?;
         self.publish(self.software.progress()?).await?;
         Ok(self.absence.finish(Owner::Migration).await?)
     }

@@ -3,7 +3,8 @@
 use super::plan::{Direction, Step};
 use super::stages::Software;
 use super::{
-    Error, OldEtcd, Progress, Result, Stage, admission, data, kubeadm, old_etcd, pod, process, service, store,
+    Consent, Error, OldEtcd, Progress, Result, Stage, admission, data, identify, kubeadm, old_etcd, pod, process,
+    service, store,
 };
 use crate::downtime::host;
 use crate::durable::{self, failed};
@@ -47,6 +48,7 @@ pub(crate) struct Master<'a> {
     pub paths: &'a Paths,
     pub manifest: &'a Manifest,
     pub desired: &'a etcd::Desired,
+    pub consent: &'a Consent,
     pub old: OldEtcd,
     /// Clients with the old member's certificate, and with quorate's.
     pub as_old: Mixed,
@@ -94,6 +96,9 @@ impl Software for Master<'_> {
     }
 
     async fn admits(&self, stage: Stage, direction: Direction) -> Result {
+        if let (Stage::Vip, Direction::Forward, Some(from)) = (stage, direction, &self.manifest.migration) {
+            self.check_vips(from).await?;
+        }
         // Asking with quorate's certificate proves that every member will accept the new one.
         let client = if (stage, direction) == (Stage::Etcd, Direction::Forward) { &self.as_new } else { &self.as_old };
         let view = self.view().await?;
@@ -130,7 +135,7 @@ impl Software for Master<'_> {
             Step::RestoreKubeadm => kubeadm::restore(paths),
             Step::StopOldVip(vip) => {
                 service::stop(paths, vip)?;
-                until(async || gone(process::named("keepalived").chain(process::named("kube-vip")).next())).await
+                until(async || gone(identify::vip_process(&service::parked(paths, vip)))).await
             }
             Step::StartOldVip(vip) => {
                 service::start(paths, vip)?;
@@ -180,9 +185,10 @@ impl Master<'_> {
         Ok(Endpoint::open(&self.desired.me, self.desired.address, &self.as_old).await?)
     }
 
-    /// Reads the member list at this host's member, which succeeds only once that has caught up.
+    /// Reads the member list at this host's member, which succeeds only once that has caught up. Lost masters are
+    /// left out.
     pub async fn view(&self) -> Result<View> {
-        admission::matched(self.desired, self.member().await?.view().await?)
+        admission::matched(self.desired, &self.consent.without, self.member().await?.view().await?)
     }
 
     fn api_port(&self) -> u16 {

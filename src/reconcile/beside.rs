@@ -33,7 +33,7 @@ pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Obs
         return plan;
     }
     let until = match (is_asked, is_done) {
-        (true, true) => "a generation without 'spec.migration', once 'quorate migrate' has ended on all masters",
+        (true, true) => "'quorate migrate --all --finish --key KEY' on the workstation",
         (true, false) => "'quorate migrate --all' on the workstation, or 'quorate migrate' on every master",
         (false, _) if observed.migration.is_err() => {
             "a readable file; if the migration has ended, run 'cd /var/lib/quorate-migration && mv progress.json progress.old'"

@@ -50,7 +50,14 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
 
 pub(super) fn absence(seat: &Seat, desired: &Desired) -> Absence<Seat> {
     let boot = seat.world.with(|state| state.boot(seat.me));
-    Absence { host: seat.clone(), desired: desired.etcd(), network: Box::new(seat.clone()), boot, migrates: false }
+    Absence {
+        host: seat.clone(),
+        desired: desired.etcd(),
+        network: Box::new(seat.clone()),
+        boot,
+        migrates: false,
+        lost: [].into(),
+    }
 }
 
 fn status(

@@ -10,6 +10,7 @@ use super::{BootId, Held, Owner, Turn};
 use crate::ident::{Generation, NodeName};
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
+use std::collections::BTreeSet;
 
 /// The seat of a member in the list that was read with quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,6 +21,8 @@ pub enum Seat {
     Learner,
     /// It is not listed.
     Absent,
+    /// It is down, and the operator of a migration has accepted what that costs (`migration::admission::without`).
+    Lost,
 }
 
 /// The state that a master reported at the end of its last run (`status/notice`).
@@ -100,6 +103,17 @@ pub struct Facts {
     pub cluster: Cluster,
 }
 
+impl Facts {
+    /// Returns the facts with the masters that are declared lost.
+    #[must_use]
+    pub fn without(mut self, lost: &BTreeSet<NodeName>) -> Self {
+        if let Cluster::Read(list) = &mut self.cluster {
+            list.peers.iter_mut().filter(|peer| lost.contains(&peer.name)).for_each(|peer| peer.seat = Seat::Lost);
+        }
+        self
+    }
+}
+
 /// An obstacle, and the event that removes it.
 pub type Wait = (String, String);
 
@@ -173,7 +187,7 @@ fn obstacle(facts: &Facts, list: &List, waivers: &[Waiver]) -> Option<Wait> {
     let vote = "its vote (see 'quorate status')";
     match (list.own, list.strangers.first()) {
         (Seat::Absent, _) if waivers.contains(&Waiver::FormerAddress) && peers_suffice => {}
-        (Seat::Absent, _) => return wait("this master is not an etcd member yet", vote),
+        (Seat::Absent | Seat::Lost, _) => return wait("this master is not an etcd member yet", vote),
         (Seat::Learner, _) => return wait("this master is still an etcd learner", vote),
         (Seat::Voter, Some((other, _))) => return wait(format!("{other} is not in the manifest"), "its removal"),
         (Seat::Voter, None) => {}
@@ -190,6 +204,7 @@ fn awaited(facts: &Facts, peer: &Peer, waivers: &[Waiver]) -> Option<Wait> {
     let look = format!("(see 'quorate status' on {name})");
     match seat {
         Seat::Voter => {}
+        Seat::Lost => return None,
         Seat::Learner => return wait(format!("{name} is still an etcd learner"), format!("{name} getting its vote")),
         Seat::Absent => return wait(format!("{name} is not an etcd member"), format!("{name} joining")),
     }

@@ -102,7 +102,7 @@ fn unproven(turn: &Turn, here: &Here) -> Option<String> {
     match here.seat {
         Seat::Voter => {}
         Seat::Learner => return Some("its member getting its vote".into()),
-        Seat::Absent => return Some("its member joining".into()),
+        Seat::Absent | Seat::Lost => return Some("its member joining".into()),
     }
     if let Some(why) = &here.unhealthy {
         return Some(format!("its member being healthy ({why})"));

@@ -49,6 +49,29 @@ fn ah_becomes_version_3() {
 }
 
 #[test]
+fn a_setting_that_may_change_the_packets_prevents_sharing() {
+    for line in [
+        "old_unicast_checksum",
+        "auth_hmac {\n}",
+        "@m1 version 3",
+        "include none",
+        "authentication {\nauth_pass a\\#b\n}",
+    ] {
+        let (manifest, notes) = import(&[&PASS.replace("virtual_ipaddress", &format!("{line}\nvirtual_ipaddress"))]);
+        assert_eq!(manifest.expect(&notes).vrrp.advertise_interval_cs, 10, "{line}");
+    }
+}
+
+#[test]
+fn parameters_copies_and_scripts_are_read_as_keepalived_reads_them() {
+    let (first, copy) = (PASS.replace("77", "$ID"), PASS.replace("0.100", "0.90"));
+    let (manifest, notes) =
+        import(&[&format!("$ID=$LATER\n$LATER=9\n{first}{copy}vrrp_script a {{\nscript \"x {{{{.A}}}}\"\n}}")]);
+    let manifest = manifest.expect(&notes);
+    assert_eq!((manifest.vrrp.router_id.octet(), manifest.routers.len()), (9, 0));
+}
+
+#[test]
 fn further_instances_become_routers_and_unicast_peers_masters() {
     let (manifest, notes) = import(&[TWO]);
     let Manifest { vrrp, routers, masters, .. } = manifest.expect(&notes);
@@ -69,7 +92,10 @@ fn bad_input_is_refused_with_its_place() {
         (&["include 0.conf"], "loop"),
         (&["a {\n"], "0.conf:1: this block is never closed"),
         (&[&"a {".repeat(100)], "nested too deeply"),
-        (&[&format!("$A=x\n{}", "$A=${A}${A}\n".repeat(99))], "exceeds 1 MiB"),
+        (&["$A=${A}${A}\n$A"], "parameters form a loop"),
+        (&[&format!("$A={}\n$B={}\n$C=\n$A", "${B}".repeat(9999), "${C}".repeat(9999))], "exceeds 1 MiB"),
+        (&[&"include none\n".repeat(300)], "more than 256 includes"),
+        (&["include /*/*/*/none"], "narrow"),
         (&[&" ".repeat(2 << 20)], "larger than"),
         (&[&PASS.replace("77", "${ID}")], "0.conf:13: '${ID}' is not a number"),
         (&[&PASS.replace("77", "{{ id }}")], "template"),
