@@ -7,6 +7,7 @@ Usage, inside the lab: client.py kubernetes|etcd PORT CLIENT_PEM BRIDGE
 import base64
 import itertools
 import json
+import os
 import select
 import socket
 import ssl
@@ -14,19 +15,26 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import cache
 from http.client import HTTPException, HTTPSConnection
 
 KIND, PORT, PEM, BRIDGE = sys.argv[1:]
 VIP = "10.20.0.100"
 MAPS = "/api/v1/namespaces/default/configmaps"
-TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
-TLS.load_cert_chain(PEM)
 acknowledged = {}
 
 
+@cache
+def tls(_inode):
+    """A scenario may replace the certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.load_cert_chain(PEM)
+    return context
+
+
 def call(path, body=None, timeout=5):
-    connection = HTTPSConnection(VIP, int(PORT), timeout=timeout, context=TLS)
+    connection = HTTPSConnection(VIP, int(PORT), timeout=timeout, context=tls(os.stat(PEM).st_ino))
     with closing(connection):
         connection.request("POST" if body else "GET", path, body and json.dumps(body))
         response = connection.getresponse()

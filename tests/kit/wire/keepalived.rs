@@ -14,8 +14,13 @@ pub const SHORT_CHECKSUM: &str = "v3_checksum_as_v2";
 
 /// Starts keepalived with `routers`; its files go to `directory`.
 pub fn start(host: &Host, routers: &[Router], directory: &Path) -> Process {
+    start_with(host, &document(host, routers), directory)
+}
+
+/// Starts keepalived with the text of a keepalived.conf.
+pub fn start_with(host: &Host, text: &str, directory: &Path) -> Process {
     let (config, log) = (directory.join("keepalived.conf"), directory.join("log"));
-    std::fs::write(&config, document(host, routers)).unwrap();
+    std::fs::write(&config, text).unwrap();
     let mut command = speaker::command("keepalived");
     // In the foreground, logging to the console in detail, VRRP only, its pid files out of the way of other instances.
     command.args(["--dont-fork", "--log-console", "--log-detail", "--vrrp"]);

@@ -125,15 +125,19 @@ impl Lab {
 
     /// Boots every master as a new Debian host that keeps all its files over a reboot. `name` tells these hosts from earlier ones.
     pub fn boot_debian(&mut self, name: &str, fittings: &master::Fittings) -> anyhow::Result<()> {
-        let packaged = Packaged::asked().ok_or_else(|| anyhow::anyhow!("QUORATE_PACKAGES names no packages"))?;
         self.wipe_all()?;
-        for master in &mut self.masters {
-            let root =
-                packaged.image(&self.programs.lab_directory(), &self.work, &format!("{name}-{}", master.name))?;
-            master.fill_var(&root.join("var"))?;
-            master.fit(master::Fittings { root: Some(root), ..fittings.clone() });
-        }
+        (0..self.masters.len()).try_for_each(|at| self.fit_debian(at, name, fittings))?;
         self.boot_all()
+    }
+
+    /// Gives one master a fresh Debian for its next boot.
+    pub fn fit_debian(&mut self, at: usize, name: &str, fittings: &master::Fittings) -> anyhow::Result<()> {
+        let packaged = Packaged::asked().ok_or_else(|| anyhow::anyhow!("QUORATE_PACKAGES names no packages"))?;
+        let master = &mut self.masters[at];
+        let root = packaged.image(&self.programs.lab_directory(), &self.work, &format!("{name}-{}", master.name))?;
+        master.fill_var(&root.join("var"))?;
+        master.fit(master::Fittings { root: Some(root), ..fittings.clone() });
+        Ok(())
     }
 
     /// Takes every master back to the moment before its first boot.

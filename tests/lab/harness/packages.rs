@@ -25,12 +25,12 @@ impl Packaged {
     /// Returns what `make dist-test` asks for.
     pub fn asked() -> Option<Self> {
         let folder = PathBuf::from(std::env::var_os("QUORATE_PACKAGES")?);
-        Some(Self { folder, suite: std::env::var("QUORATE_SUITE").unwrap_or_else(|_| "trixie".into()) })
+        Some(Self { folder, suite: std::env::var("QUORATE_SUITE").unwrap_or_else(|_| "bookworm".into()) })
     }
 
     /// Returns the stock tree of that suite, built when it is not there yet.
     pub fn tree(&self, lab_directory: &Path) -> anyhow::Result<PathBuf> {
-        let tree = lab_directory.join(format!("debian-{}", self.suite));
+        let tree = lab_directory.join(format!("plain-{}", self.suite));
         if tree.exists() {
             return Ok(tree);
         }
@@ -39,26 +39,23 @@ impl Packaged {
         if unfinished.exists() {
             fs::remove_dir_all(&unfinished)?;
         }
-        let mut sources = format!("deb http://deb.debian.org/debian {} main\n", self.suite);
-        if self.suite == "bookworm" {
-            sources += "deb http://deb.debian.org/debian bookworm-backports main\n";
-        }
         let list = lab_directory.join(format!("stock-{}.list", self.suite));
-        fs::write(&list, sources)?;
-        let newer = "printf 'Package: src:systemd\\nPin: release a=*-backports\\nPin-Priority: 900\\n' \
-                     >\"$1/etc/apt/preferences.d/systemd\"";
+        fs::write(&list, format!("deb http://deb.debian.org/debian {} main\n", self.suite))?;
         // What apt would fetch on a host with a network lies beside our packages.
         let fetched = format!(
             "chroot \"$1\" sh -c 'mkdir {FOLDER} && cd {FOLDER} && apt-get --quiet download etcd-server etcd-client'"
         );
-        // The name of a master is its container's.
-        let settled = "chroot \"$1\" systemctl enable systemd-networkd.service && rm -f \"$1/etc/hostname\" && \
+        // The name of a master is its container's. With -x, chrony never sets the clock, which is the host's.
+        let settled = "chroot \"$1\" systemctl enable systemd-networkd.service && \
+                       echo 'DAEMON_OPTS=-x' >\"$1/etc/default/chrony\" && \
+                       sed -i '/^pool/d; /^ConditionCapability/d' \"$1/etc/chrony/chrony.conf\" \
+                       \"$1/lib/systemd/system/chrony.service\" && rm -f \"$1/etc/hostname\" && \
                        : >\"$1/etc/machine-id\"";
         must(
             Command::new("mmdebstrap")
                 .args(["--quiet", "--variant=apt", "--aptopt=APT::Install-Recommends \"false\""])
                 .arg("--include=systemd,systemd-sysv,dbus,iproute2,procps,adduser,openssh-server,keepalived,haproxy")
-                .arg(format!("--setup-hook=mkdir -p \"$1/etc/apt/preferences.d\" && {newer}"))
+                .arg("--include=chrony,ufw")
                 .args([format!("--customize-hook={fetched}"), format!("--customize-hook={settled}")])
                 .arg(&self.suite)
                 .arg(&unfinished)

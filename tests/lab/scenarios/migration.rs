@@ -1,5 +1,7 @@
 //! Clusters that other software runs move to quorate's packages by the commands of the migration page.
 
+pub mod mishaps;
+
 use super::safety::{eventually, status_says};
 use crate::harness::master::{Fittings, Master};
 use crate::harness::network::BRIDGE;
@@ -38,19 +40,20 @@ fn hosts(lab: &mut Lab, name: &str) -> Result<Workstation> {
     }
     lab.boot_debian(name, &fittings)?;
     let desk = lab.workstation()?;
-    on_all(lab, "mkdir -p /root/.ssh /etc/pf9; echo 127.0.0.1 localhost >/etc/hosts")?;
-    for master in &lab.masters {
-        master.put_file("/root/.ssh/authorized_keys", lab.desk.public_key()?.as_bytes())?;
-        master.put_file("/packages/allowed_signers", &fs::read(lab.desk.trust())?)?;
-        desk.accept_host_key(master.address, 120)?;
-    }
-    Ok(desk)
+    lab.masters.iter().try_for_each(|master| admit(lab, &desk, master)).map(|()| desk)
 }
 
-/// Gives apt the dependencies as files, because the lab has no mirror.
-fn install(lab: &Lab) -> Result<()> {
-    let commands = page("Prepare", 0)?.replace("install -y", "install -y ./etcd-*.deb");
-    on_all(lab, &format!("cd /packages; {commands}")).map(drop)
+fn admit(lab: &Lab, desk: &Workstation, master: &Master) -> Result<()> {
+    shell(master, "mkdir -p /root/.ssh /etc/pf9; echo 127.0.0.1 localhost >/etc/hosts")?;
+    master.put_file("/root/.ssh/authorized_keys", lab.desk.public_key()?.as_bytes())?;
+    master.put_file("/packages/allowed_signers", &fs::read(lab.desk.trust())?)?;
+    desk.accept_host_key(master.address, 120).map(drop)
+}
+
+/// Installs our packages with this minor version of etcd, and etcdctl for the checks.
+fn install(masters: &[Master], etcd: &str) -> Result<()> {
+    let commands = page("Prepare", 0)?.replace("3.6", etcd).replace("install -y", "install -y ./etcd-client*.deb");
+    masters.iter().try_for_each(|master| shell(master, &format!("cd /packages; {commands}")).map(drop))
 }
 
 /// Runs `work` under the client of `tests/migration/client.py`.
@@ -96,6 +99,21 @@ fn killed_at_every_step(lab: &Lab, flags: &str) -> Result<()> {
     anyhow::bail!("the migration does not end; it got through {seen:#?}")
 }
 
+/// Migrates until the `nth` master begins `step`, cuts that master's power, and returns its index.
+fn cut_power_at(lab: &mut Lab, step: &str, nth: usize) -> Result<usize> {
+    let mut begun = 0;
+    for at in (0..3).cycle().take(300) {
+        let is_due = |line: &str| {
+            begun += usize::from(line.contains(step));
+            begun == nth
+        };
+        if interrupted(&lab.masters[at], "--accept tls-min-version", is_due)?.is_none() {
+            return lab.masters[at].cut_power().map(|()| at);
+        }
+    }
+    anyhow::bail!("only {begun} masters began to {step}")
+}
+
 fn finish(lab: &Lab, desk: &Workstation) -> Result<()> {
     desk.run(&page("Finish", 0)?)?;
     lab.masters.iter().try_for_each(|master| status_says(master, "fine:"))?;
@@ -109,18 +127,24 @@ fn write_first_manifest(desk: &Workstation) -> Result<()> {
     .map(drop)
 }
 
-pub fn the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_step(lab: &mut Lab) -> Result<()> {
-    let desk = hosts(lab, "nodelet")?;
+/// Starts nodelet's layout with etcd 3.4 and keepalived's authentication `auth`, then installs our packages.
+fn nodelet(lab: &mut Lab, auth: &str) -> Result<Workstation> {
+    let desk = hosts(lab, auth)?;
     desk.run(
-        "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=old -keyout ca.key -out ca.crt
-         openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=etcd -keyout old.key -out old.crt -CA ca.crt -CAkey ca.key \
+        "KEY='-newkey ec -pkeyopt ec_paramgen_curve:P-256'
+         openssl req -x509 $KEY -nodes -subj /CN=old -keyout ca.key -out ca.crt
+         openssl req -x509 $KEY -nodes -subj /CN=etcd -keyout old.key -out old.crt -CA ca.crt -CAkey ca.key \
            -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1,IP:10.20.0.11,IP:10.20.0.12,IP:10.20.0.13
          cat old.crt old.key >client.pem
          for n in 1 2 3; do scp ca.crt old.crt old.key root@10.20.0.1$n:/etc/pf9; done",
     )?;
-    on_all(lab, "/opt/old/old-cluster nodelet")?;
+    on_all(lab, &format!("/opt/old/old-cluster nodelet {auth}"))?;
     on_all(lab, "systemctl start etcd")?;
-    install(lab)?;
+    install(&lab.masters, "3.5").map(|()| desk)
+}
+
+pub fn the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_step(lab: &mut Lab) -> Result<()> {
+    let desk = nodelet(lab, "AH")?;
     let (first, third) = (&lab.masters[0], &lab.masters[2]);
     let ids = shell(first, MEMBER_IDS)?;
 
@@ -138,7 +162,7 @@ pub fn the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_st
 
     desk.run(page("Migrate", 0)?.lines().next().unwrap_or_default())?;
     desk.expect(&page("Migrate", 1)?, 3, "the cluster runs etcd 3.4")?;
-    on_all(lab, "install /usr/bin/etcd /opt/etcd; systemctl restart etcd")?;
+    on_all(lab, "install /usr/libexec/quorate/etcd /opt/etcd; systemctl restart etcd")?;
     shell(third, "systemctl stop etcd")?;
     desk.expect(&page("Migrate", 2)?, 3, "m3 is unhealthy")?;
     shell(third, "systemctl start etcd")?;
@@ -162,24 +186,38 @@ pub fn the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_st
 
 pub fn new_masters_start_from_a_plain_snapshot(lab: &mut Lab) -> Result<()> {
     let desk = hosts(lab, "snapshot")?;
-    install(lab)?;
+    install(&lab.masters, "3.5")?;
     let listed = shell(
         &lab.masters[1],
-        "systemd-run --unit plain --service-type notify etcd --data-dir /var/tmp/plain
+        "systemd-run --unit plain --service-type notify /usr/libexec/quorate/etcd --data-dir /var/tmp/plain
          etcdctl put key kept >&2; etcdctl snapshot save /root/backup.db >&2
-         etcdctl member list -w json --hex; systemctl stop plain",
+         etcdctl member list -w json; systemctl stop plain",
     )?;
     let listed: serde_json::Value = serde_json::from_str(&listed)?;
     let digest = desk.run("scp root@10.20.0.12:backup.db .; sha256sum backup.db")?;
     write_first_manifest(&desk)?;
     let order = page("Start from", 0)?
-        .replace("CLUSTER_ID", listed["header"]["cluster_id"].as_str().context("no cluster id")?)
+        .replace("CLUSTER_ID", &format!("{:016x}", listed["header"]["cluster_id"].as_u64().context("no cluster id")?))
         .replace("TIME", desk.run("date -u -d 1hour +%FT%TZ")?.trim())
         .replace("SHA256", &digest[..64]);
     desk.edit("phase: genesis", &order)?;
     desk.run(&format!("{SIGN}\n{}\nquorate next; {SIGN}; quorate apply", page("Start from", 1)?))?;
     lab.await_converged()?;
     ensure!(lab.masters[2].etcdctl(&["get", "key"])?.contains("kept"));
+    chrony_follows_the_manifest(lab, &desk)
+}
+
+fn chrony_follows_the_manifest(lab: &Lab, desk: &Workstation) -> Result<()> {
+    let is_doubted = || {
+        Ok::<_, anyhow::Error>(shell(&lab.masters[1], "quorate reconcile 2>&1")?.contains("clock is not synchronised"))
+    };
+    ensure!(is_doubted()?);
+    shell(&lab.masters[0], "printf 'local\nallow\n' >/etc/chrony/conf.d/serve.conf")?;
+    desk.run(&format!("quorate next; echo '  host: {{ ntp: [10.20.0.11] }}' >>manifest.yaml; {SIGN}; quorate apply"))?;
+    eventually("chrony", || {
+        shell(&lab.masters[1], "systemctl start quorate-reconcile; ls /run/quorate/chrony/synchronized").map(drop)
+    })?;
+    ensure!(!is_doubted()?);
     Ok(())
 }
 
@@ -211,8 +249,7 @@ pub fn a_kubeadm_cluster_migrates_goes_back_and_migrates_through_a_power_cut(lab
     let desk = hosts(lab, "kubeadm")?;
     stacked_cluster(lab, &desk)?;
     let before = on_all(lab, FILES)?;
-    install(lab)?;
-    on_all(lab, &format!("cd /opt/old/etcd-3.6; {}", page("Prepare", 1)?))?;
+    install(&lab.masters, "3.6")?;
     on_all(lab, "quorate etcd move-data --force 2>&1 | grep 'leave it as it is'")?;
     under_writes(&desk, ["kubernetes", "6443"], "kubeadm with PASS", || {
         desk.run(&format!("{}\n{}", page("Migrate", 0)?, page("Migrate", 1)?))?;
@@ -228,22 +265,11 @@ pub fn a_kubeadm_cluster_migrates_goes_back_and_migrates_through_a_power_cut(lab
     ensure!(on_all(lab, FILES)? == before && !shell(&lab.masters[0], &stored)?.contains("external"));
 
     under_writes(&desk, ["kubernetes", "8443"], "through HAProxy, with a power cut", || {
-        // The second master to hand its member over loses power while it does so.
-        let mut handed_over = 0;
-        for at in (0..3).cycle().take(300) {
-            let is_second = |line: &str| {
-                handed_over += usize::from(line.contains("move the data"));
-                handed_over == 2
-            };
-            if interrupted(&lab.masters[at], "", is_second)?.is_none() {
-                lab.masters[at].cut_power()?;
-                desk.expect(&page("Migrate", 2)?, 1, "run this command again")?;
-                lab.boot_all()?;
-                desk.accept_host_key(lab.masters[at].address, 120)?;
-                return desk.run(&page("Migrate", 2)?).map(drop);
-            }
-        }
-        anyhow::bail!("no second master reached the stage 'etcd'")
+        let at = cut_power_at(lab, "move the data", 2)?;
+        desk.expect(&page("Migrate", 2)?, 1, "run this command again")?;
+        lab.boot_all()?;
+        desk.accept_host_key(lab.masters[at].address, 120)?;
+        desk.run(&page("Migrate", 2)?).map(drop)
     })?;
     under_writes(&desk, ["kubernetes", "6443"], "dropping the old CA", || finish(lab, &desk))?;
     let master = &lab.masters[1];

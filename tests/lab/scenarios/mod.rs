@@ -40,6 +40,7 @@ mod vip;
 
 use super::harness::Lab;
 use super::harness::runner::{Named, scenarios};
+use migration::mishaps;
 
 /// Hosts that got quorate as packages, in the order in which their administrator goes: `make dist-test`.
 pub const PACKAGES: &[Named<Lab>] = scenarios![
@@ -70,6 +71,8 @@ pub const MIGRATION: &[Named<Lab>] = scenarios![
     migration::the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_step,
     migration::new_masters_start_from_a_plain_snapshot,
     migration::a_kubeadm_cluster_migrates_goes_back_and_migrates_through_a_power_cut,
+    // Last: it leaves m4 in the lab.
+    mishaps::mistakes_are_refused_and_two_masters_go_on_without_a_lost_one,
 ];
 
 /// Boot, certificates, bootstrap, the VIP, reboots and image rolls: `make test-lab-core`.

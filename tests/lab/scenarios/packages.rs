@@ -20,7 +20,13 @@ fn shell(master: &Master, line: &str) -> anyhow::Result<String> {
 /// Installs what lies there of one version, and etcd; apt finds the order.
 fn install(master: &Master, version: &str) -> anyhow::Result<String> {
     let environment = "DEBIAN_FRONTEND=noninteractive";
-    shell(master, &format!("{environment} apt-get install --yes {FOLDER}/etcd-*.deb {FOLDER}/quorate*_{version}_*.deb"))
+    shell(
+        master,
+        &format!(
+            "{environment} apt-get install --yes {FOLDER}/etcd-*.deb {FOLDER}/quorate_{version}_*.deb \
+             {FOLDER}/quorate-master_{version}_*.deb"
+        ),
+    )
 }
 
 /// Returns the units of ours that run or are about to.
@@ -98,7 +104,8 @@ pub fn a_removed_package_leaves_no_vip_no_unit_and_the_data_of_etcd(lab: &mut La
             Ok(())
         },
     )?;
-    let left = shell(master, "test ! -e /usr/lib/quorate && find /etc/systemd /usr/lib/systemd -name '*quorate*'")?;
+    let left =
+        shell(master, "test ! -e /usr/lib/quorate/trust && find /etc/systemd /usr/lib/systemd -name '*quorate*'")?;
     ensure!(left.is_empty(), "left behind:\n{left}");
     shell(master, "apt-get purge --yes quorate-master && test ! -e /var/lib/quorate && test ! -e /etc/quorate")?;
     shell(master, "test -d /var/lib/quorate-etcd/member").map(drop)
