@@ -59,6 +59,8 @@ pub struct Machine {
     downgraded: bool,
     /// The last look found the new address that this master has waited for.
     readdressed: bool,
+    /// The time when this run began to stop the member.
+    member_stopped: Option<Instant>,
     /// The cluster at the last look, and when that began. Dropped before this run changes anything.
     outlook: Option<(Instant, Outlook)>,
 }
@@ -73,6 +75,7 @@ impl Machine {
             storage: Looks::default(),
             downgraded: false,
             readdressed: false,
+            member_stopped: None,
             outlook: None,
             paths,
         }
@@ -284,7 +287,17 @@ impl Host for Machine {
         self.outlook = None;
         match action {
             Action::Vrrp(virtual_router::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
-                self.unit_action(*unit, progress).await
+                if (unit.unit, unit.verb) == (Unit::Etcd, Verb::Stop) && desired.manifest().api.is_some() {
+                    self.member_stopped = Some(Instant::now());
+                }
+                self.unit_action(*unit, progress).await?;
+                if let Some(since) =
+                    self.member_stopped.take_if(|_| (unit.unit, unit.verb) == (Unit::Etcd, Verb::Start))
+                {
+                    progress("waiting for the API server to reconnect to etcd");
+                    tokio::time::sleep(etcd::care::restart::reconnected_after(since.elapsed())).await;
+                }
+                Ok(())
             }
             Action::Vrrp(virtual_router::Action::WriteConfig(file)) => {
                 let owner = match file.owner {

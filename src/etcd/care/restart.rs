@@ -12,6 +12,7 @@ use crate::etcd::{self, CareStep, Desired, Observed};
 use crate::manifest::scalar::Size;
 use crate::plan::Plan;
 use crate::systemd::{Unit, UnitAction, Verb};
+use std::time::Duration;
 
 /// Returns whether the running member was started with other settings than the manifest names, or it is not known with
 /// which.
@@ -71,6 +72,13 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
     );
     plan.step(unit(Verb::Start), WHY);
     plan
+}
+
+/// Returns how long an API server may take to reach its member again after an `outage`. It has one gRPC connection for
+/// each resource, each with its own back-off: 1 s, times 1.6 at each failure, give or take a fifth. Its probes pass as
+/// soon as their own connection is back, so they cannot tell when this master may have the VIP again.
+pub fn reconnected_after(outage: Duration) -> Duration {
+    (outage.mul_f32(0.9) + Duration::from_millis(1500)).min(Duration::from_secs(30))
 }
 
 const WHAT: &str = "etcd does not run with the settings of the manifest";
