@@ -2,6 +2,7 @@
 
 use super::{Consent, Error, Result};
 use crate::downtime::facts::renamed;
+use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::seats::unhealthy;
 use crate::etcd::cluster::{Condition, View};
 use crate::etcd::service::version::series;
@@ -10,7 +11,7 @@ use crate::ident::NodeName;
 use crate::quorum::quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns `view` with each member under the name and client URL that quorate gives it, without the `lost`.
+/// Returns `view` with each member under the name and client URL that quorate gives it. The `lost` need not be listed.
 ///
 /// # Errors
 /// The members are not exactly the manifest's masters.
@@ -27,9 +28,8 @@ pub fn matched(desired: &Desired, lost: &BTreeSet<NodeName>, view: View) -> Resu
             "etcd has fewer than three members and would lose its quorum; start from a snapshot (docs/migration.md)";
         return Err(Error::Refused(why.into()));
     }
-    let mut view = renamed(desired, view);
-    view.members.retain(|listed| !lost.iter().any(|name| name.as_str() == listed.name));
-    if view.members.len() + lost.len() != desired.members.len() {
+    let view = renamed(desired, view);
+    if remaining(&view, lost).count() + lost.len() != desired.members.len() {
         return Err(refused(format!(
             "etcd has {} members, the manifest {}",
             view.members.len(),
@@ -53,11 +53,11 @@ pub fn matched(desired: &Desired, lost: &BTreeSet<NodeName>, view: View) -> Resu
 ///
 /// # Errors
 /// They have no quorum, or would have none while a member restarts and the operator has not accepted that.
-pub fn without(desired: &Desired, consent: &Consent, stops_member: bool) -> Result {
-    if let Some(name) = consent.without.iter().find(|name| desired.peers().all(|(peer, _)| peer != *name)) {
+pub fn without(peers: &[&NodeName], consent: &Consent, stops_member: bool) -> Result {
+    if let Some(name) = consent.without.iter().find(|name| !peers.contains(name)) {
         return Err(Error::Refused(format!("'{name}' is no other master of the manifest; correct '--without'")));
     }
-    let (all, left) = (desired.members.len(), desired.members.len() - consent.without.len());
+    let (all, left) = (peers.len() + 1, peers.len() + 1 - consent.without.len());
     if left < quorum(all) {
         return Err(Error::Refused(format!(
             "{left} of {all} members are no quorum; start from a snapshot (docs/migration.md)"
@@ -67,12 +67,20 @@ pub fn without(desired: &Desired, consent: &Consent, stops_member: bool) -> Resu
     consent.covers((stops_member && left < all && left == quorum(all)).then(|| ("downtime".to_owned(), loss)))
 }
 
-/// Checks that all members are healthy.
+fn remaining<'a>(view: &'a View, lost: &BTreeSet<NodeName>) -> impl Iterator<Item = &'a Listed> {
+    view.members.iter().filter(|listed| !lost.iter().any(|name| name.as_str() == listed.name))
+}
+
+/// Checks that all members but the `lost` are healthy.
 ///
 /// # Errors
 /// Names the first that is not.
-pub fn healthy(view: &View, conditions: &BTreeMap<u64, Condition>) -> std::result::Result<(), String> {
-    let first = view.members.iter().find_map(|listed| Some((&listed.name, unhealthy(conditions, Some(listed))?)));
+pub fn healthy(
+    view: &View,
+    lost: &BTreeSet<NodeName>,
+    conditions: &BTreeMap<u64, Condition>,
+) -> std::result::Result<(), String> {
+    let first = remaining(view, lost).find_map(|listed| Some((&listed.name, unhealthy(conditions, Some(listed))?)));
     first.map_or(Ok(()), |(name, why)| Err(format!("the etcd member of {name} is unhealthy: {why}; repair it first")))
 }
 
@@ -99,6 +107,31 @@ pub fn same_series(own: Option<&str>, running: &str) -> Result {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restart_that_suspends_the_quorum_needs_consent() {
+        let names: Vec<NodeName> = ["a", "b", "c", "d"].map(|name| name.parse().unwrap()).into();
+        for (masters, lost, expected) in [
+            (3, 0, [true; 3]),
+            (3, 1, [false, true, true]),
+            (3, 2, [false; 3]),
+            (5, 1, [true; 3]),
+            (5, 2, [false, true, true]),
+        ] {
+            let allows = |(word, restarts): (&str, bool)| {
+                let consent =
+                    Consent { without: names[..lost].iter().cloned().collect(), accepted: [word.into()].into() };
+                without(&names[..masters - 1].iter().collect::<Vec<_>>(), &consent, restarts).is_ok()
+            };
+            assert_eq!(
+                [("other", true), ("downtime", true), ("other", false)].map(allows),
+                expected,
+                "{lost} of {masters}"
+            );
+        }
+    }
+
     #[test]
     fn only_the_same_minor_version_is_accepted() {
         assert_eq!(super::same_series(Some("3.5.16"), "3.5.21"), Ok(()));

@@ -33,7 +33,7 @@ impl Master<'_> {
         let Master { paths, desired, as_old, as_new, .. } = self;
         let view = self.view().await?;
         let asked = poll::poll(&view, as_old).await;
-        admission::healthy(&view, &asked.conditions).map_err(Error::Refused)?;
+        admission::healthy(&view, &self.consent.without, &asked.conditions).map_err(Error::Refused)?;
         let (own, quota) = (programs::own(paths), quota_bytes(desired.settings.quota, storage::size_bytes(paths)));
         let free = nix::sys::statvfs::statvfs(storage::existing(&paths.migration())).map_err(failure)?;
         for member in asked.answers.values() {

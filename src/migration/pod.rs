@@ -143,6 +143,19 @@ spec:
     }
 
     #[test]
+    fn a_container_that_only_has_the_image_does_not_run_the_program() {
+        for (command, runs) in [
+            ("[]", true),
+            ("[/usr/local/bin/etcd]", true),
+            ("[sh, -c, 'sync; exec etcd --name=a']", true),
+            ("[etcdctl, snapshot, save, /backup/etcd]", false),
+        ] {
+            let pod = parse(&format!("spec: {{ containers: [{{ name: a, image: 'r/etcd:3', command: {command} }}] }}"));
+            assert_eq!(container(&pod.unwrap(), "etcd").is_some(), runs, "{command}");
+        }
+    }
+
+    #[test]
     fn a_pod_without_the_flag_as_a_word_is_refused() {
         for text in ["", "[]", "spec: 1", "spec: { containers: [1, { command: [sh, -c, 'x --etcd-servers=y'] }] }"] {
             assert!(matches!(repointed(text), Err(Error::Refused(_))), "{text}");

@@ -70,7 +70,8 @@ impl<'a> Run<'a> {
     async fn check_lost(&self) -> Result {
         let Master { desired, consent, .. } = &self.software;
         let progress = store::progress(self.software.paths)?;
-        admission::without(desired, consent, plan::stops_member(self.from, progress, self.direction))?;
+        let peers: Vec<_> = desired.peers().map(|(name, _)| name).collect();
+        admission::without(&peers, consent, plan::stops_member(self.from, progress, self.direction))?;
         for (name, address) in desired.members.iter().filter(|(name, _)| consent.without.contains(name)) {
             if Endpoint::open(name, *address, &self.software.as_old).await.is_ok() {
                 return Err(Error::Refused(format!(

@@ -102,7 +102,8 @@ impl Software for Master<'_> {
         // Asking with quorate's certificate proves that every member will accept the new one.
         let client = if (stage, direction) == (Stage::Etcd, Direction::Forward) { &self.as_new } else { &self.as_old };
         let view = self.view().await?;
-        admission::healthy(&view, &poll::poll(&view, client).await.conditions).map_err(Error::Waiting)
+        admission::healthy(&view, &self.consent.without, &poll::poll(&view, client).await.conditions)
+            .map_err(Error::Waiting)
     }
 
     /// Counts a further VIP only where two kinds of software that do not hear each other could both take it over.
@@ -185,8 +186,7 @@ impl Master<'_> {
         Ok(Endpoint::open(&self.desired.me, self.desired.address, &self.as_old).await?)
     }
 
-    /// Reads the member list at this host's member, which succeeds only once that has caught up. Lost masters are
-    /// left out.
+    /// Reads the member list at this host's member, which succeeds only once that has caught up.
     pub async fn view(&self) -> Result<View> {
         admission::matched(self.desired, &self.consent.without, self.member().await?.view().await?)
     }

@@ -14,14 +14,13 @@ import ssl
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
 from functools import cache
 from http.client import HTTPException, HTTPSConnection
 
 KIND, PORT, PEM, BRIDGE = sys.argv[1:]
 VIP = "10.20.0.100"
 MAPS = "/api/v1/namespaces/default/configmaps"
-acknowledged = {}
+acknowledged, idle = {}, []
 
 
 @cache
@@ -34,13 +33,23 @@ def tls(_inode):
 
 
 def call(path, body=None, timeout=5):
-    connection = HTTPSConnection(VIP, int(PORT), timeout=timeout, context=tls(os.stat(PEM).st_ino))
-    with closing(connection):
+    """Reuses connections, as Kubernetes' clients do, and drops them all after an error."""
+    try:
+        connection = idle.pop()
+    except IndexError:
+        connection = HTTPSConnection(VIP, int(PORT), timeout=timeout, context=tls(os.stat(PEM).st_ino))
+    try:
         connection.request("POST" if body else "GET", path, body and json.dumps(body))
         response = connection.getresponse()
         if response.status >= 300:
             raise HTTPException(response.read())
-        return json.load(response)
+        answer = json.load(response)
+    except (HTTPException, OSError):
+        idle.clear()
+        connection.close()
+        raise
+    idle.append(connection)
+    return answer
 
 
 def write(name):
@@ -52,6 +61,7 @@ def write(name):
 
 
 def stored():
+    idle.clear()
     if KIND == "etcd":
         found = call("/v3/kv/range", {"key": "AA==", "range_end": "AA=="}, 60)
         return {base64.b64decode(pair["key"]).decode() for pair in found["kvs"]}
