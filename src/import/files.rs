@@ -2,6 +2,7 @@
 
 use super::syntax::{self, MOST_BYTES};
 use super::{Draft, keepalived};
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 const MOST_MATCHES: usize = 256;
@@ -31,13 +32,13 @@ fn included(from: &Path, pattern: &str) -> Result<Vec<(PathBuf, String)>, String
     }
     let pattern = Path::new(&glob::Pattern::escape(&from.to_string_lossy())).with_file_name("").join(pattern);
     // glob(3), which keepalived uses, has no recursion and skips hidden files.
-    let options = glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
-    let found =
-        glob::glob_with(&pattern.to_string_lossy().replace("**", "*"), options).map_err(|error| error.to_string())?;
+    let found = glob::glob(&pattern.to_string_lossy().replace("**", "*")).map_err(|error| error.to_string())?;
+    let has_dot = |name: &OsStr| name.as_encoded_bytes().starts_with(b".");
+    let is_hidden = |file: &Path| file.iter().rev().zip(pattern.iter().rev()).any(|it| has_dot(it.0) && !has_dot(it.1));
     let (mut files, mut bytes) = (Vec::new(), 0);
     for (count, file) in (1..).zip(found) {
         let file = file.map_err(|error| error.to_string())?;
-        if file.is_file() {
+        if file.is_file() && !is_hidden(&file) {
             let text = text(&file)?;
             bytes += text.len();
             files.push((file, text));

@@ -222,7 +222,9 @@ fn addresses(instance: &Entry, interface: &str, draft: &mut Draft) -> Result<Vec
                 entry.place
             ));
         } else if entry.words.len() > 1 || entry.word(0).contains('/') {
-            draft.note("a VIP gets no prefix or label; it must lie in a subnet of its link");
+            draft.note(
+                "a VIP's prefix and label are dropped, which is harmless if its link has an address in that subnet",
+            );
         }
     }
     if !(1..=16).contains(&found.len()) {

@@ -20,7 +20,7 @@ pub(super) fn read(pods: &Pods, masters: &[IpAddr], named: Option<IpAddr>) -> Re
     let mut api: Vec<IpAddr> = named.map_or_else(resolved, |vip| vec![vip]);
     api.retain(|at| !at.is_loopback() && !masters.contains(at));
     api.iter().try_for_each(|vip| pods.no_daemon_set(*vip))?;
-    let endpoint = named.map(|vip| vip.to_string()).or(endpoint).unwrap_or("not in admin.conf".into());
+    let endpoint = named.map(|vip| vip.to_string()).or(endpoint).unwrap_or("unknown".into());
     let is_api = |router: &Router| router.addresses.iter().any(|at| api.contains(at));
 
     let kube_vips = pods.kube_vips().into_iter().filter(|_| process::named("kube-vip").next().is_some());

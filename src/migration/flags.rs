@@ -44,9 +44,11 @@ pub fn of_etcd(flag: &str, value: &str, own: IpAddr) -> Fate {
         let others: Vec<_> = value.split(',').filter(|url| !served.iter().any(|it| it == url)).collect();
         match others.is_empty() {
             true => Fate::Kept,
-            false => {
-                Fate::Reported(format!("etcd's --{flag} loses {}; it becomes {}", others.join(","), served.join(",")))
-            }
+            false => Fate::Reported(format!(
+                "etcd's --{flag} loses {}; point their clients at {}",
+                others.join(","),
+                served.join(",")
+            )),
         }
     };
     let url = |port: u16| format!("https://{}", SocketAddr::new(own, port));
@@ -66,7 +68,9 @@ pub fn of_etcd(flag: &str, value: &str, own: IpAddr) -> Fate {
         ("client-crl-file" | "peer-crl-file", _) => Fate::Blocking(format!(
             "etcd's --{flag} is not carried over, so revoked certificates of the old CA work until the migration is finished"
         )),
-        _ if is_in(RESTRICTING) => Fate::Blocking(format!("etcd's --{flag} restricts access and is not carried over")),
+        _ if is_in(RESTRICTING) => Fate::Blocking(format!(
+            "etcd's --{flag} restricts access and is not carried over; docs/migration.md shows how to keep it"
+        )),
         _ if is_in(REPLACED) => Fate::Kept,
         _ => Fate::Reported(format!(
             "etcd's --{flag} is not carried over; 'spec.etcd' has the settings that quorate offers"

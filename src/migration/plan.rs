@@ -50,7 +50,7 @@ impl fmt::Display for Step<'_> {
             Self::StartOldVip(it) | Self::StartApi(it) | Self::StartOldEtcd(it) => write!(f, "start {it}"),
             Self::StartVrrp => f.write_str("start quorate-vrrpd and wait for its probes"),
             Self::StopVrrp => f.write_str("stop quorate-vrrpd"),
-            Self::Drain => f.write_str("move the VIP and etcd's leadership to other masters"),
+            Self::Drain => f.write_str("move etcd's leadership away, and stop quorate-vrrpd to move the VIP"),
             Self::RepointApi(_) => f.write_str("point the API server at quorate's etcd"),
             Self::RestoreApi(_) => f.write_str("point the API server at the old etcd"),
             Self::AddCa => f.write_str("add quorate's CA to the old etcd's CA files"),

@@ -58,7 +58,7 @@ impl<'a> Run<'a> {
         self.software
             .check(self.from)
             .await
-            .map_err(|error| Error::Refused(format!("{error}. Nothing was changed here")))
+            .map_err(|error| Error::Refused(format!("{error}. Nothing was changed on this master")))
     }
 
     /// Returns the remaining steps.

@@ -117,7 +117,7 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
         let others = others.map(|(name, _)| progress(name)).collect::<Result<_>>()?;
         let Some(name) = plan::awaited(stage, self.direction, holds_vip, &others) else { return Ok(()) };
         let holder = if holds_vip && stage == Stage::Vip { "; the holder of a VIP goes last" } else { "" };
-        Err(Error::Waiting(format!("waiting for 'quorate migrate' on {name} to catch up{holder}")))
+        Err(Error::Waiting(format!("the migration of {name} has to go on first{holder}")))
     }
 
     /// Releases the reboot lock if a lost master holds it.

@@ -104,7 +104,7 @@ fn longest_overlap(frames: &[Frame]) -> f64 {
 }
 
 fn config(text: &str, host: usize, migrates: bool) -> Config {
-    let mut manifest = quorate::manifest::parse::parse("", text.as_bytes()).expect(text).manifest;
+    let mut manifest = quorate::manifest::parse::parse("", text.as_bytes()).unwrap().manifest;
     let etcd = Service::Unit("etcd.service".into());
     manifest.migration =
         migrates.then_some(Migration { etcd, vip: None, shared_vip: true, api_server: None, kubeadm: false });

@@ -12,6 +12,7 @@ const TWO: &str = include_str!("../migration/keepalived/two-routers.conf");
 fn import(files: &[&str]) -> (Option<Manifest>, String) {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("extra.inc"), PASS).unwrap();
+    fs::write(folder.path().join(".hidden.inc"), TWO).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command.args(["import", "keepalived"]);
     for (at, text) in files.iter().enumerate() {

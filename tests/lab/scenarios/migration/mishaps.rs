@@ -8,6 +8,13 @@ use anyhow::{Result, ensure};
 
 const DRY_RUN: &str = "quorate migrate --all --dry-run --accept tls-min-version";
 
+/// Runs the ufw commands that the preflight prints on m3, the only master with a firewall. Returns their number.
+fn open_ports(lab: &Lab, desk: &Workstation) -> Result<usize> {
+    let said = String::from_utf8(desk.ask("quorate preflight --all")?.stdout)?;
+    let commands: Vec<_> = said.lines().filter_map(|line| line.strip_prefix("  ufw:")).collect();
+    shell(&lab.masters[2], &commands.join("\n")).map(|_| commands.len())
+}
+
 fn refusals(lab: &Lab, desk: &Workstation) -> Result<()> {
     let third = &lab.masters[2];
     on_all(
@@ -25,13 +32,11 @@ fn refusals(lab: &Lab, desk: &Workstation) -> Result<()> {
         third,
         "sed -i '/^IPT_\\(SYSCTL\\|MODULES\\)/d' /etc/default/ufw; ufw logging off; ufw allow 22,443,2380,4001/tcp; ufw allow to 224.0.0.18; ufw --force enable",
     )?;
-    let said = String::from_utf8(desk.ask("quorate preflight --all")?.stdout)?;
-    let commands: Vec<_> = said.lines().filter_map(|line| line.strip_prefix("  ufw:")).collect();
-    ensure!(commands.len() == 3, "{said}");
-    shell(third, &commands.join("\n"))?;
+    ensure!(open_ports(lab, desk)? == 3);
 
     desk.edit("routerId: 51", "routerId: 52")?;
     desk.expect(&page("Migrate", 1)?, 3, "add '--accept tls-min-version'")?;
+    on_all(lab, &page("What is checked", 0)?)?;
     desk.expect(DRY_RUN, 3, "'spec.vrrp.routerId' differs")?;
     desk.edit("routerId: 52", "routerId: 51")?;
     desk.run(&format!("quorate next; {SIGN}; quorate apply"))?;
@@ -60,6 +65,12 @@ pub fn mistakes_are_refused_and_two_masters_go_on_without_a_lost_one(lab: &mut L
         }
         desk.run(&format!("{commands}\ncat pki/nodes/m1/apiserver-etcd-client.* >next.pem; mv next.pem client.pem"))?;
 
+        let curl = format!(
+            "curl -fk --noproxy '*' --cert client.pem https://{}:2379/version",
+            lab.masters[(at + 1) % 2].address
+        );
+        desk.run(&format!("{curl}; ! {curl} --tls-max 1.2"))?;
+
         lab.masters[at] = lab.new_master(4)?;
         lab.fit_debian(at, "new", &Default::default())?;
         lab.boot_all()?;
@@ -72,9 +83,10 @@ pub fn mistakes_are_refused_and_two_masters_go_on_without_a_lost_one(lab: &mut L
 listen api
   bind :443
   server own 10.20.0.14:2379
-END
-             {SIGN}; quorate apply"
+END"
         ))?;
-        lab.masters.iter().try_for_each(|master| status_says(master, "3 of 3 voters healthy"))
+        open_ports(lab, &desk)?;
+        desk.run(&format!("{SIGN}; quorate apply"))?;
+        lab.masters.iter().try_for_each(|master| status_says(master, "fine:"))
     })
 }
