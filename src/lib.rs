@@ -37,6 +37,7 @@ pub mod https;
 #[cfg(target_os = "linux")]
 pub mod image;
 pub mod import;
+pub mod kubernetes;
 pub mod limited;
 #[cfg(target_os = "linux")]
 pub mod lock;

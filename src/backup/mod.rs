@@ -5,6 +5,7 @@
 //! (`scratch`). Only what was restored counts. The store's own records are all that the masters share.
 
 pub mod keep;
+pub mod kubernetes;
 mod paced;
 pub mod proof;
 pub mod scratch;
@@ -25,7 +26,7 @@ pub const SCHEMA: &str = "quorate/backup/v1";
 pub const CLEANUP_REMEDY: &str =
     "let the masters delete in the store (docs/backup.md); if it is append-only, remove old backups there yourself";
 
-/// The file beside each backup that says what it is. It holds no secret.
+/// The file beside each backup that says what it is. It holds no secret in the clear.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Record {
@@ -56,6 +57,9 @@ pub struct Record {
     /// The result of its restoration; none before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proven: Option<Proven>,
+    /// Kubernetes' keys, encrypted by [`kubernetes::seal`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kubernetes_keys: Option<String>,
 }
 
 /// The content of a backup as its restoration showed it.
@@ -131,6 +135,9 @@ pub struct Newest {
     pub revision: i64,
     /// The number of keys in it.
     pub keys: u64,
+    /// True when it has Kubernetes' keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub kubernetes_keys: bool,
 }
 
 /// Something that keeps a backup from being taken.
@@ -177,6 +184,7 @@ pub(crate) mod tests {
             snapshot: Digest::of(b"snapshot"),
             snapshot_bytes: 8,
             proven: proven.then_some(Proven { at: taken_at, revision: 7, keys: 5, hash: 9 }),
+            kubernetes_keys: None,
         }
     }
 
@@ -217,6 +225,7 @@ pub(crate) mod tests {
             bytes: 1,
             revision: 1,
             keys: 1,
+            kubernetes_keys: false,
         };
         let state = |newest| State {
             at: at("2026-11-22T20:00:00Z"),

@@ -148,6 +148,14 @@ impl From<x25519::Identity> for Key {
 }
 
 impl Key {
+    /// Decrypts a small file in memory.
+    pub(super) fn decrypt(&self, sealed: &[u8]) -> io::Result<Zeroizing<Vec<u8>>> {
+        let reader = Decryptor::new(sealed).and_then(|file| file.decrypt(self.0.iter().map(AsRef::as_ref)));
+        let mut plain = Zeroizing::new(Vec::with_capacity(sealed.len()));
+        reader.map_err(io::Error::other)?.read_to_end(&mut plain)?;
+        Ok(plain)
+    }
+
     /// Reads every OpenSSH key and every key of age-keygen(1) in a file. `ask` returns the passphrase of a key that has
     /// one.
     ///

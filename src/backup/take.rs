@@ -260,6 +260,10 @@ impl Taker<'_> {
                 }
             }
         };
+        match super::kubernetes::seal(self.paths, &record.cluster, &self.backup.recipients, &own) {
+            Ok(keys) => record.kubernetes_keys = keys,
+            Err(error) => quorate_base::warnln!("warning: this backup lacks Kubernetes' keys: {error}"),
+        }
         let written = self.stream(store, inspector, &own, &part, file, &mut record).await;
         let file = written.inspect_err(|_| {
             let _removed = fs::remove_file(&part);
@@ -342,6 +346,7 @@ impl Taker<'_> {
             snapshot: nothing,
             snapshot_bytes: 0,
             proven: None,
+            kubernetes_keys: None,
         }
     }
 
@@ -394,6 +399,7 @@ fn newest(record: &Record) -> Option<Newest> {
         bytes: record.bytes,
         revision: proven.revision,
         keys: proven.keys,
+        kubernetes_keys: record.kubernetes_keys.is_some(),
     })
 }
 

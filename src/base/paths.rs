@@ -167,6 +167,18 @@ paths! {
     public_authorities: "etc/ssl/certs/ca-certificates.crt",
     /// The state of the backups; one writer, 'quorate backup take'.
     backup_state: "run/quorate/backup.json",
+    /// kubeadm's certificates, kubeconfigs and static pods.
+    kubernetes: "etc/kubernetes",
+    /// kubelet's configuration.
+    kubelet: "var/lib/kubelet",
+    /// The records of `quorate kubernetes`, with kubeadm's files as they were before each change.
+    kubernetes_work: "var/lib/quorate/kubernetes",
+    /// The user's kubeadm settings, and a copy of the cluster's.
+    kubeadm_settings: "var/lib/quorate/kubernetes/settings.json",
+    /// Present from an image roll's drain until the node is back.
+    kubernetes_roll: "var/lib/quorate/kubernetes/roll.json",
+    /// Held by the process that runs kubeadm.
+    kubernetes_lock: "run/quorate/kubernetes.lock",
     /// The programs of a quorate-etcd package, which take the place of the next two.
     packaged_etcd: "usr/libexec/quorate",
     /// The system's etcd.

@@ -40,7 +40,7 @@ pub fn run(args: &KubeadmArgs) -> Result<Exit> {
 /// Returns the text of the configuration. The certificate of the API server covers every
 /// name and address by which a client may reach it. Each API server asks the etcd member beside it: that one answers
 /// exactly when its master works.
-fn configuration(manifest: &Manifest, port: Option<u16>) -> String {
+pub(super) fn configuration(manifest: &Manifest, port: Option<u16>) -> String {
     let port = port.or(manifest.api.as_ref().map(|api| api.port)).unwrap_or(API_PORT);
     let mut before =
         "# Before it: 'quorate etcd health' succeeds. Status is degraded until the API servers run.".to_owned();

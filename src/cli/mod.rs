@@ -40,6 +40,7 @@ pub mod init;
 #[cfg(target_os = "linux")]
 pub mod install;
 pub mod kubeadm;
+mod kubernetes;
 #[cfg(target_os = "linux")]
 pub mod maintenance;
 #[cfg(target_os = "linux")]
@@ -142,6 +143,8 @@ pub enum Verb {
     Enrol(enrol::EnrolArgs),
     /// Print a kubeadm configuration for the VIP and etcd
     Kubeadm(kubeadm::KubeadmArgs),
+    /// Set up, renew and upgrade Kubernetes' control plane with kubeadm
+    Kubernetes(kubernetes::KubernetesArgs),
     #[cfg(target_os = "linux")]
     /// Print what reconcile would do on this host, what is blocked, and why; changes nothing
     Plan(plan::PlanArgs),
@@ -260,6 +263,7 @@ impl Cli {
             #[cfg(target_os = "linux")]
             Verb::Enrol(args) => enrol::run(&args),
             Verb::Kubeadm(args) => kubeadm::run(&args),
+            Verb::Kubernetes(args) => kubernetes::run(&args),
             #[cfg(target_os = "linux")]
             Verb::Plan(args) => plan::run(&args),
             #[cfg(target_os = "linux")]

@@ -1,6 +1,7 @@
 //! Planned downtime of one master, from asking for the reboot lock to releasing it. [`cycle`] has the states.
 
 mod cluster;
+pub mod control_plane;
 pub mod cycle;
 pub mod facts;
 pub mod fleetlock;

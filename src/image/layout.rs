@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The units as they land in `/usr/lib/systemd/system`.
-const UNITS: [(&str, &str); 25] = [
+const UNITS: [(&str, &str); 27] = [
     ("quorate-firstboot.service", include_str!("../../units/quorate-firstboot.service")),
     ("quorate-fallback.service", include_str!("../../units/quorate-fallback.service")),
     ("quorate-reconcile.service", include_str!("../../units/quorate-reconcile.service")),
@@ -35,13 +35,15 @@ const UNITS: [(&str, &str); 25] = [
     ("quorate-fetch.timer", include_str!("../../units/quorate-fetch.timer")),
     ("quorate-backup.service", include_str!("../../units/quorate-backup.service")),
     ("quorate-backup.timer", include_str!("../../units/quorate-backup.timer")),
+    ("quorate-kubernetes.service", include_str!("../../units/quorate-kubernetes.service")),
+    ("quorate-kubernetes.timer", include_str!("../../units/quorate-kubernetes.timer")),
     ("quorate-image.service", include_str!("../../units/quorate-image.service")),
     ("quorate-image-fetch.service", include_str!("../../units/quorate-image-fetch.service")),
     ("quorate-etcd.service", include_str!("../../units/quorate-etcd.service")),
 ];
 
 /// Further texts, below `/usr/lib`.
-const TEXTS: [(&str, &str); 17] = [
+const TEXTS: [(&str, &str); 18] = [
     ("systemd/system-preset/50-quorate.preset", PRESET),
     ("tmpfiles.d/quorate.conf", include_str!("../../units/tmpfiles.conf")),
     ("sysusers.d/quorate.conf", include_str!("../../units/sysusers.conf")),
@@ -55,6 +57,7 @@ const TEXTS: [(&str, &str); 17] = [
     ("systemd/system/quorate-data-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-firstboot.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-reconcile.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
+    ("systemd/system/quorate-kubernetes.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-handover.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-fleetlock@.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-varlink@.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
@@ -311,6 +314,7 @@ mod tests {
                 "etc/systemd/system/multi-user.target.wants/quorate-fetch.service",
                 "etc/systemd/system/timers.target.wants/quorate-fetch.timer",
                 "etc/systemd/system/timers.target.wants/quorate-backup.timer",
+                "etc/systemd/system/timers.target.wants/quorate-kubernetes.timer",
             ]
         );
         for name in PRESET.lines().filter_map(|line| line.strip_prefix("enable ")) {

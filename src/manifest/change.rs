@@ -101,6 +101,17 @@ fn api(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             Some("an API server that uses it cannot start after the next boot"),
         ),
     }
+    match [before, after].map(|manifest| manifest.api.as_ref().is_some_and(|api| api.renew)) {
+        [false, true] => {
+            let then = "when they are due, each master restarts its control plane under the reboot lock";
+            effects.add(Part::Pki, "masters renew kubeadm's certificates".into(), then, None);
+        }
+        [true, false] => {
+            let then = "run 'quorate kubernetes renew' before they expire";
+            effects.add(Part::Pki, "masters no longer renew kubeadm's certificates".into(), then, None);
+        }
+        _ => {}
+    }
     let serving = |manifest: &Manifest| manifest.api.as_ref().and_then(|api| api.serving.clone());
     match (serving(before), serving(after)) {
         (was, is) if was == is => {}

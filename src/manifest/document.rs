@@ -237,6 +237,8 @@ object! {
         /// master, `kubernetes.default.svc` and the first address of each of 'networks.services' in its names, by a CA
         /// of its own.
         "serving" serving: bool = default("false: kubeadm's CA, or the site's, signs that"),
+        /// True to have each master renew kubeadm's certificates 60 days before they expire, under the reboot lock.
+        "renew" renew: bool = default("false: run 'quorate kubernetes renew' each year"),
     }
 }
 

@@ -344,6 +344,8 @@ pub struct Api {
     pub user: String,
     /// Present where quorate also makes its serving certificate: the first address of each range of services.
     pub serving: Option<Vec<IpAddr>>,
+    /// True when masters renew kubeadm's certificates by themselves.
+    pub renew: bool,
     /// The DNS name of the VIP.
     pub endpoint: Option<String>,
     /// Further names and addresses for its certificate.

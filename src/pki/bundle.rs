@@ -197,7 +197,7 @@ pub struct Validity {
 
 impl Validity {
     /// Returns that of a certificate.
-    pub(super) fn of(certificate: &X509Certificate<'_>) -> Self {
+    pub(crate) fn of(certificate: &X509Certificate<'_>) -> Self {
         let validity = certificate.validity();
         let [not_before, not_after] = [validity.not_before, validity.not_after].map(|at| moment::unix(at.timestamp()));
         Self { not_before, not_after }
@@ -376,7 +376,7 @@ pub fn issuer_of<'a>(certificate: &[u8], authorities: impl Iterator<Item = &'a s
     known.find(issued).map(|ca| Digest::of(&ca))
 }
 
-pub(super) fn validity(certificate: &str) -> Result<Validity, Fault> {
+pub(crate) fn validity(certificate: &str) -> Result<Validity, Fault> {
     let der = der(certificate)?;
     Ok(Validity::of(&parsed(&der)?))
 }
@@ -395,11 +395,11 @@ pub(super) fn der(block: &str) -> Result<Vec<u8>, Fault> {
 }
 
 /// Reads a certificate in DER form.
-pub(super) fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, Fault> {
+pub(crate) fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, Fault> {
     X509Certificate::from_der(der).map(|(_, certificate)| certificate).map_err(|error| Fault::Form(error.to_string()))
 }
 
-pub(super) fn common_name(certificate: &X509Certificate<'_>) -> String {
+pub(crate) fn common_name(certificate: &X509Certificate<'_>) -> String {
     subject(certificate.subject()).0
 }
 

@@ -15,16 +15,21 @@ const LIMIT: Duration = Duration::from_secs(1);
 /// Returns what the listener at `port` of this host shows, to be verified by clients of `vips`; `handed_over` is the
 /// CA that quorate gave it a certificate of.
 pub fn look(port: u16, vips: &[IpAddr], handed_over: Option<&str>) -> Seen {
-    match shown(port) {
+    match shown((Ipv4Addr::LOCALHOST, port).into()) {
         Ok(shown) => judge(&shown, vips, handed_over),
         Err(error) if error.kind() == ErrorKind::InvalidData => Seen::NoTls { why: error.to_string() },
         Err(error) => Seen::Unknown { why: error.to_string() },
     }
 }
 
+/// Returns true if `server` completes a handshake, false if its port is closed, and otherwise none.
+pub fn answers(server: SocketAddr) -> Option<bool> {
+    shown(server).map_or_else(|error| (error.kind() == ErrorKind::ConnectionRefused).then_some(false), |_| Some(true))
+}
+
 /// Returns the certificate in DER form; `InvalidData` where the answer is none of TLS.
-fn shown(port: u16) -> Result<Vec<u8>, Error> {
-    let mut stream = TcpStream::connect_timeout(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)), LIMIT)?;
+fn shown(server: SocketAddr) -> Result<Vec<u8>, Error> {
+    let mut stream = TcpStream::connect_timeout(&server, LIMIT)?;
     stream.set_read_timeout(Some(LIMIT))?;
     stream.set_write_timeout(Some(LIMIT))?;
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))

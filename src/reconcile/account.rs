@@ -71,6 +71,7 @@ impl Account<'_> {
             backup: take::state(self.paths),
         }));
         status.host_settings = crate::host::store::report(self.paths);
+        status.kubernetes = foreign::document(crate::kubernetes::master::observe(self.paths));
         // A status is a tree of strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(&status).unwrap_or_default();
         durable::replace(&self.paths.status(), text.as_bytes(), MODE, None)?;

@@ -215,6 +215,9 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
         .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
     let (code, until) = match maintenance.owner() {
         Owner::Network => (Code::NetworkTrial, "the end of that trial"),
+        Owner::KubernetesRenewal | Owner::KubernetesUpgrade => {
+            (Code::InMaintenance, "the end of the work on Kubernetes")
+        }
         Owner::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
         _ => (Code::InMaintenance, "'quorate maintenance end' on this host"),
     };

@@ -21,6 +21,11 @@ pub struct ApiServerStatus {
 }
 
 impl Status {
+    /// Returns whether the newest proven backup has Kubernetes' keys.
+    pub fn has_kubernetes_backup(&self) -> bool {
+        self.backup.as_ref().and_then(|state| state.newest.as_ref()).is_some_and(|newest| newest.kubernetes_keys)
+    }
+
     /// Returns when the certificate ends that the API server of this host shows; none where none was seen.
     pub fn api_ends(&self) -> Option<jiff::Timestamp> {
         match self.api.as_ref()?.shown {

@@ -152,6 +152,7 @@ pub fn compose(known: Known<'_>) -> Status {
         probes: manifest.map_or_else(Vec::new, |manifest| probes(manifest, seen.map(|seen| seen.vrrp))),
         storage: seen.map_or_else(Vec::new, |seen| seen.storage.to_vec()),
         host_settings: None,
+        kubernetes: None,
         backup: known.backup.filter(|_| manifest.is_some_and(|manifest| manifest.backup.is_some())),
         warnings: {
             let seen = seen

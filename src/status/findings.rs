@@ -9,6 +9,7 @@ mod backup;
 mod cluster;
 mod host;
 mod image;
+mod kubernetes;
 mod settings;
 mod turn;
 mod units;
@@ -155,6 +156,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     cluster::probes(status, &mut found);
     api::shown(status, now, &mut found);
     backup::backup(status, now, &mut found);
+    kubernetes::control_plane(status, now, &mut found);
     found.extend(waits);
     found.extend(host::no_manifest(status));
     host::warnings(status, &mut found);

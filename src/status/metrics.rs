@@ -230,7 +230,28 @@ impl Page {
             self.gauge("backup_cleanup_failed", "1 when this master could not remove old backups.")?;
             self.sample("backup_cleanup_failed", &[], u8::from(backup.cleanup_error.is_some()))?;
         }
-        self.certificates(status)
+        self.certificates(status)?;
+        self.kubernetes(status)
+    }
+
+    fn kubernetes(&mut self, status: &Status) -> fmt::Result {
+        let Some(seen) = &status.kubernetes else { return Ok(()) };
+        let name = "kubernetes_certificate_not_after_timestamp_seconds";
+        self.gauge(name, "End of the validity of a control plane certificate, in Unix time.")?;
+        for it in &seen.certificates {
+            self.sample(name, &[("certificate", &it.name)], it.not_after.as_second())?;
+        }
+        let name = "kubernetes_certificate_warning_timestamp_seconds";
+        self.gauge(name, "When the renewal of a control plane certificate is overdue, in Unix time.")?;
+        for it in &seen.certificates {
+            self.sample(name, &[("certificate", &it.name)], it.warned_from().as_second())?;
+        }
+        self.gauge("kubernetes_component_up", "1 when this master's scheduler or controller manager answers.")?;
+        for (name, is_up) in &seen.components {
+            self.sample("kubernetes_component_up", &[("component", name)], u8::from(*is_up))?;
+        }
+        self.gauge("kubernetes_keys_backed_up", "1 when the newest proven backup has Kubernetes' keys.")?;
+        self.sample("kubernetes_keys_backed_up", &[], u8::from(status.has_kubernetes_backup()))
     }
 
     fn certificates(&mut self, status: &Status) -> fmt::Result {

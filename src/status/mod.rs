@@ -108,6 +108,9 @@ pub struct Status {
     /// server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ApiServerStatus>,
+    /// kubeadm's control plane on this host; none without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kubernetes: Option<crate::kubernetes::state::ControlPlane>,
     /// The health probes of this host, as its VRRP daemon last saw them.
     #[serde(default)]
     pub probes: Vec<ProbeStatus>,

@@ -19,6 +19,10 @@ pub enum Owner {
     Network,
     /// One stage of `quorate migrate`.
     Migration,
+    /// The renewal of kubeadm's certificates.
+    KubernetesRenewal,
+    /// `quorate kubernetes upgrade`.
+    KubernetesUpgrade,
     /// An operation of a later release.
     #[serde(other)]
     Other,
@@ -47,6 +51,9 @@ impl Owner {
             Self::Network => &[Waiver::Convergence, Waiver::FormerAddress],
             // Reconcile cannot write to the old etcd, and most stages stop no member.
             Self::Migration => &[Waiver::PeerReports, Waiver::LateHandover],
+            // Neither stops a member. Expired certificates fail probes, which must not block their renewal.
+            Self::KubernetesRenewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Convergence],
+            Self::KubernetesUpgrade => &[Waiver::LateHandover, Waiver::SmallCluster],
             Self::Reboot | Self::Image | Self::FleetLock | Self::Maintenance | Self::Other => &[],
         }
     }
@@ -55,7 +62,9 @@ impl Owner {
     pub fn purpose(self) -> Purpose {
         match self {
             Self::Reboot | Self::Image | Self::FleetLock | Self::Network => Purpose::Reboot,
-            Self::Maintenance | Self::Migration | Self::Other => Purpose::Maintenance,
+            Self::Maintenance | Self::Migration | Self::KubernetesRenewal | Self::KubernetesUpgrade | Self::Other => {
+                Purpose::Maintenance
+            }
         }
     }
 
@@ -67,7 +76,9 @@ impl Owner {
     /// Returns whether it has to wait for `other` on the same master. An operator may repair a master that a network
     /// trial has left unhealthy.
     pub fn waits_for(self, other: Self) -> bool {
-        self != other && (matches!(self, Self::Network | Self::Migration) || other == Self::Migration)
+        let yields =
+            matches!(self, Self::Network | Self::Migration | Self::KubernetesRenewal | Self::KubernetesUpgrade);
+        self != other && (yields || other == Self::Migration)
     }
 
     /// Returns the command that ends it, if it needs one.

@@ -87,6 +87,7 @@ fn away(turn: &Turn, here: &Here) -> Option<String> {
     if here.maintenance {
         return Some(match turn.owner() {
             Owner::Network => "the end of the network trial".into(),
+            Owner::KubernetesRenewal | Owner::KubernetesUpgrade => "the end of the work on Kubernetes".into(),
             owner => format!("'{}' on this host", owner.ended_by().unwrap_or("quorate maintenance end")),
         });
     }

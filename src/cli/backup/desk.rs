@@ -4,7 +4,7 @@ use crate::backup::scratch::{Scratch, Tools};
 use crate::backup::sealed::{self, Key};
 use crate::backup::store::Store;
 use crate::backup::store::bucket::Access;
-use crate::backup::{Record, newest_proven};
+use crate::backup::{Record, kubernetes, newest_proven};
 use crate::cli::status::now;
 use crate::cli::{Exit, report};
 use crate::durable;
@@ -22,6 +22,7 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
+use zeroize::Zeroizing;
 
 /// The record of a backup has some hundred bytes (1 MiB).
 const MOST_RECORD_BYTES: u64 = 1 << 20;
@@ -232,8 +233,11 @@ fn record_of(file: &Path) -> Result<Option<Record>> {
     }
 }
 
+/// Kubernetes' decrypted keys, if the backup has them.
+type Keys = Option<Zeroizing<Vec<u8>>>;
+
 /// Decrypts into `to`, and holds what came out against the record.
-fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(W, Written)> {
+fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(W, Written, Keys)> {
     if let Some(record) = record {
         whole(&args.file, record)?;
     }
@@ -256,7 +260,12 @@ fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(
             );
             bail!(anyhow!(why).context(Exit::Refused))
         }
-        _ => Ok((to, written)),
+        _ => {
+            let keys = record.and_then(|it| it.kubernetes_keys.as_ref()).map(|keys| kubernetes::open(keys, &key));
+            let damaged =
+                "cannot decrypt 'kubernetesKeys' in the record; remove that field, and use another backup's keys";
+            Ok((to, written, keys.transpose().context(damaged).context(Exit::Refused)?))
+        }
     }
 }
 
@@ -274,7 +283,7 @@ fn directive(record: Option<&Record>, written: &Written) {
 
 pub(super) fn verify(args: &FileArgs, json: bool) -> Result<Exit> {
     let record = record_of(&args.file)?;
-    let (_, written) = opened(args, record.as_ref(), io::sink())?;
+    let (_, written, _) = opened(args, record.as_ref(), io::sink())?;
     if json {
         out::json(&json!({ "sha256": written.digest, "bytes": written.bytes, "record": record }));
         return Ok(Exit::Fine);
@@ -307,7 +316,7 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
     let path = args.into.join(dropped::DATABASE);
     let file = create(&path)?;
     let opened = opened(&args.from, record.as_ref(), BufWriter::new(file));
-    let (file, written) = opened.inspect_err(|_| {
+    let (file, written, keys) = opened.inspect_err(|_| {
         let _removed = fs::remove_file(&path);
     })?;
     let file = file.into_inner().map_err(io::IntoInnerError::into_error);
@@ -316,6 +325,13 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
         .context(Exit::Failed)?;
     if let Some(record) = &record {
         beside(&path, dropped::LABEL, record)?;
+    }
+    if let Some(keys) = keys {
+        let path = args.into.join(kubernetes::FILE);
+        durable::replace(&path, &keys, 0o600, None).context(Exit::Failed)?;
+        if !json {
+            sayln!("'{}': Kubernetes' private keys, for 'quorate kubernetes up --keys'", path.display());
+        }
     }
     if json {
         out::json(&json!({ "file": path, "bytes": written.bytes, "sha256": written.digest }));
@@ -335,7 +351,7 @@ pub(super) fn rehearse(args: &RehearseArgs, json: bool) -> Result<Exit> {
     let place = args.place.join(format!("quorate-rehearsal-{}", std::process::id()));
     let mut scratch = Scratch::make(&place).context(Exit::Failed)?;
     let file = create(&scratch.snapshot())?;
-    let (mut file, written) = opened(&args.from, record.as_ref(), BufWriter::new(file))?;
+    let (mut file, written, _) = opened(&args.from, record.as_ref(), BufWriter::new(file))?;
     file.flush().context(Exit::Failed)?;
     let runtime = runtime()?;
     let tools = Tools { etcd: args.etcd.clone(), etcdutl: args.etcdutl.clone() };

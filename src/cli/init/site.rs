@@ -122,7 +122,7 @@ fn entry<T: ToString>(key: &str, items: impl IntoIterator<Item = T>) -> Option<S
 }
 
 /// Returns `key` with a mapping of these entries; none if there are none.
-fn mapping(key: &str, entries: [Option<String>; 2]) -> Option<String> {
+fn mapping<const N: usize>(key: &str, entries: [Option<String>; N]) -> Option<String> {
     let entries: Vec<String> = entries.into_iter().flatten().collect();
     (!entries.is_empty()).then(|| format!("{key}: {{ {} }}", entries.join(", ")))
 }
@@ -157,7 +157,7 @@ impl Site {
         lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
         if self.kubernetes {
             let endpoint = self.api_endpoint.as_ref().map(|name| format!("endpoint: {}", json!(name.0)));
-            lines.extend(mapping("api", [Some("port: 6443".into()), endpoint]));
+            lines.extend(mapping("api", [Some("port: 6443".into()), endpoint, Some("renew: true".into())]));
             lines.push(format!("health: [{}]", super::API_PROBE));
         }
         lines.extend(mapping("networks", [entry("pods", &self.pods), entry("services", &self.services)]));

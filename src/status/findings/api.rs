@@ -28,8 +28,10 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     }
     let renew = if *signed_here {
         "run 'quorate pki issue' on the workstation, and deliver this master's new node.pem"
+    } else if status.kubernetes.is_some() {
+        super::kubernetes::RENEW
     } else {
-        "renew it where it is signed ('kubeadm certs renew apiserver'), or have quorate make it ('spec.api.serving')"
+        "renew it where it is signed, or have quorate make it ('spec.api.serving')"
     };
     match shown {
         Seen::Certificate { not_after, renewed_from, lacks, foreign } => {

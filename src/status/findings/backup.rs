@@ -98,6 +98,7 @@ mod tests {
             bytes: 1,
             revision: 7,
             keys: 5,
+            kubernetes_keys: false,
         });
         let trouble =
             trouble.then(|| Trouble { what: "the store '/mnt/backup' is full".into(), remedy: "give it room".into() });

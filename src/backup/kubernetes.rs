@@ -1,0 +1,41 @@
+//! Kubernetes' keys in a backup. They are encrypted like the snapshot and stored inside its record, so that every
+//! release copies and expires them with it.
+
+use super::sealed::{self, Key};
+use crate::ident::ClusterId;
+use crate::kubernetes::master::keys::{Scope, collect};
+use crate::paths::Paths;
+use age::x25519::Identity;
+use base64ct::{Base64, Encoding};
+use std::io::{self, Write};
+use zeroize::Zeroizing;
+
+/// The name of the decrypted file.
+pub const FILE: &str = "kubernetes-keys.json";
+/// Releases read records of up to 64 KiB.
+const MOST_BYTES: usize = 60 << 10;
+
+/// Returns this master's keys as an age file in Base64; none without kubeadm's control plane.
+///
+/// # Errors
+/// They cannot be read, or are too large.
+pub fn seal(paths: &Paths, cluster: &ClusterId, recipients: &[String], own: &Identity) -> io::Result<Option<String>> {
+    for scope in [Scope::All, Scope::Secrets] {
+        let Some(keys) = collect(paths, cluster, scope).map_err(io::Error::other)? else { return Ok(None) };
+        let mut writer = sealed::writer(recipients, own, Vec::new()).map_err(io::Error::other)??;
+        writer.write_all(&Zeroizing::new(serde_json::to_vec(&keys)?))?;
+        let text = Base64::encode_string(&writer.finish()?);
+        if text.len() <= MOST_BYTES {
+            return Ok(Some(text));
+        }
+    }
+    Err(io::Error::other("they are larger than a record may be"))
+}
+
+/// Decrypts the result of [`seal`].
+///
+/// # Errors
+/// It is damaged, or `key` does not open it.
+pub fn open(text: &str, key: &Key) -> io::Result<Zeroizing<Vec<u8>>> {
+    key.decrypt(&Base64::decode_vec(text).map_err(|error| io::Error::other(error.to_string()))?)
+}

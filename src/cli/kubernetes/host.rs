@@ -1,0 +1,130 @@
+//! The two entries on a master: a request of the workstation, and the timer.
+
+use crate::cli::{Exit, status};
+use crate::downtime::control_plane::locked;
+use crate::etcd::survey::inspect::Inspector;
+use crate::kubernetes::master::keys::{Scope, collect};
+use crate::kubernetes::master::{Local, nodes};
+use crate::kubernetes::settings::{Settings, Site};
+use crate::kubernetes::{Error, Request, Step, Work};
+use crate::lock::{self, Lock, LockError};
+use crate::manifest::{Manifest, identity, intake};
+use crate::out;
+use crate::paths::Paths;
+use crate::reconcile::observe;
+use anyhow::{Context, Result, bail};
+use quorate_base::{sayln, warnln};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// The workstation shows the obstacle after this time, and asks again.
+const STEP_PATIENCE: Duration = Duration::from_secs(15);
+/// Long enough for the other masters, whose certificates are due at the same time.
+const TIMER_PATIENCE: Duration = Duration::from_secs(300);
+
+pub(super) fn step() -> Result<()> {
+    let request = serde_json::from_reader(std::io::stdin().lock()).ok();
+    let Request { cluster, master, settings, step } =
+        request.context("cannot read the request").context(Exit::Usage)?;
+    let paths = Paths::default();
+    let in_force = intake::in_force(&paths)?.context("no manifest is in force; run 'quorate apply'")?;
+    runtime()?.block_on(async {
+        let local = local(&paths, in_force.manifest.get(), settings).await?;
+        let Site { manifest, me, .. } = local.site;
+        if manifest.cluster_id != cluster || me.name != master {
+            let (me, id) = (&me.name, &manifest.cluster_id);
+            bail!(Error::Refused(format!("this host is {me} of cluster {id}; use the manifest that is in force")));
+        }
+        out::json(&answer(&local, step).await?);
+        Ok(())
+    })
+}
+
+pub(super) fn tend() -> Result<()> {
+    let paths = Paths::default();
+    let Some(in_force) = intake::in_force(&paths)? else { return Ok(()) };
+    let Some(api) = &in_force.manifest.get().api else { return Ok(()) };
+    runtime()?.block_on(async {
+        let local = local(&paths, in_force.manifest.get(), Settings::default()).await?;
+        let _alone = alone(&paths).await?;
+        if !local.is_member()? {
+            return Ok(());
+        }
+        if api.renew && local.is_renewal_due()? {
+            renew(&local, TIMER_PATIENCE).await?;
+            sayln!("renewed kubeadm's certificates");
+        } else if local.needs_refresh()
+            && let Err(error) = local.refresh()
+        {
+            warnln!("cannot copy kubeadm's configuration for backups: {error}");
+        }
+        Ok(())
+    })
+}
+
+async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
+    let paths = local.paths;
+    let only_reads = matches!(step, Step::Survey | Step::Nodes | Step::Verify);
+    let _alone = if only_reads { None } else { Some(alone(paths).await?) };
+    match step {
+        Step::Survey => {
+            let holder = status::read(&paths.status()).ok().and_then(|status| status.vip?.active);
+            return Ok(json!(local.survey(holder.as_ref() == Some(&local.site.me.name), has_cluster(local).await?)?));
+        }
+        Step::Nodes => return Ok(json!(nodes(paths)?)),
+        Step::Kubeconfig => return Ok(json!(local.kubeconfig()?)),
+        Step::Keys => {
+            local.refresh()?;
+            return Ok(json!(collect(paths, &local.site.manifest.cluster_id, Scope::All)?));
+        }
+        Step::Verify => local.verify()?,
+        // A step outlives its SSH connection, and may have ended since the survey.
+        Step::Init | Step::Restore(_) | Step::Join(_) if local.is_member()? => local.verify()?,
+        Step::Upgrade(upgrade) if local.is_upgraded(upgrade)? => local.verify()?,
+        Step::Init => local.init(has_cluster(local).await?)?,
+        Step::Restore(keys) => local.restore(&keys)?,
+        Step::Join(keys) => local.join(&keys)?,
+        Step::Renew => renew(local, STEP_PATIENCE).await?,
+        Step::Prepare(upgrade) => local.prepare(upgrade)?,
+        Step::Upgrade(upgrade) => {
+            locked(&observe::absence(paths).await?, Work::Upgrade, STEP_PATIENCE, || local.upgrade(upgrade)).await?;
+        }
+    }
+    Ok(Value::Null)
+}
+
+async fn renew(local: &Local<'_>, patience: Duration) -> Result<()> {
+    local.may_renew()?;
+    Ok(locked(&observe::absence(local.paths).await?, Work::Renew, patience, || local.renew()).await?)
+}
+
+/// Reads whether etcd holds Kubernetes' keys. The quorum read brings the local member up to date first.
+async fn has_cluster(local: &Local<'_>) -> Result<bool, Error> {
+    let count = async {
+        let member = Inspector::open(local.paths).await?.own;
+        member.view().await?;
+        let mut count = 0;
+        for prefix in ["registry"].into_iter().chain(local.given.etcd_prefix()) {
+            count += member.keys(format!("/{}/", prefix.trim_matches('/')).as_bytes(), 0).await?.count;
+        }
+        anyhow::Ok(count)
+    };
+    let remedy = "if 'quorate status' shows an expired certificate, run 'quorate pki issue' and 'quorate apply'";
+    Ok(count.await.map_err(|error| Error::Waiting(format!("cannot read etcd: {error:#}; {remedy}")))? > 0)
+}
+
+async fn local<'a>(paths: &'a Paths, manifest: &'a Manifest, given: Settings) -> Result<Local<'a>> {
+    let me = identity::which(manifest, &observe::facts(paths).await)?;
+    Ok(Local { paths, site: Site { manifest, me, generated: super::generated(manifest)? }, given })
+}
+
+async fn alone(paths: &Paths) -> Result<Lock> {
+    match lock::take(&paths.kubernetes_lock(), STEP_PATIENCE, |_| {}).await {
+        Err(LockError::Held { .. }) => bail!(Error::Waiting("an earlier step or a renewal still runs".into())),
+        taken => Ok(taken?),
+    }
+}
+
+fn runtime() -> Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")
+}

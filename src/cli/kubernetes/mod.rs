@@ -1,0 +1,80 @@
+//! `quorate kubernetes …`: sets up, renews and upgrades kubeadm's control plane from the workstation.
+
+#[cfg(target_os = "linux")]
+mod host;
+mod kubeconfig;
+mod masters;
+mod renew;
+mod up;
+mod upgrade;
+
+use super::Exit;
+use crate::kubernetes::Error;
+use crate::kubernetes::settings::Settings;
+use crate::manifest::Manifest;
+use anyhow::Result;
+
+/// Arguments of `quorate kubernetes`.
+#[derive(Debug, clap::Args)]
+#[command(arg_required_else_help = true, disable_help_subcommand = true, after_help = EXIT_CODES)]
+pub struct KubernetesArgs {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+const EXIT_CODES: &str = "Exit codes: 0 done, 3 refused, 8 a step failed, 75 --wait is over. After an interruption, \
+                          run the same command again.";
+
+#[derive(Debug, clap::Subcommand)]
+enum Verb {
+    /// Create the cluster with kubeadm, and join every master that is not part of it
+    Up(up::UpArgs),
+    /// Add the cluster to your kubeconfig, with a new administrator's certificate
+    Kubeconfig(kubeconfig::KubeconfigArgs),
+    /// Renew kubeadm's certificates and restart the control plane, one master at a time
+    Renew(masters::CommonArgs),
+    /// Upgrade the control plane, one master at a time
+    Upgrade(upgrade::UpgradeArgs),
+    #[cfg(target_os = "linux")]
+    /// Carry out one request of the workstation from standard input
+    #[command(hide = true)]
+    Step,
+    #[cfg(target_os = "linux")]
+    /// Renew this master's certificates if they are due (quorate-kubernetes.service)
+    #[command(hide = true)]
+    Tend,
+}
+
+/// Runs the verb.
+///
+/// # Errors
+/// A master cannot be reached, or a step is refused or fails.
+pub fn run(args: &KubernetesArgs) -> Result<Exit> {
+    let done = match &args.verb {
+        Verb::Up(args) => up::run(args),
+        Verb::Kubeconfig(args) => kubeconfig::run(args),
+        Verb::Renew(args) => renew::run(args),
+        Verb::Upgrade(args) => upgrade::run(args),
+        #[cfg(target_os = "linux")]
+        Verb::Step => host::step(),
+        #[cfg(target_os = "linux")]
+        Verb::Tend => host::tend(),
+    };
+    done.map(|()| Exit::Fine).map_err(|error| match error.downcast_ref() {
+        Some(Error::Refused(_)) => error.context(Exit::Refused),
+        Some(Error::Failed(_)) => error.context(Exit::Failed),
+        Some(Error::Waiting(_)) => error.context(Exit::Waiting),
+        None => error,
+    })
+}
+
+/// Returns the settings that follow from the manifest.
+fn generated(manifest: &Manifest) -> Result<Settings, Error> {
+    if manifest.api.is_none() {
+        return Err(Error::Refused(
+            "the manifest has no 'spec.api'; add 'api: { renew: true }', then run 'quorate pki issue', sign and apply"
+                .into(),
+        ));
+    }
+    Settings::read(&super::kubeadm::configuration(manifest, None))
+}

@@ -1,0 +1,78 @@
+//! `quorate kubernetes up`.
+
+use super::masters::{CommonArgs, Masters, read};
+use crate::cli::Exit;
+use crate::foreign;
+use crate::kubernetes::{Keys, Node, Step, plan};
+use crate::manifest::Manifest;
+use anyhow::{Context, Result};
+use quorate_base::sayln;
+use std::path::{Path, PathBuf};
+
+/// Arguments of `quorate kubernetes up`.
+#[derive(Debug, clap::Args)]
+pub(super) struct UpArgs {
+    /// Your own kubeadm settings, as for 'kubeadm init --config'; the masters remember them
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// After a restore of etcd: kubernetes-keys.json from 'quorate backup decrypt'
+    #[arg(long, value_name = "FILE")]
+    keys: Option<PathBuf>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) fn run(args: &UpArgs) -> Result<()> {
+    let mut masters = Masters::open(&args.common, args.config.as_deref())?;
+    let keys = args.keys.as_deref().map(|file| keys(file, &masters.manifest)).transpose()?;
+    if let Some(keys) = &keys {
+        masters.settings = keys.settings.clone().with(&masters.settings);
+    }
+    let surveys = masters.survey()?;
+    let plan = plan::up(&surveys, keys.is_some())?;
+    let first = &plan.first.name;
+    match (plan.start, keys) {
+        (Some(_), Some(keys)) => {
+            masters.change(first, "start the restored cluster", || masters.ask(first, Step::Restore(keys)))?;
+        }
+        (Some(_), None) => masters.change(first, "run kubeadm init", || masters.ask(first, Step::Init))?,
+        (None, _) if args.config.is_some() => sayln!("the cluster exists, so '--config' changes no running master"),
+        (None, _) => {}
+    }
+    for name in plan.joiners.iter().map(|master| &master.name) {
+        masters.change(name, "run kubeadm join", || masters.ask(name, Step::Join(masters.ask(first, Step::Keys)?)))?;
+    }
+    for member in surveys.iter().filter(|master| master.is_member()) {
+        let name = &member.name;
+        match &member.unhealthy {
+            Some(why) => masters.change(name, &format!("wait: {why}"), || masters.ask(name, Step::Verify))?,
+            None => sayln!("{name}  has joined already"),
+        }
+    }
+    if !args.common.dry_run {
+        advise(&masters.manifest, &masters.ask::<Vec<Node>>(first, Step::Nodes)?);
+    }
+    Ok(())
+}
+
+fn keys(file: &Path, manifest: &Manifest) -> Result<Keys> {
+    let keys = serde_json::from_slice(&read(file)?).ok().filter(|keys: &Keys| keys.cluster == manifest.cluster_id);
+    let (file, name) = (foreign::path(file), &manifest.name);
+    keys.with_context(|| {
+        format!("'{file}' does not hold the keys of cluster '{name}'; 'quorate backup decrypt' writes them")
+    })
+    .context(Exit::Usage)
+}
+
+fn advise(manifest: &Manifest, nodes: &[Node]) {
+    sayln!("Kubernetes runs on every master. Next:");
+    sayln!("  - Get access: 'quorate kubernetes kubeconfig'.");
+    sayln!("  - Install a CNI plugin with 'kubectl apply -f FILE' or its Helm chart; nodes are NotReady without one.");
+    sayln!(
+        "  - Add a worker: run 'kubeadm token create --print-join-command' on a master, and its output on the worker."
+    );
+    let is_listed = |node: &Node| manifest.masters.iter().any(|it| node.addresses.contains(&it.address));
+    for Node { name, .. } in nodes.iter().filter(|node| node.is_master && !is_listed(node)) {
+        sayln!("  - {name} has no address of the manifest. If it was replaced: 'kubectl delete node {name}'.");
+    }
+}

@@ -1,0 +1,89 @@
+//! `quorate kubernetes upgrade`.
+
+use super::masters::{CommonArgs, Masters, read};
+use crate::ident::NodeName;
+use crate::kubernetes::version::Version;
+use crate::kubernetes::{Node, Step, Survey, UPLOADED_KUBEADM, Upgrade, Work, plan};
+use anyhow::Result;
+use quorate_base::sayln;
+use std::path::PathBuf;
+
+/// Arguments of `quorate kubernetes upgrade`.
+#[derive(Debug, clap::Args)]
+pub(super) struct UpgradeArgs {
+    /// The release to upgrade to, such as v1.34.3
+    #[arg(value_name = "VERSION")]
+    to: Version,
+    /// That release's kubeadm for the masters' processor [default: the one installed on each master]
+    #[arg(long, value_name = "FILE")]
+    kubeadm: Option<PathBuf>,
+    /// A file with kubeadm's UpgradeConfiguration
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Syncs each block, so that etcd's log does not wait behind the whole file.
+const UPLOAD: &str =
+    r#"dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && chmod 700 "$0.new" && mv "$0.new" "$0""#;
+
+pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
+    let (masters, to) = (Masters::open(&args.common, args.config.as_deref())?, args.to);
+    let kubeadm = args.kubeadm.as_deref().map(read).transpose()?;
+    let surveys = masters.survey()?;
+    let members = plan::order(&surveys, Work::Upgrade)?;
+    let nodes: Vec<Node> = masters.ask(&members[members.len() - 1].name, Step::Nodes)?;
+    let left = plan::upgrade(&surveys, &nodes, to)?;
+    let upgrade = Upgrade { to, is_first: false, is_uploaded: kubeadm.is_some() };
+    let upload = |name| match &kubeadm {
+        Some(program) => masters.run(name, &["sh", "-c", UPLOAD, UPLOADED_KUBEADM], program).map(drop),
+        None => Ok(()),
+    };
+    // An interrupted master is finished alone: kubeadm's checks on the others fail while it is not Ready.
+    let mut is_first = left.len() == surveys.len();
+    for batch in left.chunk_by(|master, _| !master.unfinished.contains(&Work::Upgrade)) {
+        for Survey { name, .. } in batch.iter().copied() {
+            let prepare = || upload(name).and_then(|()| masters.ask(name, Step::Prepare(upgrade)));
+            masters.change(name, &format!("check the upgrade and pull the images of {to}"), prepare)?;
+        }
+        for Survey { name, unfinished, .. } in batch.iter().copied() {
+            if is_first && !unfinished.contains(&Work::Upgrade) {
+                back_up(&masters, name)?;
+            }
+            let step = Step::Upgrade(Upgrade { is_first: std::mem::take(&mut is_first), ..upgrade });
+            masters.change(name, &format!("upgrade the control plane to {to}"), || masters.ask(name, step))?;
+        }
+    }
+    if !args.common.dry_run || left.is_empty() {
+        advise(&nodes, to);
+    }
+    Ok(())
+}
+
+fn back_up(masters: &Masters<'_>, name: &NodeName) -> Result<()> {
+    let file = format!("/var/lib/quorate/before-upgrade-{}.db", crate::clock::now().strftime("%Y%m%dT%H%M%SZ"));
+    if masters.manifest.backup.is_none() {
+        let snapshot = || masters.run(name, &["quorate", "etcd", "snapshot", &file], &[]).map(drop);
+        return masters.change(name, &format!("save a snapshot of etcd as {file}"), snapshot);
+    }
+    masters.change(name, "take a backup", || {
+        // It also succeeds where the manifest in force asks for no backups.
+        let answer = masters.run(name, &["quorate", "backup", "take", "--json"], &[])?;
+        let is_taken = serde_json::from_slice(&answer).is_ok_and(|it: serde_json::Value| it["taken"].is_object());
+        anyhow::ensure!(is_taken, "{name} took no backup; 'quorate backup take' there says why");
+        Ok(())
+    })
+}
+
+fn advise(nodes: &[Node], to: Version) {
+    sayln!("The control plane runs {to} on every master.");
+    let older = nodes.iter().filter(|node| node.kubelet < Some(to)).count();
+    if older > 0 {
+        sayln!("{older} of {} nodes have an older kubelet. Next:", nodes.len());
+        sayln!("  - Masters on the image: roll out an image with {to}; the roll drains them (docs/upgrades.md).");
+        sayln!("  - Masters with packages, one at a time: 'kubectl drain NAME --ignore-daemonsets', install the new");
+        sayln!("    kubeadm, kubelet and kubectl, 'quorate reboot --on NAME', 'kubectl uncordon NAME'.");
+        sayln!("  - Workers: 'kubeadm upgrade node', then drain, install and restart kubelet, and uncordon.");
+    }
+}

@@ -1,0 +1,87 @@
+//! The health of this master's control plane: a quick look for status, and the proof after a change.
+
+use super::{Local, certificates, pods, programs};
+use crate::foreign;
+use crate::kubernetes::state::ControlPlane;
+use crate::kubernetes::version::Version;
+use crate::kubernetes::{Error, Node, Result, items};
+use crate::manifest::Master;
+use crate::paths::Paths;
+use crate::pki::handshake;
+use serde_json::Value;
+
+/// Looks at the files and ports, without the API. Returns none where kubeadm has set up no control plane.
+pub fn observe(paths: &Paths) -> Option<ControlPlane> {
+    let may_exist = |path: std::path::PathBuf| path.try_exists().unwrap_or(true);
+    if !may_exist(paths.kubernetes().join("admin.conf")) || !pods::ALL.iter().any(|it| may_exist(pods::file(paths, it)))
+    {
+        return None;
+    }
+    let mut seen = ControlPlane::default();
+    for certificate in certificates::all(paths) {
+        match certificate {
+            Ok(certificate) => seen.certificates.push(certificate),
+            Err(error) => seen.unreadable.push(error.to_string()),
+        }
+    }
+    // The VRRP daemon probes the API server.
+    for name in pods::ALL.into_iter().filter(|name| *name != pods::API_SERVER) {
+        match pods::read(paths, name) {
+            Ok(pod) => seen.components.extend(pod.as_ref().map_or(Some(false), answers).map(|up| (name.into(), up))),
+            Err(error) => seen.unreadable.push(error.to_string()),
+        }
+    }
+    Some(seen)
+}
+
+fn answers(pod: &Value) -> Option<bool> {
+    handshake::answers(pods::probed(pod)?)
+}
+
+/// Lists the cluster's nodes.
+///
+/// # Errors
+/// The API does not answer.
+pub fn nodes(paths: &Paths) -> Result<Vec<Node>> {
+    Ok(items(&programs::get(paths, &["nodes"])?["items"]).map(node).collect())
+}
+
+pub(super) fn node(node: &Value) -> Node {
+    let status = &node["status"];
+    Node {
+        name: foreign::line(node["metadata"]["name"].as_str().unwrap_or_default()),
+        kubelet: status["nodeInfo"]["kubeletVersion"].as_str().and_then(Version::within),
+        is_master: node["metadata"]["labels"].get("node-role.kubernetes.io/control-plane").is_some(),
+        is_ready: items(&status["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True"),
+        addresses: items(&status["addresses"]).filter_map(|it| it["address"].as_str()?.parse().ok()).collect(),
+    }
+}
+
+impl Local<'_> {
+    /// Waits until the control plane is healthy.
+    ///
+    /// # Errors
+    /// It is not in time.
+    pub fn verify(&self) -> Result {
+        programs::wait(|| self.health())
+    }
+
+    /// Checks that this master's own API server is ready, and that all three pods run as their files say.
+    pub(super) fn health(&self) -> Result {
+        let mut wanted = Vec::new();
+        for name in pods::ALL {
+            let pod = pods::read(self.paths, name)?.filter(|pod| answers(pod) != Some(false));
+            wanted.push((name, pod.ok_or_else(|| Error::Failed(format!("{name} is not running")))?));
+        }
+        let here = format!("--field-selector=spec.nodeName={}", certificates::node_name(self.paths)?);
+        let mirrors = programs::get(self.paths, &["pods", &here, "--server", &self.site.server(self.site.me)])?;
+        match wanted.iter().find(|(_, pod)| !items(&mirrors["items"]).any(|mirror| pods::is_ready(pod, mirror))) {
+            Some((name, _)) => Err(Error::Failed(format!("{name} is not ready"))),
+            None => self.serves(self.site.me),
+        }
+    }
+
+    pub(super) fn serves(&self, master: &Master) -> Result {
+        programs::kubectl(self.paths, &["get", "--raw=/readyz", "--server", &self.site.server(master)]).map(drop)
+    }
+}

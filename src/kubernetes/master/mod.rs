@@ -1,0 +1,105 @@
+//! The part of `quorate kubernetes` that runs on a master.
+
+pub mod certificates;
+mod files;
+mod health;
+pub mod keys;
+mod pods;
+mod programs;
+mod renew;
+mod set_up;
+mod upgrade;
+pub mod work;
+
+pub use health::{nodes, observe};
+
+use super::settings::{CLUSTER, KUBELET, Settings, Site};
+use super::{Result, Survey, document, plan};
+use crate::ident::Digest;
+use crate::paths::Paths;
+use std::time::Duration;
+
+/// The stored copy of kubeadm's configuration is refreshed at this age.
+const REFRESH_AFTER: Duration = Duration::from_secs(3600);
+
+/// This master.
+#[derive(Debug)]
+pub struct Local<'a> {
+    /// Its files.
+    pub paths: &'a Paths,
+    /// Its values from the manifest.
+    pub site: Site<'a>,
+    /// The documents of the request.
+    pub given: Settings,
+}
+
+impl Local<'_> {
+    /// Returns this master's state.
+    ///
+    /// # Errors
+    /// A file cannot be read, or a program is missing.
+    pub fn survey(&self, holds_vip: bool, etcd_has_cluster: bool) -> Result<Survey> {
+        Ok(Survey {
+            name: self.site.me.name.clone(),
+            holds_vip,
+            etcd_has_cluster,
+            ca: files::read(&self.paths.kubernetes().join("pki/ca.crt"))?.map(|ca| Digest::of(ca.as_bytes())),
+            control_plane: pods::oldest(self.paths)?,
+            kubeadm: programs::kubeadm_version("kubeadm")?,
+            kubelet: programs::kubelet_version()?,
+            unfinished: work::unfinished(self.paths)?,
+            unhealthy: self.health().err().map(|error| error.to_string()),
+        })
+    }
+
+    /// Returns whether this master's set-up has ended.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    pub fn is_member(&self) -> Result<bool> {
+        Ok(plan::is_member(pods::oldest(self.paths)?.is_some(), &work::unfinished(self.paths)?))
+    }
+
+    /// Returns a new kubeconfig for an administrator.
+    ///
+    /// # Errors
+    /// kubeadm fails.
+    pub fn kubeconfig(&self) -> Result<String> {
+        self.sign(&["kubeconfig", "user", "--client-name=kubernetes-admin", "--org=kubeadm:cluster-admins"])
+    }
+
+    /// Copies kubeadm's configuration from the cluster, for a renewal or restore without an API server.
+    ///
+    /// # Errors
+    /// The API does not answer.
+    pub fn refresh(&self) -> Result {
+        let mut settings = self.settings()?;
+        let maps = programs::get(self.paths, &["configmap", "kubeadm-config", "kubelet-config"])?;
+        for (at, key, kind) in [(0, CLUSTER, CLUSTER), (1, "kubelet", KUBELET)] {
+            if let Some(text) = maps["items"][at]["data"][key].as_str() {
+                settings.0.insert(kind.into(), document(text)?);
+            }
+        }
+        files::save(&self.paths.kubeadm_settings(), &settings)
+    }
+
+    /// Returns whether that copy is missing or old.
+    pub fn needs_refresh(&self) -> bool {
+        let age = files::modified(&self.paths.kubeadm_settings()).map(|at| crate::clock::now().duration_since(at));
+        age.is_none_or(|age| age.unsigned_abs() > REFRESH_AFTER)
+    }
+
+    fn settings(&self) -> Result<Settings> {
+        Ok(files::load::<Settings>(&self.paths.kubeadm_settings())?.with(&self.given))
+    }
+
+    /// Runs a kubeadm command that signs certificates, with or without a working API.
+    fn sign(&self, words: &[&str]) -> Result<String> {
+        let _the_stored_copy_serves = self.refresh();
+        self.kubeadm(words, &self.site.signing(&self.settings()?, programs::kubeadm_version("kubeadm")?))
+    }
+
+    fn kubeadm(&self, words: &[&str], configuration: &str) -> Result<String> {
+        programs::configured(self.paths, "kubeadm", words, configuration)
+    }
+}

@@ -1,0 +1,69 @@
+//! The control plane's static pods.
+
+use super::{files, programs};
+use crate::kubernetes::settings::merge;
+use crate::kubernetes::version::Version;
+use crate::kubernetes::{Result, items, yaml};
+use crate::paths::Paths;
+use serde_json::{Value, json};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+pub(super) const API_SERVER: &str = "kube-apiserver";
+pub(super) const ALL: [&str; 3] = [API_SERVER, "kube-controller-manager", "kube-scheduler"];
+/// kubelet replaces a static pod whose file changes. Unlike moving the file away and back, that is one atomic step.
+const RESTARTED: &str = "quorate/restarted-at";
+
+pub(super) fn file(paths: &Paths, name: &str) -> PathBuf {
+    paths.kubernetes().join(format!("manifests/{name}.yaml"))
+}
+
+pub(super) fn read(paths: &Paths, name: &str) -> Result<Option<Value>> {
+    files::read_yaml(&file(paths, name))
+}
+
+pub(super) fn version(pod: &Value) -> Result<Version> {
+    programs::version(pod["spec"]["containers"][0]["image"].as_str().unwrap_or_default())
+}
+
+pub(super) fn oldest(paths: &Paths) -> Result<Option<Version>> {
+    let pods = ALL.iter().filter_map(|name| read(paths, name).transpose());
+    Ok(pods.map(|pod| version(&pod?)).collect::<Result<Vec<_>>>()?.into_iter().min())
+}
+
+pub(super) fn restart(paths: &Paths, name: &str) -> Result {
+    let mut pod = read(paths, name)?.ok_or_else(|| files::unreadable(&file(paths, name), "it is missing"))?;
+    merge(&mut pod, &json!({ "metadata": { "annotations": { RESTARTED: format!("@{}", crate::clock::now()) } } }));
+    files::write(&file(paths, name), &yaml(&pod)?)
+}
+
+/// Returns whether the API's `mirror` shows this very `pod` as ready.
+pub(super) fn is_ready(pod: &Value, mirror: &Value) -> bool {
+    let stamp = |pod: &Value| pod["metadata"]["annotations"][RESTARTED].clone();
+    pod["spec"]["containers"][0]["name"] == mirror["spec"]["containers"][0]["name"]
+        && version(pod) == version(mirror)
+        && stamp(pod) == stamp(mirror)
+        && mirror["status"]["containerStatuses"][0]["ready"] == true
+}
+
+/// Returns the address of the pod's liveness probe.
+pub(super) fn probed(pod: &Value) -> Option<SocketAddr> {
+    let container = &pod["spec"]["containers"][0];
+    let probe = &container["livenessProbe"]["httpGet"];
+    let named = || items(&container["ports"]).find(|port| port["name"] == probe["port"])?["containerPort"].as_u64();
+    let host = probe["host"].as_str().map_or(Some(Ipv4Addr::LOCALHOST.into()), |host| host.parse().ok())?;
+    Some(SocketAddr::new(host, probe["port"].as_u64().or_else(named)?.try_into().ok()?))
+}
+
+/// Returns each flag of the pod that names something on a host volume, with its path on the host.
+pub(super) fn host_files(pod: &Value) -> impl Iterator<Item = (&str, PathBuf)> {
+    let container = &pod["spec"]["containers"][0];
+    items(&container["command"]).chain(items(&container["args"])).filter_map(move |word| {
+        let (flag, value) = word.as_str()?.split_once('=')?;
+        let mounts = items(&container["volumeMounts"])
+            .filter_map(|mount| Some((mount, Path::new(value).strip_prefix(mount["mountPath"].as_str()?).ok()?)));
+        let (mount, rest) = mounts.min_by_key(|(_, rest)| rest.iter().count())?;
+        let volume = items(&pod["spec"]["volumes"]).find(|volume| volume["name"] == mount["name"])?;
+        Some((flag, Path::new(volume["hostPath"]["path"].as_str()?).iter().chain(rest).collect()))
+    })
+}

@@ -1,0 +1,74 @@
+//! Runs kubeadm, kubectl and kubelet. Arguments never hold a secret.
+
+use crate::durable::failed;
+use crate::foreign;
+use crate::kubernetes::version::Version;
+use crate::kubernetes::{Error, Result};
+use crate::paths::Paths;
+use serde_json::Value;
+use std::io::Write;
+use std::process::Command;
+use std::time::Duration;
+
+/// kubeadm prints its warnings first and its error last.
+const ERROR_LINES: usize = 12;
+
+#[expect(clippy::disallowed_methods, reason = "these programs are Kubernetes' interface")]
+pub(super) fn run(program: &str, words: &[&str]) -> Result<String> {
+    let output = Command::new(program).args(words).env_remove("KUBECONFIG").output().map_err(|error| {
+        Error::Failed(format!("cannot run '{program}': {error}; install it for this master (docs/kubernetes.md)"))
+    })?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let lines: Vec<_> = errors.lines().filter(|line| !line.contains("--v=5")).map(foreign::line).collect();
+    let verbs: Vec<_> = words.iter().copied().take_while(|word| !word.starts_with('-')).collect();
+    let said = lines[lines.len().saturating_sub(ERROR_LINES)..].join(" ");
+    Err(Error::Failed(format!("'{program} {}' failed ({}): {said}", verbs.join(" "), output.status)))
+}
+
+/// Runs a kubeadm with `configuration` in a private file.
+pub(super) fn configured(paths: &Paths, kubeadm: &str, words: &[&str], configuration: &str) -> Result<String> {
+    let mut file = tempfile::NamedTempFile::new_in(paths.run()).map_err(failed("create a file in", &paths.run()))?;
+    file.write_all(configuration.as_bytes()).map_err(failed("write", file.path()))?;
+    run(kubeadm, &[words, &["--config", &file.path().to_string_lossy()]].concat())
+}
+
+/// Runs kubectl as the administrator, against the VIP unless `words` name a server.
+pub(super) fn kubectl(paths: &Paths, words: &[&str]) -> Result<String> {
+    let admin = format!("--kubeconfig={}", paths.kubernetes().join("admin.conf").display());
+    let cache = format!("--cache-dir={}", paths.run().join("kubectl").display());
+    run("kubectl", &[words, &[&admin, &cache, "--request-timeout=15s", "--namespace=kube-system"]].concat())
+}
+
+pub(super) fn get(paths: &Paths, words: &[&str]) -> Result<Value> {
+    serde_json::from_str(&kubectl(paths, &[&["get"], words, &["--output=json"]].concat())?)
+        .map_err(|error| Error::Failed(format!("kubectl printed no JSON: {error}")))
+}
+
+pub(super) fn version(text: &str) -> Result<Version> {
+    Version::within(text).ok_or_else(|| Error::Failed(format!("'{}' names no Kubernetes version", foreign::line(text))))
+}
+
+pub(super) fn kubeadm_version(kubeadm: &str) -> Result<Version> {
+    version(&run(kubeadm, &["version", "--output=short"])?)
+}
+
+pub(super) fn kubelet_version() -> Result<Version> {
+    version(&run("kubelet", &["--version"])?)
+}
+
+/// Repeats `check` until it passes, for as long as kubeadm waits for a component.
+#[expect(clippy::disallowed_methods, reason = "a driver: it waits by the real clock")]
+pub(super) fn wait(mut check: impl FnMut() -> Result) -> Result {
+    let start = std::time::Instant::now();
+    while let Err(error) = check() {
+        if start.elapsed() > Duration::from_secs(240) {
+            let logs = "see 'journalctl -u kubelet' and /var/log/pods on that master";
+            return Err(Error::Failed(format!("not healthy after 4 minutes: {error}; {logs}")));
+        }
+        std::thread::sleep(Duration::from_secs(3));
+    }
+    Ok(())
+}

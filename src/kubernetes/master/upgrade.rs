@@ -1,0 +1,64 @@
+//! Upgrades this master's control plane.
+
+use super::{Local, certificates, files, nodes, pods, programs, work};
+use crate::kubernetes::{Error, Result, UPLOADED_KUBEADM, Upgrade, Work};
+use std::path::Path;
+
+impl Local<'_> {
+    /// Runs kubeadm's checks and pulls the missing images.
+    ///
+    /// # Errors
+    /// kubeadm has another version, or a check fails.
+    pub fn prepare(&self, upgrade: Upgrade) -> Result {
+        let (found, to) = (programs::kubeadm_version(kubeadm(upgrade))?, upgrade.to);
+        if found.minor != to.minor || found < to {
+            return Err(Error::Refused(format!("kubeadm is {found}; download that of {to} and add '--kubeadm FILE'")));
+        }
+        // The checks of an interrupted upgrade have passed, and may fail on its half-written files.
+        if self.is_upgraded(upgrade)? || work::has_begun(self.paths, Work::Upgrade)? {
+            return Ok(());
+        }
+        self.run_upgrade(upgrade, &["upgrade", "apply", "phase", "preflight", "--yes"])
+    }
+
+    /// Returns whether this upgrade has ended here.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    pub fn is_upgraded(&self, upgrade: Upgrade) -> Result<bool> {
+        Ok(pods::oldest(self.paths)? == Some(upgrade.to) && !work::has_begun(self.paths, Work::Upgrade)?)
+    }
+
+    /// Replaces the control plane.
+    ///
+    /// # Errors
+    /// kubeadm fails, or the control plane does not come back.
+    pub fn upgrade(&self, upgrade: Upgrade) -> Result {
+        // After a power cut, kubeadm would find the node not Ready yet.
+        let name = certificates::node_name(self.paths)?;
+        programs::wait(|| match nodes(self.paths)?.iter().any(|node| node.name == name && node.is_ready) {
+            true => Ok(()),
+            false => Err(Error::Failed(format!("the node {name} is not Ready"))),
+        })?;
+        self.run_upgrade(
+            upgrade,
+            if upgrade.is_first { &["upgrade", "apply", "--yes"] } else { &["upgrade", "node"] },
+        )?;
+        work::sync(self.paths)?;
+        if pods::oldest(self.paths)? != Some(upgrade.to) {
+            let check = "check kubernetesVersion in the ConfigMap kubeadm-config, and your patches";
+            return Err(Error::Failed(format!("kubeadm did not write static pods of {}; {check}", upgrade.to)));
+        }
+        self.verify()?;
+        self.refresh()?;
+        files::remove(Path::new(UPLOADED_KUBEADM))
+    }
+
+    fn run_upgrade(&self, upgrade: Upgrade, words: &[&str]) -> Result {
+        programs::configured(self.paths, kubeadm(upgrade), words, &self.settings()?.upgrade(upgrade.to)).map(drop)
+    }
+}
+
+fn kubeadm(upgrade: Upgrade) -> &'static str {
+    if upgrade.is_uploaded { UPLOADED_KUBEADM } else { "kubeadm" }
+}

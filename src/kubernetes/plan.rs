@@ -1,0 +1,133 @@
+//! Decides from the masters' surveys what is done on which of them, and in what order.
+
+use super::version::Version;
+use super::{Error, Node, Result, Survey, Work};
+
+/// The first kubeadm that can run the checks of an upgrade alone.
+const OLDEST: Version = Version { minor: 32, patch: 0 };
+
+fn refuse<T>(why: impl Into<String>) -> Result<T> {
+    Err(Error::Refused(why.into()))
+}
+
+/// Returns whether a master's set-up has ended, given whether it has static pods.
+pub fn is_member(has_pods: bool, unfinished: &[Work]) -> bool {
+    has_pods && unfinished.iter().all(|work| matches!(work, Work::Renew | Work::Upgrade))
+}
+
+impl Survey {
+    /// Returns whether its set-up has ended.
+    pub fn is_member(&self) -> bool {
+        is_member(self.control_plane.is_some(), &self.unfinished)
+    }
+}
+
+/// The plan of `up`.
+#[derive(Debug)]
+pub struct Up<'a> {
+    /// The master from which the others get the keys.
+    pub first: &'a Survey,
+    /// Its own work, if no master runs Kubernetes yet.
+    pub start: Option<Work>,
+    /// The masters that join.
+    pub joiners: Vec<&'a Survey>,
+}
+
+/// Plans `up`; `has_keys` is true with the keys from a backup.
+///
+/// # Errors
+/// It could create a second cluster or break the version skew.
+pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
+    let has_begun = |master: &Survey| master.unfinished.iter().any(|work| matches!(work, Work::Init | Work::Restore));
+    let rank = |it: &&Survey| (!it.is_member(), !has_begun(it), it.unhealthy.is_some(), !it.holds_vip);
+    let Some(first) = masters.iter().min_by_key(rank) else { return refuse("the manifest has no masters") };
+    let start = match (masters.iter().any(|master| master.etcd_has_cluster), has_keys) {
+        _ if first.is_member() => None,
+        (true, true) => Some(Work::Restore),
+        (false, true) => return refuse("etcd holds no Kubernetes cluster; restore etcd first (docs/backup.md)"),
+        (true, false) if !first.unfinished.contains(&Work::Init) => {
+            return refuse(
+                "etcd holds a Kubernetes cluster, but no master has kubeadm's control plane; to restore it, add \
+                 '--keys kubernetes-keys.json', which 'quorate backup decrypt' writes",
+            );
+        }
+        (_, false) => Some(Work::Init),
+    };
+    if let Some(other) = masters.iter().find(|master| master.ca.is_some() && master.ca != first.ca) {
+        let (one, other) = (&first.name, &other.name);
+        return refuse(format!(
+            "{one} and {other} differ in /etc/kubernetes/pki/ca.crt; copy the right CA to both, or run 'kubeadm reset' \
+             on the one that belongs to another cluster"
+        ));
+    }
+    let version = first.control_plane.filter(|_| start.is_none()).unwrap_or(first.kubeadm);
+    if version < OLDEST {
+        return refuse(format!("{} has Kubernetes {version}; install {OLDEST} or newer", first.name));
+    }
+    let new = || masters.iter().filter(|master| !master.is_member());
+    if let Some(Survey { name, kubeadm, kubelet, .. }) =
+        new().find(|master| master.kubeadm.minor != version.minor || !version.supports(master.kubelet))
+    {
+        return refuse(format!(
+            "{name} has kubeadm {kubeadm} and kubelet {kubelet}, and the cluster needs {version}; install that there"
+        ));
+    }
+    Ok(Up { first, start, joiners: new().filter(|master| master.name != first.name).collect() })
+}
+
+/// Orders the members for `work`: an interrupted one, which holds the lock, then unhealthy ones, and the VIP's holder last.
+///
+/// # Errors
+/// There are none.
+pub fn order(masters: &[Survey], work: Work) -> Result<Vec<&Survey>> {
+    let mut members: Vec<_> = masters.iter().filter(|master| master.is_member()).collect();
+    members.sort_by_key(|master| (!master.unfinished.contains(&work), master.unhealthy.is_none(), master.holds_vip));
+    if members.is_empty() {
+        return refuse("no master has kubeadm's control plane; run 'quorate kubernetes up'");
+    }
+    Ok(members)
+}
+
+/// Returns the masters that an upgrade has yet to do, in order.
+///
+/// # Errors
+/// It would break the version skew, or a master that it has not touched is unhealthy.
+pub fn upgrade<'a>(masters: &'a [Survey], nodes: &[Node], to: Version) -> Result<Vec<&'a Survey>> {
+    if to < OLDEST {
+        return refuse(format!("quorate upgrades to {OLDEST} or newer; use kubeadm itself for {to}"));
+    }
+    let is_interrupted = |master: &Survey| master.unfinished.contains(&Work::Upgrade);
+    for master @ Survey { name, .. } in masters {
+        let Some(runs) = master.control_plane.filter(|_| master.is_member()) else {
+            return refuse(format!("{name} has not joined; run 'quorate kubernetes up' first"));
+        };
+        if runs > to {
+            return refuse(format!("{name} runs {runs}, and Kubernetes cannot be downgraded; name {runs} or newer"));
+        }
+        if to.minor - runs.minor > 1 {
+            return refuse(format!("{name} runs {runs}; upgrade to a release of v1.{} first", runs.minor + 1));
+        }
+        if let Some(why) = master.unhealthy.as_ref().filter(|_| !is_interrupted(master)) {
+            return refuse(format!("{name} is not healthy: {why}; see 'quorate status --on {name}'"));
+        }
+    }
+    if let Some(Node { name, kubelet, .. }) = nodes.iter().find(|it| !it.kubelet.is_some_and(|it| to.supports(it))) {
+        let kubelet = kubelet.map_or_else(|| "of unknown version".into(), |version| version.to_string());
+        return refuse(format!("{to} does not support the kubelet {kubelet} on {name}; upgrade or delete that node"));
+    }
+    let mut left = order(masters, Work::Upgrade)?;
+    left.retain(|master| master.control_plane != Some(to) || is_interrupted(master));
+    Ok(left)
+}
+
+/// Decides whether a master is drained before it boots an image with the kubelet `next`, which may be unknown.
+///
+/// # Errors
+/// One of the API `servers` does not support that kubelet.
+pub fn drains(running: Version, next: Option<Version>, servers: &[Version]) -> Result<bool> {
+    let Some(next) = next else { return Ok(true) };
+    match servers.iter().find(|server| !server.supports(next)) {
+        Some(server) => refuse(format!("the image has kubelet {next}, which the API server {server} does not support")),
+        None => Ok(next.minor != running.minor),
+    }
+}

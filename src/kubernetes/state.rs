@@ -1,0 +1,66 @@
+//! The control plane of this master in the status document, and when its certificates are due.
+
+use crate::pki::profile::RENEW_WITHIN;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The control plane that kubeadm has set up on this master.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ControlPlane {
+    /// Its certificates.
+    pub certificates: Vec<Certificate>,
+    /// True for each component that answers, false for one whose port is closed. Any other is left out.
+    pub components: BTreeMap<String, bool>,
+    /// The errors of files that could not be read.
+    pub unreadable: Vec<String>,
+}
+
+/// One certificate of the control plane.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Certificate {
+    /// kubeadm's name for it.
+    pub name: String,
+    /// The party that renews it.
+    pub renewed_by: Renewer,
+    /// The time of its issue.
+    pub issued_at: Timestamp,
+    /// The end of its validity.
+    pub not_after: Timestamp,
+}
+
+/// The party that renews a certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Renewer {
+    /// `quorate kubernetes renew`, or the master by itself.
+    Kubeadm,
+    /// kubelet, with at least a tenth of the lifetime left.
+    Kubelet,
+    /// An administrator: it is a CA, or its CA's key is elsewhere.
+    Administrator,
+}
+
+impl Certificate {
+    /// Returns the time from which status warns.
+    pub fn warned_from(&self) -> Timestamp {
+        self.before_end(if self.renewed_by == Renewer::Kubelet { 12 } else { 4 }, 1)
+    }
+
+    /// Returns whether the master renews it by itself at `now`.
+    pub fn is_due(&self, now: Timestamp) -> bool {
+        match self.renewed_by {
+            Renewer::Kubeadm => now >= self.before_end(2, 2),
+            Renewer::Kubelet => now > self.not_after,
+            Renewer::Administrator => false,
+        }
+    }
+
+    /// Returns the time when one `part` of the lifetime is left, and at most so many `months`.
+    fn before_end(&self, part: i32, months: i32) -> Timestamp {
+        let margin = (self.not_after.duration_since(self.issued_at) / part).min(RENEW_WITHIN * months);
+        self.not_after.checked_sub(margin).unwrap_or(self.not_after)
+    }
+}

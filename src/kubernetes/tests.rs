@@ -1,0 +1,174 @@
+use super::settings::Site;
+use super::state::{Certificate, Renewer};
+use super::*;
+use serde_json::json;
+
+fn v(minor: u16) -> Version {
+    Version { minor, patch: 1 }
+}
+
+/// Returns m1 to m3 with these control planes. m2 holds the VIP.
+fn masters(minors: [Option<u16>; 3]) -> Vec<Survey> {
+    let master = |(number, minor): (u8, Option<u16>)| Survey {
+        name: format!("m{number}").parse().unwrap(),
+        holds_vip: number == 2,
+        etcd_has_cluster: minors != [None; 3],
+        ca: minor.map(|_| Digest::of(b"ca")),
+        control_plane: minor.map(v),
+        kubeadm: v(34),
+        kubelet: v(34),
+        unfinished: Vec::new(),
+        unhealthy: None,
+    };
+    (1..).zip(minors).map(master).collect()
+}
+
+fn names(masters: &[&Survey]) -> String {
+    masters.iter().map(|master| master.name.as_str()).collect()
+}
+
+fn up(masters: &[Survey], has_keys: bool) -> String {
+    let shown = |up: plan::Up<'_>| format!("{} {:?} {}", up.first.name, up.start, names(&up.joiners));
+    plan::up(masters, has_keys).map_or_else(|error| error.to_string(), shown)
+}
+
+#[test]
+fn up_initialises_only_an_empty_etcd_or_where_it_began() {
+    let mut blank = masters([None; 3]);
+    assert_eq!(up(&blank, false), "m2 Some(Init) m1m3");
+    assert!(up(&blank, true).contains("restore etcd first"));
+    blank[0].etcd_has_cluster = true;
+    assert!(up(&blank, false).contains("--keys"));
+    assert_eq!(up(&blank, true), "m2 Some(Restore) m1m3");
+    let mut begun = masters([None, None, Some(34)]);
+    assert_eq!(up(&begun, false), "m3 None m1m2");
+    begun[2].unfinished = vec![Work::Init];
+    assert_eq!(up(&begun, false), "m3 Some(Init) m1m2");
+    begun[2].unfinished = vec![Work::Restore];
+    assert!(up(&begun, false).contains("--keys"));
+}
+
+#[test]
+fn up_refuses_another_ca_or_version() {
+    let mut all = masters([Some(33), Some(33), None]);
+    assert!(up(&all, false).contains("m3 has kubeadm v1.34.1"));
+    all[0].ca = Some(Digest::of(b"other"));
+    assert!(up(&all, false).contains("m2 and m1 differ"));
+}
+
+#[test]
+fn an_upgrade_keeps_the_skew_and_resumes_at_the_interrupted_master() {
+    let planned = |masters: &[Survey], kubelet, to| {
+        let node = Node { name: "w".into(), kubelet, is_master: false, is_ready: true, addresses: Vec::new() };
+        plan::upgrade(masters, &[node], v(to)).map_or_else(|error| error.to_string(), |left| names(&left))
+    };
+    let mut all = masters([Some(33), Some(33), Some(34)]);
+    for (kubelet, to, expected) in [
+        (Some(31), 34, "m1m2"),
+        (Some(30), 34, "kubelet v1.30.1 on w"),
+        (None, 34, "unknown version"),
+        (Some(33), 35, "v1.34 first"),
+        (Some(33), 33, "downgraded"),
+    ] {
+        assert!(planned(&all, kubelet.map(v), to).contains(expected), "{expected}");
+    }
+    all[2].unhealthy = Some("down".into());
+    assert!(planned(&all, Some(v(33)), 34).contains("m3 is not healthy"));
+    all[2].unfinished = vec![Work::Upgrade];
+    assert_eq!(planned(&all, Some(v(33)), 34), "m3m1m2");
+}
+
+#[test]
+fn a_roll_drains_for_another_or_unknown_minor_and_checks_every_api_server() {
+    let drains = |next: Option<u16>| plan::drains(v(33), next.map(v), &[v(35), v(34)]).ok();
+    assert_eq!(
+        [Some(33), Some(34), None, Some(35), Some(31)].map(drains),
+        [Some(false), Some(true), Some(true), None, None]
+    );
+    assert_eq!(Version::within("mirror:5000/kube-apiserver:v1.34.1-site.2@sha256:00"), Some(v(34)));
+    assert_eq!(Version::within("kube-apiserver:latest"), None);
+}
+
+#[test]
+fn a_master_renews_before_status_warns_and_kubelet_gets_time_to_rotate() {
+    let day = |day: i64| jiff::Timestamp::from_second(day * 86_400).unwrap();
+    let lasting =
+        |days, renewed_by| Certificate { name: String::new(), renewed_by, issued_at: day(0), not_after: day(days) };
+    for (days, due, warned) in [(365, 305, 335), (8, 4, 6)] {
+        let it = lasting(days, Renewer::Kubeadm);
+        assert_eq!((it.is_due(day(due - 1)), it.is_due(day(due)), it.warned_from()), (false, true, day(warned)));
+    }
+    assert!(lasting(10, Renewer::Kubelet).warned_from() > day(9));
+    assert!(!lasting(10, Renewer::Administrator).is_due(day(11)));
+}
+
+fn settings(kind: &str, fields: &str) -> Result<Settings> {
+    Settings::read(&format!(
+        "\u{feff}---\r\napiVersion: kubeadm.k8s.io/v1beta4\r\nkind: {kind}Configuration\r\n{fields}\n---\n"
+    ))
+}
+
+#[test]
+fn settings_that_contradict_the_manifest_are_refused() {
+    let generated = settings("Cluster", "controlPlaneEndpoint: vip:6443").unwrap();
+    assert_eq!(generated.check(&generated), Ok(()));
+    for (kind, fields, expected) in [
+        ("Cluster", "controlPlaneEndpoint: other:6443", "'controlPlaneEndpoint'"),
+        ("Cluster", "etcd: { local: {} }", "'etcd.local'"),
+        ("Init", "nodeRegistration: { kubeletExtraArgs: [{ name: node-ip }] }", "'node-ip'"),
+        ("Clusetr", "", "has the kind"),
+        ("Cluster", "a: b: c", "line 4"),
+    ] {
+        let error = settings(kind, fields).and_then(|given| given.check(&generated)).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
+    let mut manifest =
+        crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+    let network = manifest.host.as_mut().unwrap().networks.get_mut(&manifest.masters[0].name).unwrap();
+    network.addresses.push("fd00:20::11/64".parse().unwrap());
+    let site = Site { manifest: &manifest, me: &manifest.masters[0], generated: Settings::default() };
+    let own = "patches: { directory: /p }\nnodeRegistration: { kubeletExtraArgs: [{ name: v, value: '2' }] }";
+    let given = settings("Init", own).unwrap();
+    let flags = json!([{ "name": "v", "value": "2" }, { "name": "node-ip", "value": "10.20.0.11,fd00:20::11" }]);
+    for text in [site.init(&given, v(34), &[]), site.join(&given, "admin.conf", &[])] {
+        assert_eq!(documents(&text).unwrap()[0]["nodeRegistration"]["kubeletExtraArgs"], flags);
+        assert!(text.contains(r#""advertiseAddress":"10.20.0.11""#), "{text}");
+    }
+    assert_eq!(document(&given.upgrade(v(35))).unwrap()["node"]["patches"]["directory"], "/p");
+}
+
+#[test]
+fn a_kubeconfig_keeps_other_clusters_and_replaces_only_its_own() {
+    let add = |existing: &str, ca: &str, key: &str, name| {
+        let issued = json!({ "clusters": [{ "cluster": { "certificate-authority-data": ca } }], "users": [{ "user": { "client-key-data": key } }] });
+        kubeconfig::merged(existing, &issued.to_string(), name)
+    };
+    let both = add(&add("", "A", "first", "no").unwrap(), "B", "second", "prod").unwrap();
+    assert_eq!(document(&both).unwrap()["clusters"][0]["name"], "no");
+    assert_eq!(add(&both, "B", "renewed", "prod").unwrap(), both.replace("second", "renewed"));
+    let context = "kind: Config\ncontexts: [{ name: prod, context: { cluster: other } }]";
+    for existing in [both.as_str(), context, "kind: Config\nusers: [{ name: prod-admin }]", "kind: Pod", "- 1"] {
+        assert!(add(existing, "C", "third", "prod").is_err(), "{existing}");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn resumed_work_restores_the_files_that_a_power_cut_emptied_or_lost() {
+    use std::fs;
+    let root = tempfile::tempdir().unwrap();
+    let paths = crate::paths::Paths::below(root.path());
+    fs::create_dir_all(paths.kubernetes().join("manifests")).unwrap();
+    let files = ["admin.conf", "manifests/kube-scheduler.yaml", "scheduler.conf"].map(|it| paths.kubernetes().join(it));
+    files.iter().for_each(|file| fs::write(file, "old").unwrap());
+    master::work::begin(&paths, Work::Upgrade).unwrap();
+    fs::write(&files[0], "").and(fs::remove_file(&files[1])).and(fs::write(&files[2], "new")).unwrap();
+    master::work::begin(&paths, Work::Upgrade).unwrap();
+    assert_eq!(files.map(|file| fs::read_to_string(file).unwrap()), ["old", "old", "new"]);
+    master::work::end(&paths, Work::Upgrade).unwrap();
+    assert_eq!(master::work::has_begun(&paths, Work::Upgrade), Ok(false));
+}

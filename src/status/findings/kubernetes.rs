@@ -1,0 +1,85 @@
+//! The certificates, components and keys of kubeadm's control plane on this master.
+
+use super::{Finding, Verdict};
+use crate::code::Code;
+use crate::kubernetes::state::{Certificate, Renewer};
+use crate::status::{Status, elapsed};
+use jiff::Timestamp;
+
+pub(super) const RENEW: &str = "run 'quorate kubernetes renew' on the workstation; with 'spec.api.renew', \
+                                'journalctl -u quorate-kubernetes' shows why the master has not done so";
+const REMEDIES: [(Renewer, &str); 3] = [
+    (Renewer::Kubeadm, RENEW),
+    (
+        Renewer::Kubelet,
+        "'journalctl -u kubelet' shows why it is not rotated; once expired, run 'quorate kubernetes renew'",
+    ),
+    (
+        Renewer::Administrator,
+        "kubeadm cannot renew a CA or what an external CA signed; replace it by Kubernetes' guide",
+    ),
+];
+
+pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
+    let Some(seen) = &status.kubernetes else { return };
+    let mut add = |code: Code, verdict, what: &str, why: &str, remedy: &str| {
+        found.push(Finding {
+            code,
+            verdict,
+            part: code.part(),
+            what: what.into(),
+            why: why.into(),
+            remedy: remedy.into(),
+        });
+    };
+    for (renewer, remedy) in REMEDIES {
+        let due = || seen.certificates.iter().filter(|it| it.renewed_by == renewer && now >= it.warned_from());
+        let Some(first @ Certificate { not_after, .. }) = due().min_by_key(|it| it.not_after) else { continue };
+        let left = not_after.duration_since(now);
+        let is_close = left <= not_after.duration_since(first.warned_from()) * 7 / 30;
+        let what = match left.as_secs() {
+            ..=0 => "Kubernetes certificates of this master have expired".into(),
+            seconds => format!("Kubernetes certificates of this master expire in {}", elapsed::words(seconds)),
+        };
+        let names: Vec<_> = due().map(|it| it.name.as_str()).collect();
+        let why = format!("{}: valid until {not_after}", names.join(", "));
+        add(
+            Code::KubernetesCertificateExpiry,
+            if is_close { Verdict::Degraded } else { Verdict::Fine },
+            &what,
+            &why,
+            remedy,
+        );
+    }
+    for why in &seen.unreadable {
+        let remedy = "repair that file, or run 'kubeadm reset' here and 'quorate kubernetes up' on the workstation";
+        add(
+            Code::KubernetesFileUnreadable,
+            Verdict::Degraded,
+            "a file of the control plane is unreadable",
+            why,
+            remedy,
+        );
+    }
+    for (name, _) in seen.components.iter().filter(|(_, is_up)| !**is_up) {
+        add(
+            Code::KubernetesComponentDown,
+            Verdict::Degraded,
+            &format!("{name} is down on this master"),
+            "its port is closed, or its file in /etc/kubernetes/manifests is missing",
+            &format!("read 'journalctl -u kubelet' and 'tail /var/log/pods/*{name}*/*/*.log'"),
+        );
+    }
+    if !status.has_kubernetes_backup() {
+        add(
+            Code::KubernetesKeysNotBackedUp,
+            Verdict::Fine,
+            "no current backup has Kubernetes' keys",
+            "if all masters are lost, etcd's data alone does not bring Kubernetes back",
+            match status.backup {
+                Some(_) => "run 'quorate backup take' on this master",
+                None => "add 'spec.backup' to the manifest (docs/backup.md)",
+            },
+        );
+    }
+}
