@@ -102,6 +102,12 @@ conclude(&mut narrator, finished);
         let tried = finished.tried.as_ref().map(trial_in_json);
         out::json(&json!(Document { status: &finished.status, tried }));
     }
+    let paths = Paths::below(&args.root);
+    if args.at_boot && crate::delivery::here::may_be_left(&paths) {
+        crate::kubernetes::master::roll::check_kubelet(&paths)
+            .context("this image is not blessed")
+            .context(Exit::Failed)?;
+    }
     Ok(if args.at_boot { at_boot::exit(&at_boot::Facts::of(&finished)) } else { exit_of(&finished) })
 }
 

@@ -32,6 +32,10 @@ pub trait Host: Node {
     fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
     /// Returns the version of the running image, and whether it is still on trial.
     fn image(&self) -> (Option<ImageVersion>, bool);
+    /// Returns its Kubernetes node to service after an image roll, or names what that waits for.
+    fn resume_node(&self, _boot: &BootId) -> Option<String> {
+        None
+    }
 }
 
 impl Host for Paths {
@@ -59,6 +63,10 @@ impl Host for Paths {
         }
         let stop = UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop };
         async { Bus::connect().await?.execute(stop, STOPS_WITHIN).await }.await.map_err(|error| chain(&error))
+    }
+
+    fn resume_node(&self, boot: &BootId) -> Option<String> {
+        crate::kubernetes::master::roll::come_back(self, Some(boot)).err().map(|why| format!("its node ({why})"))
     }
 
     fn image(&self) -> (Option<ImageVersion>, bool) {

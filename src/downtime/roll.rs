@@ -3,13 +3,15 @@
 
 use super::host::Host;
 use super::{Absence, AbsenceError};
-use crate::delivery::{self, fetch, here};
+use crate::delivery::{self, fetch, here, os_release};
 use crate::durable;
 use crate::etcd::client::Endpoint;
 use crate::etcd::task::node::Node;
 use crate::foreign;
 use crate::ident::Generation;
 use crate::journal::chain;
+use crate::kubernetes::master::roll::{self as node, Departure};
+use crate::kubernetes::{self, version::Version};
 use crate::manifest::Manifest;
 use crate::manifest::image::Image;
 use crate::paths::Paths;
@@ -97,6 +99,14 @@ async fn step(
 /// Takes the turn and restarts this host. A master that had the turn before may have found the image to fail: that it
 /// noted before it gave the turn back, so what is read from here on has it.
 async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Result<Next, AbsenceError> {
+    let departure = match status.kubernetes.as_ref().map(|_| departure(&absence.host, &asked.version)).transpose() {
+        Ok(departure) => departure,
+        Err(kubernetes::Error::Refused(why)) => {
+            let instead = "run 'quorate kubernetes upgrade' first, or build an image with the cluster's kubelet".into();
+            return Ok(Next::Stopped { why, instead });
+        }
+        Err(error) => return Ok(Next::Waits { why: error.to_string(), until: "Kubernetes answering".into() }),
+    };
     let turn = absence.turn(Owner::Image, &format!("image {}", asked.version));
     let turn = match absence.take(Turn { image: Some(asked.version.clone()), ..turn }).await?.map_err(Into::into) {
         Ok(turn) => turn,
@@ -105,7 +115,7 @@ async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Res
         Err(error) => return Err(error),
     };
     let decided = match facts(asked, status, absence).await.map(|facts| next(&facts)) {
-        Ok(Next::Go) => match absence.reboot(&turn, bus).await {
+        Ok(Next::Go) => match reboot(absence, departure, &turn, bus).await {
             Ok(()) => return Ok(Next::Go),
             Err(error) => Next::Waits { why: chain(&error), until: "the next run".into() },
         },
@@ -115,6 +125,21 @@ async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Res
     // What cannot be given back now is given back by the runs, two minutes from here.
     let _ignored = absence.call_off().await;
     Ok(decided)
+}
+
+fn departure(paths: &Paths, version: &ImageVersion) -> kubernetes::Result<Departure> {
+    node::plan(paths, os_release::value(paths, version, "KUBELET_VERSION")?.as_deref().and_then(Version::within))
+}
+
+/// Drains the Kubernetes node, if there is one, and reboots. If either fails, the node takes pods again.
+async fn reboot(absence: &Absence, departure: Option<Departure>, turn: &Turn, bus: &Bus) -> kubernetes::Result {
+    let gone = async {
+        departure.map_or(Ok(()), |departure| node::leave(&absence.host, &departure))?;
+        Ok(absence.reboot(turn, bus).await?)
+    };
+    gone.await.inspect_err(|_| {
+        let _or_the_next_attempt = node::come_back(&absence.host, None);
+    })
 }
 
 /// Has the version brought, unless the units are at it. Starting them once more would fetch what they install.
@@ -207,8 +232,11 @@ pub(super) async fn keeps_the_turn(absence: &Absence<impl Host>) -> Result<Optio
     let Some(turn) = outlook.view.turn.turn().filter(|turn| turn.holder == subject.me) else { return Ok(None) };
     let (runs, on_trial) = absence.host.image();
     match returned(turn, &absence.boot, runs.as_ref(), on_trial) {
-        Returned::NotAway | Returned::Runs => Ok(None),
+        Returned::NotAway => Ok(None),
+        Returned::Runs => Ok(absence.host.resume_node(&absence.boot)),
         Returned::OnTrial { until } => Ok(Some(until)),
-        Returned::Failed { version, why } => note(absence, &version, subject.generation, why).await.map(|()| None),
+        Returned::Failed { version, why } => {
+            note(absence, &version, subject.generation, why).await.map(|()| absence.host.resume_node(&absence.boot))
+        }
     }
 }

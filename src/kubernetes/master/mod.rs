@@ -7,6 +7,7 @@ pub mod keys;
 mod pods;
 mod programs;
 mod renew;
+pub mod roll;
 mod set_up;
 mod upgrade;
 pub mod work;

@@ -1,0 +1,96 @@
+//! Kubernetes' part in an image roll: version skew, drain, the wait for Ready, and the check of kubelet at boot.
+
+use super::{certificates, files, health, pods, programs};
+use crate::kubernetes::state::Certificate;
+use crate::kubernetes::version::Version;
+use crate::kubernetes::{Error, Result, items, plan};
+use crate::paths::Paths;
+use crate::pki::handshake;
+use crate::turn::BootId;
+use serde::{Deserialize, Serialize};
+use std::net::{Ipv4Addr, SocketAddr};
+
+/// Shorter than the two minutes for which the lock waits for the reboot.
+const DRAIN_LIMIT: &str = "--timeout=90s";
+/// kubelet opens its port before some of its fatal checks, so it has to answer this many times in a row.
+const STEADY_ANSWERS: usize = 5;
+
+/// The things left to do when this master is back.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Departure {
+    drains: bool,
+    /// False for a node that an administrator had cordoned.
+    uncordons: bool,
+    /// False for a node that was not Ready before, as without a CNI plugin.
+    awaits_ready: bool,
+}
+
+/// Plans the reboot into an image with the kubelet `next`.
+///
+/// # Errors
+/// That kubelet is outside the skew, or the API does not answer.
+pub fn plan(paths: &Paths, next: Option<Version>) -> Result<Departure> {
+    let servers = programs::get(paths, &["pods", "--selector=component=kube-apiserver"])?;
+    let mut servers = items(&servers["items"]).map(pods::version).collect::<Result<Vec<_>>>()?;
+    servers.extend(pods::oldest(paths)?);
+    let drains = plan::drains(programs::kubelet_version()?, next, &servers)?;
+    let node = programs::get(paths, &["node", &certificates::node_name(paths)?])?;
+    let interrupted: Departure = files::load(&paths.kubernetes_roll())?;
+    let uncordons = interrupted.uncordons || (drains && node["spec"]["unschedulable"] != true);
+    Ok(Departure { drains, uncordons, awaits_ready: health::node(&node).is_ready })
+}
+
+/// Records the departure, and drains the node if it says so.
+///
+/// # Errors
+/// A pod cannot be evicted in time.
+pub fn leave(paths: &Paths, departure: &Departure) -> Result {
+    files::save(&paths.kubernetes_roll(), departure)?;
+    if departure.drains {
+        let name = certificates::node_name(paths)?;
+        programs::kubectl(paths, &["drain", &name, "--ignore-daemonsets", "--delete-emptydir-data", DRAIN_LIMIT])?;
+    }
+    Ok(())
+}
+
+/// Undoes [`leave`]; after a reboot, only once the node is Ready in that `boot`.
+///
+/// # Errors
+/// It is not, or the API does not answer.
+pub fn come_back(paths: &Paths, boot: Option<&BootId>) -> Result {
+    let Some(departure) = files::load::<Option<Departure>>(&paths.kubernetes_roll())? else { return Ok(()) };
+    let name = certificates::node_name(paths)?;
+    if departure.awaits_ready && boot.is_some() {
+        let node = programs::get(paths, &["node", &name])?;
+        let reported = node["status"]["nodeInfo"]["bootID"].as_str().and_then(BootId::read);
+        if reported.as_ref() != boot || !health::node(&node).is_ready {
+            return Err(Error::Waiting(format!("kubelet has not reported {name} as Ready since the boot")));
+        }
+    }
+    if departure.uncordons {
+        programs::kubectl(paths, &["uncordon", &name])?;
+    }
+    files::remove(&paths.kubernetes_roll())
+}
+
+/// Checks that this image's kubelet runs within the skew. A valid client certificate shows that one ran before.
+///
+/// # Errors
+/// It does not.
+pub fn check_kubelet(paths: &Paths) -> Result {
+    // An image without Kubernetes lacks the link /etc/kubernetes, so the roll's own record counts too.
+    let is_valid = |it: Option<Certificate>| it.is_some_and(|it| !it.is_due(crate::clock::now()));
+    if !certificates::of_kubelet(paths).is_ok_and(is_valid) && !paths.kubernetes_roll().exists() {
+        return Ok(());
+    }
+    let config = files::read_yaml(&paths.kubelet().join("config.yaml"))?.unwrap_or_default();
+    let address = config["address"].as_str().and_then(|it| it.parse().ok()).unwrap_or(Ipv4Addr::LOCALHOST.into());
+    let port = config["port"].as_u64().and_then(|port| port.try_into().ok()).unwrap_or(10250);
+    let mut answers = 0;
+    programs::wait(|| {
+        answers = if handshake::answers(SocketAddr::new(address, port)) == Some(false) { 0 } else { answers + 1 };
+        (answers >= STEADY_ANSWERS).then_some(()).ok_or_else(|| Error::Failed("kubelet does not run".into()))
+    })?;
+    let kubelet = programs::kubelet_version()?;
+    plan::drains(kubelet, Some(kubelet), pods::oldest(paths)?.as_slice()).map(drop)
+}
