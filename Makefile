@@ -8,7 +8,7 @@ help:
 	@echo "make lab     three masters that stay: lab ssh m1, lab cut m2, lab heal, lab status, lab stop"
 	@echo "make check   the short loop: format, lints, documentation, unit tests, verbs, the laws of the house"
 	@echo "make test    what CI runs: 'make check', network namespaces, the main etcd faults, one lab run"
-	@echo "make test-SUITE   a long suite: etcd lab (lab-core, lab-operations) servers migration upgrade install metal boards kubernetes image-boot image-update image-roll, or all"
+	@echo "make test-SUITE   a long suite: etcd lab (lab-core, lab-operations) servers lifecycle migration upgrade install metal boards kubernetes image-boot image-update image-roll, or all"
 	@echo "make etcd    every fault with another etcd than Debian's newest (ETCD=3.7, 3.6, bookworm, trixie)"
 	@echo "make fuzz    looks for inputs that reach new branches of the readers, and keeps them (SECONDS=60 for each reader)"
 	@echo "make kube    build a newer Kubernetes for demo, lab and tests than the one that is fetched (once, with Go)"

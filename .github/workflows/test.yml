@@ -18,7 +18,7 @@ jobs:
         target: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test"]' ||
           '["test-etcd", "test-lab-core", "test-lab-operations", "test-servers", "test-migration",
-            "test-upgrade", "test-install", "test-metal", "test-boards", "test-kubernetes",
+            "test-upgrade", "test-install", "test-metal", "test-boards", "test-kubernetes", "test-lifecycle",
           "test-image-boot", "test-image-update", "test-image-roll"]') }}
     container:
       image: rust:bookworm

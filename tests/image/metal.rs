@@ -1,6 +1,6 @@
 //! The manual on a virtual server, with nothing but its console and SSH.
 
-use crate::harness::workstation::{SIGN, Workstation, blocks};
+use crate::harness::workstation::{KUBERNETES, SIGN, Workstation, blocks};
 use crate::harness::{checkout, must, network};
 use crate::server::Server;
 use crate::site::{self, Site};
@@ -63,7 +63,7 @@ fn install(site: &mut Site) -> anyhow::Result<()> {
 
 pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Result<()> {
     let mut desk = site.workstation()?;
-    desk.run(&blocks(PAGE, "2.")?[0])?;
+    desk.run(&blocks(PAGE, "2.")?[0].replace(KUBERNETES, ""))?;
     desk.edit("heartbeat: 25ms", "heartbeat: 100ms")?;
     desk.run(&format!("{SLOW_VRRP}; {SIGN}; quorate seed"))?;
     install(site)?;

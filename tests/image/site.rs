@@ -105,7 +105,7 @@ impl World for Site {
         if fs::read_to_string(&stamped).is_ok_and(|found| found == stamp) {
             return Ok(());
         }
-        let profile = kubernetes()?.map(|folder| format!("KUBERNETES={folder}")).unwrap_or_default();
+        let profile = format!("KUBERNETES={}", kubernetes()?.unwrap_or_default());
         desk.run(&format!(
             "rm -rf image stamp keys; {SAME_KEYS}\n{} {profile}",
             blocks("getting-started.md", "1.")?[0]

@@ -29,9 +29,10 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         _ if harness::packages::Packaged::asked().is_some() => scenarios::PACKAGES,
         _ if harness::releases::built().is_some() => UPGRADES,
         "servers" => scenarios::SERVERS,
+        "lifecycle" => scenarios::LIFECYCLE,
         "core" => scenarios::CORE,
         "operations" => scenarios::OPERATIONS,
         "" => &both,
-        other => anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers migration"),
+        other => anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers lifecycle migration"),
     })
 }

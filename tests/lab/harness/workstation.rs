@@ -15,6 +15,9 @@ use std::time::Duration;
 /// The command that signs the manifest.
 pub const SIGN: &str = "quorate sign manifest.yaml --key ~/.ssh/id_ed25519";
 
+/// The flags in Getting started that a cluster without Kubernetes leaves out.
+pub const KUBERNETES: &str = "--kubernetes --pods 10.244.0.0/16";
+
 /// The workstation.
 #[derive(Debug)]
 pub struct Workstation {

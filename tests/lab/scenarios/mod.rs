@@ -15,6 +15,7 @@ mod faults;
 mod kubeadm;
 mod kubernetes;
 mod leave;
+mod lifecycle;
 mod migration;
 mod misconfigured;
 mod moment;
@@ -73,6 +74,12 @@ pub const MIGRATION: &[Named<Lab>] = scenarios![
     migration::a_kubeadm_cluster_migrates_goes_back_and_migrates_through_a_power_cut,
     // Last: it leaves m4 in the lab.
     mishaps::mistakes_are_refused_and_two_masters_go_on_without_a_lost_one,
+];
+
+/// `quorate kubernetes`: `make test-lifecycle`.
+pub const LIFECYCLE: &[Named<Lab>] = scenarios![
+    lifecycle::kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut,
+    lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
 
 /// Boot, certificates, bootstrap, the VIP, reboots and image rolls: `make test-lab-core`.

@@ -2,7 +2,7 @@
 
 use super::safety::{eventually, status_says};
 use crate::harness::master::{Fittings, Master};
-use crate::harness::workstation::{SIGN, Workstation, blocks};
+use crate::harness::workstation::{KUBERNETES, SIGN, Workstation, blocks};
 use crate::harness::writer::Writer;
 use crate::harness::{Lab, must, network, wait};
 use anyhow::{Context as _, ensure};
@@ -13,7 +13,9 @@ pub(super) const HEALTHY: &str = "3 of 3 voters healthy";
 
 /// Returns the commands that write the seeds. The lab's tree has no timesyncd.
 pub(super) fn seeds() -> anyhow::Result<String> {
-    Ok(blocks("getting-started.md", "2.")?[0].replace("--dns 10.20.0.1 --ntp ntp.example.net", ""))
+    Ok(blocks("getting-started.md", "2.")?[0]
+        .replace("--dns 10.20.0.1 --ntp ntp.example.net", "")
+        .replace(KUBERNETES, ""))
 }
 
 /// Runs `scenario` with the seeds of Getting started attached to blank masters, and leaves blank masters behind.

@@ -17,7 +17,7 @@ use std::time::Duration;
 pub(super) struct Daemon(Child);
 
 impl Daemon {
-    fn start(command: &mut Command) -> anyhow::Result<Self> {
+    pub(super) fn start(command: &mut Command) -> anyhow::Result<Self> {
         Ok(Self(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?))
     }
 
