@@ -546,3 +546,68 @@ tests:
               summary: "etcd of prod has the alarm CORRUPT"
               description: "etcd refuses writes even if it has a quorum. 'quorate status' names the member and the remedy."
               runbook_url: "docs/alerts.md#quorateetcdalarm"
+
+  - name: the control plane of m1 is neglected, and that of m2 is not
+    interval: 1m
+    input_series:
+      - series: 'quorate_kubernetes_certificate_warning_timestamp_seconds{instance="m1",certificate="scheduler.conf"}'
+        values: '600x1450'
+      - series: 'quorate_kubernetes_certificate_warning_timestamp_seconds{instance="m2",certificate="scheduler.conf"}'
+        values: '900000x1450'
+      - series: 'quorate_kubernetes_certificate_not_after_timestamp_seconds{instance="m1",certificate="scheduler.conf"}'
+        values: '90000x1450'
+      - series: 'quorate_kubernetes_certificate_not_after_timestamp_seconds{instance="m2",certificate="scheduler.conf"}'
+        values: '990000x1450'
+      - series: 'quorate_kubernetes_component_up{instance="m1",component="kube-scheduler"}'
+        values: '0x1450'
+      - series: 'quorate_kubernetes_component_up{instance="m2",component="kube-scheduler"}'
+        values: '1x1450'
+      - series: 'quorate_kubernetes_keys_backed_up{instance="m1"}'
+        values: '0x1450'
+      - series: 'quorate_kubernetes_keys_backed_up{instance="m2"}'
+        values: '1x1450'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: QuorateKubernetesCertificateExpiresSoon
+        exp_alerts: []
+      - eval_time: 1445m
+        alertname: QuorateKubernetesCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: m1, certificate: scheduler.conf }
+            exp_annotations:
+              summary: "the renewal of scheduler.conf on m1 is overdue"
+              description: "Run 'quorate kubernetes renew'. For a CA or kubelet.conf, see 'quorate status'."
+              runbook_url: "docs/alerts.md#quoratekubernetescertificateexpiressoon"
+      - eval_time: 5m
+        alertname: QuorateKubernetesCertificateExpiresNow
+        exp_alerts: []
+      - eval_time: 1445m
+        alertname: QuorateKubernetesCertificateExpiresNow
+        exp_alerts:
+          - exp_labels: { severity: page, instance: m1, certificate: scheduler.conf }
+            exp_annotations:
+              summary: "scheduler.conf on m1 is about to expire, or has expired"
+              description: "Run 'quorate kubernetes renew' today."
+              runbook_url: "docs/alerts.md#quoratekubernetescertificateexpiresnow"
+      - eval_time: 5m
+        alertname: QuorateKubernetesComponentDown
+        exp_alerts: []
+      - eval_time: 1445m
+        alertname: QuorateKubernetesComponentDown
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: m1, component: kube-scheduler }
+            exp_annotations:
+              summary: "kube-scheduler is down on m1"
+              description: "Read its log in /var/log/pods there."
+              runbook_url: "docs/alerts.md#quoratekubernetescomponentdown"
+      - eval_time: 5m
+        alertname: QuorateKubernetesKeysNotBackedUp
+        exp_alerts: []
+      - eval_time: 1445m
+        alertname: QuorateKubernetesKeysNotBackedUp
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: m1 }
+            exp_annotations:
+              summary: "m1 knows no current backup with Kubernetes' keys"
+              description: "Set 'spec.backup', then run 'quorate backup take'."
+              runbook_url: "docs/alerts.md#quoratekuberneteskeysnotbackedup"

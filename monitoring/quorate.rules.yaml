@@ -222,7 +222,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "the {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Issue a new node bundle where the cluster CA is kept ('quorate pki issue') and drop it."
+          description: "{{ if eq $labels.certificate `api-server` }}Run 'quorate kubernetes renew', or 'quorate pki issue' with 'spec.api.serving'.{{ else }}Issue a new node bundle where the cluster CA is kept ('quorate pki issue') and drop it.{{ end }}"
           runbook_url: "docs/alerts.md#quoratecertificateexpiressoon"
 
       - alert: QuorateCertificateExpiresNow
@@ -233,8 +233,45 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "the {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Without it the master drops out of etcd. 'quorate pki issue' where the cluster CA is kept, then drop the bundle."
+          description: "{{ if eq $labels.certificate `api-server` }}Run 'quorate kubernetes renew', or 'quorate pki issue' with 'spec.api.serving'.{{ else }}Without it the master drops out of etcd. 'quorate pki issue' where the cluster CA is kept, then drop the bundle.{{ end }}"
           runbook_url: "docs/alerts.md#quoratecertificateexpiresnow"
+
+      - alert: QuorateKubernetesCertificateExpiresSoon
+        expr: quorate_kubernetes_certificate_warning_timestamp_seconds < time()
+        labels: { severity: ticket }
+        annotations:
+          summary: "the renewal of {{ $labels.certificate }} on {{ $labels.instance }} is overdue"
+          description: "Run 'quorate kubernetes renew'. For a CA or kubelet.conf, see 'quorate status'."
+          runbook_url: "docs/alerts.md#quoratekubernetescertificateexpiressoon"
+
+      - alert: QuorateKubernetesCertificateExpiresNow
+        expr: |
+          quorate_kubernetes_certificate_not_after_timestamp_seconds - time() < 7 / 30 * (
+            quorate_kubernetes_certificate_not_after_timestamp_seconds - quorate_kubernetes_certificate_warning_timestamp_seconds
+          )
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.certificate }} on {{ $labels.instance }} is about to expire, or has expired"
+          description: "Run 'quorate kubernetes renew' today."
+          runbook_url: "docs/alerts.md#quoratekubernetescertificateexpiresnow"
+
+      - alert: QuorateKubernetesComponentDown
+        expr: quorate_kubernetes_component_up == 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.component }} is down on {{ $labels.instance }}"
+          description: "Read its log in /var/log/pods there."
+          runbook_url: "docs/alerts.md#quoratekubernetescomponentdown"
+
+      - alert: QuorateKubernetesKeysNotBackedUp
+        expr: quorate_kubernetes_keys_backed_up == 0
+        for: 1d
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} knows no current backup with Kubernetes' keys"
+          description: "Set 'spec.backup', then run 'quorate backup take'."
+          runbook_url: "docs/alerts.md#quoratekuberneteskeysnotbackedup"
 
       - alert: QuorateTurnNotGivenBack
         expr: |
