@@ -59,6 +59,7 @@ if [ -d /run/systemd/system ]; then
     if systemctl --quiet is-active etcd.service; then install -D -m 644 /dev/null /etc/quorate/keep-etcd-service; fi
     # An upgrade: the daemon resigns, and another master has the VIP before this one is back.
     [ "$1" -eq 1 ] || systemctl try-restart quorate-vrrpd.service quorate-shutdown-watch.service quorate-reconcile.timer quorate-reconcile.path || :
+    if systemctl --quiet is-active quorate.target; then systemctl start quorate-kubernetes.timer || true; fi
 fi
 
 %preun master
