@@ -60,6 +60,9 @@ impl Settings {
                 return Err(Error::Refused(format!("{kind} appears twice; merge the two documents")));
             }
         }
+        if settings.0.is_empty() {
+            return Err(Error::Refused("it has no YAML document; write kubeadm's settings into it".into()));
+        }
         Ok(settings)
     }
 
@@ -76,7 +79,16 @@ impl Settings {
             let node_ip = items(&document["nodeRegistration"]["kubeletExtraArgs"]).any(|it| it["name"] == "node-ip");
             if let Some(at) = reserved.or(DECIDED.into_iter().find(differs)).or(node_ip.then_some("/node-ip")) {
                 let field = at[1..].replace('/', ".");
-                return Err(Error::Refused(format!("{kind} sets '{field}', which quorate decides; remove it")));
+                let instead = match at {
+                    "/controlPlaneEndpoint" => ", and write a DNS name into 'spec.api.endpoint' of the manifest",
+                    "/networking/podSubnet" | "/networking/serviceSubnet" => {
+                        ", or change 'spec.networks' of the manifest"
+                    }
+                    _ => "",
+                };
+                return Err(Error::Refused(format!(
+                    "{kind} sets '{field}', which quorate decides; remove it{instead}"
+                )));
             }
         }
         Ok(())
