@@ -84,7 +84,7 @@ fn an_image_with_another_c_library_is_named() {
 #[test]
 fn a_systemd_that_does_not_know_a_unit_is_a_lack() {
     let of = |systemd| judge(&Stock { systemd, ..stock() }, x86());
-    assert!(of(Some(248)).lacks[0].why.contains("needs 249"));
+    assert!(of(Some(248)).lacks[0].why.contains("need 249"));
     assert!(of(Some(255)).lacks.is_empty() && of(Some(255)).notes.len() == 1);
     assert_eq!(of(None), Needs::default(), "what cannot be read fails no build");
 }
