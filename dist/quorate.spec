@@ -66,7 +66,7 @@ fi
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then
     systemctl disable --now --quiet quorate.target || :
     systemctl stop 'quorate-*.timer' 'quorate-*.path' 'quorate-*.socket' || :
-    systemctl stop 'quorate-*.service' || :
+    systemctl stop 'quorate-*.service' quorate.slice || :
 fi
 
 %postun master
