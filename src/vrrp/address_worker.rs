@@ -11,6 +11,7 @@ use super::client_worker::{Key, News, NewsQueue};
 use super::departure::Departure;
 use super::departures::{Clients, Departures, Waiting};
 use super::fact::{Answer, EventQueue, Fact};
+use super::machine::Reason;
 use super::netlink::{NetlinkError, Route};
 use super::reporter::{Note, Notes};
 use super::socket::{self, FrameSocket};
@@ -39,8 +40,8 @@ pub enum Work {
     Command(AddressCommand),
     /// Take addresses off, and reset their clients.
     Leave(Leave),
-    /// A takeover over silence, once everything before it is done: its clients have to connect anew.
-    TakenOver(Key),
+    /// A takeover, once everything before it is done: its clients have to connect anew.
+    TakenOver(Key, Reason),
     /// Take off a virtual address that something else put there.
     Evict(Stranger),
 }
@@ -129,9 +130,9 @@ impl AddressWorker {
                     self.command(&command, &mut sockets, &mut refused);
                 }
                 Ok(Work::Leave(leave)) => self.leave(leave, &mut departures),
-                Ok(Work::TakenOver(key)) => {
+                Ok(Work::TakenOver(key, why)) => {
                     // What finds no room leaves clients to find out by themselves.
-                    let _ = self.news.tell(News::TakenOver(key));
+                    let _ = self.news.tell(News::TakenOver(key, why));
                 }
                 Ok(Work::Evict(stranger)) => self.evict(&stranger),
                 Err(RecvTimeoutError::Timeout) => {}

@@ -1,5 +1,5 @@
 //! The thread that knows the clients of the virtual addresses: as Active it tells the other masters of its own about
-//! once a second, as Backup it remembers those of the Active, and after a takeover over silence it makes these find out
+//! once a second, as Backup it remembers those of the Active, and after a takeover it makes these find out
 //! ([`super::tickle`]).
 //!
 //! It runs under the ordinary scheduler and the VIP depends on nothing of it: the loop hands values over and never
@@ -9,7 +9,7 @@
 use super::client_list::{self, Client, ClientTable, Terms};
 use super::fact::Answer;
 use super::inet_diag::Diag;
-use super::machine::State;
+use super::machine::{Reason, State};
 use super::netlink::NetlinkError;
 use super::packet::Family;
 use super::process;
@@ -72,8 +72,8 @@ pub struct Position {
 pub enum News {
     /// A router stands differently now.
     Stands(Box<Position>),
-    /// It took over from an Active that fell silent, and the neighbours know its new place.
-    TakenOver(Key),
+    /// It took over for this reason, and has announced its new place.
+    TakenOver(Key, Reason),
 }
 
 /// The queue of news.
@@ -157,7 +157,7 @@ impl ClientWorker {
             loop {
                 match inbox.queue.try_recv() {
                     Ok(News::Stands(position)) => self.stands(*position),
-                    Ok(News::TakenOver(key)) => self.taken_over(&key, now),
+                    Ok(News::TakenOver(key, why)) => self.taken_over(&key, why, now),
                     Err(TryRecvError::Empty) => break,
                     Err(TryRecvError::Disconnected) => return,
                 }
@@ -220,8 +220,8 @@ impl ClientWorker {
         }
     }
 
-    /// A takeover is known to the neighbours: resets the clients of the Active that vanished.
-    fn taken_over(&mut self, key: &Key, now: Time) {
+    /// A takeover is known to the neighbours: resets the clients of the former Active.
+    fn taken_over(&mut self, key: &Key, why: Reason, now: Time) {
         let Some(known) = self.routers.get_mut(key).filter(|known| known.position.state == State::Active) else {
             return;
         };
@@ -231,7 +231,7 @@ impl ClientWorker {
         }
         self.notes.tell(Note::ClientsTold { vrid: key.vrid, clients: clients.len() });
         let own = clients.iter().copied().collect();
-        known.tickling = Some(Tickling::new(clients, now));
+        known.tickling = Some(Tickling::new(clients, why, now));
         self.end(&own);
     }
 

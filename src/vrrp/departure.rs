@@ -22,7 +22,9 @@ const SETTLING: Duration = Duration::from_millis(20);
 pub fn pause(why: Reason, rules: &Rules) -> Duration {
     match why {
         // It is there already, and its claim stands for a moment.
-        Reason::HigherPriority | Reason::GreaterAddress | Reason::Displaced => rules.settling + SETTLING,
+        Reason::HigherPriority | Reason::Unhealthy | Reason::GreaterAddress | Reason::Displaced => {
+            rules.settling + SETTLING
+        }
         // It heard the resignation, and starts after its skew.
         Reason::Stopped | Reason::VipRefused | Reason::Alone => skew(rules) + SETTLING,
         // It starts on its own, if there is one; else we do, and then no client is reset.
@@ -32,6 +34,7 @@ pub fn pause(why: Reason, rules: &Rules) -> Duration {
         | Reason::Started
         | Reason::Owner
         | Reason::Silence
+        | Reason::ActiveUnhealthy
         | Reason::Resignation => rules.interval.span() + skew(rules) + SETTLING,
     }
 }

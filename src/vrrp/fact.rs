@@ -97,6 +97,8 @@ pub enum Fact {
         /// The reason why it is no better.
         problem: Option<String>,
     },
+    /// The moment for a planned stop has come.
+    Lull,
     /// The links can no longer be watched, and why.
     Blind(String),
 }

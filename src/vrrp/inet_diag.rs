@@ -4,6 +4,10 @@
 //! The messages have fixed forms (linux/inet_diag.h), of which only the beginning is needed, so they are written and
 //! read here (spec/decisions/011).
 
+mod traffic;
+
+pub use traffic::Traffic;
+
 use super::client_list::Client;
 use super::netlink::{NetlinkError, exchange, messages, open, serialise};
 use netlink_packet_core::{
@@ -130,17 +134,30 @@ impl Diag {
         Ok(established.filter(|connection| clients.contains(&connection.as_client())).collect())
     }
 
+    /// Returns every established connection with its traffic, or only those at the local `port`.
+    ///
+    /// # Errors
+    /// When the kernel refuses or does not answer.
+    pub fn traffic(&mut self, port: Option<u16>) -> Result<Vec<(Client, Traffic)>, NetlinkError> {
+        let found = self.dump(|family| Message::Measure { family, port: port.unwrap_or(0) })?.into_iter();
+        Ok(found.filter_map(|(connection, traffic)| Some((connection.client(), traffic?))).collect())
+    }
+
     fn list(&mut self, states: u32, addresses: &BTreeSet<IpAddr>) -> Result<Vec<Connection>, NetlinkError> {
         Ok(self.every(states)?.into_iter().filter(|connection| addresses.contains(&connection.local())).collect())
     }
 
     fn every(&mut self, states: u32) -> Result<Vec<Connection>, NetlinkError> {
+        let found = self.dump(|family| Message::List { family, states })?;
+        Ok(found.into_iter().map(|(connection, _)| connection).collect())
+    }
+
+    fn dump(&mut self, request: impl Fn(u8) -> Message) -> Result<Vec<(Connection, Option<Traffic>)>, NetlinkError> {
         let mut found = Vec::new();
-        for family in [AF_INET, AF_INET6] {
-            let list = Message::List { family, states };
+        for list in [AF_INET, AF_INET6].map(request) {
             let answer = exchange(&self.socket, &mut self.sequence, "list connections", list, NLM_F_DUMP)?;
             found.extend(answer.into_iter().filter_map(|message| match message {
-                Message::Found(connection) => Some(connection),
+                Message::Found(connection, traffic) => Some((connection, traffic)),
                 _ => None,
             }));
         }
@@ -213,8 +230,13 @@ enum Message {
         family: u8,
         states: u32,
     },
+    /// Every established connection of a family with its traffic; port 0 stands for any.
+    Measure {
+        family: u8,
+        port: u16,
+    },
     Destroy(Connection),
-    Found(Connection),
+    Found(Connection, Option<Traffic>),
 }
 
 impl NetlinkSerializable for Message {
@@ -230,7 +252,12 @@ impl NetlinkSerializable for Message {
         buffer.fill(0);
         let (family, states) = match self {
             Message::List { family, states } => (*family, *states),
-            Message::Destroy(connection) | Message::Found(connection) => {
+            Message::Measure { family, port } => {
+                buffer[2] = 1 << (traffic::INFO - 1);
+                buffer[ID][..2].copy_from_slice(&port.to_be_bytes());
+                (*family, ESTABLISHED)
+            }
+            Message::Destroy(connection) | Message::Found(connection, _) => {
                 // With its cookie: else the kernel would take the listener, where the connection is gone.
                 buffer[ID].copy_from_slice(&connection.id);
                 (connection.family, CONNECTED)
@@ -252,14 +279,14 @@ impl NetlinkDeserializable for Message {
         let (Some(family), Some(id)) = (payload.first(), id) else {
             return Err(format!("a connection in {} octets", payload.len()).into());
         };
-        Ok(Message::Found(Connection { family: *family, id }))
+        Ok(Message::Found(Connection { family: *family, id }, Traffic::read(payload)))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::{ErrorKind, Read};
+    use std::io::{ErrorKind, Read, Write};
     use std::net::{Ipv4Addr, TcpListener, TcpStream};
 
     #[test]
@@ -292,6 +319,20 @@ mod tests {
         let mut id = [0; 48];
         id[4..20].copy_from_slice(&Ipv4Addr::new(10, 7, 0, 100).to_ipv6_mapped().octets());
         assert_eq!(Connection { family: AF_INET6, id }.local(), IpAddr::from([10, 7, 0, 100]));
+    }
+
+    #[test]
+    fn the_kernel_counts_the_bytes_of_a_connection() {
+        let listener = TcpListener::bind("127.77.1.3:0").unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let (mut served, _) = listener.accept().unwrap();
+        served.write_all(b"seven..").and_then(|()| client.read_exact(&mut [0; 7])).unwrap();
+        std::thread::sleep(Duration::from_millis(100));
+        client.write_all(b"two").and_then(|()| served.peek(&mut [0])).unwrap();
+        let found = Diag::open().unwrap().traffic(Some(listener.local_addr().unwrap().port())).unwrap();
+        let (_, traffic) = found.iter().find(|(it, _)| it.port == client.local_addr().unwrap().port()).unwrap();
+        assert_eq!((traffic.received, traffic.written, traffic.has_unread), (3, 7, true));
+        assert!(traffic.sent_ago >= traffic.received_ago + Duration::from_millis(80), "{traffic:?}");
     }
 
     #[test]

@@ -13,6 +13,7 @@
 //! | [`source`] | which address a router sends from |
 //! | [`fence`] | the kernel lease that lets go of the VIP when the daemon cannot |
 //! | [`departure`], [`departures`], [`inet_diag`] | the clients of an address that is let go, and when they are reset |
+//! | [`lull`] | the moment of a planned hand-over |
 //! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor
 //! makes them find out |
 //! | [`conflict`], [`conflict_worker`] | other hosts that answer for a virtual address |
@@ -52,6 +53,7 @@ pub mod health;
 pub mod inet_diag;
 pub mod lease;
 pub mod links;
+pub mod lull;
 pub mod machine;
 pub mod netlink;
 pub mod nft;

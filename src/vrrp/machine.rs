@@ -57,6 +57,8 @@ enum Wait {
     Silence,
     /// Its own skew to pass after a resignation.
     Resignation,
+    /// Its own skew to pass after the Active advertised that it is unhealthy.
+    Relief,
     /// Another master to be heard, having stood down unhealthy and alone.
     Company,
 }
@@ -309,6 +311,7 @@ impl Machine {
                     let why = match wait {
                         Wait::Silence | Wait::Company => Reason::Silence,
                         Wait::Resignation => Reason::Resignation,
+                        Wait::Relief => Reason::ActiveUnhealthy,
                     };
                     self.promote(why, now);
                 }

@@ -144,7 +144,7 @@ impl Reporter {
             }
             Note::Reported { router, report } => {
                 if let Some(record) = draft.records.get_mut(router) {
-                    record.reported(report, wall_clock());
+                    record.reported(report, wall_clock(), moment());
                     draft.changed = true;
                 }
             }
@@ -276,8 +276,7 @@ impl Reporter {
             Note::ClientsTold { vrid, clients } => {
                 if let Some(more) = draft.limiter.admits("clients of another master", moment()) {
                     tracing::info!(
-                        "virtual router {vrid}: {clients} clients of the master that fell silent are made to \
-                         reconnect{more}"
+                        "virtual router {vrid}: {clients} clients of the former Active are made to reconnect{more}"
                     );
                 }
             }

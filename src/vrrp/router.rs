@@ -1,5 +1,6 @@
 //! One virtual router as the daemon runs it: its machine, and what the machine does not need to know.
 
+mod fitness;
 mod yielding;
 
 use super::address_worker::Place;
@@ -9,6 +10,7 @@ use super::config::{self, Fence, Transport};
 use super::counters::Counters;
 use super::fact::LinkView;
 use super::health::ProbeTable;
+use super::health::damping::Damping;
 use super::health::probation::Probation;
 use super::links::{Links, Sockets};
 use super::machine::{
@@ -66,7 +68,10 @@ pub struct Router {
     was_down: bool,
     /// The time when its link came back, while it runs with lowered priorities.
     returned: Option<Time>,
+    probes: ProbeTable,
     probation: Probation,
+    damping: Damping,
+    transitions: u64,
     /// The rule for preemption that the machine has.
     preempt: Preempt,
     told: Option<RouterReport>,
@@ -123,7 +128,10 @@ impl Router {
             fence,
             was_down: false,
             returned: None,
+            probes: ProbeTable::default(),
             probation: Probation::default(),
+            damping: Damping::default(),
+            transitions: 0,
             preempt: config.preempt,
             told: None,
             stood: None,
@@ -152,6 +160,7 @@ impl Router {
         if let Some(track) = &self.track {
             track.note(Entry::Action(action));
         }
+        self.transitions += u64::from(matches!(action, Action::Moved { .. }));
         Some(action)
     }
 
@@ -181,24 +190,6 @@ impl Router {
         self.preempt = self.probation.preempt(self.config.preempt, now);
         let rules = Rules { preempt: self.preempt, ..self.config.rules(fence) };
         self.handle(Event::Reconfigured(if self.returned.is_some() { rules.returning() } else { rules }, changed), now);
-    }
-
-    /// Hands the health of its probes to the machine.
-    pub fn handle_health(&mut self, probes: &ProbeTable, now: Time) {
-        if probes.is_stalled() != self.machine.is_stalled() {
-            self.handle(Event::Stalled(probes.is_stalled()), now);
-        }
-        let health = probes.health();
-        self.probation.record(health, now);
-        self.handle(Event::Health(health), now);
-        self.attend_probation(now);
-    }
-
-    /// Delays preemption after a probe has failed, and ends that delay in time.
-    pub fn attend_probation(&mut self, now: Time) {
-        if self.probation.preempt(self.config.preempt, now) != self.preempt {
-            self.apply_rules(self.fence, AddressesChanged::No, now);
-        }
     }
 
     /// Repeats the MLD report after the link came back: a snooping switch has forgotten the group, and drops reports
@@ -394,6 +385,7 @@ impl Router {
             priority: self.machine.priority(),
             active: self.machine.active(),
             obstacle: self.obstacle.or((self.silenced > 0).then_some(Obstacle::CannotSend)),
+            transitions: self.transitions,
         };
         (self.told.replace(report) != Some(report)).then_some(report)
     }

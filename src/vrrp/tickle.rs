@@ -8,6 +8,7 @@
 //! both ends see a duplicate acknowledgement and go on.
 
 use super::client_list::Client;
+use super::machine::Reason;
 use super::packet::{fold, sum};
 use super::time::Time;
 use std::net::IpAddr;
@@ -67,17 +68,20 @@ pub struct Tickling {
     clients: Vec<Client>,
     began: Time,
     round: usize,
+    /// True when the first round is at once. A former Active that still runs resets the clients that it misses.
+    hurries: bool,
 }
 
 impl Tickling {
-    /// Returns the rounds for these clients, whose new Active was announced at `began`.
-    pub fn new(clients: Vec<Client>, began: Time) -> Self {
-        Self { clients, began, round: 0 }
+    /// Returns the rounds for these clients, whose new Active was announced at `began`, after a takeover for `why`.
+    pub fn new(clients: Vec<Client>, why: Reason, began: Time) -> Self {
+        Self { clients, began, round: 0, hurries: matches!(why, Reason::Resignation | Reason::ActiveUnhealthy) }
     }
 
     /// Returns when the next round is due; nothing when all are over.
     pub fn next(&self) -> Option<Time> {
-        ROUNDS.get(self.round).map(|span| self.began.after(*span))
+        let at_once = self.hurries && self.round == 0;
+        ROUNDS.get(self.round).map(|span| if at_once { self.began } else { self.began.after(*span) })
     }
 
     /// Returns the clients to reset now, if a round is due. Rounds that were overslept are one.
@@ -124,13 +128,14 @@ mod tests {
         let at = |ms: u64| Time::from_nanos(ms * 1_000_000);
         let clients = [client("10.7.0.100", "10.7.0.9")];
         let told = |moments: &[u64]| {
-            let mut tickling = Tickling::new(clients.to_vec(), at(0));
+            let mut tickling = Tickling::new(clients.to_vec(), Reason::Silence, at(0));
             moments.iter().map(|ms| tickling.due(at(*ms)).len()).collect::<Vec<_>>()
         };
         assert_eq!(told(&[0, 9, 10, 11, 599, 600, 601, 1_700, 9_000]), [0, 0, 1, 0, 0, 1, 0, 1, 0]);
         assert_eq!(told(&[650, 651, 1_700, 1_701]), [1, 0, 1, 0]);
         assert_eq!(told(&[5_000, 5_001]), [1, 0]);
-        let mut tickling = Tickling::new(clients.to_vec(), at(100));
+        assert_eq!(Tickling::new(clients.to_vec(), Reason::Resignation, at(100)).next(), Some(at(100)));
+        let mut tickling = Tickling::new(clients.to_vec(), Reason::Silence, at(100));
         assert_eq!(tickling.next(), Some(at(110)));
         tickling.due(at(5_000));
         assert_eq!(tickling.next(), None);

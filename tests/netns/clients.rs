@@ -180,7 +180,7 @@ impl Scene {
             assert_eq!(usize::from(who), successor);
         }
         until_true("it to be told", || {
-            self.lab.hosts[successor].log().contains("clients of the master that fell silent are made to reconnect")
+            self.lab.hosts[successor].log().contains("clients of the former Active are made to reconnect")
         });
     }
 
@@ -233,13 +233,35 @@ fn silent_clients_of_a_vanished_unicast_peer_are_reset_and_forged_lists_change_n
         }
         scene.clients_of_the_vanished_follow();
         let log = scene.lab.hosts[1 - scene.active].log();
-        assert!(log.contains(" 4 clients of the master that fell silent"), "a list of a stranger was believed: {log}");
+        assert!(log.contains(" 4 clients of the former Active"), "a list of a stranger was believed: {log}");
     });
 }
 
 #[test]
 fn silent_clients_are_reset_and_meet_the_successor_when_their_master_stops() {
     on_wires(|| Scene::new(&json!({})).clients_follow(Host::stop));
+}
+
+#[test]
+fn a_request_in_flight_is_answered_before_its_master_stops() {
+    on_wires(|| {
+        let mut scene = Scene::new(&json!({}));
+        scene.servers.clear();
+        let (active, client) = (&scene.lab.hosts[scene.active], &scene.lab.hosts[CLIENT]);
+        let listener = active.wire.namespace.within(|| TcpListener::bind((VIP, PORT)).unwrap());
+        let mut asking = client.wire.namespace.within(|| TcpStream::connect((VIP, PORT)).unwrap());
+        let mut served = listener.accept().unwrap().0;
+        asking.set_read_timeout(Some(PATIENCE)).unwrap();
+        asking.write_all(&[b'?'; 100]).unwrap();
+        served.peek(&mut [0]).unwrap();
+        active.signal(Signal::SIGTERM);
+        // Longer than a hand-over takes.
+        sleep(Duration::from_millis(50));
+        served.write_all(b"!").unwrap();
+        asking.read_exact(&mut [0]).unwrap();
+        assert_eq!(learns(&mut asking), ErrorKind::ConnectionReset);
+        scene.lab.hosts[1 - scene.active].comes_to(State::Active);
+    });
 }
 
 #[test]

@@ -145,6 +145,11 @@ impl Host {
         self.config.with_extension("recording")
     }
 
+    /// Returns the events and actions that its daemon has recorded so far.
+    pub fn recorded(&self) -> String {
+        std::fs::read_to_string(self.recording()).unwrap_or_default()
+    }
+
     /// Decides everything again that the daemon did: it has to come from the machine whose every order is explored.
     fn replay(&self) {
         let Ok(recording) = std::fs::File::open(self.recording()) else { return };

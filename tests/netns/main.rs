@@ -22,6 +22,7 @@ mod keeping;
 mod lab;
 mod protocol;
 mod refused;
+mod slow;
 mod sources;
 mod takeover;
 mod wait;

@@ -8,6 +8,7 @@
 pub(super) mod conflicts;
 mod perform;
 mod reload;
+mod stop;
 
 use super::{DriverError, kernel};
 use crate::address::{self, Found};
@@ -15,9 +16,9 @@ use crate::address_worker::Work;
 use crate::client_worker::NewsQueue;
 use crate::config::{Fence, Probe};
 use crate::counters::Counters;
-use crate::fact::{Answer, Fact, LinkView};
+use crate::fact::{Answer, EventQueue, Fact, LinkView};
 use crate::firewall::Firewall;
-use crate::health::{ProbeTable, prober::Prober};
+use crate::health::{ProbeTable, damping::HELD_FOR, prober::Prober};
 use crate::lease::Claim;
 use crate::links::Links;
 use crate::machine::{AddressesChanged, Event, State};
@@ -60,12 +61,6 @@ pub(super) const SIGNALS: u64 = 2;
 /// Tokens of sockets begin here.
 pub(super) const PORTS: u64 = 3;
 
-/// The decision whether the loop goes on.
-enum Flow {
-    On,
-    Stop,
-}
-
 /// The parts that the loop works with; put together by [`super::run`].
 pub(super) struct Loop {
     pub(super) links: Links,
@@ -78,6 +73,9 @@ pub(super) struct Loop {
     /// The time that the timer is set to.
     pub(super) armed: Option<Time>,
     pub(super) inbox: Receiver<Fact>,
+    pub(super) event_queue: EventQueue,
+    /// The latest time at which it resigns, once a signal has asked for that.
+    pub(super) stops_at: Option<Time>,
     pub(super) wake_up: Arc<EventFd>,
     pub(super) signals: SignalFd,
     pub(super) commands: SyncSender<Work>,
@@ -122,15 +120,14 @@ impl Loop {
                         let _ = self.timer.wait();
                     }
                     WAKE_UP => self.hear()?,
-                    SIGNALS => {
-                        if let Flow::Stop = self.signalled()? {
-                            return Ok(());
-                        }
-                    }
+                    SIGNALS => self.signalled()?,
                     _ => {}
                 }
             }
             let now = socket::now().map_err(kernel("read the clock"))?;
+            if self.stop_if_due(now) {
+                return Ok(());
+            }
             self.ask_again(now);
             for at in 0..self.routers.len() {
                 if self.routers[at].next_timeout().is_some_and(|deadline| deadline <= now) {
@@ -171,7 +168,7 @@ impl Loop {
 
     /// Sets the timer to the earliest deadline.
     fn arm(&mut self) -> Result<(), DriverError> {
-        let earliest = self.routers.iter().filter_map(|router| router.next_timeout()).min();
+        let earliest = self.routers.iter().filter_map(|router| router.next_timeout()).chain(self.stops_at).min();
         if earliest == self.armed {
             return Ok(());
         }
@@ -301,6 +298,7 @@ impl Loop {
                 Fact::Searched(searches) => self.searched(&searches, now),
                 Fact::Health(table) => self.health_changed(&table, now),
                 Fact::Fence { fence, problem } => self.fenced(fence, problem, now),
+                Fact::Lull => self.stops_at = Some(now),
                 Fact::Blind(error) => return Err(DriverError::Blind(error)),
             }
         }
@@ -313,7 +311,16 @@ impl Loop {
             .tell(Note::Unhealthy { common: table.of(&self.probes).complaints(), own: table.of(&own).complaints() });
         for at in 0..self.routers.len() {
             let probes = table.of(self.routers[at].config.probes.as_ref().unwrap_or(&self.probes));
+            let damped = self.routers[at].is_damped();
             self.routers[at].handle_health(&probes, now);
+            if !damped && self.routers[at].is_damped() {
+                self.notes.tell(Note::Warning(format!(
+                    "virtual router {}: the probes are slow here too, so the VIP stays until {} s after its last \
+                     move; reduce the API's load (docs/haproxy.md)",
+                    self.routers[at].config.vrid,
+                    HELD_FOR.as_secs()
+                )));
+            }
             self.perform(at);
         }
     }
@@ -342,20 +349,15 @@ impl Loop {
         }
     }
 
-    fn signalled(&mut self) -> Result<Flow, DriverError> {
+    fn signalled(&mut self) -> Result<(), DriverError> {
         while let Some(signal) = self.signals.read_signal().map_err(kernel("read a signal"))? {
             if i32::try_from(signal.ssi_signo) == Ok(Signal::SIGHUP as i32) {
                 self.notes.tell(Note::ReadConfig);
-                continue;
+            } else {
+                self.begin_stop(socket::now().map_err(kernel("read the clock"))?);
             }
-            let now = socket::now().map_err(kernel("read the clock"))?;
-            for at in 0..self.routers.len() {
-                self.routers[at].handle(Event::Stop, now);
-                self.perform(at);
-            }
-            return Ok(Flow::Stop);
         }
-        Ok(Flow::On)
+        Ok(())
     }
 
     /// Requests what the kernel refused, sockets and sending: no event tells when it has descriptors or memory again,
@@ -370,7 +372,7 @@ impl Loop {
         }
         for at in 0..self.routers.len() {
             self.routers[at].ask_to_send(&self.links);
-            self.routers[at].attend_probation(now);
+            self.routers[at].attend_health(now);
             self.routers[at].attend_return(&self.links, now);
             self.perform(at);
         }

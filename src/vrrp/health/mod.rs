@@ -6,8 +6,11 @@
 //! shown nothing.
 //!
 //! This file counts; [`target`] reads what is to be asked, [`probe`] asks, [`prober`] paces it, and [`watch`]
-//! notices a death between two attempts.
+//! notices a death between two attempts. [`freeze`] tells a frozen server from a slow one.
 
+mod attended;
+pub mod damping;
+pub mod freeze;
 pub mod probation;
 pub mod probe;
 pub mod prober;
@@ -29,6 +32,9 @@ const SLOW_ANSWER: Duration = Duration::from_secs(2);
 /// the VIP would only cut the clients' connections.
 const STALL: Duration = Duration::from_secs(5);
 
+/// No shorter silence counts as a freeze: a busy host can keep a process waiting for a good part of it.
+const LEAST_SILENCE: Duration = Duration::from_millis(300);
+
 /// The time limits of one attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Patience {
@@ -36,6 +42,8 @@ pub struct Patience {
     pub limit: Duration,
     /// The further time for a target that has shown that it runs.
     pub grace: Duration,
+    /// The time after which an HTTPS server that sends nothing to any client is frozen.
+    pub silence: Duration,
 }
 
 /// The result of one attempt.
@@ -45,11 +53,13 @@ pub enum Attempt {
     Passed,
     /// It did not, and why.
     Failed(String),
+    /// Its port is closed, and the error. During a stall, that proves a death.
+    Refused(String),
     /// It did not answer within its [`Patience`].
     TimedOut,
-    /// It began its TLS handshake, so it runs, but it did not answer within its [`Patience`].
+    /// It has shown that it runs, but it did not answer within its [`Patience`].
     Stalled,
-    /// The target's process is gone, and how that showed. This counts at once, whatever `fall` is.
+    /// The target's process is gone or frozen, and how that showed. This counts at once, whatever `fall` is.
     Dead(String),
 }
 
@@ -59,7 +69,7 @@ impl Attempt {
         match self {
             Self::Passed => None,
             Self::TimedOut | Self::Stalled => Some("timed out".into()),
-            Self::Failed(why) | Self::Dead(why) => Some(why),
+            Self::Failed(why) | Self::Refused(why) | Self::Dead(why) => Some(why),
         }
     }
 }
@@ -85,6 +95,8 @@ struct ProbeCount {
     complaint: String,
     /// The length of the present stall, or zero.
     stalled: Duration,
+    /// True when the last failure was part of that stall.
+    is_slow: bool,
 }
 
 impl ProbeCount {
@@ -97,7 +109,8 @@ impl ProbeCount {
             Attempt::Passed => Duration::ZERO,
             Attempt::Stalled => self.stalled + SLOW_ANSWER.max(interval * u32::from(self.probe.fall.saturating_sub(1))),
             Attempt::Failed(_) if !self.stalled.is_zero() => self.stalled + interval,
-            Attempt::Failed(_) | Attempt::TimedOut | Attempt::Dead(_) => return false,
+            Attempt::Dead(_) => Duration::ZERO,
+            Attempt::Failed(_) | Attempt::Refused(_) | Attempt::TimedOut => return false,
         }
         .min(STALL);
         self.health == Health::Healthy && !self.stalled.is_zero() && self.stalled < STALL
@@ -123,6 +136,7 @@ impl ProbeTable {
                     contradicting: 0,
                     complaint: "it has not succeeded yet".into(),
                     stalled: Duration::ZERO,
+                    is_slow: false,
                 })
             })
             .collect();
@@ -135,29 +149,35 @@ impl ProbeTable {
     pub fn patience(&self, probe: &Probe) -> Patience {
         let interval = Duration::from_millis(u64::from(probe.interval_ms));
         let healthy = self.counts.iter().find(|count| count.probe == *probe && count.health == Health::Healthy);
+        let silence = (interval * u32::from(probe.fall.saturating_sub(1)) / 2).max(LEAST_SILENCE);
         let limit = match healthy.map(|count| (count.contradicting, probe.fall.saturating_sub(count.contradicting))) {
-            Some((1.., ..=1)) => return Patience { limit: interval.min(LAST_WORD), grace: Duration::ZERO },
+            Some((1.., ..=1)) => return Patience { limit: interval.min(LAST_WORD), grace: Duration::ZERO, silence },
             Some((_, left @ 2..)) => interval * u32::from(left - 1),
             _ => interval,
         };
-        Patience { limit, grace: SLOW_ANSWER.saturating_sub(limit) }
+        Patience { limit, grace: SLOW_ANSWER.saturating_sub(limit), silence }
     }
 
     /// Counts one attempt of `probe`; a probe that was configured away meanwhile counts for nothing.
     pub fn record(&mut self, probe: &Probe, attempt: Attempt) {
         let Some(count) = self.counts.iter_mut().find(|count| count.probe == *probe) else { return };
+        let attempt = match attempt {
+            Attempt::Refused(why) if !count.stalled.is_zero() => Attempt::Dead(why),
+            attempt => attempt,
+        };
         if count.excuses(&attempt) {
             return;
         }
         // The least number of failures in a row that the attempt stands for.
         let (shown, at_least) = match attempt {
             Attempt::Passed => (Health::Healthy, 0),
-            Attempt::Failed(_) => (Health::Unhealthy, 0),
+            Attempt::Failed(_) | Attempt::Refused(_) => (Health::Unhealthy, 0),
             Attempt::TimedOut | Attempt::Stalled => (Health::Unhealthy, probe.fall.saturating_sub(1)),
             Attempt::Dead(_) => (Health::Unhealthy, probe.fall),
         };
+        let is_slow = !count.stalled.is_zero() && attempt != Attempt::TimedOut;
         if let Some(why) = attempt.complaint() {
-            count.complaint = why;
+            (count.complaint, count.is_slow) = (why, is_slow);
         }
         if shown == count.health {
             count.contradicting = 0;
@@ -192,6 +212,11 @@ impl ProbeTable {
         self.counts.iter().any(|count| !count.stalled.is_zero())
     }
 
+    /// Returns whether every unhealthy probe's target still runs, and is only slow.
+    pub fn is_only_slow(&self) -> bool {
+        self.counts.iter().all(|count| count.health == Health::Healthy || count.is_slow)
+    }
+
     /// Returns what the unhealthy probes complain of.
     pub fn complaints(&self) -> Vec<Complaint> {
         let unhealthy = self.counts.iter().filter(|count| count.health == Health::Unhealthy);
@@ -210,24 +235,30 @@ mod tests {
         Probe { target, expect: Vec::new(), interval_ms: 100, fall: 3, rise: 2 }
     }
 
-    /// Returns health after each of a string of attempts: `+` passed, `-` failed, `x` dead, `s` stalled, `t` timed out.
-    fn health_after(attempts: &str) -> String {
+    /// Returns the table after these attempts: `+` passed, `-` failed, `r` refused, `x` dead, `f` frozen, `s` stalled,
+    /// `t` timed out.
+    pub(super) fn table_after(attempts: &str) -> ProbeTable {
         let mut table = ProbeTable::default();
         table.reconfigure(&[probe(1)]);
-        attempts
-            .chars()
-            .map(|attempt| {
-                let attempt = match attempt {
-                    '+' => Attempt::Passed,
-                    's' => Attempt::Stalled,
-                    't' => Attempt::TimedOut,
-                    'x' => Attempt::Dead("refused".into()),
-                    _ => Attempt::Failed("refused".into()),
-                };
-                table.record(&probe(1), attempt);
-                if table.health() == Health::Healthy { 'H' } else { 'u' }
-            })
-            .collect()
+        for attempt in attempts.chars() {
+            let attempt = match attempt {
+                '+' => Attempt::Passed,
+                's' => Attempt::Stalled,
+                't' => Attempt::TimedOut,
+                'x' => Attempt::Dead("refused".into()),
+                'f' => probe::outcome(Err(probe::FROZEN.into())),
+                'r' => Attempt::Refused("refused".into()),
+                _ => Attempt::Failed("500".into()),
+            };
+            table.record(&probe(1), attempt);
+        }
+        table
+    }
+
+    /// Returns the health after each of them.
+    fn health_after(attempts: &str) -> String {
+        let shown = |end| if table_after(&attempts[..=end]).health() == Health::Healthy { 'H' } else { 'u' };
+        (0..attempts.len()).map(shown).collect()
     }
 
     #[test]
@@ -270,6 +301,9 @@ mod tests {
     fn a_stall_excuses_neither_a_death_nor_a_freeze() {
         assert_eq!(health_after("++sx"), "uHHu");
         assert_eq!(health_after("++stt"), "uHHHu");
+        assert_eq!(health_after("++sf"), "uHHu");
+        assert_eq!(health_after("++s-r"), "uHHHu", "a closed port");
+        assert_eq!(health_after("++rrr"), "uHHHu", "without a stall, that is one failure");
     }
 
     #[test]
@@ -309,7 +343,7 @@ mod tests {
             (Attempt::TimedOut, Health::Unhealthy, 300, 1700),
         ] {
             table.record(&probe, attempt);
-            let Patience { limit, grace } = table.patience(&probe);
+            let Patience { limit, grace, .. } = table.patience(&probe);
             assert_eq!((table.health(), limit.as_millis(), grace.as_millis()), (health, limit_ms, grace_ms));
         }
     }

@@ -1,6 +1,7 @@
 //! One attempt of a probe: a TCP connection, or the status line of an HTTP answer. No process is spawned, no name
 //! resolved.
 
+use super::attended::Attended;
 use super::target::{Endpoint, Request, endpoint};
 use super::{Attempt, Patience};
 use crate::config::Target;
@@ -15,13 +16,15 @@ use std::time::{Duration, Instant};
 /// A status line is at most this long; nothing more is read.
 const STATUS_LINE: usize = 64;
 
-/// The error of a time-out after the TLS handshake has begun.
-const STALLED: io::ErrorKind = io::ErrorKind::ResourceBusy;
+/// The error of a time-out after the server has shown that it runs.
+pub(super) const STALLED: io::ErrorKind = io::ErrorKind::ResourceBusy;
+/// The error of a server that does not run.
+pub(super) const FROZEN: io::ErrorKind = io::ErrorKind::Deadlock;
 
 /// Asks `target` once and takes `deadline` for it at most; an HTTP answer has to have one of the status codes in
 /// `expect`, or 2xx where there are none.
 pub fn attempt(target: &Target, expect: &[u16], deadline: Duration) -> Attempt {
-    let patience = Patience { limit: deadline, grace: Duration::ZERO };
+    let patience = Patience { limit: deadline, grace: Duration::ZERO, silence: deadline };
     outcome(ask(target, expect, patience, &mut Tls::default(), &mut None).map(drop))
 }
 
@@ -29,13 +32,15 @@ pub(super) fn outcome(answer: io::Result<()>) -> Attempt {
     match answer {
         Ok(()) => Attempt::Passed,
         Err(error) if error.kind() == STALLED => Attempt::Stalled,
+        Err(error) if error.kind() == FROZEN => Attempt::Dead("it is frozen: it answers no connection".into()),
+        Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => Attempt::Refused(error.to_string()),
         Err(error) if is_timeout(&error) => Attempt::TimedOut,
         Err(error) => Attempt::Failed(error.to_string()),
     }
 }
 
 /// Returns whether `error` is a time-out. A socket reports its own as EAGAIN.
-fn is_timeout(error: &io::Error) -> bool {
+pub(super) fn is_timeout(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut)
 }
 
@@ -49,12 +54,11 @@ pub(super) fn ask(
     former: &mut Option<TcpStream>,
 ) -> io::Result<TcpStream> {
     let start = Instant::now();
-    let within = |deadline: Duration| {
-        let left = deadline.saturating_sub(start.elapsed());
+    let left = || {
+        let left = patience.limit.saturating_sub(start.elapsed());
         // The socket takes zero for no limit at all.
         if left.is_zero() { Err(io::Error::from(io::ErrorKind::TimedOut)) } else { Ok(left) }
     };
-    let left = || within(patience.limit);
     let Endpoint { address, request } = endpoint(target).map_err(io::Error::other)?;
     let stream = TcpStream::connect_timeout(&address, left()?)?;
     // Before the request, because a server with one thread accepts nothing while a connection is open.
@@ -65,15 +69,11 @@ pub(super) fn ask(
     stream.set_read_timeout(Some(left()?))?;
     match target {
         Target::Https(_) => {
-            let mut connection =
-                ClientConnection::new(tls.config()?, ServerName::from(address.ip())).map_err(io::Error::other)?;
-            // The first byte of the handshake shows that the server is not frozen.
-            connection.write_tls(&mut &stream)?;
-            stream.peek(&mut [0])?;
-            let left = || within(patience.limit + patience.grace);
-            stream.set_read_timeout(Some(left()?))?;
-            status(StreamOwned::new(connection, &stream), &request, expect, left)
-                .map_err(|error| if is_timeout(&error) { STALLED.into() } else { error })?;
+            let config = tls.config()?;
+            let session =
+                || ClientConnection::new(config.clone(), ServerName::from(address.ip())).map_err(io::Error::other);
+            let attended = Attended::new(&stream, start, patience, &session)?;
+            status(StreamOwned::new(session()?, attended), &request, expect, || Ok(Duration::MAX))?;
         }
         _ => status(&stream, &request, expect, left)?,
     }
@@ -149,6 +149,7 @@ mod tests {
 
     const DEADLINE: Duration = Duration::from_secs(5);
     const LATE: Duration = Duration::from_secs(3);
+    const NEVER: Duration = Duration::from_secs(600);
 
     /// Returns a server that reads a request and gives this answer, once.
     fn answering(answer: &'static [u8]) -> SocketAddr {
@@ -196,7 +197,7 @@ mod tests {
         let target = Target::Tcp(listener.local_addr().unwrap().to_string());
         assert_eq!(attempt(&target, &[], DEADLINE), Attempt::Passed);
         drop(listener);
-        assert!(matches!(attempt(&target, &[], DEADLINE), Attempt::Failed(_)));
+        assert!(matches!(attempt(&target, &[], DEADLINE), Attempt::Refused(_)));
     }
 
     #[test]
@@ -205,7 +206,8 @@ mod tests {
         let target = Target::Http(format!("http://{}/", listener.local_addr().unwrap()));
         assert_eq!(attempt(&target, &[], Duration::from_millis(50)), Attempt::TimedOut);
         let target = Target::Https(format!("https://{}/", listener.local_addr().unwrap()));
-        let patience = Patience { limit: Duration::from_millis(50), grace: Duration::from_secs(3600) };
+        let patience =
+            Patience { limit: Duration::from_millis(50), grace: Duration::from_secs(3600), silence: DEADLINE };
         assert_eq!(
             outcome(ask(&target, &[], patience, &mut Tls::default(), &mut None).map(drop)),
             Attempt::TimedOut,
@@ -239,38 +241,66 @@ mod tests {
                 stream.conn.handshake_kind().unwrap()
             })
         });
-        let (patience, mut tls) = (Patience { limit: DEADLINE, grace: DEADLINE }, Tls::default());
+        let (patience, mut tls) = (Patience { limit: DEADLINE, grace: DEADLINE, silence: DEADLINE }, Tls::default());
         for _ in 0..3 {
             ask(&target, &[], patience, &mut tls, &mut None).unwrap();
         }
         assert_eq!(served.join().unwrap(), [HandshakeKind::Full, HandshakeKind::Resumed, HandshakeKind::Full]);
     }
 
-    #[test]
-    fn a_server_that_completes_its_handshake_and_never_answers_has_stalled() {
+    /// Returns a server that completes the handshake of so many `connections`, and answers each after `delay`.
+    fn late(connections: usize, delay: Duration) -> Target {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let target = Target::Https(format!("https://{}/livez", listener.local_addr().unwrap()));
-        let server = ServerConnection::new(self_signed()).unwrap();
+        let config = self_signed();
         std::thread::spawn(move || {
-            io::copy(&mut StreamOwned::new(server, listener.accept().unwrap().0), &mut io::sink())
+            for stream in listener.incoming().take(connections) {
+                let mut stream = StreamOwned::new(ServerConnection::new(config.clone()).unwrap(), stream.unwrap());
+                std::thread::spawn(move || {
+                    let _ = stream.read(&mut [0; 512]);
+                    std::thread::sleep(delay);
+                    stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").and_then(|()| stream.flush())
+                });
+            }
+            std::thread::sleep(delay);
         });
-        assert_eq!(attempt(&target, &[], LATE), Attempt::Stalled);
+        target
+    }
+
+    fn asked(target: &Target, limit: Duration, grace: Duration) -> Attempt {
+        let patience = Patience { limit, grace, silence: LATE / 2 };
+        outcome(ask(target, &[], patience, &mut Tls::default(), &mut None).map(drop))
+    }
+
+    #[test]
+    fn a_server_that_completes_its_handshakes_and_never_answers_has_stalled() {
+        assert_eq!(asked(&late(usize::MAX, NEVER), LATE, Duration::ZERO), Attempt::Stalled);
+    }
+
+    #[test]
+    fn a_server_that_freezes_before_or_in_its_answer_is_not_waited_for() {
+        for connections in [0, 1] {
+            let attempt = asked(&late(connections, NEVER), NEVER / 10, Duration::ZERO);
+            assert!(matches!(&attempt, Attempt::Dead(why) if why.contains("frozen")), "{attempt:?}");
+        }
+    }
+
+    #[test]
+    fn a_server_that_only_serves_its_other_clients_has_stalled() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = Target::Https(format!("https://{}/livez", listener.local_addr().unwrap()));
+        let _client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let mut served = listener.accept().unwrap().0;
+        std::thread::spawn(move || {
+            while served.write_all(b".").is_ok() {
+                std::thread::sleep(Duration::from_millis(20));
+            }
+        });
+        assert_eq!(asked(&target, LATE, Duration::ZERO), Attempt::Stalled);
     }
 
     #[test]
     fn https_on_loopback_is_asked_without_verifying_its_certificate_and_may_answer_late() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap();
-        std::thread::spawn(move || {
-            let (stream, _) = listener.accept().unwrap();
-            let mut stream = StreamOwned::new(ServerConnection::new(self_signed()).unwrap(), stream);
-            let _ = stream.read(&mut [0; 512]);
-            std::thread::sleep(LATE);
-            let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n");
-            let _ = stream.flush();
-        });
-        let target = Target::Https(format!("https://{address}/livez"));
-        let patience = Patience { limit: LATE - Duration::from_millis(200), grace: DEADLINE };
-        assert_eq!(outcome(ask(&target, &[], patience, &mut Tls::default(), &mut None).map(drop)), Attempt::Passed);
+        assert_eq!(asked(&late(usize::MAX, LATE), LATE - Duration::from_millis(200), DEADLINE), Attempt::Passed);
     }
 }

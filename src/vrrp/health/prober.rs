@@ -63,8 +63,10 @@ impl Prober {
             let attempt = watch.attempt(probe, patience);
             {
                 let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
-                let news =
-                    |table: &ProbeTable| (table.complaints(), table.of(std::slice::from_ref(probe)).is_stalled());
+                let news = |table: &ProbeTable| {
+                    let own = table.of(std::slice::from_ref(probe));
+                    (table.complaints(), own.is_stalled(), own.is_only_slow())
+                };
                 let before = news(&table);
                 table.record(probe, attempt);
                 if news(&table) != before {

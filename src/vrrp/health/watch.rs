@@ -94,7 +94,7 @@ mod tests {
     const BRIEF: Duration = Duration::from_millis(50);
     /// Only a wait that misses the close reaches this.
     const NEVER: Duration = Duration::from_secs(600);
-    const PATIENT: Patience = Patience { limit: NEVER, grace: Duration::ZERO };
+    const PATIENT: Patience = Patience { limit: NEVER, grace: Duration::ZERO, silence: NEVER };
 
     /// Returns a server, and a watch that has held a connection to it for one interval and holds the next.
     fn watched() -> (TcpListener, Probe, Watch) {
@@ -115,7 +115,7 @@ mod tests {
         drop(listener);
         watch.wait(Instant::now() + NEVER);
         assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Dead(_)));
-        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Failed(_)));
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Refused(_)));
     }
 
     #[test]
@@ -123,7 +123,7 @@ mod tests {
         let (listener, probe, mut watch) = watched();
         watch.wait(Instant::now() + BRIEF);
         drop(listener);
-        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Failed(_)));
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Refused(_)));
         watch.wait(Instant::now() + BRIEF);
         assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Dead(_)));
     }
@@ -134,7 +134,7 @@ mod tests {
         let _served = listener.accept().unwrap();
         drop(listener);
         watch.wait(Instant::now() + BRIEF);
-        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Failed(_)));
+        assert!(matches!(watch.attempt(&probe, PATIENT), Attempt::Refused(_)));
     }
 
     #[test]

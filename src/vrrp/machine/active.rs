@@ -57,6 +57,11 @@ impl Machine {
         }
         // F13. Addresses of one family compare as unsigned integers in network order.
         let why = match heard.priority.cmp(&own) {
+            std::cmp::Ordering::Greater
+                if self.health == Health::Unhealthy && heard.priority >= self.rules.healthy_from =>
+            {
+                Some(Reason::Unhealthy)
+            }
             std::cmp::Ordering::Greater => Some(Reason::HigherPriority),
             std::cmp::Ordering::Equal if source.is_some_and(|own| heard.source > own) && (lead || self.is_defied()) => {
                 Some(Reason::GreaterAddress)

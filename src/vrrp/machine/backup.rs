@@ -74,7 +74,7 @@ impl Machine {
         let Phase::Backup { interval, down, .. } = self.phase else { return };
         let skew = self.skew(interval);
         if self.health == Health::Healthy && self.is_unhealthy(priority) && now.after(skew) < down {
-            self.rearm(skew, Wait::Silence, now);
+            self.rearm(skew, Wait::Relief, now);
         }
     }
 
@@ -122,12 +122,12 @@ impl Machine {
         if let Phase::Backup { since, wait, interval, .. } = self.phase {
             let interval = if self.active.is_none() { self.rules.interval } else { interval };
             let span = match wait {
-                Wait::Silence => self.down_interval(interval),
+                Wait::Silence | Wait::Relief => self.down_interval(interval),
                 Wait::Resignation => self.skew(interval),
                 Wait::Company if self.health == Health::Unhealthy => return,
                 Wait::Company => self.down_interval(interval),
             };
-            let wait = if wait == Wait::Company { Wait::Silence } else { wait };
+            let wait = if wait == Wait::Resignation { wait } else { Wait::Silence };
             self.rearm(span, wait, since);
         }
     }

@@ -104,7 +104,8 @@ impl Subject {
 
     /// Returns how long until the next timeout, or until what a Backup claims then is held.
     fn waits(&self) -> Duration {
-        let claims = matches!(self.machine.phase, Phase::Backup { wait: Wait::Silence | Wait::Resignation, .. });
+        let claims =
+            matches!(self.machine.phase, Phase::Backup { wait: Wait::Silence | Wait::Resignation | Wait::Relief, .. });
         let settling = if claims { self.machine.rules.settling } else { Duration::ZERO };
         self.machine.next_timeout().unwrap().after(settling).since(self.now)
     }

@@ -118,6 +118,10 @@ pub enum Reason {
     Silence,
     /// The Active resigned and our skew has passed (§6.4.2).
     Resignation,
+    /// The Active advertised that it is unhealthy, and we are healthy.
+    ActiveUnhealthy,
+    /// We are unhealthy, and a healthy master has claimed the addresses.
+    Unhealthy,
     /// Another Active has a higher priority (§6.4.3).
     HigherPriority,
     /// Another Active has our priority and a greater address (§6.4.3).
@@ -146,6 +150,8 @@ impl Reason {
             Reason::Owner => "it owns the addresses",
             Reason::Silence => "no active master was heard",
             Reason::Resignation => "the active master resigned",
+            Reason::ActiveUnhealthy => "the active master's health probes fail",
+            Reason::Unhealthy => "its health probes fail and another master is healthy",
             Reason::HigherPriority => "another master has a higher priority",
             Reason::GreaterAddress => "another master has the same priority and a greater address",
             Reason::LateWake => "it woke up so late that another one may have taken over",

@@ -32,6 +32,8 @@ pub struct RouterReport {
     pub active: Option<IpAddr>,
     /// The obstacle that keeps it in Initialize.
     pub obstacle: Option<Obstacle>,
+    /// The number of its transitions, including those whose notes were lost.
+    pub transitions: u64,
 }
 
 /// One thing to write down.

@@ -34,7 +34,13 @@ impl Record {
             vrid: router.vrid,
             link: router.link.clone(),
             addresses: router.addresses.clone(),
-            report: RouterReport { state: State::Initialize, priority: router.priority, active: None, obstacle: None },
+            report: RouterReport {
+                state: State::Initialize,
+                priority: router.priority,
+                active: None,
+                obstacle: None,
+                transitions: 0,
+            },
             since: now,
             why: None,
             transitions: 0,
@@ -65,11 +71,11 @@ impl Record {
         }
     }
 
-    /// Takes the router's present state. If the note of the transition to it was lost, the reason is unknown.
-    pub(super) fn reported(&mut self, report: RouterReport, now: jiff::Timestamp) {
-        let recorded = self.recent.back().map_or(State::Initialize, |transition| transition.to);
-        if report.state != self.report.state && report.state != recorded {
-            (self.since, self.why) = (now, None);
+    /// Takes the router's present state. Transitions whose notes were lost are counted, without a reason.
+    pub(super) fn reported(&mut self, report: RouterReport, at: jiff::Timestamp, now: Instant) {
+        while self.transitions < report.transitions {
+            self.tally.count(now);
+            (self.since, self.why) = (at, None);
             self.transitions += 1;
         }
         self.report = report;
@@ -91,6 +97,29 @@ impl Record {
             lately: Some(self.tally.lately(now)),
             addresses: self.addresses.clone(),
             counters: self.counters.read(),
+        }
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a moment to count from")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn transitions_whose_notes_were_lost_are_counted_even_if_the_state_is_the_same_again() {
+        let router = serde_json::json!({
+            "vrid": 51, "link": "eth0", "priority": 254, "unhealthyPriority": 238, "healthyFrom": 252,
+            "advertIntervalCs": 10, "preempt": "never", "transport": "multicast", "addresses": ["10.77.0.100"]
+        });
+        let (at, now) = (jiff::Timestamp::UNIX_EPOCH, Instant::now());
+        let mut record = Record::new(&serde_json::from_value(router).unwrap(), Arc::default(), at);
+        record.moved(Transition { at, from: State::Initialize, to: State::Backup, why: Reason::Started }, now);
+        for (transitions, why) in [(1, Some(Reason::Started)), (3, None), (3, None)] {
+            record.reported(RouterReport { state: State::Backup, transitions, ..record.report }, at, now);
+            let state = record.state(now);
+            assert_eq!((state.transitions, state.why), (transitions, why));
+            assert_eq!(state.lately.map(|lately| u64::from(lately.transitions)), Some(transitions));
         }
     }
 }

@@ -20,7 +20,7 @@ use std::time::Duration;
 impl Loop {
     /// Does what a machine says, and tells the reporter if the router stands differently now.
     pub(super) fn perform(&mut self, at: usize) {
-        let mut silenced = false;
+        let mut taken_over = None;
         while let Some(action) = self.routers[at].poll_action() {
             match action {
                 Action::SendAdvert { priority } => {
@@ -46,7 +46,10 @@ impl Loop {
                     self.claim(Claim::Hold { addresses: Arc::clone(&self.routers[at].addresses), until });
                 }
                 Action::Moved { from, to, why } => {
-                    silenced = to == State::Active && why == Reason::Silence;
+                    taken_over = (to == State::Active && why != Reason::Owner).then_some(why);
+                    if let Ok(now) = socket::now() {
+                        self.routers[at].moved(why, now);
+                    }
                     self.notes.tell(Note::Moved { router: at, from, to, why });
                 }
                 Action::Remark(remark) => {
@@ -68,11 +71,11 @@ impl Loop {
         {
             self.routers[at].untold();
         }
-        if silenced {
+        if let Some(why) = taken_over {
             let Router { vrid, link, .. } = &self.routers[at].config;
             let key = Key { link: link.clone(), vrid: *vrid };
             // By way of the thread that announces: before that a client would answer to the one that vanished.
-            self.hand_over(at, Work::TakenOver(key), "tell the clients of the former Active");
+            self.hand_over(at, Work::TakenOver(key, why), "tell the clients of the former Active");
         }
     }
 
