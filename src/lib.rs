@@ -49,6 +49,8 @@ pub mod network;
 pub mod pki;
 #[cfg(target_os = "linux")]
 pub mod preflight;
+#[cfg(target_os = "linux")]
+pub mod process;
 pub mod quorum;
 #[cfg(target_os = "linux")]
 pub mod reconcile;

@@ -1,5 +1,6 @@
 //! Planned downtime of one master, from asking for the reboot lock to releasing it. [`cycle`] has the states.
 
+pub mod api_server;
 mod cluster;
 pub mod control_plane;
 pub mod cycle;

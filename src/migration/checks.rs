@@ -2,7 +2,6 @@
 
 use super::flags::{self, Fate};
 use super::identify::{self, Pods};
-use super::process::{self, Process};
 use super::steps::{Master, failure, passes};
 use super::{Error, Result, admission, data, kubeadm, listen, old_etcd, pod, service, store, wire};
 use crate::etcd::client::poll;
@@ -10,6 +9,7 @@ use crate::etcd::local::{programs, storage};
 use crate::etcd::service::settings::quota_bytes;
 use crate::manifest::migration::{Migration, Service};
 use crate::preflight;
+use crate::process::{self, Process};
 use crate::virtual_router::derive;
 use std::collections::BTreeSet;
 use std::net::IpAddr;

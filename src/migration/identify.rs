@@ -1,9 +1,9 @@
 //! Finds the unit or static pod behind a running program, and the address at which clients reach the API.
 
 use super::flags::authorities;
-use super::process::{self, Process};
 use super::{ADMIN_CONF, Error, Result, pod};
 use crate::manifest::migration::Service;
+use crate::process::{self, Process};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;

@@ -13,7 +13,6 @@ pub mod old_etcd;
 pub mod plan;
 pub mod pod;
 pub mod ports;
-pub mod process;
 pub mod run;
 mod service;
 pub(crate) mod stages;

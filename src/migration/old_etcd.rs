@@ -2,12 +2,12 @@
 
 use super::flags::{authorities, is_false};
 use super::identify::{only, resolve};
-use super::process::{self, Process};
 use super::{Error, OldEtcd, Result};
 use crate::durable::failed;
 use crate::etcd::PEER_PORT;
 use crate::etcd::client::migration::Mixed;
 use crate::etcd::service::material::Material;
+use crate::process::{self, Process};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::MetadataExt;

@@ -1,10 +1,11 @@
 //! Finds another program at etcd's ports, before this host has a member of its own.
 
-use super::{Stranger, process};
+use super::Stranger;
 use crate::durable::{self, DurableError};
 use crate::etcd::marker::{Held, Marker, store};
 use crate::etcd::{CLIENT_PORT, PEER_PORT};
 use crate::paths::Paths;
+use crate::process;
 use crate::systemd::UnitState;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -3,8 +3,7 @@
 use super::plan::{Direction, Step};
 use super::stages::Software;
 use super::{
-    Consent, Error, OldEtcd, Progress, Result, Stage, admission, data, identify, kubeadm, old_etcd, pod, process,
-    service, store,
+    Consent, Error, OldEtcd, Progress, Result, Stage, admission, data, identify, kubeadm, old_etcd, pod, service, store,
 };
 use crate::downtime::host;
 use crate::durable::{self, failed};
@@ -19,6 +18,7 @@ use crate::journal::chain;
 use crate::manifest::Manifest;
 use crate::manifest::migration::Service;
 use crate::paths::Paths;
+use crate::process;
 use crate::systemd::Unit;
 use crate::{etcd, network};
 use quorate_vrrp::config::Target;

@@ -1,8 +1,8 @@
 //! The parts of `quorate turn` that units run: handing over at a shutdown, holding one back, and a FleetLock request.
 
 use super::{Exit, classed, status};
-use crate::downtime::fleetlock;
 use crate::downtime::shutdown::{HoldBackError, hold_back, resign, take_leave};
+use crate::downtime::{api_server, fleetlock};
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::reconcile::follow::follow;
@@ -20,7 +20,7 @@ use tokio::net::TcpStream;
 /// The time that etcd has to get another leader.
 const HANDED_ON_WITHIN: Duration = Duration::from_secs(5);
 
-/// First the turn, while everything here still serves; then the VIP, then the leadership. Nothing here fails the unit,
+/// First the turn, while everything here still serves; then the VIP, the leadership and the API server. Nothing here fails the unit,
 /// for the host goes down whatever comes of it.
 pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
@@ -42,6 +42,9 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
         Ok(Ok(None)) => sayln!("another master leads etcd"),
         Ok(Err(why)) => sayln!("the leadership stays here until etcd stops: {why}"),
         Err(_) => sayln!("handing the leadership on took longer than {} s", HANDED_ON_WITHIN.as_secs()),
+    }
+    if let Some(ended) = api_server::end().await {
+        sayln!("{ended}");
     }
     Ok(Exit::Fine)
 }

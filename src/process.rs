@@ -1,4 +1,4 @@
-//! Reads the settings of running programs from /proc. That works alike for units, static pods and containers.
+//! Finds running programs in /proc, and reads their settings. That works alike for units, static pods and containers.
 
 use crate::etcd::local::storage::unescaped;
 use crate::foreign;
@@ -18,7 +18,7 @@ pub fn all() -> impl Iterator<Item = Process> {
     let pids = fs::read_dir("/proc").into_iter().flatten().flatten();
     pids.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Process)).filter(move |process| {
         fs::read_link(process.path("ns/net")).ok().is_none_or(|network| Some(network) == own)
-            && !process.text("cmdline").is_empty()
+            && process.is_running()
             && !process.unit().is_some_and(|unit| unit.starts_with("quorate-"))
     })
 }
@@ -42,6 +42,19 @@ impl Process {
     /// Returns no text for a process that has ended.
     fn text(self, name: &str) -> String {
         String::from_utf8_lossy(&fs::read(self.path(name)).unwrap_or_default()).into_owned()
+    }
+
+    /// Returns whether it has not ended.
+    pub fn is_running(self) -> bool {
+        !self.text("cmdline").is_empty()
+    }
+
+    /// Sends it SIGTERM.
+    ///
+    /// # Errors
+    /// It has ended, or belongs to another user.
+    pub fn terminate(self) -> nix::Result<()> {
+        nix::sys::signal::kill(nix::unistd::Pid::from_raw(self.0.cast_signed()), nix::sys::signal::SIGTERM)
     }
 
     /// Returns its systemd service.
