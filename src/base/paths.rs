@@ -138,6 +138,8 @@ paths! {
     sealed_otherwise: "run/quorate/sealed-otherwise",
     /// The reason why the TPM did not count the last time.
     uncounted: "run/quorate/uncounted",
+    /// The times that etcd has waited long for its disk in this boot.
+    disk_stalls: "run/quorate/disk-stalls.json",
     /// The TPM, as the kernel gives it to several programs at once.
     tpm: "dev/tpmrm0",
     /// The last time that the TPM counted, in seconds since the boot.

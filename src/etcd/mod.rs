@@ -173,8 +173,12 @@ pub fn client_url(address: IpAddr) -> String {
 
 /// Returns the URL for health probes of the member at `address`. They hold no certificate, so it is on loopback.
 pub fn metrics_url(address: IpAddr) -> String {
+    format!("http://{}", metrics_address(address))
+}
+
+fn metrics_address(address: IpAddr) -> SocketAddr {
     /// The port that kubeadm uses too.
     const METRICS_PORT: u16 = 2381;
     let own = if address.is_loopback() { address } else { IpAddr::from([127, 0, 0, 1]) };
-    format!("http://{}", SocketAddr::new(own, METRICS_PORT))
+    SocketAddr::new(own, METRICS_PORT)
 }

@@ -6,12 +6,13 @@ use crate::backup::take;
 use crate::clock::now;
 use crate::downtime::roll;
 use crate::durable::{self, DurableError};
+use crate::etcd::measure::stalls;
 use crate::foreign;
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::plan::Blocked;
 use crate::status::compose::{Cluster, Known, Seen, compose};
-use crate::status::{Activity, FailedStep, Phase, RefusedDrop, Status, metrics};
+use crate::status::{Activity, FailedStep, Phase, RefusedDrop, Status, Warning, metrics};
 use crate::systemd::UnitState;
 use jiff::Timestamp;
 
@@ -72,6 +73,7 @@ impl Account<'_> {
         }));
         status.host_settings = crate::host::store::report(self.paths);
         status.kubernetes = foreign::document(crate::kubernetes::master::observe(self.paths));
+        status.warnings.extend(stalls::recorded(self.paths).advice(status.at).map(Warning::from));
         // A status is a tree of strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(&status).unwrap_or_default();
         durable::replace(&self.paths.status(), text.as_bytes(), MODE, None)?;

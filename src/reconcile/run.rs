@@ -15,6 +15,7 @@ use crate::downtime::shutdown::{self, HoldBackError};
 use crate::durable::{self, DurableError};
 use crate::etcd::local::location;
 use crate::etcd::marker;
+use crate::etcd::measure::stalls;
 use crate::journal::chain;
 use crate::lock::{self, LockError};
 use crate::manifest::identity::{self, IdentityError};
@@ -287,8 +288,15 @@ async fn pass(
         recorder.hear(&desired, &event);
         tell(Told::Event(event));
     };
+    let converged = async {
+        tokio::join!(
+            apply::converge(machine, &desired, deadline, &mut hear),
+            stalls::record(paths, desired.me().address)
+        )
+        .0
+    };
     let ending = tokio::select! {
-        ending = apply::converge(machine, &desired, deadline, &mut hear) => ending,
+        ending = converged => ending,
         never = shutdown::keep_in_step_meanwhile(desired.etcd(), paths) => match never {},
         never = meanwhile(&desired) => match never {},
     };

@@ -236,7 +236,13 @@ fn certificates(seen: &pki::Observed) -> Vec<CertificateStatus> {
 }
 
 fn warnings(etcd: &Summary) -> impl Iterator<Item = Warning> {
-    etcd.advice.iter().cloned().map(|Advice { code, what, remedy }| Warning { code, part: Part::Etcd, what, remedy })
+    etcd.advice.iter().cloned().map(Warning::from)
+}
+
+impl From<Advice> for Warning {
+    fn from(Advice { code, what, remedy }: Advice) -> Self {
+        Self { code, part: Part::Etcd, what, remedy }
+    }
 }
 
 /// Returns a source that does not answer: a newer generation would not be noticed.

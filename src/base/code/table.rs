@@ -329,7 +329,7 @@ codes! {
             "Write the 'formed' block that status prints into the next generation."
         TooSlowForEtcd "too-slow-for-etcd" "The disk or the network is too slow to start a new member."
             "Use a faster disk, or raise 'spec.etcd.heartbeat' and 'spec.etcd.election' for a slow network."
-        DiskSlow "disk-slow" "Slow disk writes can cause leader elections."
+        DiskSlow "disk-slow" "Slow disk writes hold up API requests, and can cause leader elections."
             "Use a faster disk, keep other load off it, or raise 'spec.etcd.election'."
         NetworkSlow "network-slow" "The round trip to another master is long for etcd's timeouts."
             "Raise 'spec.etcd.heartbeat' and 'spec.etcd.election'."

@@ -9,6 +9,7 @@
 //! quietest round counts, and a disk is refused, or named, only where half of that round's writes are slow as well.
 
 pub mod disk;
+pub mod stalls;
 pub mod take;
 
 use super::cluster::advice::Advice;
