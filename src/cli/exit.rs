@@ -25,7 +25,7 @@ pub enum Exit {
     Invalid,
     /// 7: a manifest on trial was not kept; this host is as before.
     Reverted,
-    /// 8: apply failed.
+    /// 8: the work failed.
     Failed,
     /// 9: `status` found less in reserve than there should be.
     Degraded,
@@ -84,7 +84,7 @@ impl fmt::Display for Exit {
             Exit::NotTrusted => "not trusted",
             Exit::Invalid => "invalid manifest",
             Exit::Reverted => "tried and reverted",
-            Exit::Failed => "apply failed",
+            Exit::Failed => "failed",
             Exit::Degraded => "degraded",
             Exit::Down => "down",
             Exit::Waiting => "waiting",

@@ -73,6 +73,9 @@ kind: ClusterConfiguration
 clusterName: \"{}\"
 controlPlaneEndpoint: \"{}\"
 apiServer:
+  extraArgs:   # at a stop, it answers until pods have left it
+    - {{ name: shutdown-delay-duration, value: 3s }}
+    - {{ name: shutdown-watch-termination-grace-period, value: 2s }}
   certSANs:
 ",
         manifest.generation, manifest.name, manifest.name, endpoint

@@ -140,6 +140,8 @@ pub enum Step {
     Kubeconfig,
     /// Wait until the control plane is healthy.
     Verify,
+    /// Have kubeadm check the request's settings.
+    Validate,
     /// Create the cluster.
     Init,
     /// Start a control plane on a restored etcd.

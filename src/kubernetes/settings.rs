@@ -34,6 +34,19 @@ const RESERVED: [&str; 8] = [
 const DECIDED: [&str; 5] =
     ["/controlPlaneEndpoint", "/etcd", "/networking/podSubnet", "/networking/serviceSubnet", "/certificatesDir"];
 
+/// The API server's flags that would break a master, each with its harmless values and what to do instead.
+const API_FLAGS: [(&str, &[&str], &str); 5] = [
+    ("advertise-address", &[], "each master advertises its address from the manifest"),
+    ("bind-address", &["0.0.0.0", "::"], "the server has to answer at the VIP and on loopback"),
+    ("secure-port", &[], "write the port into 'spec.api.port' of the manifest"),
+    ("etcd-servers", &[], "each server uses its own master's member"),
+    (
+        "anonymous-auth",
+        &["true"],
+        "the health probes are anonymous, so limit that access with 'authentication-config' (docs/kubernetes.md#which-probe)",
+    ),
+];
+
 /// kubeadm's documents by kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings(pub BTreeMap<String, Value>);
@@ -91,7 +104,11 @@ impl Settings {
                 )));
             }
         }
-        Ok(())
+        let is_harmful = |name, harmless: &[&str]| self.api_flag(name).is_some_and(|value| !harmless.contains(&value));
+        match API_FLAGS.into_iter().find(|(name, harmless, _)| is_harmful(name, harmless)) {
+            Some((name, _, why)) => Err(Error::Refused(format!("remove '{name}' from 'apiServer.extraArgs': {why}"))),
+            None => Ok(()),
+        }
     }
 
     /// Returns these settings with the documents of `newer` in place of their own.
@@ -102,7 +119,13 @@ impl Settings {
 
     /// Returns the API server's `--etcd-prefix`, if the settings have one.
     pub fn etcd_prefix(&self) -> Option<&str> {
-        items(&self.0.get(CLUSTER)?["apiServer"]["extraArgs"]).find(|it| it["name"] == "etcd-prefix")?["value"].as_str()
+        self.api_flag("etcd-prefix")
+    }
+
+    /// Returns the last value of one of the API server's flags. One that is no string is empty.
+    fn api_flag(&self, name: &str) -> Option<&str> {
+        let flag = items(&self.0.get(CLUSTER)?["apiServer"]["extraArgs"]).filter(|it| it["name"] == name).last()?;
+        Some(flag["value"].as_str().unwrap_or_default())
     }
 
     /// Returns the directory of kubeadm's patches.
@@ -140,7 +163,11 @@ impl Site<'_> {
     pub fn init(&self, settings: &Settings, kubeadm: Version, skip: &[&str]) -> String {
         let mut cluster = json!({ "kubernetesVersion": kubeadm.to_string() });
         merge(&mut cluster, &settings.of(CLUSTER));
-        merge(&mut cluster, &self.generated.of(CLUSTER));
+        let mut generated = self.generated.of(CLUSTER);
+        if let Some(flags) = generated.pointer_mut("/apiServer/extraArgs").and_then(Value::as_array_mut) {
+            flags.retain(|flag| flag["name"].as_str().and_then(|name| settings.api_flag(name)).is_none());
+        }
+        merge(&mut cluster, &generated);
         let mut init = settings.of(INIT);
         merge(&mut init, &self.registration(skip));
         // kubeadm always creates a token. Masters join without it.

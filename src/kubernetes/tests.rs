@@ -116,6 +116,8 @@ fn settings_that_contradict_the_manifest_are_refused() {
         ("Cluster", "controlPlaneEndpoint: other:6443", "'controlPlaneEndpoint'"),
         ("Cluster", "etcd: { local: {} }", "'etcd.local'"),
         ("Init", "nodeRegistration: { kubeletExtraArgs: [{ name: node-ip }] }", "'node-ip'"),
+        ("Cluster", "apiServer: { extraArgs: [{ name: anonymous-auth, value: 'false' }] }", "'anonymous-auth'"),
+        ("Cluster", "apiServer: { extraArgs: [{ name: advertise-address, value: vip }] }", "'advertise-address'"),
         ("Clusetr", "", "has the kind"),
         ("Cluster", "a: b: c", "line 4"),
     ] {
@@ -139,6 +141,20 @@ fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
         assert!(text.contains(r#""advertiseAddress":"10.20.0.11""#), "{text}");
     }
     assert_eq!(document(&given.upgrade(v(35))).unwrap()["node"]["patches"]["directory"], "/p");
+}
+
+#[test]
+fn the_users_api_flags_replace_the_generated_ones() {
+    let manifest =
+        crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+    let flags = |list| settings("Cluster", &format!("apiServer: {{ extraArgs: [{list}] }}")).unwrap();
+    let generated = flags("{ name: a, value: ours }, { name: b, value: ours }");
+    let given = flags("{ name: a, value: theirs }, { name: bind-address, value: '::' }");
+    assert_eq!(given.check(&generated), Ok(()));
+    let text = Site { manifest: &manifest, me: &manifest.masters[0], generated }.init(&given, v(34), &[]);
+    let all = documents(&text).unwrap();
+    let values: Vec<_> = items(&all[1]["apiServer"]["extraArgs"]).map(|flag| flag["value"].as_str().unwrap()).collect();
+    assert_eq!(values, ["theirs", "::", "ours"]);
 }
 
 #[test]

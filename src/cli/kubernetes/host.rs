@@ -64,7 +64,7 @@ pub(super) fn tend() -> Result<()> {
 
 async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
     let paths = local.paths;
-    let only_reads = matches!(step, Step::Survey | Step::Nodes | Step::Verify);
+    let only_reads = matches!(step, Step::Survey | Step::Nodes | Step::Verify | Step::Validate);
     let _alone = if only_reads { None } else { Some(alone(paths).await?) };
     match step {
         Step::Survey => {
@@ -78,6 +78,7 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
             return Ok(json!(collect(paths, &local.site.manifest.cluster_id, Scope::All)?));
         }
         Step::Verify => local.verify()?,
+        Step::Validate => local.validate()?,
         // A step outlives its SSH connection, and may have ended since the survey.
         Step::Init | Step::Restore(_) | Step::Join(_) if local.is_member()? => local.verify()?,
         Step::Upgrade(upgrade) if local.is_upgraded(upgrade)? => local.verify()?,

@@ -31,6 +31,9 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
     let surveys = masters.survey()?;
     let plan = plan::up(&surveys, keys.is_some())?;
     let first = &plan.first.name;
+    if plan.start.is_some() || args.config.is_some() {
+        masters.ask::<()>(first, Step::Validate)?;
+    }
     match (plan.start, keys) {
         (Some(_), Some(keys)) => {
             masters.change(first, "start the restored cluster", || masters.ask(first, Step::Restore(keys)))?;

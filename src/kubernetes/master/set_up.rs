@@ -60,11 +60,18 @@ impl Local<'_> {
         self.finish()
     }
 
+    /// Has kubeadm check the settings for a new cluster. Its `init` only warns of a misspelt field.
+    ///
+    /// # Errors
+    /// They are wrong.
+    pub fn validate(&self) -> Result {
+        let whole = self.site.init(&self.settings()?, programs::kubeadm_version("kubeadm")?, &[]);
+        self.kubeadm(&["config", "validate"], &whole).map(drop)
+    }
+
     fn start(&self, work: Work, skip: &[&str]) -> Result {
         let (settings, version) = (self.settings()?, programs::kubeadm_version("kubeadm")?);
         let whole = self.site.init(&settings, version, &[]);
-        // 'init' only warns of a misspelt field.
-        self.kubeadm(&["config", "validate"], &whole)?;
         if !work::has_begun(self.paths, work)? {
             self.kubeadm(&["init", "phase", "preflight"], &whole)?;
         }
