@@ -73,7 +73,10 @@ pub(super) fn ask(
             let session =
                 || ClientConnection::new(config.clone(), ServerName::from(address.ip())).map_err(io::Error::other);
             let attended = Attended::new(&stream, start, patience, &session)?;
-            status(StreamOwned::new(session()?, attended), &request, expect, || Ok(Duration::MAX))?;
+            // An API server gives up on a stalled etcd just when the attempt ends, and answers with an error.
+            let is_late = |error: &io::Error| error.kind() == io::ErrorKind::Other && left().is_err();
+            status(StreamOwned::new(session()?, attended), &request, expect, || Ok(Duration::MAX))
+                .map_err(|error| if is_late(&error) { STALLED.into() } else { error })?;
         }
         _ => status(&stream, &request, expect, left)?,
     }
@@ -283,6 +286,13 @@ mod tests {
             let attempt = asked(&late(connections, NEVER), NEVER / 10, Duration::ZERO);
             assert!(matches!(&attempt, Attempt::Dead(why) if why.contains("frozen")), "{attempt:?}");
         }
+    }
+
+    #[test]
+    fn a_wrong_answer_that_comes_late_is_a_stall() {
+        let patience = Patience { limit: LATE - Duration::from_millis(200), grace: DEADLINE, silence: NEVER };
+        let answer = ask(&late(usize::MAX, LATE), &[204], patience, &mut Tls::default(), &mut None);
+        assert_eq!(outcome(answer.map(drop)), Attempt::Stalled);
     }
 
     #[test]
