@@ -330,7 +330,7 @@ codes! {
         TooSlowForEtcd "too-slow-for-etcd" "The disk or the network is too slow to start a new member."
             "Use a faster disk, or raise 'spec.etcd.heartbeat' and 'spec.etcd.election' for a slow network."
         DiskSlow "disk-slow" "Slow disk writes hold up API requests, and can cause leader elections."
-            "Use a faster disk, keep other load off it, or raise 'spec.etcd.election'."
+            "Keep other load off the disk, or use a faster one. Against elections, raise 'spec.etcd.heartbeat'."
         NetworkSlow "network-slow" "The round trip to another master is long for etcd's timeouts."
             "Raise 'spec.etcd.heartbeat' and 'spec.etcd.election'."
         ClockUnsynchronised "clock-unsynchronised" "systemd-timesyncd or chrony gets no usable answer from its time servers."

@@ -1,4 +1,4 @@
-//! The times that the running member has waited long for its disk, by etcd's own metrics.
+//! The times that the running member has waited long for its disk, in a sync or a compaction, by etcd's own metrics.
 
 use crate::code::Code;
 use crate::etcd::cluster::advice::Advice;
@@ -15,9 +15,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// All syncs of etcd's log since its start, and those that took at most a second.
-const ALL: &str = "etcd_disk_wal_fsync_duration_seconds_count ";
-const FAST: &str = "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"1.024\"} ";
+/// Two of etcd's histograms, each with the bucket of the times that are no stall.
+const SYNCS: (&str, &str) = ("etcd_disk_wal_fsync_duration_seconds", "1.024");
+const COMPACTION_STEPS: (&str, &str) = ("etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", "512");
 /// Status names a stall for this long.
 const SHOWN_FOR: SignedDuration = SignedDuration::from_hours(1);
 /// A frozen member must not hold up the run.
@@ -28,34 +28,55 @@ const MOST_BYTES: usize = 4 << 20;
 /// The stalls of this boot.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stalls {
+    syncs: Count,
+    compactions: Count,
+}
+
+/// The stalls of one kind.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Count {
     /// etcd's count at the last look.
     count: u64,
     /// The look at which it last had risen.
     noticed: Option<Timestamp>,
 }
 
-impl Stalls {
-    /// Returns the state after a look at `metrics`; none if they lack the figure.
-    fn after(self, metrics: &str, now: Timestamp) -> Option<Self> {
-        let value = |name| metrics.lines().find_map(|line| line.strip_prefix(name))?.parse::<f64>().ok();
-        let count = format!("{:.0}", value(ALL)? - value(FAST)?).parse().ok()?;
+impl Count {
+    /// Returns the state after a look at `metrics`; the same if they lack the histogram.
+    fn after(self, metrics: &str, (name, bucket): (&str, &str), now: Timestamp) -> Self {
+        let value = |key: String| metrics.lines().find_map(|line| line.strip_prefix(&key))?.parse::<f64>().ok();
+        let counts = value(format!("{name}_count ")).zip(value(format!("{name}_bucket{{le=\"{bucket}\"}} ")));
+        // Large counts come in floating point notation.
+        let Some(count) = counts.and_then(|(all, fast)| format!("{:.0}", all - fast).parse().ok()) else { return self };
         // The count begins again when etcd restarts.
         let has_risen = count != self.count && count > 0;
-        Some(Self { count, noticed: if has_risen { Some(now) } else { self.noticed } })
+        Self { count, noticed: if has_risen { Some(now) } else { self.noticed } }
+    }
+}
+
+impl Stalls {
+    fn after(self, metrics: &str, now: Timestamp) -> Self {
+        let compactions = self.compactions.after(metrics, COMPACTION_STEPS, now);
+        Self { syncs: self.syncs.after(metrics, SYNCS, now), compactions }
     }
 
-    /// Returns the advice at `now`, if a stall is recent.
-    pub fn advice(self, now: Timestamp) -> Option<Advice> {
-        let noticed = self.noticed.filter(|noticed| now.duration_since(*noticed) < SHOWN_FOR)?;
-        Some(Advice {
-            code: Code::DiskSlow,
-            what: format!(
-                "etcd waited more than a second for this master's disk, last before {noticed:.0}; API requests can wait as long"
+    /// Returns the advice at `now` for each kind of stall that is recent.
+    pub fn advice(self, now: Timestamp) -> impl Iterator<Item = Advice> {
+        let kinds = [
+            (self.syncs, "etcd waited more than a second for this master's disk", "keep other writers off that disk"),
+            (
+                self.compactions,
+                "a compaction blocked this master's etcd for over half a second",
+                "keep etcd's database in memory, and other writers off its disk",
             ),
-            remedy:
-                "'journalctl -u quorate-etcd -g fdatasync' lists each wait; keep other writers off that disk, or give \
-                     etcd one of its own (docs/etcd.md)"
-                    .into(),
+        ];
+        kinds.into_iter().filter_map(move |(count, what, remedy)| {
+            let noticed = count.noticed.filter(|noticed| now.duration_since(*noticed) < SHOWN_FOR)?;
+            Some(Advice {
+                code: Code::DiskSlow,
+                what: format!("{what}, which holds up API requests; last noticed at {noticed:.0}"),
+                remedy: format!("{remedy} (docs/etcd.md#stalls)"),
+            })
         })
     }
 }
@@ -71,7 +92,8 @@ pub fn recorded(paths: &Paths) -> Stalls {
 pub async fn record(paths: &Paths, address: IpAddr) {
     let Ok(Some(metrics)) = tokio::time::timeout(ANSWERED_WITHIN, metrics(address)).await else { return };
     let before = recorded(paths);
-    if let Some(stalls) = before.after(&String::from_utf8_lossy(&metrics), clock::now()).filter(|it| *it != before) {
+    let stalls = before.after(&String::from_utf8_lossy(&metrics), clock::now());
+    if stalls != before {
         let text = serde_json::to_vec(&stalls).unwrap_or_default();
         let _next_run = durable::replace(&paths.disk_stalls(), &text, 0o644, None);
     }
@@ -100,9 +122,13 @@ mod tests {
             (63, "9", "8", true),
         ] {
             let now = Timestamp::from_second(minute * 60).unwrap();
-            stalls = stalls.after(&format!("# HELP\n{FAST}{fast}\n{ALL}{all}\n"), now).unwrap();
-            assert_eq!(stalls.advice(now).is_some(), is_named, "minute {minute}");
+            let name = SYNCS.0;
+            stalls = stalls.after(&format!("# HELP\n{name}_bucket{{le=\"1.024\"}} {fast}\n{name}_count {all}\n"), now);
+            assert_eq!(stalls.advice(now).count(), usize::from(is_named), "minute {minute}");
         }
-        assert_eq!(stalls.after("404 page not found", Timestamp::UNIX_EPOCH), None);
+        assert_eq!(stalls.after("404 page not found", Timestamp::UNIX_EPOCH), stalls);
+        let (name, now) = (COMPACTION_STEPS.0, Timestamp::MAX);
+        let stalls = stalls.after(&format!("{name}_bucket{{le=\"512\"}} 5\n{name}_count 8\n"), now);
+        assert!(stalls.advice(now).map(|advice| advice.what.starts_with("a compaction")).eq([true]));
     }
 }
