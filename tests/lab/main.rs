@@ -26,6 +26,7 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
     let both = [scenarios::CORE, scenarios::OPERATIONS].concat();
     harness::runner::main(match std::env::var("LAB_SUITE").unwrap_or_default().as_str() {
         "migration" => scenarios::MIGRATION,
+        "lifecycle-packages" => scenarios::LIFECYCLE_WITH_PACKAGES,
         _ if harness::packages::Packaged::asked().is_some() => scenarios::PACKAGES,
         _ if harness::releases::built().is_some() => UPGRADES,
         "servers" => scenarios::SERVERS,

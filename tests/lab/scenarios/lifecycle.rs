@@ -1,10 +1,12 @@
 //! `quorate kubernetes` with real kubeadm and kubelet. This file switches the machines; tests/kube/lifecycle has the
 //! administrator's commands and the checks.
 
+use super::migration::admit;
 use super::safety::eventually;
 use super::servers::seeded;
 use super::site::Daemon;
 use super::turn::gone_down;
+use crate::harness::master::Fittings;
 use crate::harness::workstation::Workstation;
 use crate::harness::{Lab, checkout, must};
 use anyhow::ensure;
@@ -29,14 +31,18 @@ fn steps(desk: &Workstation, steps: &[&str]) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn with_kubelet(fittings: Fittings, version: &str) -> anyhow::Result<Fittings> {
+    let units = (checkout().join("tests/kube/lab"), "/usr/local/lib/systemd/system");
+    let directories = vec![(node(version)?.into(), "/opt/node"), units];
+    Ok(Fittings { directories, command_line: vec!["systemd.wants=kubelet.service".into()], ..fittings })
+}
+
 /// Boots the masters that are off, with their seeds and an image that has this Kubernetes.
 fn boot(lab: &mut Lab, desk: &mut Workstation, version: &str) -> anyhow::Result<()> {
     let image = if version == OLD { "1" } else { "2" };
     for master in lab.masters.iter_mut().filter(|master| !master.is_on()) {
         desk.attach(master, &format!("seeds/{}.iso", master.name))?;
-        let units = (checkout().join("tests/kube/lab"), "/usr/local/lib/systemd/system");
-        master.fittings.directories = vec![(node(version)?.into(), "/opt/node"), units];
-        master.fittings.command_line = vec!["systemd.wants=kubelet.service".into()];
+        master.fittings = with_kubelet(master.fittings.clone(), version)?;
         master.give_boot_partition(image, &[&format!("bareos_{image}.efi")])?;
     }
     lab.boot_all()?;
@@ -81,6 +87,19 @@ pub fn kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry(lab: &mu
         lab.wipe_all()?;
         steps(desk, &["order_recovery"])?;
         boot(lab, desk, NEW)?;
-        steps(desk, &["restore", "expire", "renew", "stop_scheduler"])
+        steps(desk, &["restore", "expire", "renew", "leave_service"])?;
+        lab.masters[2].cut_power()?;
+        boot(lab, desk, NEW)?;
+        steps(desk, &["finish_reboot", "stop_scheduler"])
     })
+}
+
+pub fn one_master_with_packages_comes_up_and_is_renewed_and_upgraded_after_a_backup(
+    lab: &mut Lab,
+) -> anyhow::Result<()> {
+    lab.masters.truncate(1);
+    lab.boot_debian("alone", &with_kubelet(Fittings::default(), OLD)?)?;
+    let desk = lab.workstation()?;
+    admit(lab, &desk, &lab.masters[0])?;
+    steps(&desk, &["install_packages", "up_alone", "renew", "upgrade_alone"])
 }

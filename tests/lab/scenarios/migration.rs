@@ -43,7 +43,7 @@ fn hosts(lab: &mut Lab, name: &str) -> Result<Workstation> {
     lab.masters.iter().try_for_each(|master| admit(lab, &desk, master)).map(|()| desk)
 }
 
-fn admit(lab: &Lab, desk: &Workstation, master: &Master) -> Result<()> {
+pub(super) fn admit(lab: &Lab, desk: &Workstation, master: &Master) -> Result<()> {
     shell(master, "mkdir -p /root/.ssh /etc/pf9; echo 127.0.0.1 localhost >/etc/hosts")?;
     master.put_file("/root/.ssh/authorized_keys", lab.desk.public_key()?.as_bytes())?;
     master.put_file("/packages/allowed_signers", &fs::read(lab.desk.trust())?)?;
