@@ -3,27 +3,27 @@
 .PHONY: help install demo lab check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
 
 help:
-	@echo "make install both programs, into ~/.cargo/bin (PREFIX=/usr/local)"
-	@echo "make demo    three masters converge from one signed manifest, and lose one"
-	@echo "make lab     three masters that stay: lab ssh m1, lab cut m2, lab heal, lab status, lab stop"
-	@echo "make check   the short loop: format, lints, documentation, unit tests, verbs, the laws of the house"
-	@echo "make test    what CI runs: 'make check', network namespaces, the main etcd faults, one lab run"
-	@echo "make test-SUITE   a long suite: etcd lab (lab-core, lab-operations) servers lifecycle migration upgrade install metal boards kubernetes image-boot image-update image-roll, or all"
-	@echo "make etcd    every fault with another etcd than Debian's newest (ETCD=3.7, 3.6, bookworm, trixie)"
-	@echo "make fuzz    looks for inputs that reach new branches of the readers, and keeps them (SECONDS=60 for each reader)"
-	@echo "make kube    build a newer Kubernetes for demo, lab and tests than the one that is fetched (once, with Go)"
-	@echo "make bench   what reconcile and a failover cost, beside keepalived and the protocol's own limit"
-	@echo "make image TRUST=allowed_signers   the BareOS disk image, into target/image (VERSION=1 KEYS=target/image/keys ARCHITECTURE=arm64 KUBERNETES=DIR)"
-	@echo "make prove                         explore the virtual router, the turn and the first formation exhaustively, within wide bounds"
-	@echo "make prove HOURS=8                 simulated worlds of masters for so long, or SEEDS=100000; SEED=… EVENTS=… lives through one again"
-	@echo "make chaos MINUTES=10 SEED=7 MASTERS=5   random faults on real masters, under clients of etcd and a prober of the VIP"
-	@echo "make prove-mutants                 plant faults in the decisions: does the suite find each? (FILTER=vrrp)"
-	@echo "make dist                          packages, system extension and archives for x86-64 and arm64 (SIGN_KEY=~/.ssh/id_ed25519)"
-	@echo "make dist-test                     install them on three masters of Debian 12 and of Debian 13"
-	@echo "make picture                       draw what 'make demo' prints, into spec/demo.svg"
-	@echo "make site                          the documentation as a site, into target/site"
-	@echo "make image-arm64                   boot the image for arm64 on an emulated processor, as one master of three"
-	@echo "make image-test                    boot it in a virtual machine: first boot, drop, update, fallback, roll"
+	@echo "make install         install both programs into ~/.cargo/bin (PREFIX=/usr/local)"
+	@echo "make demo            watch three masters form a cluster and lose one"
+	@echo "make lab             start three masters to practise on"
+	@echo "make image TRUST=F   build the BareOS disk image (docs/image.md)"
+	@echo "make dist            build packages and archives (docs/packages.md)"
+	@echo "make site            build the manual as a site, in target/site"
+	@echo
+	@echo "make check           run the linters and the quick tests"
+	@echo "make test            run what CI runs"
+	@echo "make test-SUITE      run a long suite, or test-all (CONTRIBUTING.md)"
+	@echo "make etcd ETCD=3.6   run the etcd faults with another etcd"
+	@echo "make dist-test       test the packages on Debian 12 and 13"
+	@echo "make image-test      boot, update and roll the image in QEMU"
+	@echo "make image-arm64     boot the arm64 image in QEMU"
+	@echo "make chaos           cause random faults on lab masters (MINUTES=10)"
+	@echo "make prove           check the state machines exhaustively (spec/proof.md)"
+	@echo "make prove-mutants   check that the tests find planted faults"
+	@echo "make fuzz            fuzz the parsers (SECONDS=60 for each)"
+	@echo "make bench           run all benchmarks"
+	@echo "make kube            build a newer Kubernetes for the lab, with Go"
+	@echo "make picture         redraw the README's picture of the demo"
 
 # The packages that cargo cannot bring.
 prepare:
@@ -64,7 +64,6 @@ kube:
 	@tests/kube/install --build
 
 bench: prepare
-	@tests/lab/prepare --bench
 	@cargo bench
 
 VERSION ?= 1

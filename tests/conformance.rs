@@ -17,7 +17,7 @@ use std::path::Path;
 const RULES: [(&str, usize); 6] = [("R", 20), ("T", 11), ("F", 20), ("D", 8), ("I", 4), ("B", 10)];
 
 /// The pages whose citations are checked, by the start of their paths.
-const PAGES: [&str; 5] = ["README.md", "SECURITY.md", "docs/", "spec/", "tests/rules/"];
+const PAGES: [&str; 6] = ["README.md", "SECURITY.md", "docs/", "spec/", "tests/benches/", "tests/rules/"];
 
 #[test]
 fn every_rule_has_a_row_and_every_named_test_exists() {

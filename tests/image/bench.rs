@@ -38,7 +38,7 @@ const PROGRAMS_AT_MOST: f64 = 20.0;
 /// The number of times that a master is powered on.
 const BOOTS: usize = 3;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/benchmarks.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/benches/results.md");
 /// The table stands between these two.
 const BEGIN: &str = "<!-- image: written by cargo bench --bench image -- --publish -->\n";
 const END: &str = "<!-- image: end -->\n";
@@ -170,8 +170,7 @@ fn table(rows: &[Value]) -> String {
 fn publish(table: &str) -> anyhow::Result<()> {
     let page = fs::read_to_string(PAGE)?;
     let (before, rest) =
-        page.split_once(BEGIN).context("docs/reference/benchmarks.md has no place for the table of the image")?;
-    let (_, after) =
-        rest.split_once(END).context("the table of the image in docs/reference/benchmarks.md has no end")?;
+        page.split_once(BEGIN).context("tests/benches/results.md has no place for the table of the image")?;
+    let (_, after) = rest.split_once(END).context("the table of the image in tests/benches/results.md has no end")?;
     Ok(fs::write(PAGE, format!("{before}{BEGIN}\n{table}\n{END}{after}"))?)
 }

@@ -3,7 +3,7 @@
 //!
 //! `cargo bench --bench clients` boots three masters, starts an API server on each (`tests/kube/install`) and strikes
 //! them. It prints a table and adds the figures to `target/bench/clients.json`; `--publish` puts all that are there
-//! into docs/reference/benchmarks.md. `--only 'power cut'` and `--runs 1` give a quick look.
+//! into tests/benches/results.md. `--only 'power cut'` and `--runs 1` give a quick look.
 
 #![allow(clippy::disallowed_methods, dead_code, reason = "a bench drives real programs by the real clock")]
 
@@ -39,7 +39,7 @@ struct Options {
     /// Forget the figures of earlier runs.
     #[arg(long)]
     anew: bool,
-    /// Also rewrite the table of docs/reference/benchmarks.md.
+    /// Also rewrite the table of tests/benches/results.md.
     #[arg(long)]
     publish: bool,
     /// Passed by cargo.

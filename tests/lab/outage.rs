@@ -1,8 +1,9 @@
 //! The longest time without an answer from the Kubernetes API at the VIP, for each fault of the master that holds it,
-//! beside three set-ups of keepalived on the same masters.
+//! beside set-ups of keepalived on the same masters.
 //!
 //! `cargo bench --bench outage` adds its runs to `target/bench/outage.json`, so it can run in parts. `--publish` puts
-//! the table into docs/reference/benchmarks.md. `--load MINUTES` counts false failovers under load instead.
+//! the tables into docs/reference/benchmarks.md. `--load MINUTES` counts false failovers under load instead, and
+//! `--pods` times the endpoints of the `kubernetes` service.
 
 #![allow(clippy::disallowed_methods, dead_code, reason = "a bench drives real programs by the real clock")]
 
@@ -12,27 +13,50 @@ mod outages;
 
 use beside::fault::Fault;
 use beside::keeper::{self, ASKED, Keeper};
-use beside::{haproxy, keepalived, round};
+use beside::round;
 use clap::Parser;
 use harness::clients::{Asked, Asking};
 use harness::runner::World as _;
-use harness::{Lab, Programs, figures, kube};
+use harness::{Lab, Programs, carried, figures, haproxy, isolation, kube};
+use outages::client_go::ClientGo;
 use outages::report::{Figures, Run};
 use quorate_testkit::chance::Chance;
 use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// In the order of the table.
-const FAULTS: [Fault; 8] = [
-    Fault::ApiServerKilled,
-    Fault::EtcdKilled,
-    Fault::LeaderKilled,
-    Fault::PowerCut,
-    Fault::FollowerPowerCut,
-    Fault::ApiServerFrozen,
-    Fault::EtcdFrozen,
-    Fault::OrderedReboot,
+/// One table.
+#[derive(Debug)]
+pub struct Series {
+    /// Its name in the page.
+    name: &'static str,
+    faults: &'static [Fault],
+    /// quorate, then its peers.
+    keepers: &'static [Keeper],
+    /// True for client-go, false for a client that opens a connection for each request.
+    keeps_connection: bool,
+}
+
+const SERIES: [Series; 2] = [
+    Series {
+        name: "outage",
+        faults: &[
+            Fault::ApiServerKilled,
+            Fault::EtcdKilled,
+            Fault::LeaderKilled,
+            Fault::PowerCut,
+            Fault::FollowerPowerCut,
+            Fault::EtcdFrozen,
+        ],
+        keepers: &[Keeper::Quorate, Keeper::Kubeadm, Keeper::Fastest, Keeper::Haproxy],
+        keeps_connection: false,
+    },
+    Series {
+        name: "client-go",
+        faults: &[Fault::ApiServerFrozen, Fault::OrderedReboot],
+        keepers: &[Keeper::Quorate, Keeper::TunedHaproxy],
+        keeps_connection: true,
+    },
 ];
 /// The time for which the client goes on after a fault. A longer outage counts as this long.
 const WATCHED: Duration = Duration::from_secs(3);
@@ -51,13 +75,22 @@ struct Options {
     /// Strike nothing, and load the masters for so many minutes.
     #[arg(long, value_name = "MINUTES")]
     load: Option<u64>,
+    /// With --load: lock etcd's database in memory, as docs/etcd.md describes.
+    #[arg(long)]
+    mlock: bool,
+    /// Time the removal of a master from the 'kubernetes' service instead.
+    #[arg(long)]
+    pods: bool,
+    /// Let client-go send its requests at random moments.
+    #[arg(long)]
+    irregular: bool,
     /// Also print what the masters logged after each fault.
     #[arg(long)]
     journal: bool,
     /// Forget the figures of earlier runs.
     #[arg(long)]
     anew: bool,
-    /// Also rewrite the table of docs/reference/benchmarks.md.
+    /// Also rewrite the tables of docs/reference/benchmarks.md.
     #[arg(long)]
     publish: bool,
     /// Passed by cargo.
@@ -78,6 +111,10 @@ fn main() -> anyhow::Result<ExitCode> {
                 return Ok(ExitCode::SUCCESS);
             }
         };
+        let client_go = ClientGo::new(&programs, options.irregular);
+        if !isolation::is_inside() {
+            client_go.build()?;
+        }
         let inside = match figures::enter("outage", &programs)? {
             Ok(inside) => inside,
             Err(ended) => return Ok(ended),
@@ -86,33 +123,59 @@ fn main() -> anyhow::Result<ExitCode> {
         keeper::prepare(&mut lab, &api_servers)?;
         println!("with Kubernetes {} and etcd's {}", kube::version(&api_servers), timing(&lab)?);
         if let Some(minutes) = options.load {
-            return outages::load::run(&mut lab, Duration::from_secs(60 * minutes));
+            return outages::load::run(&mut lab, &client_go, Duration::from_secs(60 * minutes), options.mlock);
         }
-        lab.masters.iter().try_for_each(|master| keepalived::carry_program(master, haproxy::PROGRAM))?;
+        if options.pods {
+            return outages::pods::run(&mut lab, options.runs).map(|()| ExitCode::SUCCESS);
+        }
+        lab.masters.iter().try_for_each(|master| carried::carry(master, haproxy::PROGRAM))?;
         let mut chance = Chance::of(1, 0);
-        for keeper in (0..options.runs).flat_map(|_| Keeper::ALL).filter(|it| figures::is_among(it, &options.with)) {
-            for fault in FAULTS.into_iter().filter(|fault| figures::is_among(fault, &options.only)) {
-                // A fault falls at any moment between two checks.
-                let before = Duration::from_millis(chance.within(200, 1200));
-                let asked = strike(&mut lab, keeper, fault, before, options.journal)?;
-                println!("{fault}, {keeper}: {asked}");
-                so_far.add(Run::of(fault, keeper, timing(&lab)?, &asked));
-                figures::write(&place, &so_far)?;
+        for series in &SERIES {
+            let client = series.keeps_connection.then_some(&client_go);
+            let keepers = (0..options.runs).flat_map(|_| series.keepers);
+            for &keeper in keepers.filter(|keeper| figures::is_among(keeper, &options.with)) {
+                for &fault in series.faults.iter().filter(|fault| figures::is_among(fault, &options.only)) {
+                    // A fault falls at any moment between two checks, and after the peers have heard of the client.
+                    let before = Duration::from_millis(chance.within(1200, 2400));
+                    let asked = strike(&mut lab, (keeper, fault), client, before, options.journal)?;
+                    println!("{fault}, {keeper}: {asked}");
+                    so_far.add(Run::of(fault, keeper, timing(&lab)?, &asked));
+                    figures::write(&place, &so_far)?;
+                }
             }
         }
     }
-    println!("\n{}", so_far.table());
-    if options.publish {
-        figures::publish("outage", &so_far.table())?;
+    for series in &SERIES {
+        let Some(table) = so_far.table(series) else { continue };
+        println!("\n{table}");
+        if options.publish {
+            figures::publish_in("docs/reference/benchmarks.md", series.name, "outage", &table)?;
+        }
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Strikes the holder of the VIP under a client, repairs it, and returns what the client saw.
-fn strike(lab: &mut Lab, keeper: Keeper, fault: Fault, before: Duration, journal: bool) -> anyhow::Result<Asked> {
+fn strike(
+    lab: &mut Lab,
+    (keeper, fault): (Keeper, Fault),
+    client_go: Option<&ClientGo>,
+    before: Duration,
+    journal: bool,
+) -> anyhow::Result<Asked> {
     keeper::ready(lab, keeper)?;
     let holder = fault.aim(lab)?;
-    let asking = Asking::at_port(keeper.port(), ASKED);
+    let end: Box<dyn FnOnce() -> anyhow::Result<Asked>> = if let Some(client) = client_go {
+        let running = client.start(lab, keeper.port(), holder)?;
+        Box::new(|| {
+            let seen = running.end()?;
+            seen.errors.iter().take(2).for_each(|error| println!("    {error}"));
+            Ok(seen.all)
+        })
+    } else {
+        let asking = Asking::at_port(keeper.port(), ASKED);
+        Box::new(|| Ok(asking.end()))
+    };
     sleep(before);
     let start = Instant::now();
     fault.strike(lab, keeper, holder)?;
@@ -122,8 +185,9 @@ fn strike(lab: &mut Lab, keeper: Keeper, fault: Fault, before: Duration, journal
         fault.mend(lab, keeper, holder)?;
     }
     sleep(WATCHED.saturating_sub(struck.elapsed()).max(WATCHED / 6));
-    let asked = asking.end();
+    let asked = end()?;
     if journal {
+        asked.gaps.iter().take(1).for_each(|(from, _)| println!("    the gap began after {:.3?}", *from - start));
         round::tell(lab, keeper, start);
     }
     if fault != Fault::OrderedReboot {

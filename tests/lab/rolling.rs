@@ -2,7 +2,7 @@
 //! same without its hand-over, and with keepalived in place of its VRRP daemon.
 //!
 //! `cargo bench --bench rolling` prints a table and adds the figures to `target/bench/rolling.json`; `--publish` puts
-//! all that are there into docs/reference/benchmarks.md. `--only quorate` and `--runs 1` give a quick look.
+//! all that are there into tests/benches/results.md. `--only quorate` and `--runs 1` give a quick look.
 
 #![allow(clippy::disallowed_methods, dead_code, reason = "a bench drives real programs by the real clock")]
 
@@ -28,7 +28,7 @@ struct Options {
     /// Forget the figures of earlier runs.
     #[arg(long)]
     anew: bool,
-    /// Also rewrite the table of docs/reference/benchmarks.md.
+    /// Also rewrite the table of tests/benches/results.md.
     #[arg(long)]
     publish: bool,
     /// Passed by cargo.

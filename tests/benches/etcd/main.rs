@@ -3,7 +3,7 @@
 //! `cargo bench --bench etcd` measures the first formation in the lab (three systemd containers, from the drop), in
 //! turns with three bare etcd processes that are configured by hand; and the longest time in which a client writes
 //! nothing while a dead master is replaced, beside one election of a leader. It prints a table and writes
-//! `target/bench/etcd.json`; `--publish` puts the table into docs/reference/benchmarks.md.
+//! `target/bench/etcd.json`; `--publish` puts the table into tests/benches/results.md.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::disallowed_methods, dead_code, reason = "a bench")]
 
@@ -33,7 +33,7 @@ struct Options {
     /// Runs of each kind.
     #[arg(long, default_value_t = 5)]
     runs: usize,
-    /// Also rewrite the table of docs/reference/benchmarks.md.
+    /// Also rewrite the table of tests/benches/results.md.
     #[arg(long)]
     publish: bool,
     /// Passed by cargo.

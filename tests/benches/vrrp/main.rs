@@ -43,7 +43,7 @@ struct Options {
     /// Only the cells whose name contains this.
     #[arg(long, default_value = "")]
     only: String,
-    /// Also rewrite the table of docs/reference/benchmarks.md and the picture spec/failover.svg.
+    /// Also rewrite the table of tests/benches/results.md and the picture spec/failover.svg.
     #[arg(long)]
     publish: bool,
     /// Measure how long this processor stands still, until killed.

@@ -1,11 +1,11 @@
-//! Puts the results of a run where they are read: the table into `docs/reference/benchmarks.md`, the picture beside it.
+//! Puts the results of a run where they are read: the table into `tests/benches/results.md`, the picture beside it.
 
 use super::report;
 use super::suite::Results;
 use super::timeline;
 use std::path::Path;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/benchmarks.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/benches/results.md");
 const PICTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../spec/failover.svg");
 /// The table stands between these two.
 const BEGIN: &str = "<!-- vrrp: written by cargo bench --bench vrrp -- --publish -->\n";

@@ -1,5 +1,5 @@
 //! The rows of the report, and the three forms it takes: a table for the terminal, JSON for programs, Markdown for
-//! `docs/reference/benchmarks.md`.
+//! `tests/benches/results.md`.
 
 use super::statistics::Summary;
 use serde_json::json;

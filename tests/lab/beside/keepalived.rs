@@ -1,21 +1,15 @@
 //! keepalived on a master, as kubeadm's guide to high availability has it: a check script that asks the API server of
 //! this host with curl, and a weight. It advertises as often as quorate does.
-//!
-//! The programs are those of this machine: carried into the master's disk with the libraries that they are linked with.
 
+use crate::harness::carried::{self, PLACE};
+use crate::harness::kube;
 use crate::harness::master::Master;
 use crate::harness::network::VIP;
-use crate::harness::{kube, must};
-use anyhow::Context as _;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
-use std::process::Command;
 
 /// The unit.
 pub const UNIT: &str = "keepalived.service";
-/// The place on a master that outlives its boots.
-const PLACE: &str = "/var/keepalived";
 /// The id of the virtual router; any that no quorate uses here, since a master that boots starts quorate's first.
 const VRID: u8 = 77;
 
@@ -37,30 +31,15 @@ pub const FASTEST: Check = Check { port: kube::PORT, interval: 1, limit: 1, fall
 
 /// Carries keepalived, curl and the check script onto the disk of a master.
 pub fn carry(master: &Master) -> anyhow::Result<()> {
-    carry_program(master, "/usr/sbin/keepalived")?;
-    carry_program(master, "/usr/bin/curl")?;
-    let check = format!("#!/bin/sh\nexec {} -sfk --max-time $1 https://127.0.0.1:$2/livez -o /dev/null\n", run("curl"));
-    let script = master.var().join("keepalived/check_apiserver.sh");
+    carried::carry(master, "/usr/sbin/keepalived")?;
+    carried::carry(master, "/usr/bin/curl")?;
+    let check = format!(
+        "#!/bin/sh\nexec {} -sfk --max-time $1 https://127.0.0.1:$2/livez -o /dev/null\n",
+        carried::command("curl")
+    );
+    let script = master.var().join("carried/check_apiserver.sh");
     fs::write(&script, check)?;
     Ok(fs::set_permissions(script, fs::Permissions::from_mode(0o755))?)
-}
-
-/// Carries a program of this machine and its libraries onto the disk of a master.
-pub fn carry_program(master: &Master, program: &str) -> anyhow::Result<()> {
-    let place = master.var().join("keepalived");
-    fs::create_dir_all(&place)?;
-    let linked = must(Command::new("ldd").arg(program)).with_context(|| format!("install '{program}' first"))?;
-    let linked = String::from_utf8_lossy(&linked.stdout);
-    for file in linked.split_whitespace().filter(|word| word.starts_with('/')).chain([program]) {
-        let name = Path::new(file).file_name().context("a file has a name")?;
-        fs::copy(file, place.join(name)).with_context(|| format!("cannot copy '{file}'"))?;
-    }
-    Ok(())
-}
-
-/// Returns the command that runs a carried program.
-pub fn run(program: &str) -> String {
-    format!("{PLACE}/ld-linux-x86-64.so.2 --library-path {PLACE} {PLACE}/{program}")
 }
 
 /// Starts it in place of quorate-vrrpd, with the priority that quorate gives the master at `place`.
@@ -79,7 +58,7 @@ pub fn start(master: &Master, place: usize, check: Check) -> anyhow::Result<()> 
          [Service]\nType=exec\nKillMode=process\n\
          ExecStart={} --dont-fork --log-console --vrrp --use-file /run/keepalived.conf --pid /run/keepalived.pid \
          --vrrp_pid /run/keepalived-vrrp.pid\n",
-        run("keepalived")
+        carried::command("keepalived")
     );
     master.put_file("/run/keepalived.conf", config.as_bytes())?;
     master.put_file(&format!("/run/systemd/system/{UNIT}"), unit.as_bytes())?;

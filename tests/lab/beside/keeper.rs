@@ -1,9 +1,8 @@
 //! The software that keeps the VIP in a benchmark, and the switch from one to another on the same masters.
 
-use super::haproxy;
 use super::keepalived::{self, Check};
 use crate::harness::master::Master;
-use crate::harness::{Lab, clients, kube, wait};
+use crate::harness::{Lab, clients, haproxy, kube, wait};
 use anyhow::ensure;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -22,25 +21,24 @@ const DAEMON: [&str; 2] = ["quorate-vrrpd.service", "quorate-handover.service"];
 /// The units that would start them.
 const RECONCILE: [&str; 3] = ["quorate-reconcile.timer", "quorate-reconcile.path", "quorate-reconcile.service"];
 
-/// quorate, or one of three set-ups of keepalived.
+/// quorate, or one of four set-ups of keepalived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Keeper {
     Quorate,
     Kubeadm,
     Fastest,
     Haproxy,
+    TunedHaproxy,
 }
 
 impl Keeper {
-    pub const ALL: [Self; 4] = [Self::Quorate, Self::Kubeadm, Self::Fastest, Self::Haproxy];
-
     pub fn unit(self) -> &'static str {
         if self == Self::Quorate { DAEMON[0] } else { keepalived::UNIT }
     }
 
     /// Returns the port of the VIP that clients use.
     pub fn port(self) -> u16 {
-        if self == Self::Haproxy { haproxy::PORT } else { kube::PORT }
+        if matches!(self, Self::Haproxy | Self::TunedHaproxy) { haproxy::PORT } else { kube::PORT }
     }
 
     fn check(self) -> Check {
@@ -57,6 +55,7 @@ impl fmt::Display for Keeper {
             Self::Kubeadm => "keepalived, kubeadm's check",
             Self::Fastest => "keepalived, fastest check",
             Self::Haproxy => "keepalived and HAProxy",
+            Self::TunedHaproxy => "keepalived and tuned HAProxy",
         })
     }
 }
@@ -89,7 +88,7 @@ pub fn ready(lab: &mut Lab, keeper: Keeper) -> anyhow::Result<()> {
     };
     wait::until(&format!("{keeper} on healthy masters"), READY_WITHIN, |_, _| {}, is_ready)?;
     // HAProxy takes a server back after two checks, two seconds apart.
-    std::thread::sleep(Duration::from_millis(if keeper == Keeper::Haproxy { 4000 } else { 500 }));
+    std::thread::sleep(Duration::from_millis(if keeper == Keeper::Haproxy { 4000 } else { 1000 }));
     Ok(())
 }
 
@@ -133,8 +132,10 @@ fn hand_over(lab: &Lab, place: usize, keeper: Keeper) -> anyhow::Result<()> {
         of_all(&["stop"])?;
         of_all(&["mask", "--runtime"])?;
     }
-    if keeper == Keeper::Haproxy {
-        haproxy::start(master, &lab.masters)?;
+    match keeper {
+        Keeper::Haproxy => haproxy::start(master, &haproxy::of_kubeadm(&lab.masters)?)?,
+        Keeper::TunedHaproxy => haproxy::start(master, &haproxy::of_manual()?)?,
+        _ => {}
     }
     keepalived::start(master, place, keeper.check())
 }

@@ -101,7 +101,7 @@ pub fn tell(lab: &Lab, keeper: Keeper, start: Instant) {
             let Some((at, text)) = line.split_once(' ') else { continue };
             let after = at.parse::<f64>().unwrap_or(0.0) - began;
             let of_server = text.contains("kube-apiserver[") || text.contains("etcd[");
-            if after > -0.5 && !of_server {
+            if after > -0.5 && (!of_server || text.contains("leader")) {
                 println!("    {after:7.3} {}", text.chars().take(220).collect::<String>());
             }
         }

@@ -78,10 +78,10 @@ pub struct Asking {
 
 /// One request.
 #[derive(Debug, Clone, Copy)]
-struct Request {
-    begun: Instant,
-    ended: Instant,
-    answered: bool,
+pub struct Request {
+    pub begun: Instant,
+    pub ended: Instant,
+    pub answered: bool,
 }
 
 /// The requests and their answers.
@@ -92,6 +92,8 @@ pub struct Asked {
     pub last_failure: Option<Instant>,
     /// The longest time without an answer.
     pub longest: Duration,
+    /// The start and length of each time without an answer, the longest first.
+    pub gaps: Vec<(Instant, Duration)>,
     /// From the first request that failed to the first one after the last that failed.
     pub window: Duration,
 }
@@ -135,7 +137,8 @@ impl Asking {
 }
 
 impl Asked {
-    fn of(requests: &[Request]) -> Self {
+    /// Sums up `requests`, which are in the order of their start.
+    pub fn of(requests: &[Request]) -> Self {
         let (answers, failures): (Vec<Request>, Vec<Request>) = requests.iter().partition(|request| request.answered);
         // From the beginning to the end: a gap that has not ended counts as well.
         let mut moments: Vec<Instant> = answers.iter().map(|request| request.ended).collect();
@@ -143,12 +146,15 @@ impl Asked {
         // Not the end of the last request: no other is sent while that one waits for its time-out.
         moments.extend(requests.last().map(|request| request.begun));
         moments.sort();
+        let mut gaps: Vec<_> = moments.windows(2).map(|pair| (pair[0], pair[1].duration_since(pair[0]))).collect();
+        gaps.sort_by_key(|(_, length)| std::cmp::Reverse(*length));
         let window = failures.first().zip(failures.last());
         Self {
             requests: requests.len(),
             failed: failures.len(),
             last_failure: failures.iter().map(|request| request.ended).max(),
-            longest: moments.windows(2).map(|pair| pair[1].duration_since(pair[0])).max().unwrap_or_default(),
+            longest: gaps.first().map(|(_, length)| *length).unwrap_or_default(),
+            gaps,
             window: window.map_or(Duration::ZERO, |(first, last)| last.begun.duration_since(first.begun) + ASK_EVERY),
         }
     }

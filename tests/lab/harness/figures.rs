@@ -1,4 +1,4 @@
-//! The figures of a bench in the lab: kept between its runs, and put as a table into docs/reference/benchmarks.md.
+//! The figures of a bench in the lab: kept between its runs, and put as a table into a page.
 
 use super::isolation::{self, Inside, Side};
 use super::runner::World as _;
@@ -10,8 +10,6 @@ use std::fmt::Display;
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
-
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/benchmarks.md");
 
 /// Returns the inside of the walls; outside of them it starts this program once more and returns how that ended.
 pub fn enter(bench: &str, programs: &Programs) -> anyhow::Result<Result<Inside, ExitCode>> {
@@ -42,15 +40,21 @@ pub fn write(place: &Path, figures: &impl Serialize) -> anyhow::Result<()> {
     Ok(fs::write(place, serde_json::to_vec_pretty(figures)?)?)
 }
 
-/// Puts the table of `bench` between its two lines of docs/reference/benchmarks.md.
+/// Puts the table of `bench` between its two lines of tests/benches/results.md.
 pub fn publish(bench: &str, table: &str) -> anyhow::Result<()> {
-    let page = fs::read_to_string(PAGE)?;
-    let begin = format!("<!-- {bench}: written by cargo bench --bench {bench} -- --publish -->\n");
-    let end = format!("<!-- {bench}: end -->\n");
-    let missing = |line: &str| format!("'{PAGE}' has no line '{}'", line.trim());
+    publish_in("tests/benches/results.md", bench, bench, table)
+}
+
+/// Does the same in another `file`, for one of several tables, by its `name`.
+pub fn publish_in(file: &str, name: &str, bench: &str, table: &str) -> anyhow::Result<()> {
+    let path = super::checkout().join(file);
+    let page = fs::read_to_string(&path)?;
+    let begin = format!("<!-- {name}: written by cargo bench --bench {bench} -- --publish -->\n");
+    let end = format!("<!-- {name}: end -->\n");
+    let missing = |line: &str| format!("'{file}' has no line '{}'", line.trim());
     let (before, rest) = page.split_once(&begin).with_context(|| missing(&begin))?;
     let (_, after) = rest.split_once(&end).with_context(|| missing(&end))?;
-    Ok(fs::write(PAGE, format!("{before}{begin}\n{table}\n{end}{after}"))?)
+    Ok(fs::write(path, format!("{before}{begin}\n{table}\n{end}{after}"))?)
 }
 
 /// Returns whether the name of `one` contains one of `names`, or there are none.

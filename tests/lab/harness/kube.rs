@@ -27,7 +27,7 @@ const SERVICES: &str = "10.96.0.0/16";
 /// A connection of the lab's own client.
 type Secured = StreamOwned<ClientConnection, TcpStream>;
 /// By which the lab's own client is known; without it only health and version are answered.
-const TOKEN: &str = "of-the-lab-alone";
+pub const TOKEN: &str = "of-the-lab-alone";
 
 /// Returns the directory of the programs that `tests/kube/install` keeps; why there is none, otherwise.
 pub fn kept() -> Result<PathBuf, String> {
@@ -80,7 +80,8 @@ fn unit(master: &Master) -> String {
          --tls-private-key-file={HANDED_OVER}/apiserver.key --cert-dir=/run/kube --secure-port={PORT} \
          --advertise-address={address} --service-cluster-ip-range={SERVICES} \
          --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=/var/kube/sa.pub \
-         --service-account-signing-key-file=/var/kube/sa.key --authorization-mode=RBAC \
+         --service-account-signing-key-file=/var/kube/sa.key --shutdown-delay-duration=3s \
+         --shutdown-watch-termination-grace-period=2s --authorization-mode=RBAC \
          --token-auth-file=/var/kube/tokens.csv\n\
          # Also when it is stopped alone; as root, for it has another user.\n\
          ExecStop=-+/usr/bin/systemctl stop quorate-vrrpd.service\n\
@@ -223,7 +224,12 @@ pub struct Exchange {
 impl Exchange {
     /// Opens one; each answer may take `limit`.
     pub fn open(limit: Duration) -> anyhow::Result<Self> {
-        Ok(Self { stream: secured(connect(limit)?, limit)? })
+        Self::open_at((VIP, PORT).into(), limit)
+    }
+
+    /// Opens one to another address or port.
+    pub fn open_at(server: SocketAddr, limit: Duration) -> anyhow::Result<Self> {
+        Ok(Self { stream: secured(TcpStream::connect_timeout(&server, limit)?, limit)? })
     }
 
     /// Makes a request; its status and what came with it.

@@ -14,6 +14,7 @@
 // The demo and the standing lab are built without an etcd client.
 #[cfg(test)]
 pub mod audit;
+pub mod carried;
 pub mod clients;
 pub mod cluster;
 pub mod control;
@@ -23,6 +24,7 @@ mod disk;
 pub mod events;
 #[cfg(test)]
 pub mod figures;
+pub mod haproxy;
 pub mod isolation;
 pub mod kube;
 pub mod master;

@@ -1,8 +1,10 @@
 //! Loads healthy masters, and counts the VIP moves and etcd elections that the load causes.
 
-use crate::beside::keeper::{self, ASKED, Keeper};
-use crate::harness::clients::Asking;
+use super::causes;
+use super::client_go::ClientGo;
+use crate::beside::keeper::{self, Keeper};
 use crate::harness::master::Master;
+use crate::harness::workstation::blocks;
 use crate::harness::{Lab, kube};
 use anyhow::{Context as _, ensure};
 use std::fs::{self, File};
@@ -25,22 +27,26 @@ const QUIET: Duration = Duration::from_secs(30);
 const ANSWER: Duration = Duration::from_secs(60);
 
 /// Runs the load for `time`, and fails if the VIP moved or etcd held an election.
-pub fn run(lab: &mut Lab, time: Duration) -> anyhow::Result<ExitCode> {
+pub fn run(lab: &mut Lab, client: &ClientGo, time: Duration, locks_database: bool) -> anyhow::Result<ExitCode> {
+    if locks_database {
+        lock_database(lab)?;
+    }
     keeper::ready(lab, Keeper::Quorate)?;
     let quiet = daemon_cost(lab)?.0;
     sleep(QUIET);
     print_cost(lab, "without load", quiet, QUIET)?;
     fill()?;
     let (before, ticks) = (Counts::of(lab)?, daemon_cost(lab)?.0);
-    let (start, asking) = (Instant::now(), Asking::start(ASKED));
+    let (start, asking) = (Instant::now(), client.start(lab, kube::PORT, lab.holder()?)?);
     let goes_on = || start.elapsed() < time;
     let lab = &*lab;
-    let (lists, written) = scope(|threads| {
+    let (lists, written, samples) = scope(|threads| {
         for _ in 0..available_parallelism().map_or(2, usize::from) {
             threads.spawn(|| while goes_on() {});
         }
         let listers: Vec<_> = (0..LISTERS).map(|_| threads.spawn(|| list(goes_on))).collect();
         let writers: Vec<_> = lab.masters.iter().map(|master| threads.spawn(move || write(master, goes_on))).collect();
+        let samples = threads.spawn(|| causes::sample(goes_on));
         while goes_on() {
             sleep(time.saturating_sub(start.elapsed()).min(Duration::from_secs(60)));
             println!("{:>5} s  {:?}", start.elapsed().as_secs(), Counts::of(lab).map(|now| now.since(before)));
@@ -48,12 +54,28 @@ pub fn run(lab: &mut Lab, time: Duration) -> anyhow::Result<ExitCode> {
         let sum = |threads: Vec<std::thread::ScopedJoinHandle<'_, anyhow::Result<usize>>>| {
             threads.into_iter().map(|it| it.join().ok().context("a thread panicked")?).sum::<anyhow::Result<usize>>()
         };
-        anyhow::Ok((sum(listers)?, sum(writers)?))
+        anyhow::Ok((sum(listers)?, sum(writers)?, samples.join().ok().context("a thread panicked")??))
     })?;
-    let (asked, caused) = (asking.end(), Counts::of(lab)?.since(before));
-    println!("{lists} lists, {} MiB written; requests: {asked}; {caused:?}", written >> 20);
+    let (asked, caused) = (asking.end()?, Counts::of(lab)?.since(before));
+    println!("{lists} lists, {} MiB written; {caused:?}", written >> 20);
+    println!("requests: {}; writes alone: {}", asked.all, asked.writes);
+    causes::print(lab, &asked.all.gaps, &samples)?;
+    for master in &lab.masters {
+        print!("{}", String::from_utf8_lossy(&master.ask("quorate", &["status"])?.stdout));
+    }
     print_cost(lab, "under load", ticks, time)?;
     Ok(if caused == Counts::default() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Restarts each member with the manual's drop-in.
+fn lock_database(lab: &Lab) -> anyhow::Result<()> {
+    const FOLDER: &str = "/run/systemd/system/quorate-etcd.service.d";
+    for master in &lab.masters {
+        master.must("mkdir", &["-p", FOLDER])?;
+        master.put_file(&format!("{FOLDER}/override.conf"), blocks("etcd.md", "Stalls")?[0].as_bytes())?;
+        master.must("sh", &["-c", "systemctl daemon-reload && systemctl restart quorate-etcd"])?;
+    }
+    Ok(())
 }
 
 /// Counters that only a failover raises.

@@ -4,7 +4,7 @@ use crate::beside::fault::Fault;
 use crate::beside::keeper::Keeper;
 use crate::harness::clients::{ASK_EVERY, Asked};
 use crate::harness::figures::{count, median};
-use crate::{FAULTS, WATCHED};
+use crate::{Series, WATCHED};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -39,22 +39,26 @@ impl Figures {
         self.0.push(run);
     }
 
-    /// Returns a table in Markdown with a line for each fault.
-    pub fn table(&self) -> String {
-        let keepers = Keeper::ALL.map(|keeper| keeper.to_string()).join(" | ");
-        let mut text = format!("| fault of the Active | {keepers} | ratio | runs |\n|---|---|---|---|---|---|---|\n");
-        for fault in FAULTS {
-            let of =
-                |keeper| self.0.iter().filter(|run| run.fault == fault.to_string() && run.keeper == keeper).collect();
-            let runs: [Vec<&Run>; 4] = Keeper::ALL.map(of);
+    /// Returns the table of a series in Markdown, with a line for each fault; none without any run of it.
+    pub fn table(&self, series: &Series) -> Option<String> {
+        let keepers: Vec<_> = series.keepers.iter().map(Keeper::to_string).collect();
+        let rule = "|---".repeat(keepers.len() + 3);
+        let mut text = format!("| fault of the Active | {} | ratio | runs |\n{rule}|\n", keepers.join(" | "));
+        self.0.iter().find(|run| series.faults.iter().any(|fault| run.fault == fault.to_string()))?;
+        for fault in series.faults {
+            let of = |keeper: &Keeper| {
+                self.0.iter().filter(|run| run.fault == fault.to_string() && run.keeper == *keeper).collect()
+            };
+            let runs: Vec<Vec<&Run>> = series.keepers.iter().map(of).collect();
             let best = runs[1..].iter().map(|runs| gap(runs)).fold(f64::NAN, f64::min);
             let (ratio, fewest) = (gap(&runs[0]) / best, runs.iter().map(Vec::len).min().unwrap_or(0));
             let ratio = if ratio.is_nan() { NOT_RUN.to_owned() } else { format!("{ratio:.2}") };
-            text += &format!("| {fault} | {} | {ratio} | {fewest} |\n", runs.map(|runs| cell(&runs)).join(" | "));
+            let cells: Vec<_> = runs.iter().map(|runs| cell(runs)).collect();
+            text += &format!("| {fault} | {} | {ratio} | {fewest} |\n", cells.join(" | "));
         }
         let timings: Vec<_> =
             self.0.iter().map(|run| run.timing.as_str()).collect::<BTreeSet<_>>().into_iter().collect();
-        text + &format!("\nIn every set-up, etcd has a {}.\n", timings.join(", or a "))
+        Some(text + &format!("\nIn every set-up, etcd has a {}.\n", timings.join(", or a ")))
     }
 }
 
@@ -62,7 +66,7 @@ fn gap(runs: &[&Run]) -> f64 {
     median(runs.iter().map(|run| run.gap_ms).collect())
 }
 
-/// Returns the median and the longest gap, and the median of the failed requests.
+/// Returns the median and the longest gap, and the median and the most of the failed requests.
 fn cell(runs: &[&Run]) -> String {
     if runs.is_empty() {
         return NOT_RUN.to_owned();
@@ -70,5 +74,6 @@ fn cell(runs: &[&Run]) -> String {
     let shown = |ms: f64| format!("{}{ms:.0}", if ms >= WATCHED.as_secs_f64() * 1e3 { "≥ " } else { "" });
     let longest = runs.iter().map(|run| run.gap_ms).fold(f64::NAN, f64::max);
     let failed = median(runs.iter().map(|run| count(run.failed)).collect());
-    format!("{} / {} ({failed:.0})", shown(gap(runs)), shown(longest))
+    let most = runs.iter().map(|run| run.failed).max().unwrap_or(0);
+    format!("{} / {} ({failed:.0} / {most})", shown(gap(runs)), shown(longest))
 }

@@ -135,7 +135,7 @@ fn into(lab: &mut Lab, store: &Store) -> anyhow::Result<()> {
     }
     ensure!(store.files() == files, "a second one within the hour: {:?}", store.files());
 
-    // QUORATE_RUNS=10 measures for docs/reference/benchmarks.md.
+    // QUORATE_RUNS=10 measures for tests/benches/results.md.
     let runs = std::env::var("QUORATE_RUNS").map_or(Ok(1), |text| text.parse())?;
     let file = files[0].rsplit('/').next().context("no name")?;
     let genesis = lab.desk.file("manifest.yaml")?;

@@ -12,6 +12,7 @@ mod current;
 mod dhcp;
 mod enrol;
 mod faults;
+mod haproxy;
 mod kubeadm;
 mod kubernetes;
 mod leave;
@@ -81,6 +82,10 @@ pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
+
+/// The same suite's part on Debian.
+pub const LIFECYCLE_WITH_PACKAGES: &[Named<Lab>] =
+    scenarios![lifecycle::one_master_with_packages_comes_up_and_is_renewed_and_upgraded_after_a_backup,];
 
 /// Boot, certificates, bootstrap, the VIP, reboots and image rolls: `make test-lab-core`.
 pub const CORE: &[Named<Lab>] = scenarios![
@@ -161,6 +166,7 @@ pub const OPERATIONS: &[Named<Lab>] = scenarios![
     progress::a_master_that_waits_says_so_to_systemd_and_on_its_console,
     // It leaves a later generation on the desk; those that follow begin anew.
     chaos::under_random_faults_etcd_stays_linearizable_and_all_masters_come_back,
+    haproxy::haproxy_spreads_clients_and_the_vip_leaves_a_master_without_it,
     // Last: they leave a manifest whose probe asks API servers that a boot does not start, and a master without power.
     care::the_vip_leaves_a_master_before_its_member_is_defragmented,
     speed_up::a_slow_cluster_takes_the_fast_timing_with_one_restart_of_each_member,
