@@ -185,7 +185,8 @@ fn openssh_accepts(place: &Path, identity: &str) -> bool {
 fn openssh_accepts_whatever_quorate_accepts() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let cases = number("QUORATE_OPENSSH_CASES").unwrap_or(4_000);
-    let seed = number("QUORATE_OPENSSH_SEED").unwrap_or_else(|| u64::from(std::process::id()));
+    // The default has a signature with a lone carriage return.
+    let seed = number("QUORATE_OPENSSH_SEED").unwrap_or(18_942);
     println!("QUORATE_OPENSSH_SEED={seed}");
     let mut chance = Chance(seed);
     let key = |seed: u8| PrivateKey::new(KeypairData::Ed25519(Ed25519Keypair::from_seed(&[seed; 32])), "").unwrap();
@@ -212,7 +213,8 @@ fn openssh_accepts_whatever_quorate_accepts() {
             text.replace('\u{feff}', "").trim().lines().flat_map(|line| [line.trim(), "\n"]).collect()
         };
         fs::write(place.path().join("list"), tidy(&list)).unwrap();
-        fs::write(place.path().join("sig"), tidy(&text)).unwrap();
+        // In PEM, a lone carriage return ends a line too (RFC 7468 §3).
+        fs::write(place.path().join("sig"), tidy(&text.replace("\r\n", "\n").replace('\r', "\n"))).unwrap();
         if !openssh_accepts(place.path(), &person(&signed.signers[0])) {
             laxer.push(format!("case {case}, as '{}':\n{list:?}\n{text:?}", signed.signers[0]));
         }
