@@ -86,6 +86,11 @@ fn a_stall_moves_the_vip_late_a_second_one_does_not_and_a_freeze_does() {
 
         set(1 - active, Server::Frozen);
         first.comes_to(State::Active);
-        until_true("the freeze to be logged", || second.log().contains("it is frozen"));
+
+        set(1 - active, Server::Answers);
+        until_true("it to thaw", || !complains(second));
+        set(active, Server::Frozen);
+        second.comes_to(State::Active);
+        until_true("the freeze to be logged", || first.log().contains("it is frozen"));
     });
 }
