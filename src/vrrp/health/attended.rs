@@ -3,6 +3,7 @@
 use super::Patience;
 use super::freeze::{self, Evidence, Verdict};
 use super::probe::{FROZEN, STALLED, is_timeout};
+use super::processors::Times;
 use crate::client_list::Client;
 use crate::inet_diag::Diag;
 use rustls::ClientConnection;
@@ -21,11 +22,14 @@ pub(super) struct Attended<'a> {
     start: Instant,
     /// The last byte on either connection, or the start.
     heard: Instant,
-    has_run: bool,
+    /// True when the server has shown that it runs, or the host may have kept it from running.
+    has_grace: bool,
     second: Option<TcpStream>,
     /// The bytes that the server had written to each client at the last look, and when they last grew.
     written: BTreeMap<Client, u64>,
     wrote: Option<Instant>,
+    /// The time of the last look, and the processors' times then.
+    looked: Option<(Instant, Times)>,
 }
 
 #[expect(clippy::disallowed_methods, reason = "a driver: it waits by the clock")]
@@ -44,26 +48,27 @@ impl<'a> Attended<'a> {
             session,
             start,
             heard: start,
-            has_run: false,
+            has_grace: false,
             second: None,
             written: BTreeMap::new(),
             wrote: None,
+            looked: None,
         })
     }
 
     /// Waits for bytes until they are late. Returns none then, unless the attempt has ended.
     fn read_until_late(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
         let Patience { limit, grace, silence } = self.patience;
-        let left = if self.has_run { limit + grace } else { limit }.saturating_sub(self.start.elapsed());
+        let left = if self.has_grace { limit + grace } else { limit }.saturating_sub(self.start.elapsed());
         if left.is_zero() {
-            return Err(if self.has_run { STALLED } else { io::ErrorKind::TimedOut }.into());
+            return Err(if self.has_grace { STALLED } else { io::ErrorKind::TimedOut }.into());
         }
         let (late, began) = (freeze::late_after(silence), Instant::now());
         self.stream.set_read_timeout(Some(left.min(late)))?;
         match self.stream.read(buffer) {
             // A wait that took much longer was a pause of the whole host, in which the server could not answer.
             Err(error) if is_timeout(&error) => {
-                self.examine(left >= late && began.elapsed() < late * 3 / 2).map(|()| None)
+                self.examine(left >= late, began.elapsed() >= late * 3 / 2).map(|()| None)
             }
             read => {
                 self.hear();
@@ -73,10 +78,10 @@ impl<'a> Attended<'a> {
     }
 
     fn hear(&mut self) {
-        (self.heard, self.has_run, self.second) = (Instant::now(), true, None);
+        (self.heard, self.has_grace, self.second) = (Instant::now(), true, None);
     }
 
-    fn examine(&mut self, had_time: bool) -> io::Result<()> {
+    fn examine(&mut self, had_time: bool, was_paused: bool) -> io::Result<()> {
         let is_answered = |second: &TcpStream| !second.peek(&mut [0]).is_err_and(|error| is_timeout(&error));
         if self.second.as_ref().is_some_and(is_answered) {
             self.hear();
@@ -91,15 +96,23 @@ impl<'a> Attended<'a> {
         let connections: Vec<_> = connections.into_iter().map(|(_, traffic)| traffic).collect();
         let ignores_second = had_time && self.second.is_some();
         let (waited, wrote_ago) = (self.heard.elapsed(), self.wrote.map(|at| at.elapsed()));
-        let evidence = Evidence { waited, ignores_second, wrote_ago, connections: &connections };
+        let could_run = self.had_spare_time() && !was_paused;
+        let evidence = Evidence { waited, ignores_second, could_run, wrote_ago, connections: &connections };
         match freeze::judge(&evidence, self.patience.silence) {
             Verdict::Frozen => return Err(FROZEN.into()),
-            Verdict::Runs => self.has_run = true,
+            Verdict::Runs | Verdict::Starved => self.has_grace = true,
             // Without a second connection there is no verdict, and the attempt times out.
             Verdict::Unknown if self.second.is_none() => self.second = self.open_second().ok(),
             Verdict::Unknown => {}
         }
         Ok(())
+    }
+
+    /// Returns whether the host had spare processor time since the last call.
+    fn had_spare_time(&mut self) -> bool {
+        let now = Times::read().map(|times| (Instant::now(), times));
+        let before = std::mem::replace(&mut self.looked, now);
+        before.zip(now).is_some_and(|((then, before), (now, times))| times.had_spare_time(before, now - then))
     }
 
     fn open_second(&self) -> io::Result<TcpStream> {

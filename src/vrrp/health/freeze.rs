@@ -1,10 +1,13 @@
 //! Tells a frozen server from a slow one, while a probe's answer is late.
 //!
 //! A server that runs answers a second connection, or sends something to one of its other clients. Only a server that
-//! does neither is frozen.
+//! does neither is frozen. On a saturated host, it may be waiting for a processor or a page, and gets more time.
 
 use crate::inet_diag::Traffic;
 use std::time::Duration;
+
+/// The least silence that counts as a freeze on a host without spare processor time.
+const STARVED_SILENCE: Duration = Duration::from_millis(1500);
 
 /// The facts about a server whose answer is late.
 #[derive(Debug, Clone, Copy)]
@@ -13,6 +16,8 @@ pub struct Evidence<'a> {
     pub waited: Duration,
     /// True when a second connection has had its time and got no answer.
     pub ignores_second: bool,
+    /// True when the host is known to have had spare processor time since the last look.
+    pub could_run: bool,
     /// The time since a look at its connections last showed more written bytes than the look before.
     pub wrote_ago: Option<Duration>,
     /// The server's connections; empty if the kernel does not show them.
@@ -24,6 +29,8 @@ pub struct Evidence<'a> {
 pub enum Verdict {
     /// The server has just sent something.
     Runs,
+    /// It is silent, but the host may not have let it run.
+    Starved,
     /// It is too early to tell.
     Unknown,
     /// It does not run.
@@ -48,12 +55,27 @@ pub fn judge(evidence: &Evidence<'_>, silent: Duration) -> Verdict {
         Some(ago) if served().any(|it| it.has_unread) => ago,
         _ => sent_ago.unwrap_or(Duration::MAX).min(evidence.waited),
     };
-    if evidence.ignores_second && silence >= silent { Verdict::Frozen } else { Verdict::Unknown }
+    if !evidence.ignores_second || silence < silent {
+        return Verdict::Unknown;
+    }
+    if evidence.could_run || silence >= STARVED_SILENCE { Verdict::Frozen } else { Verdict::Starved }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const SILENT: Evidence<'_> =
+        Evidence { waited: Duration::ZERO, ignores_second: true, could_run: true, wrote_ago: None, connections: &[] };
+
+    #[test]
+    fn a_server_on_a_saturated_host_may_be_silent_for_longer() {
+        let after = |waited| Evidence { waited: Duration::from_millis(waited), could_run: false, ..SILENT };
+        assert_eq!(
+            [200, 300, 1400, 1500].map(|waited| judge(&after(waited), Duration::from_millis(300))),
+            [Verdict::Unknown, Verdict::Starved, Verdict::Starved, Verdict::Frozen]
+        );
+    }
 
     #[test]
     fn a_server_is_frozen_only_if_it_ignores_a_second_connection_and_sends_nothing() {
@@ -73,11 +95,11 @@ mod tests {
             (200, true, vec![], Verdict::Unknown),
             (300, true, vec![], Verdict::Frozen),
         ] {
-            let evidence = Evidence { waited: ms(waited), ignores_second, wrote_ago: None, connections: &connections };
+            let evidence = Evidence { waited: ms(waited), ignores_second, connections: &connections, ..SILENT };
             assert_eq!(judge(&evidence, ms(300)), expected, "{evidence:?}");
         }
         let connections = &[asked(900), backlog];
-        let busy = |ago| Evidence { waited: ms(900), ignores_second: true, wrote_ago: Some(ms(ago)), connections };
+        let busy = |ago| Evidence { waited: ms(900), wrote_ago: Some(ms(ago)), connections, ..SILENT };
         assert_eq!(
             [0, 200, 300].map(|ago| judge(&busy(ago), ms(300))),
             [Verdict::Runs, Verdict::Unknown, Verdict::Frozen]

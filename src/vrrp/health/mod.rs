@@ -14,6 +14,7 @@ pub mod freeze;
 pub mod probation;
 pub mod probe;
 pub mod prober;
+mod processors;
 pub mod target;
 pub mod watch;
 
