@@ -32,6 +32,9 @@ prepare:
 demo lab:
 	@tests/lab/start $@
 
+# For --version.
+install image: export QUORATE_COMMIT = $(shell dist/version --commit)
+
 # Both programs: 'quorate install' copies the VRRP daemon into images. Other systems than Linux get 'quorate' alone.
 PREFIX ?= $(or $(CARGO_HOME),$(HOME)/.cargo)
 PROGRAMS_HERE := quorate $(if $(filter Linux,$(shell uname)),quorate-vrrpd)

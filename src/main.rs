@@ -8,7 +8,8 @@ use quorate_base::warnln;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let exit = cli::run().unwrap_or_else(|error| {
+    let version = quorate_base::release::with_commit(option_env!("QUORATE_COMMIT"));
+    let exit = cli::run(version).unwrap_or_else(|error| {
         // Display of an error does not repeat its source, so the chain reads as one sentence.
         warnln!("quorate: {}", foreign::sentence(&format!("{error:#}")));
         Exit::of(&error)

@@ -26,6 +26,7 @@ pub mod out;
 pub mod paths;
 pub mod plan;
 pub mod record;
+pub mod release;
 pub mod tls;
 #[cfg(target_os = "linux")]
 pub mod untrusted;

@@ -64,7 +64,7 @@ pub(super) fn status(masters: &[Connection], json: bool) -> Result<Exit> {
             _ if json => {}
             Ok(page) => {
                 if masters.len() > 1 {
-                    sayln!("{}  {}", master.name, page.lines().next().unwrap_or_default());
+                    sayln!("{}  {:<5}  {}", master.name, version(&document), page.lines().next().unwrap_or_default());
                 }
                 pages.push((rank(exit), page));
             }
@@ -79,6 +79,11 @@ pub(super) fn status(masters: &[Connection], json: bool) -> Result<Exit> {
         say!("{}{}", if masters.len() > 1 { "\n" } else { "" }, super::wrap::fitted(page));
     }
     Ok(exits.into_iter().min_by_key(|exit| rank(*exit)).unwrap_or(Unexpected))
+}
+
+/// Returns the version of quorate on a master. Releases before 0.4.0 do not report theirs.
+fn version(document: &Value) -> String {
+    foreign::line(document["version"].as_str().unwrap_or("<0.4"))
 }
 
 /// Renders a master's document by that master's own clock.

@@ -150,7 +150,7 @@ spec:
         "  health:                      # a master whose own API server fails gives way to a healthy one
     - {API_PROBE}
   etcd:
-    phase: genesis             # once formed, sign what 'quorate status' shows: formed: {{ clusterId: … }}
+    phase: genesis             # once the cluster has formed, 'quorate next' writes its id here
     {HEARTBEAT}
 "
     )

@@ -201,8 +201,8 @@ pub enum Verb {
 ///
 /// # Errors
 /// As [`Cli::run`]. What is wrong with the command line is printed here, and is an answer.
-pub fn run() -> anyhow::Result<Exit> {
-    match groups::command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches)) {
+pub fn run(version: &'static str) -> anyhow::Result<Exit> {
+    match groups::command().version(version).try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli.run(),
         // Help and version are answers like any other: they go where answers go.
         Err(answer) if !answer.use_stderr() => {

@@ -83,6 +83,8 @@ pub struct Finding {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Account<'a> {
+    /// The version of the program that answers.
+    pub version: &'static str,
     /// The verdict over all.
     pub verdict: Verdict,
     /// The age of the document, in seconds.
@@ -98,6 +100,7 @@ impl<'a> Account<'a> {
     /// Returns the account of `status` as of `now`.
     pub fn new(status: &'a Status, now: Timestamp) -> Self {
         Self {
+            version: quorate_base::release::VERSION,
             verdict: verdict(status, now),
             age_seconds: elapsed::seconds(status.at, now),
             findings: findings(status, now),

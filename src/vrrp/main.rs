@@ -2,7 +2,7 @@
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches};
 use quorate_base::journal::chain;
 use quorate_base::message::Message;
 use quorate_base::warning;
@@ -24,7 +24,8 @@ use std::process::ExitCode;
 const INVALID: u8 = 6;
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let command = Arguments::command().version(quorate_base::release::with_commit(option_env!("QUORATE_COMMIT")));
+    let arguments = Arguments::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit());
     quorate_base::journal::start();
     if let Some(path) = arguments.check {
         return printed(check(&path));

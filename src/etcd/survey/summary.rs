@@ -198,11 +198,12 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
     }
     let mut advice = Vec::new();
     if let (EtcdPhase::Genesis, Quorum::Held, Some(cluster)) = (&desired.phase, quorum, cluster) {
-        advice.push(Advice { code: Code::ClusterNotSealed,
+        advice.push(Advice {
+            code: Code::ClusterNotSealed,
             what: "the cluster is formed, and the manifest does not say so yet".into(),
             remedy: format!(
-                "write 'etcd: {{ formed: {{ clusterId: {cluster:016x} }} }}' in the next generation, so that this cluster is \
-                 never formed again"
+                "run 'quorate next' on the workstation, then sign and apply. It writes 'formed: {{ clusterId: \
+                 \"{cluster:016x}\" }}', so that this cluster is never formed again"
             ),
         });
     }
@@ -213,8 +214,8 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
             code: Code::ClusterNotSealed,
             what: "the recovery is done".into(),
             remedy: format!(
-                "write 'etcd: {{ formed: {{ clusterId: \"{:016x}\", follows: \"{:016x}\" }} }}' in place of 'recovery' \
-                 in the next generation",
+                "run 'quorate next' on the workstation, then sign and apply. It writes 'formed: {{ clusterId: \
+                 \"{:016x}\", follows: \"{:016x}\" }}' in place of 'recovery'",
                 view.cluster, order.lost
             ),
         });
