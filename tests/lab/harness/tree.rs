@@ -55,6 +55,10 @@ pub fn lay(tree: &Path, work: &Path, name: &str) -> anyhow::Result<PathBuf> {
 /// and what the installation printed.
 pub fn install(tree: &Path, work: &Path, quorate: &Path, trust: &Path) -> anyhow::Result<(PathBuf, String)> {
     let image = lay(tree, work, "image")?;
+    // The demo and the standing lab run the etcd of the disk image.
+    if let Some(etcd) = std::env::var_os("QUORATE_LAB_ETCD").filter(|it| !it.is_empty()) {
+        must(Command::new("cp").arg("--recursive").arg(Path::new(&etcd).join("usr")).arg(&image))?;
+    }
     // An image names its links before quorate is installed; each master's own addresses are laid over this file.
     fs::write(image.join("etc/systemd/network/10-lab.network"), "[Match]\nName=eth0\n")?;
     let installed = must(Command::new(quorate).arg("install").arg("--root").arg(&image).arg("--trust").arg(trust))?;
