@@ -1,12 +1,15 @@
 //! One disk in changing hardware. The seed is attached for the first boot only, so it cannot replace a lost key.
 
+use crate::harness::wait;
 use crate::harness::workstation::Workstation;
 use crate::metal::{BOOT, M1, SSH, seed_for_one};
 use crate::server::Server;
 use crate::site::Site;
 use anyhow::{Context as _, ensure};
+use quorate::systemd::credentials::{self, Binding};
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 const NO_UUID: Option<&str> = Some("00000000-0000-0000-0000-000000000000");
 const OTHER_UUID: Option<&str> = Some("4c4c4544-0051-3510-8057-b4c04f4d3232");
@@ -86,15 +89,31 @@ pub fn another_tpm_gets_one_remedy_and_the_old_board_still_works(site: &mut Site
 pub fn a_released_disk_without_a_uuid_keeps_its_id_and_key_across_update_and_fallback(
     site: &mut Site,
 ) -> anyhow::Result<()> {
+    update_and_fall_back(site, Server { uuid: NO_UUID, ..without_tpm() })
+}
+
+pub fn a_released_disk_keeps_its_sealed_key_across_update_and_fallback(site: &mut Site) -> anyhow::Result<()> {
+    update_and_fall_back(site, Server { nvme: true, ..Server::default() })
+}
+
+fn update_and_fall_back(site: &mut Site, server: Server) -> anyhow::Result<()> {
     let volume = site.image.with_file_name("update.ext4");
     site.workstation()?.run(&format!(
         "cd '{}'; rm -rf ../update; mkdir ../update; ln bareos_1.efi bareos_1.*.raw ../update
          mkfs.ext4 -q -F -d ../update ../update.ext4 1G",
         site.image.display()
     ))?;
-    let server = with_disk(Server { uuid: NO_UUID, ..without_tpm() }, &volume, "raw");
+    let server = with_disk(server, &volume, "raw");
     let desk = install(site, &site.released_disk()?, server.clone())?;
     let id = voter(&desk)?;
+    if !server.without_tpm {
+        let sealed = || {
+            let key = desk.run(&format!("sleep 5; {SSH} cat /var/lib/quorate/pki/node.key"))?.replace('\n', "");
+            ensure!(credentials::binding(key.as_bytes()) == Some(Binding::Tpm), "the release has not sealed its key");
+            Ok(())
+        };
+        wait::until("a sealed key", Duration::from_secs(BOOT), |_, _| {}, sealed)?;
+    }
     let update = "mount -o ro /dev/vda /mnt && /usr/lib/systemd/systemd-sysupdate --transfer-source=/mnt update";
     for (command, version) in [(update, 1), ("bootctl set-oneshot bareos_0.efi", 0)] {
         desk.run(&format!("{SSH} '{command} && sync'"))?;

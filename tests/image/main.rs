@@ -64,6 +64,7 @@ const BOARDS: &[Named<Site>] = scenarios![
     boards::a_disk_keeps_its_key_with_another_uuid_with_none_and_beside_an_old_disk,
     boards::another_tpm_gets_one_remedy_and_the_old_board_still_works,
     boards::a_released_disk_without_a_uuid_keeps_its_id_and_key_across_update_and_fallback,
+    boards::a_released_disk_keeps_its_sealed_key_across_update_and_fallback,
 ];
 
 /// A benchmark.
@@ -79,7 +80,7 @@ const EXTENSIONS: &[Named<Image>] = scenarios![extension::an_extension_is_merged
 
 const ROLL: &[Named<Image>] = scenarios![
     roll::one_drop_rolls_the_disk_image_over_all_masters_and_a_false_digest_reaches_no_slot,
-    update::a_disk_of_the_last_release_updates_to_this_image,
+    update::a_disk_of_the_second_release_updates_to_this_image,
 ];
 
 const UPDATE: &[Named<Image>] = scenarios![

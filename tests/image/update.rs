@@ -37,7 +37,7 @@ pub fn an_update_boots_and_is_blessed(image: &mut Image) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub fn a_disk_of_the_last_release_updates_to_this_image(image: &mut Image) -> anyhow::Result<()> {
+pub fn a_disk_of_the_second_release_updates_to_this_image(image: &mut Image) -> anyhow::Result<()> {
     if image.machine.is_on() {
         image.machine.cut_power()?;
     }

@@ -11,10 +11,12 @@ mod upgrade;
 
 use harness::Lab;
 use harness::runner::{Named, scenarios};
+use upgrade::{host, packages};
 
 /// Masters that change between a release and this tree: `make test-upgrade`.
 const UPGRADES: &[Named<Lab>] = scenarios![
     upgrade::the_last_release_is_upgraded_and_rolled_back_without_losing_a_write,
+    host::the_last_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation,
     upgrade::the_second_release_is_upgraded_and_rolled_back,
     upgrade::the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps,
     upgrade::masters_of_different_releases_form_one_cluster,
@@ -22,10 +24,18 @@ const UPGRADES: &[Named<Lab>] = scenarios![
     upgrade::a_master_that_cannot_read_its_manifest_runs_the_one_before,
 ];
 
+/// The same suite's part on Debian.
+const PACKAGE_UPGRADES: &[Named<Lab>] = scenarios![
+    packages::the_packages_of_the_last_release_are_upgraded_and_downgraded,
+    packages::a_migration_that_the_last_release_began_is_undone,
+    packages::a_migration_that_the_last_release_began_is_finished,
+];
+
 fn main() -> anyhow::Result<std::process::ExitCode> {
     let both = [scenarios::CORE, scenarios::OPERATIONS].concat();
     harness::runner::main(match std::env::var("LAB_SUITE").unwrap_or_default().as_str() {
         "migration" => scenarios::MIGRATION,
+        "upgrade-packages" => PACKAGE_UPGRADES,
         "lifecycle-packages" => scenarios::LIFECYCLE_WITH_PACKAGES,
         _ if harness::packages::Packaged::asked().is_some() => scenarios::PACKAGES,
         _ if harness::releases::built().is_some() => UPGRADES,

@@ -1,13 +1,15 @@
 //! Upgrades and rollbacks between the releases and this tree, each with its own programs and units.
 
 mod fixture;
+pub mod host;
+pub mod packages;
 
 use crate::harness::Lab;
 use crate::harness::desk::Signer;
 use crate::harness::master::{DropPlace, Master};
 use crate::harness::releases::Version;
 use crate::harness::wait;
-use crate::harness::writer::Writer;
+use crate::harness::writer::{Writer, Written};
 use anyhow::{Context as _, Result, ensure};
 use quorate::ident::{Digest, Generation};
 use quorate::paths::Paths;
@@ -63,6 +65,13 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
     let (travelled, written) = (travel(), writer.end()?);
     travelled?;
     ensure!(members(lab)? == before, "a member was replaced");
+    lab.masters.iter().try_for_each(|master| await_generation(master, 2))?;
+    kept_all(lab, &written)?;
+    lab.wipe_all()
+}
+
+/// Fails unless every member has every acknowledged write.
+fn kept_all(lab: &Lab, written: &Written) -> Result<()> {
     for master in &lab.masters {
         let key: Json = serde_json::from_str(&master.etcdctl(&["get", "lab/written", "--write-out=json"])?)?;
         // Every write raises the version of the key by one, also one whose answer was lost.
@@ -71,11 +80,10 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
             written.acknowledged > 0 && kept > written.acknowledged as u64,
             "{kept} writes are left of {written:?}"
         );
-        await_generation(master, 2)?;
     }
     ensure!(written.repeated == 0, "etcd gave a revision out twice, so it lost a write: {written:?}");
-    println!("{commit} and back: {written:?}");
-    lab.wipe_all()
+    println!("  {written:?}");
+    Ok(())
 }
 
 /// m1 leads the formation, so each version leads once.

@@ -201,29 +201,31 @@ impl runner::World for Lab {
     }
 }
 
-/// The programs under test: those that cargo built beside the program that is running.
+/// The programs under test: those in `QUORATE_PROGRAMS`, or those that cargo built beside the running program.
 #[derive(Debug, Clone)]
 pub struct Programs {
     directory: PathBuf,
+    target: PathBuf,
 }
 
 impl Programs {
     /// Finds the programs from the path of the running test, example or bench: `target/PROFILE/{deps,examples}/NAME`.
     pub fn beside_this() -> anyhow::Result<Self> {
-        let Self { directory } = Self::as_they_are()?;
-        let quorate = directory.join("quorate");
+        let programs = Self::as_they_are()?;
+        let quorate = programs.quorate();
         anyhow::ensure!(quorate.exists(), "'{}' is not built: run 'cargo build --bins' first", quorate.display());
         // Inside the lab it was built already, and there is no network for cargo to look at.
         if !isolation::is_inside() {
             quorate_testkit::daemon::beside(&quorate);
         }
-        Ok(Self { directory })
+        Ok(programs)
     }
 
     /// Does the same without a look at whether they are built: for what only speaks to a lab that runs.
     pub fn as_they_are() -> anyhow::Result<Self> {
         let this = std::env::current_exe()?;
-        Ok(Self { directory: this.ancestors().nth(2).map(PathBuf::from).unwrap_or_default() })
+        let [beside, target] = [2, 3].map(|up| this.ancestors().nth(up).map(PathBuf::from).unwrap_or_default());
+        Ok(Self { directory: std::env::var_os("QUORATE_PROGRAMS").map_or(beside, PathBuf::from), target })
     }
 
     /// Returns the program `quorate`.
@@ -233,16 +235,12 @@ impl Programs {
 
     /// Returns where the lab keeps its cached tree and runs: `target/lab`.
     pub fn lab_directory(&self) -> PathBuf {
-        self.target().join("lab")
+        self.target.join("lab")
     }
 
     /// Returns where benches leave their figures: `target/bench`.
     pub fn bench_directory(&self) -> PathBuf {
-        self.target().join("bench")
-    }
-
-    fn target(&self) -> &Path {
-        self.directory.parent().unwrap_or(&self.directory)
+        self.target.join("bench")
     }
 }
 

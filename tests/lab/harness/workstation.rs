@@ -65,6 +65,11 @@ impl Workstation {
         Ok(new)
     }
 
+    /// Makes `quorate` this program from now on.
+    pub fn use_program(&mut self, quorate: &Path) {
+        self.programs = quorate.with_file_name("");
+    }
+
     /// Runs shell commands up to the first that fails.
     pub fn ask(&self, script: &str) -> anyhow::Result<Output> {
         let script = script.replace("~/quorate", "\"$CLONE\"").replace("~/", "\"$DESK\"/");

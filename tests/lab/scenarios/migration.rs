@@ -15,22 +15,22 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 const KUBECTL: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 20s";
-const MEMBER_IDS: &str = "etcdctl member list | cut -d, -f1";
+pub const MEMBER_IDS: &str = "etcdctl member list | cut -d, -f1";
 
-fn shell(master: &Master, line: &str) -> Result<String> {
+pub fn shell(master: &Master, line: &str) -> Result<String> {
     master.must("sh", &["-ec", line])
 }
 
-fn on_all(lab: &Lab, line: &str) -> Result<Vec<String>> {
+pub fn on_all(lab: &Lab, line: &str) -> Result<Vec<String>> {
     lab.masters.iter().map(|master| shell(master, line)).collect()
 }
 
-fn page(heading: &str, block: usize) -> Result<String> {
+pub fn page(heading: &str, block: usize) -> Result<String> {
     blocks("migration.md", heading)?.get(block).cloned().context("the page lacks that block")
 }
 
 /// Boots three Debian hosts, and returns a workstation that can log in to them.
-fn hosts(lab: &mut Lab, name: &str) -> Result<Workstation> {
+pub fn hosts(lab: &mut Lab, name: &str) -> Result<Workstation> {
     let old = PathBuf::from(std::env::var("QUORATE_PACKAGES")?);
     let mut fittings = Fittings { directories: vec![(old.clone(), "/opt/old")], ..Fittings::default() };
     if name == "kubeadm" {
@@ -57,7 +57,12 @@ fn install(masters: &[Master], etcd: &str) -> Result<()> {
 }
 
 /// Runs `work` under the client of `tests/migration/client.py`.
-fn under_writes(desk: &Workstation, client: [&str; 2], what: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
+pub fn under_writes(
+    desk: &Workstation,
+    client: [&str; 2],
+    what: &str,
+    work: impl FnOnce() -> Result<()>,
+) -> Result<()> {
     let mut python = Command::new("python3");
     python
         .arg(checkout().join("tests/migration/client.py"))
@@ -101,34 +106,46 @@ fn killed_at_every_step(lab: &Lab, flags: &str) -> Result<()> {
 
 /// Migrates until the `nth` master begins `step`, cuts that master's power, and returns its index.
 fn cut_power_at(lab: &mut Lab, step: &str, nth: usize) -> Result<usize> {
+    let at = kill_at(lab, "--accept tls-min-version", step, nth)?;
+    lab.masters[at].cut_power().map(|()| at)
+}
+
+/// Migrates until the `nth` master begins `step`, kills the command there, and returns that master's index.
+pub fn kill_at(lab: &Lab, flags: &str, step: &str, nth: usize) -> Result<usize> {
     let mut begun = 0;
     for at in (0..3).cycle().take(300) {
         let is_due = |line: &str| {
             begun += usize::from(line.contains(step));
             begun == nth
         };
-        if interrupted(&lab.masters[at], "--accept tls-min-version", is_due)?.is_none() {
-            return lab.masters[at].cut_power().map(|()| at);
+        if interrupted(&lab.masters[at], flags, is_due)?.is_none() {
+            return Ok(at);
         }
     }
     anyhow::bail!("only {begun} masters began to {step}")
 }
 
-fn finish(lab: &Lab, desk: &Workstation) -> Result<()> {
+pub fn finish(lab: &Lab, desk: &Workstation) -> Result<()> {
     desk.run(&page("Finish", 0)?)?;
     lab.masters.iter().try_for_each(|master| status_says(master, "fine:"))?;
     desk.expect(&page("Go back", 0)?, 3, "no 'spec.migration'")
 }
 
-fn write_first_manifest(desk: &Workstation) -> Result<()> {
+pub fn write_first_manifest(desk: &Workstation) -> Result<()> {
     desk.run(
         "quorate init | grep -v 'health:\\|livez' >manifest.yaml; quorate pki init; quorate pki issue manifest.yaml",
     )
     .map(drop)
 }
 
-/// Starts nodelet's layout with etcd 3.4 and keepalived's authentication `auth`, then installs our packages.
+/// Starts nodelet's layout, then installs our packages.
 fn nodelet(lab: &mut Lab, auth: &str) -> Result<Workstation> {
+    let desk = old_nodelet(lab, auth)?;
+    install(&lab.masters, "3.5").map(|()| desk)
+}
+
+/// Starts nodelet's layout with etcd 3.4 and keepalived's authentication `auth`.
+pub fn old_nodelet(lab: &mut Lab, auth: &str) -> Result<Workstation> {
     let desk = hosts(lab, auth)?;
     desk.run(
         "KEY='-newkey ec -pkeyopt ec_paramgen_curve:P-256'
@@ -139,8 +156,7 @@ fn nodelet(lab: &mut Lab, auth: &str) -> Result<Workstation> {
          for n in 1 2 3; do scp ca.crt old.crt old.key root@10.20.0.1$n:/etc/pf9; done",
     )?;
     on_all(lab, &format!("/opt/old/old-cluster nodelet {auth}"))?;
-    on_all(lab, "systemctl start etcd")?;
-    install(&lab.masters, "3.5").map(|()| desk)
+    on_all(lab, "systemctl start etcd").map(|_| desk)
 }
 
 pub fn the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_step(lab: &mut Lab) -> Result<()> {

@@ -7,12 +7,12 @@ use std::process::Command;
 use std::time::Duration;
 
 /// Waits until `look` succeeds.
-pub(super) fn eventually(what: &str, look: impl FnMut() -> anyhow::Result<()>) -> anyhow::Result<()> {
+pub fn eventually(what: &str, look: impl FnMut() -> anyhow::Result<()>) -> anyhow::Result<()> {
     wait::until(what, Duration::from_secs(240), |_, _| {}, look).map(drop)
 }
 
 /// Has reconcile run until `quorate status` contains these words.
-pub(super) fn status_says(master: &Master, words: &str) -> anyhow::Result<()> {
+pub fn status_says(master: &Master, words: &str) -> anyhow::Result<()> {
     eventually(words, || {
         let screen = String::from_utf8(master.ask("quorate", &["status"])?.stdout)?;
         if screen.split_whitespace().collect::<Vec<_>>().join(" ").contains(words) {

@@ -12,7 +12,7 @@ use std::time::Duration;
 pub(super) const HEALTHY: &str = "3 of 3 voters healthy";
 
 /// Returns the commands that write the seeds. The lab's tree has no timesyncd.
-pub(super) fn seeds() -> anyhow::Result<String> {
+pub fn seeds() -> anyhow::Result<String> {
     Ok(blocks("getting-started.md", "2.")?[0]
         .replace("--dns 10.20.0.1 --ntp ntp.example.net", "")
         .replace(KUBERNETES, ""))
@@ -43,7 +43,7 @@ pub(super) fn form(lab: &mut Lab, desk: &Workstation) -> anyhow::Result<()> {
     seal(desk)
 }
 
-pub(super) fn seal(desk: &Workstation) -> anyhow::Result<()> {
+pub fn seal(desk: &Workstation) -> anyhow::Result<()> {
     desk.expect(&blocks("getting-started.md", "4.")?[0], 0, "is in force on 3 of 3 masters")?;
     desk.expect(&blocks("getting-started.md", "5.")?[0], 0, HEALTHY)
 }

@@ -1,0 +1,89 @@
+//! Debian masters go from the packages of the last release to those of this tree, by the commands of the manual.
+
+use super::{LAST, kept_all};
+use crate::harness::master::Master;
+use crate::harness::workstation::{SIGN, Workstation, blocks};
+use crate::harness::writer::Writer;
+use crate::harness::{Lab, releases};
+use crate::scenarios::migration::{
+    MEMBER_IDS, finish, hosts, kill_at, old_nodelet, on_all, page, shell, under_writes, write_first_manifest,
+};
+use crate::scenarios::safety::{eventually, status_says};
+use anyhow::{Context as _, Result, ensure};
+use quorate_base::release::VERSION;
+use std::time::Duration;
+
+/// The packages of the last release, as a host sees them.
+const RELEASED: &str = "/opt/old/released";
+
+fn install_released(lab: &Lab, desk: &mut Workstation) -> Result<()> {
+    desk.use_program(&releases::built().context("run 'make test-upgrade'")?.join(LAST).join("quorate"));
+    let turn_on = page("Prepare", 0)?.lines().skip(1).collect::<Vec<_>>().join("\n");
+    on_all(lab, &format!("cd /packages; apt install -y ./etcd-*.deb {RELEASED}/*.deb\n{turn_on}")).map(drop)
+}
+
+/// Runs a block of the upgrade page in `folder`, and checks the version that is installed then.
+fn follow(master: &Master, block: usize, folder: &str, version: &str) -> Result<()> {
+    let commands = &blocks("upgrades.md", "Upgrade packages")?[block];
+    shell(master, &format!("mkdir -p /root/{version}; cd /root/{version}; cp {folder}/quorate*.deb .\n{commands}"))?;
+    let printed = shell(master, "quorate --version")?;
+    ensure!(printed.trim() == format!("quorate {version}"), "{printed}");
+    Ok(())
+}
+
+pub fn the_packages_of_the_last_release_are_upgraded_and_downgraded(lab: &mut Lab) -> Result<()> {
+    let mut desk = hosts(lab, "released")?;
+    install_released(lab, &mut desk)?;
+    write_first_manifest(&desk)?;
+    desk.run(&format!("{SIGN}; quorate apply; quorate next; {SIGN}; quorate apply"))?;
+    let etcd = || on_all(lab, "systemctl show --property MainPID quorate-etcd");
+    let (before, writer) = (etcd()?, Writer::start_every(lab, Duration::from_millis(50))?);
+    let travel = || {
+        for (block, folder, version) in [(0, "/packages", VERSION), (1, RELEASED, "0.1.0")] {
+            for master in &lab.masters {
+                follow(master, block, folder, version)?;
+                status_says(master, "fine:")?;
+            }
+            desk.expect(&format!("quorate next; {SIGN}; quorate apply"), 0, "on 3 of 3 masters")?;
+            lab.await_converged()?;
+        }
+        anyhow::Ok(())
+    };
+    let (travelled, written) = (travel(), writer.end()?);
+    travelled?;
+    ensure!(etcd()? == before, "etcd was restarted");
+    kept_all(lab, &written)
+}
+
+/// Kills the last release's migration while the second master moves its data, upgrades the packages, and runs
+/// `command`. Returns the former members' ids too.
+fn resumed(lab: &mut Lab, auth: &str, command: &str) -> Result<(Workstation, String)> {
+    let mut desk = old_nodelet(lab, auth)?;
+    install_released(lab, &mut desk)?;
+    on_all(lab, "install /usr/bin/etcd /opt/etcd; systemctl restart etcd")?;
+    let ids = shell(&lab.masters[0], MEMBER_IDS)?;
+    desk.run(&format!("{}\n{}", page("Migrate", 0)?, page("Migrate", 1)?))?;
+    desk.use_program(&lab.current().program);
+    under_writes(&desk, ["etcd", "443"], "  resumed", || {
+        kill_at(lab, "", "move the data", 2)?;
+        lab.masters.iter().try_for_each(|master| follow(master, 0, "/packages", VERSION))?;
+        desk.run(command)?;
+        eventually("one holder", || lab.holder().map(drop))
+    })?;
+    Ok((desk, ids))
+}
+
+pub fn a_migration_that_the_last_release_began_is_undone(lab: &mut Lab) -> Result<()> {
+    let (_, ids) = resumed(lab, "PASS", &page("Go back", 0)?)?;
+    on_all(lab, "systemctl is-active etcd; systemctl is-active keepalived; ! grep quorate /etc/pf9/ca.crt")?;
+    ensure!(shell(&lab.masters[0], MEMBER_IDS)? == ids, "the members changed");
+    Ok(())
+}
+
+pub fn a_migration_that_the_last_release_began_is_finished(lab: &mut Lab) -> Result<()> {
+    let (desk, ids) = resumed(lab, "AH", &page("Migrate", 2)?)?;
+    finish(lab, &desk)?;
+    let members = lab.masters[0].etcdctl(&["member", "list"])?;
+    ensure!(ids.lines().filter(|id| members.contains(id)).count() == 3, "{ids}{members}");
+    Ok(())
+}
