@@ -52,12 +52,12 @@ impl Master {
         Ok(())
     }
 
-    /// Leaves no room on it.
+    /// Leaves no room on it. This runs outside the master, which unmounts the disk when it shuts down.
     pub fn fill_disk(&self) -> anyhow::Result<()> {
         // Most of it in one moment; the last blocks as anything else would take them.
-        let fill = "cd /var/lib/quorate-etcd && fallocate --length \"$(df --block-size=1 --output=avail . | tail -1)\" filler; \
+        let fill = "mountpoint . || exit; fallocate --length \"$(df --block-size=1 --output=avail . | tail -1)\" filler; \
                     ! cat /dev/zero >>filler";
-        self.must("sh", &["-c", fill]).map(drop)
+        must(Command::new("sh").args(["-c", fill]).current_dir(self.data())).map(drop)
     }
 
     /// Gives the room back, whether or not it runs.

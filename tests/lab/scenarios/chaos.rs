@@ -196,7 +196,7 @@ fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Re
             return Ok(());
         }
         Fault::FullDisk => {
-            unless_down(master, Master::fill_disk)?;
+            master.fill_disk()?;
             sleep(pause);
             return master.free_disk();
         }

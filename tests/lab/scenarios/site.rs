@@ -91,7 +91,7 @@ fn describe(lab: &Lab, desk: &Workstation, server: &Server) -> anyhow::Result<()
         desk.edit(&format!("\"m{n}\","), &own)?;
     }
     // A static neighbour entry never becomes reachable.
-    let pinned = "cd /run/systemd/network; mkdir 05-quorate-port0.network.d
+    let pinned = "cd /run/systemd/network; mkdir -p 05-quorate-port0.network.d
         printf '[Neighbor]\\nAddress=10.21.0.1\\nLinkLayerAddress=02:00:00:00:00:01' >05-quorate-port0.network.d/site.conf";
     lab.masters[1].must("sh", &["-ec", pinned])?;
     desk.edit("gateways: [\"10.20.0.1\"]", NETWORK)?;
