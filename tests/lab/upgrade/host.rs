@@ -4,10 +4,11 @@ use super::{LAST, check_rollback, kept_all, members, restart};
 use crate::harness::Lab;
 use crate::harness::master::Fittings;
 use crate::harness::releases::Version;
+use crate::harness::runner::World as _;
 use crate::harness::workstation::Workstation;
 use crate::harness::writer::Writer;
 use crate::scenarios::servers::{seal, seeds};
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use quorate_base::release::VERSION;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ pub fn the_last_release_with_host_settings_is_upgraded_and_rolled_back_from_the_
     // Later boots have no seed.
     lab.masters.iter_mut().for_each(|master| master.fit(Fittings { bare: true, ..Fittings::default() }));
     let outcome = there_and_back(lab, &mut desk, &old);
-    let outcome = outcome.map_err(|error| error.context(crate::harness::runner::World::evidence(lab)));
+    let outcome = outcome.map_err(|error| anyhow!("{error:#}\n{}", lab.evidence()));
     lab.wipe_all()?;
     lab.masters = (1..=3).map(|number| lab.new_master(number)).collect::<Result<_>>()?;
     outcome
@@ -39,10 +40,10 @@ fn there_and_back(lab: &mut Lab, desk: &mut Workstation, old: &Version) -> Resul
     let writer = Writer::start_every(lab, Duration::from_millis(50))?;
     let mut travel = || {
         restart(lab, 0, &new)?;
-        desk.await_output("quorate status --all", "m1  fine", 90)?;
+        desk.await_output("quorate status --all", "m1  prod  fine", 90)?;
         desk.use_program(&new.program);
-        desk.expect("quorate status --all", 0, &format!("m1  {VERSION}  fine"))?;
-        desk.expect("quorate status --all", 0, "m2  <0.4   fine")?;
+        desk.expect("quorate status --all", 0, &format!("m1  {VERSION}  prod  fine"))?;
+        desk.expect("quorate status --all", 0, "m2  <0.4   prod  fine")?;
         (1..3).try_for_each(|master| restart(lab, master, &new))?;
         // The way back then reads a network that the new version has tried and stored.
         change_mtu(lab, desk, ("gateways:", "mtu: 1400\n      gateways:"))?;
