@@ -264,7 +264,7 @@ fn copied(place: &str) -> Warning {
         code: Code::KeyLeftInSource,
         part: Part::Pki,
         what: format!("'{place}' still holds this master's private key, and quorate may not remove it there"),
-        remedy: "remove it there: whoever reads it can impersonate this master".into(),
+        remedy: "detach the seed, or delete the key there: whoever reads it can impersonate this master".into(),
     }
 }
 

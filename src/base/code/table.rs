@@ -112,7 +112,7 @@ codes! {
             "Move the file away. The next run creates a new key and request."
         KeyLeftInSource "key-left-in-source"
             "A source that quorate cannot change still holds this master's private key."
-            "Delete the key there."
+            "Detach the seed, or delete the key from that source."
         KeySealedElsewhere "key-sealed-elsewhere" "This master's key was sealed by another TPM or installation."
             "Run 'quorate pki issue' and 'quorate apply' on the workstation. An enrolled master needs \
              'quorate pki sign --anew' instead; status prints that command."
@@ -242,7 +242,7 @@ codes! {
         EtcdPortTaken "etcd-port-taken" "A program that quorate does not manage uses etcd's ports."
             "Stop it. To take over an existing cluster, start with 'quorate import'."
         EtcdVersionFaulty "etcd-version-faulty" "A member runs an etcd version with a known fault."
-            "Upgrade etcd, one master at a time."
+            "Upgrade etcd, one master at a time: with a new image, or a 'quorate-etcd' package."
         EtcdCannotJoin "etcd-cannot-join" "This master's etcd version cannot join the cluster."
             "Install the version that the message names."
         EtcdCannotOpenData "etcd-cannot-open-data" "The installed etcd cannot run on this master's data."
