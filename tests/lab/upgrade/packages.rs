@@ -43,7 +43,7 @@ pub fn the_packages_of_the_last_release_are_upgraded_and_downgraded(lab: &mut La
             for master in &lab.masters {
                 follow(master, block, folder, version)?;
                 status_says(master, "fine:")?;
-                let failed = shell(master, "systemctl --failed --no-legend 'quorate*'")?;
+                let failed = shell(master, "systemctl list-units --failed --no-legend 'quorate*'")?;
                 ensure!(failed.is_empty(), "{version}: {failed}");
             }
             desk.expect(&format!("quorate next; {SIGN}; quorate apply"), 0, "on 3 of 3 masters")?;
