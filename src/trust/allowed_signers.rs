@@ -34,7 +34,7 @@ pub(super) fn signer(line: &str) -> Result<(Signer, Option<String>), String> {
         });
     }
     let key = PublicKey::from_openssh(&format!("{key_type} {}", blob.trim().replace('\t', " ")))
-        .map_err(|error| format!("its key cannot be read ({error})"))?
+        .map_err(|error| format!("its key cannot be read ({})", crate::foreign::line(&error.to_string())))?
         .key_data()
         .clone();
     let mut signer = Signer { name, key, namespaces: None, valid_after: None, valid_before: None };

@@ -109,6 +109,8 @@ fn damaged_bundles_are_refused() {
 fn damaged_trust_files_are_refused() {
     let key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ7f0xk5K2b9yQmS1l8sVwXh3nq0aTzJr5uEoPcDgLhi";
     let text = format!("kind: TrustRoot\nversion: 2\nthreshold: 1\nsigners: |\n  ops {key}\n");
+    // The key's own type name has an ESC, which the error quotes.
+    assert!(!trust_file(text.replace("AAAAC3NzaC1lZDI1NTE5", "AAAAC3NzaBtlZDI1NTE5").as_bytes()));
     fuzz("trust_file", trust_file, &[text.into_bytes()]);
 }
 

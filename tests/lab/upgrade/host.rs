@@ -63,7 +63,7 @@ fn there_and_back(lab: &mut Lab, desk: &mut Workstation, old: &Version) -> Resul
     kept_all(lab, &written)
 }
 
-/// The login also shows that each master has kept its SSH host key.
+/// Logs in to each master, which needs its former SSH host key, and applies the edit.
 fn change_mtu(lab: &Lab, desk: &Workstation, edit: (&str, &str)) -> Result<()> {
     lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 90).map(drop))?;
     desk.revise(&[edit])?;
