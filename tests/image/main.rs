@@ -79,7 +79,7 @@ const ARM64: &[Named<Image>] = scenarios![scenarios::a_master_on_arm64_forms_a_c
 const EXTENSIONS: &[Named<Image>] = scenarios![extension::an_extension_is_merged_only_as_it_was_signed,];
 
 const ROLL: &[Named<Image>] = scenarios![
-    roll::one_drop_rolls_the_disk_image_over_all_masters_and_a_false_digest_reaches_no_slot,
+    roll::a_roll_updates_the_disk_across_a_power_cut_and_a_false_digest_reaches_no_slot,
     update::a_disk_of_the_second_release_updates_to_this_image,
 ];
 

@@ -1,5 +1,5 @@
 //! The roll by one drop on the disk itself: quorate-image.service writes the real partitions of the other slot, and the
-//! master restarts into them in its turn. On the containers beside it the lab is the boot loader.
+//! master restarts into them in its turn. The scenario ends when the next master goes: the lab tests the rest of a roll.
 
 use crate::harness::master::Master;
 use crate::harness::wait;
@@ -17,7 +17,7 @@ const UPDATES: &str = "mkdir -p /run/updates; findmnt /run/updates || mount -o r
 /// The partitions of the disk by their labels: a slot is free, or has a version.
 const LABELS: &str = "udevadm settle; ls -1 /dev/disk/by-partlabel";
 
-pub fn one_drop_rolls_the_disk_image_over_all_masters_and_a_false_digest_reaches_no_slot(
+pub fn a_roll_updates_the_disk_across_a_power_cut_and_a_false_digest_reaches_no_slot(
     image: &mut Image,
 ) -> anyhow::Result<()> {
     image.converge()?;
@@ -79,32 +79,14 @@ fn rolls(image: &mut Image) -> anyhow::Result<()> {
     for label in ["bareos_1", "bareos_1_verity", "bareos_2", "bareos_2_verity"] {
         ensure!(labels.lines().any(|line| line.trim() == label), "no partition '{label}':\n{labels}");
     }
-    for peer in 0..image.peers.len() {
-        let gone = || {
-            std::thread::sleep(LEISURE);
-            let mut down = Vec::new();
-            for (number, peer) in image.peers.iter_mut().enumerate() {
-                if peer.has_gone_down()? {
-                    down.push(number);
-                }
-            }
-            ensure!(!down.is_empty(), "none has gone: {}", image.peers[peer].must("quorate", &["plan"])?);
-            Ok(down)
-        };
-        let (down, _) = wait::until("a container to go for its image", LIMIT, |_, _| {}, gone)?;
-        ensure!(down.len() == 1, "{} masters are away at the same time", down.len());
-        ensure!(kernels(image)? == ["bareos_1.efi", "bareos_2.efi"], "another one goes, and m1 is not blessed");
-        image.peers[down[0]].give_boot_partition("2", &["bareos_1.efi", "bareos_2.efi"])?;
-        image.boot_peers()?;
-    }
-    let done = || {
+    let gone = || {
         std::thread::sleep(LEISURE);
-        let (plan, _) = image.machine.ask("quorate plan")?;
-        ensure!(plan.contains("every master runs image 2"), "{plan}");
-        Ok(())
+        let down = image.peers.iter_mut().map(Master::has_gone_down).collect::<anyhow::Result<Vec<_>>>()?;
+        ensure!(down.contains(&true), "none has gone: {}", image.peers[0].must("quorate", &["plan"])?);
+        Ok(down)
     };
-    wait::until("the end of the roll", LIMIT, |_, _| {}, done)?;
-    println!("  from the drop to three masters on it: {:.0?}", start.elapsed());
-    image.revise(&asked.replace(&false_digest, &digest), "\n")?;
-    image.await_converged()
+    let (down, _) = wait::until("a container to go for its image", LIMIT, |_, _| {}, gone)?;
+    ensure!(down.contains(&false), "both containers are away at the same time");
+    ensure!(kernels(image)? == ["bareos_1.efi", "bareos_2.efi"], "another one goes, and m1 is not blessed");
+    Ok(())
 }
