@@ -2,7 +2,7 @@
 
 use super::Warning;
 use crate::code::Code;
-use crate::plan::Blocked;
+use crate::plan::{Blocked, Part};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 const CONFLICT: &str = "address conflict";
@@ -17,6 +17,7 @@ pub(crate) fn blocked<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<
             ("etcd stays stopped", _) => Code::EtcdInMaintenance,
             (_, "'quorate maintenance end' on this host") => Code::InMaintenance,
             (_, "the end of that trial") => Code::NetworkTrial,
+            (_, "a state document that can be read") if item.part == Part::Vrrp => Code::VrrpStateUnknown,
             _ if item.why.starts_with(CONFLICT) => Code::AddressConflict,
             _ => Code::Unknown,
         };

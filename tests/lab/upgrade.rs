@@ -56,6 +56,7 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
         let next = fs::read_to_string(lab.desk.manifest())?;
         lab.masters.iter().try_for_each(|master| deliver(lab, master, &next))?;
         lab.masters.iter().try_for_each(|master| await_generation(master, 2))?;
+        hand_over_for_health(lab)?;
         (0..3).try_for_each(|master| {
             before_rollback(&lab.masters[master], &old)?;
             check_rollback(&lab.masters[master], &old, 0)?;
@@ -68,6 +69,16 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
     lab.masters.iter().try_for_each(|master| await_generation(master, 2))?;
     kept_all(lab, &written)?;
     lab.wipe_all()
+}
+
+/// Kills the VIP holder's etcd, so that its VRRP state gets a reason that no release before 0.4.0 can read.
+fn hand_over_for_health(lab: &Lab) -> Result<()> {
+    let holder = &lab.masters[lab.holder()?];
+    holder.must("systemctl", &["kill", "--signal", "KILL", "quorate-etcd"])?;
+    until("a hand-over for health", || {
+        holder.must("grep", &["\"why\": \"unhealthy\"", "/run/quorate/vrrpd/state.json"]).map(drop)
+    })?;
+    lab.await_converged()
 }
 
 /// Fails unless every member has every acknowledged write.

@@ -75,6 +75,8 @@ fn obstacles(ours: &Json, theirs: &Json, sealed_key: Option<&Path>) -> Vec<Strin
             causes.join("; ")
         )];
     }
+    // A rollback restarts the VRRP daemon, which discards its state file.
+    blocked.retain(|item| item.code != Code::VrrpStateUnknown);
     for known in earlier::blocked(&ours["blocked"]).unwrap_or_default() {
         if let Some(at) = blocked.iter().position(|item| has_same_cause(&known, item)) {
             blocked.remove(at);
@@ -117,6 +119,15 @@ mod tests {
             (&no_key, None, "no key"),
         ] {
             assert!(obstacles(&fine, theirs, sealed).concat().contains(words), "{words}");
+        }
+    }
+
+    #[test]
+    fn the_state_file_of_the_running_vrrp_daemon_is_no_obstacle() {
+        for (part, count) in [("vrrp", 0), ("etcd", 1)] {
+            let unblock = "a state document that can be read";
+            let item = json!({ "part": part, "hold": "waiting", "what": "", "why": "", "unblock": unblock });
+            assert_eq!(obstacles(&json!({ "blocked": [] }), &json!({ "blocked": [item] }), None).len(), count);
         }
     }
 
