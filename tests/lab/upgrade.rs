@@ -56,7 +56,8 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
         let next = fs::read_to_string(lab.desk.manifest())?;
         lab.masters.iter().try_for_each(|master| deliver(lab, master, &next))?;
         lab.masters.iter().try_for_each(|master| await_generation(master, 2))?;
-        hand_over_for_health(lab)?;
+        hand_over_for_health(&lab.masters[lab.holder()?], "quorate-etcd")?;
+        lab.await_converged()?;
         (0..3).try_for_each(|master| {
             before_rollback(&lab.masters[master], &old)?;
             check_rollback(&lab.masters[master], &old, 0)?;
@@ -71,14 +72,12 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
     lab.wipe_all()
 }
 
-/// Kills the VIP holder's etcd, so that its VRRP state gets a reason that no release before 0.4.0 can read.
-fn hand_over_for_health(lab: &Lab) -> Result<()> {
-    let holder = &lab.masters[lab.holder()?];
-    holder.must("systemctl", &["kill", "--signal", "KILL", "quorate-etcd"])?;
+/// Kills the VIP holder's probed unit, so that its VRRP state gets a reason that no release before 0.4.0 can read.
+fn hand_over_for_health(holder: &Master, unit: &str) -> Result<()> {
+    holder.must("systemctl", &["kill", "--signal", "KILL", unit])?;
     until("a hand-over for health", || {
         holder.must("grep", &["\"why\": \"unhealthy\"", "/run/quorate/vrrpd/state.json"]).map(drop)
-    })?;
-    lab.await_converged()
+    })
 }
 
 /// Fails unless every member has every acknowledged write.

@@ -131,7 +131,7 @@ pub fn finish(lab: &Lab, desk: &Workstation) -> Result<()> {
     desk.expect(&page("Go back", 0)?, 3, "no 'spec.migration'")
 }
 
-pub fn write_first_manifest(desk: &Workstation) -> Result<()> {
+fn write_first_manifest(desk: &Workstation) -> Result<()> {
     desk.run(
         "quorate init | grep -v 'health:\\|livez' >manifest.yaml; quorate pki init; quorate pki issue manifest.yaml",
     )

@@ -1,13 +1,12 @@
 //! Debian masters go from the packages of the last release to those of this tree, by the commands of the manual.
 
-use super::{LAST, kept_all};
+use super::{LAST, hand_over_for_health, kept_all};
+use crate::harness::desk::API_PROBE;
 use crate::harness::master::Master;
 use crate::harness::workstation::{SIGN, Workstation, blocks};
 use crate::harness::writer::Writer;
 use crate::harness::{Lab, releases};
-use crate::scenarios::migration::{
-    MEMBER_IDS, finish, hosts, kill_at, old_nodelet, on_all, page, shell, under_writes, write_first_manifest,
-};
+use crate::scenarios::migration::{MEMBER_IDS, finish, hosts, kill_at, old_nodelet, on_all, page, shell, under_writes};
 use crate::scenarios::safety::{eventually, status_says};
 use anyhow::{Context as _, Result, ensure};
 use quorate_base::release::VERSION;
@@ -15,6 +14,10 @@ use std::time::Duration;
 
 /// The packages of the last release, as a host sees them.
 const RELEASED: &str = "/opt/old/released";
+
+/// Starts the unit `api`, which accepts connections on the API server's port and restarts after a kill.
+const START_API: &str = "systemd-run --unit=api --property=Restart=always --property=RestartSec=5 \
+                         systemd-socket-activate --listen=127.0.0.1:6443 --accept /bin/true";
 
 fn install_released(lab: &Lab, desk: &mut Workstation) -> Result<()> {
     desk.use_program(&releases::built().context("run 'make test-upgrade'")?.join(LAST).join("quorate"));
@@ -34,13 +37,21 @@ fn follow(master: &Master, block: usize, folder: &str, version: &str) -> Result<
 pub fn the_packages_of_the_last_release_are_upgraded_and_downgraded(lab: &mut Lab) -> Result<()> {
     let mut desk = hosts(lab, "released")?;
     install_released(lab, &mut desk)?;
-    write_first_manifest(&desk)?;
+    on_all(lab, START_API)?;
+    desk.run("quorate init >manifest.yaml; quorate pki init; quorate pki issue manifest.yaml")?;
+    desk.edit(API_PROBE, "tcp: \"127.0.0.1:6443\"")?;
     desk.run(&format!("{SIGN}; quorate apply; quorate next; {SIGN}; quorate apply"))?;
     let etcd = || on_all(lab, "systemctl show --property MainPID quorate-etcd");
     let (before, writer) = (etcd()?, Writer::start_every(lab, Duration::from_millis(50))?);
     let travel = || {
         for (block, folder, version) in [(0, "/packages", VERSION), (1, RELEASED, "0.1.0")] {
-            for master in &lab.masters {
+            // The former holder goes first: another transition would replace the reason in its state file.
+            let first = lab.holder()?;
+            if version != VERSION {
+                hand_over_for_health(&lab.masters[first], "api")?;
+                status_says(&lab.masters[first], "fine:")?;
+            }
+            for master in lab.masters.iter().cycle().skip(first).take(3) {
                 follow(master, block, folder, version)?;
                 status_says(master, "fine:")?;
                 let failed = shell(master, "systemctl list-units --failed --no-legend 'quorate*'")?;
