@@ -89,13 +89,17 @@ pub fn a_master_that_hangs_is_reset_by_its_watchdog_and_comes_back(image: &mut I
     const CARDRESET: &str = "32";
     image.converge()?;
     let boot = image.machine.boot_id()?;
+    // The driver loads after systemd has started, and SHORTER would open the device itself.
+    image.machine.must("grep -x active /sys/class/watchdog/*/state")?;
     image.machine.must(SHORTER)?;
     // Later, so that the shell answers first: no command ends once systemd stands still.
     image.machine.must("sync; (sleep 2; echo 1 >/sys/fs/cgroup/init.scope/cgroup.freeze) &")?;
     image.machine.await_boot_after(&boot)?;
-    let status = image.machine.must("udevadm settle; cat /sys/class/watchdog/*/bootstatus")?;
+    // The shell answers before udev has loaded the driver.
+    image.await_converged()?;
+    let status = image.machine.must("cat /sys/class/watchdog/*/bootstatus")?;
     ensure!(status.lines().any(|status| status.trim() == CARDRESET), "no watchdog restarted the machine: {status}");
-    image.await_converged()
+    Ok(())
 }
 
 /// As docs/upgrades.md has it.
