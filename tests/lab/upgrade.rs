@@ -74,8 +74,9 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
 
 /// Kills the VIP holder's probed unit, so that its VRRP state gets a reason that no release before 0.4.0 can read.
 fn hand_over_for_health(holder: &Master, unit: &str) -> Result<()> {
-    holder.must("systemctl", &["kill", "--signal", "KILL", unit])?;
     until("a hand-over for health", || {
+        // A restart can come before the probe has failed often enough. Between restarts, there is nothing to kill.
+        holder.ask("systemctl", &["kill", "--signal", "KILL", unit])?;
         holder.must("grep", &["\"why\": \"unhealthy\"", "/run/quorate/vrrpd/state.json"]).map(drop)
     })
 }
