@@ -18,6 +18,8 @@
 //! An ARP packet *from* a fenced address is let in: it is the Active's announcement, and a Backup is a neighbour like
 //! any other.
 //!
+//! Each table also has a chain `lease`, in which the frames of [`super::renewal`] change its sets.
+//!
 //! This file only says what the rules are, as values and as text for people; [`super::lease`] puts them into the kernel
 //! and keeps them there.
 //!
@@ -25,10 +27,16 @@
 //! together with the address. A master whose own address shares the last 24 bits of the VIP would be fenced with it:
 //! choose another VIP.
 
+mod text;
+
+pub use text::text;
+
 use super::config::Config;
 use super::firewall::Net;
+use super::machine::lease;
+use super::renewal::Order;
 use std::collections::BTreeSet;
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 
 /// The name of our tables, one per family; ours alone.
@@ -39,6 +47,8 @@ pub const ANNOUNCEMENT_MARK: u32 = 112;
 pub const PRIORITY: i32 = -500;
 /// The loopback link has this index in every network namespace.
 pub const LOOPBACK: u32 = 1;
+/// The most timeouts that get rules, so that a table fits into one transaction. It is enough for 16 different intervals.
+const ORDERS_MAX: usize = 48;
 
 /// The set of a family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,6 +144,8 @@ pub struct Chain {
 pub enum Hook {
     /// Packets for this host.
     Input,
+    /// Packets that come in, before routing.
+    Prerouting,
     /// Packets of this host.
     Output,
     /// Packets that come in by a link.
@@ -171,6 +183,10 @@ pub enum Test {
     Announcement,
     /// It came in by the loopback link.
     FromLoopback,
+    /// It came in by another link.
+    NotFromLoopback,
+    /// It carries the mark of this order and the field is fenced. The test then applies the order to that key.
+    Obey(Order, Field),
     /// It leaves by the loopback link.
     ToLoopback,
     /// It ends a TCP connection of this host.
@@ -242,12 +258,17 @@ pub struct Ground {
     pub addresses: BTreeSet<IpAddr>,
     /// Kernel names of the links.
     pub links: BTreeSet<String>,
+    /// The timeouts with which frames can renew a lease.
+    pub orders: BTreeSet<Order>,
 }
 
 impl Ground {
     /// Returns what of `config` has to be fenced.
     pub fn of(config: &Config) -> Self {
+        let leases = config.routers.iter().map(|router| lease(router.advert_interval_cs));
+        let orders: BTreeSet<Order> = leases.flat_map(Order::for_lease).collect();
         Self {
+            orders: orders.into_iter().take(ORDERS_MAX).collect(),
             addresses: config.routers.iter().flat_map(|router| router.addresses.iter().copied()).collect(),
             links: config.routers.iter().map(|router| router.link.clone()).collect(),
         }
@@ -264,8 +285,10 @@ pub fn tables(ground: &Ground, exists: impl Fn(&str) -> bool) -> [Table; 3] {
     asked.push(Test::NotIn(Field::ArpFrom, Set::Fenced));
     let asked = Rule { tests: asked, fate: Fate::Drop };
     let chain = |name: &str, hook, rules| Chain { name: name.to_owned(), hook, rules };
-    let arp =
-        vec![chain("in", Hook::Input, vec![asked.clone()]), chain("out", Hook::Output, vec![drop(Field::ArpFrom)])];
+    let arp = vec![
+        chain("in", Hook::Input, vec![accept(Test::FromLoopback), asked.clone()]),
+        chain("out", Hook::Output, vec![drop(Field::ArpFrom)]),
+    ];
     // What a host says to itself concerns no neighbour.
     let inet = vec![
         chain("in", Hook::Input, vec![accept(Test::FromLoopback), drop(Field::Ip4To), drop(Field::Ip6To)]),
@@ -290,78 +313,26 @@ pub fn tables(ground: &Ground, exists: impl Fn(&str) -> bool) -> [Table; 3] {
         ]
     });
     let keys: BTreeSet<IpAddr> = ground.addresses.iter().flat_map(|vip| keys(*vip)).collect();
-    [(Family::Arp, arp), (Family::Inet, inet), (Family::Netdev, netdev.collect())].map(|(family, chains)| {
+    [(Family::Arp, arp), (Family::Inet, inet), (Family::Netdev, netdev.collect())].map(|(family, mut chains)| {
+        chains.push(lease_chain(family, ground));
         let fenced = keys.iter().filter(|key| family.keys().iter().any(|keys| keys.has(key))).copied().collect();
         Table { family, name: TABLE, fenced: Some(fenced), chains }
     })
 }
 
-/// Returns the tables as text for `nft -f`; it replaces them as a whole, so that loading twice is loading once.
-pub fn text(tables: &[Table]) -> String {
-    let mut text = String::new();
-    // Writing to a String cannot fail.
-    for Table { family, name, fenced, chains } in tables {
-        let _ = writeln!(text, "table {family} {name}\ndelete table {family} {name}\ntable {family} {name} {{");
-        for (keys, fenced) in fenced.iter().flat_map(|fenced| family.keys().iter().map(move |keys| (keys, fenced))) {
-            let (kind, elements) = match keys {
-                Keys::V4 => ("ipv4_addr", list(fenced.iter().filter(|key| key.is_ipv4()))),
-                Keys::V6 => ("ipv6_addr", list(fenced.iter().filter(|key| key.is_ipv6()))),
-            };
-            let _ = writeln!(text, "  set {} {{ type {kind}; {elements}}}", Set::Fenced.name(*keys));
-            let _ = writeln!(text, "  set {} {{ type {kind}; flags timeout; }}", Set::Held.name(*keys));
-        }
-        for Chain { name, hook, rules } in chains {
-            let _ =
-                writeln!(text, "  chain {name} {{\n    type filter hook {hook} priority {PRIORITY}; policy accept;");
-            for rule in rules {
-                let _ = writeln!(text, "    {rule}");
-            }
-            text.push_str("  }\n");
-        }
-        text.push_str("}\n");
+/// Returns the chain in which frames renew and end leases. An IP frame passes the netdev table, then ends in inet.
+fn lease_chain(family: Family, ground: &Ground) -> Chain {
+    let (hook, fields, fate): (_, &[Field], _) = match family {
+        Family::Arp => (Hook::Input, &[Field::ArpTo], Fate::Drop),
+        Family::Inet => (Hook::Prerouting, &[Field::Ip4To, Field::Ip6To], Fate::Drop),
+        Family::Netdev => (Hook::Ingress("lo".to_owned()), &[Field::Ip4To, Field::Ip6To], Fate::Accept),
+    };
+    let mut rules = vec![Rule { tests: vec![Test::NotFromLoopback], fate: Fate::Accept }];
+    for field in fields.iter().filter(|field| ground.addresses.iter().any(|vip| field.keys().has(vip))) {
+        let orders = ground.orders.iter().chain([&Order::End]);
+        rules.extend(orders.map(|order| Rule { tests: vec![Test::Obey(*order, *field)], fate }));
     }
-    text
-}
-
-fn list<'a>(keys: impl Iterator<Item = &'a IpAddr>) -> String {
-    let elements: Vec<String> = keys.map(ToString::to_string).collect();
-    if elements.is_empty() { String::new() } else { format!("elements = {{ {} }}; ", elements.join(", ")) }
-}
-
-impl fmt::Display for Hook {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Hook::Input => f.write_str("input"),
-            Hook::Output => f.write_str("output"),
-            Hook::Ingress(link) => write!(f, "ingress device \"{link}\""),
-            Hook::Egress(link) => write!(f, "egress device \"{link}\""),
-        }
-    }
-}
-
-impl fmt::Display for Rule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for test in &self.tests {
-            match test {
-                Test::In(field, set) => write!(f, "{} @{} ", field.text(), set.name(field.keys()))?,
-                Test::NotIn(field, set) => write!(f, "{} != @{} ", field.text(), set.name(field.keys()))?,
-                Test::Announcement => write!(f, "meta mark {ANNOUNCEMENT_MARK} ")?,
-                Test::FromLoopback => write!(f, "iif {LOOPBACK} ")?,
-                Test::ToLoopback => write!(f, "oif {LOOPBACK} ")?,
-                Test::Reset => f.write_str("tcp flags == (rst | ack) ")?,
-                Test::NotTcp => f.write_str("meta l4proto != tcp ")?,
-                Test::PortBelow(port) => write!(f, "tcp dport < {port} ")?,
-                Test::PortAbove(port) => write!(f, "tcp dport > {port} ")?,
-                Test::ToPort(port) => write!(f, "tcp dport {port} ")?,
-                Test::From(net) if net.address().is_ipv4() => write!(f, "ip saddr {net} ")?,
-                Test::From(net) => write!(f, "ip6 saddr {net} ")?,
-            }
-        }
-        f.write_str(match self.fate {
-            Fate::Accept => "accept",
-            Fate::Drop => "counter drop",
-        })
-    }
+    Chain { name: "lease".to_owned(), hook, rules }
 }
 
 #[cfg(test)]

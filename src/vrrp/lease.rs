@@ -1,20 +1,21 @@
 //! The thread that keeps the fence: loads it, extends the kernel lease, and looks whether what it loaded is still
 //! there.
 //!
-//! A thread of its own, because the kernel applies nftables changes one after the other, and a service proxy may have a
-//! long one under way. If that holds an extension up, the address falls silent until it is through: safe, unlike a late
-//! advertisement.
+//! Frames renew and end the lease ([`super::renewal`]), and the sets are read back each time. Only if the frames had no
+//! effect does a transaction follow. That may wait for a service proxy's long one, so this is a thread of its own: an
+//! address that falls silent meanwhile is safe, unlike a late advertisement.
 //!
 //! The claimed fence is the fence that is there: `nft flush ruleset`, a firewall's reload, a link made anew, an
 //! administrator's mistake are found by the next extension or the next look, whichever comes first, and mended at once.
 
 use super::config::Fence;
 use super::fact::{EventQueue, Fact};
-use super::fence::{self, Family, Ground, Hook, TABLE, keys};
+use super::fence::{self, Family, Ground, Hook, LOOPBACK, TABLE, keys};
 use super::netlink::NetlinkError;
 use super::nft::{self, Nft, Seen, Spans};
+use super::renewal::{self, Order};
 use super::reporter::{Note, Notes, Pulse};
-use super::socket;
+use super::socket::{self, FrameSocket};
 use super::time::Time;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -28,6 +29,10 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The rest after a look, in times that it took. Each reads every set, links can change without end, and the lease of
 /// all addresses hangs on this thread.
 const REST: u32 = 9;
+/// The kernel's longest tick. Older kernels round a shorter timeout down to zero, which means for ever.
+const TICK: Duration = Duration::from_millis(10);
+/// The number of renewals by transaction between two warnings. A few are normal after a stall or a reload.
+const WARN_EVERY: u32 = 100;
 const FAMILIES: [Family; 3] = [Family::Arp, Family::Inet, Family::Netdev];
 
 /// A claim of the loop.
@@ -66,6 +71,9 @@ pub enum Kept {
 #[derive(Debug)]
 pub struct Lease {
     nft: Nft,
+    loopback: Option<FrameSocket>,
+    /// The renewals that needed a transaction since the last warning.
+    transactions: u32,
     ground: Ground,
     /// The links that had chains at the last loading.
     links: BTreeSet<String>,
@@ -87,7 +95,7 @@ impl Lease {
     pub fn open(ground: Ground) -> Result<Self, NetlinkError> {
         let nft = Nft::open()?;
         let (links, loaded, measure, held) = (BTreeSet::new(), Vec::new(), None, BTreeMap::new());
-        Ok(Self { nft, ground, links, loaded, measure, held, lacks_egress: false })
+        Ok(Self { nft, loopback: None, transactions: 0, ground, links, loaded, measure, held, lacks_egress: false })
     }
 
     /// Loads the fence, in the place of whatever is there; what is held stays held.
@@ -152,10 +160,43 @@ impl Lease {
         }
     }
 
-    /// Holds what is held for as long as it may be.
-    fn extend(&mut self, now: Time) -> Result<(), NetlinkError> {
-        let spans = self.spans(now);
-        self.nft.hold(&self.loaded, &spans)
+    /// Renews the lease of addresses. One lost frame leaves over half of it, and needs no transaction.
+    fn extend(&mut self, addresses: &[IpAddr]) -> Result<(), NetlinkError> {
+        let clock = || socket::now().map_err(NetlinkError::Talk);
+        let mut spans = Spans::new();
+        for address in addresses {
+            let Some(span) = self.span(address, clock()?) else { continue };
+            if let Some(order) = Order::within(&self.ground.orders, span) {
+                self.send(order, *address);
+            }
+            spans.extend(keys(*address).map(|key| (key, span)));
+        }
+        if self.is_in_force(&spans) {
+            return Ok(());
+        }
+        self.transactions += 1;
+        self.nft.hold(&self.loaded, &self.spans(clock()?))
+    }
+
+    /// Sends an order. Its caller reads the sets back, which also shows a frame that could not be sent.
+    fn send(&mut self, order: Order, address: IpAddr) {
+        self.loopback = self.loopback.take().or_else(|| FrameSocket::open(LOOPBACK).ok());
+        let Some(socket) = self.loopback.as_ref().filter(|socket| socket.mark(order.mark()).is_ok()) else { return };
+        for frame in keys(address).flat_map(renewal::frames) {
+            let _ = socket.send(&frame);
+        }
+    }
+
+    /// Returns whether every table holds each key for at least half of its span, and not beyond it.
+    fn is_in_force(&mut self, spans: &Spans) -> bool {
+        let sets = self.loaded.iter().flat_map(|family| family.keys().iter().map(move |keys| (*family, *keys)));
+        sets.filter(|(_, keys)| spans.keys().any(|key| keys.has(key))).all(|(family, keys)| {
+            let Ok(held) = self.nft.held(family, keys) else { return false };
+            spans.iter().filter(|(key, _)| keys.has(key)).all(|(key, span)| match held.get(key) {
+                Some(left) => !span.is_zero() && (*span / 2..=*span + TICK).contains(left),
+                None => span.is_zero(),
+            })
+        })
     }
 
     /// Ends the lease of addresses at once.
@@ -166,13 +207,20 @@ impl Lease {
         self.held.retain(|address, _| !addresses.contains(address));
         let fenced: Vec<IpAddr> =
             addresses.iter().copied().filter(|address| self.ground.addresses.contains(address)).collect();
+        fenced.iter().for_each(|address| self.send(Order::End, *address));
+        if self.is_in_force(&fenced.iter().copied().flat_map(keys).map(|key| (key, Duration::ZERO)).collect()) {
+            return Ok(());
+        }
         self.nft.release(&self.loaded, &fenced)
     }
 
     /// Returns what is held, for how long from now. A claim that waited longer than it was worth is no claim.
     fn spans(&self, now: Time) -> Spans {
-        let of = |(address, until): (&IpAddr, &Time)| (*until > now).then(|| (*address, until.since(now)));
-        self.held.iter().filter_map(of).collect()
+        self.held.keys().filter_map(|address| Some((*address, self.span(address, now)?))).collect()
+    }
+
+    fn span(&self, address: &IpAddr, now: Time) -> Option<Duration> {
+        self.held.get(address).filter(|until| **until >= now.after(TICK)).map(|until| until.since(now))
     }
 }
 
@@ -192,7 +240,7 @@ pub fn remove() -> Result<(), NetlinkError> {
     Nft::open()?.remove(TABLE, &FAMILIES)
 }
 
-/// Serves claims until their sender is gone. What piled up while the kernel was busy becomes one transaction.
+/// Serves claims until their sender is gone. What piled up while the kernel was busy is served together.
 pub fn run(
     mut lease: Lease,
     claims: &Receiver<Claim>,
@@ -212,14 +260,14 @@ pub fn run(
             Err(RecvTimeoutError::Disconnected) => return,
         };
         let Ok(now) = socket::now() else { return };
-        let (mut hold, mut ground, mut result) = (false, None, Ok(()));
+        let (mut hold, mut ground, mut result) = (Vec::new(), None, Ok(()));
         let mut dropped = Vec::new();
         for claim in first.into_iter().chain(claims.try_iter()) {
             match claim {
                 Claim::Fence(wanted) => ground = Some(wanted),
                 Claim::Hold { addresses, until } => {
                     lease.held.extend(addresses.iter().map(|address| (*address, until)));
-                    hold = true;
+                    hold.extend_from_slice(&addresses);
                 }
                 Claim::Drop { addresses, ended } => {
                     result = result.and(lease.release(&addresses));
@@ -235,8 +283,14 @@ pub fn run(
         let other_ground = other.is_some();
         if let Some(ground) = other {
             lease.ground = ground;
-        } else if hold && !lease.loaded.is_empty() {
-            result = result.and(lease.extend(now));
+        } else if !hold.is_empty() && !lease.loaded.is_empty() {
+            result = result.and(lease.extend(&hold));
+            if lease.transactions >= WARN_EVERY {
+                lease.transactions = 0;
+                let warning = "frames on 'lo' do not renew the VIP's lease, so nftables transactions do, which can stall \
+                               kube-proxy; check that 'lo' is up, unfiltered and has the VIP's address family";
+                notes.tell(Note::Warning(warning.to_owned()));
+            }
             pulse.lease_extended.fetch_add(u64::from(result.is_ok()), Ordering::Relaxed);
         }
         let kept = if other_ground {

@@ -11,7 +11,7 @@
 //! | [`arguments`] | its command line, from which `quorate man` makes the manual page |
 //! | [`driver`] | the daemon's loop, over [`links`] and [`router`] |
 //! | [`source`] | which address a router sends from |
-//! | [`fence`] | the kernel lease that lets go of the VIP when the daemon cannot |
+//! | [`fence`], [`renewal`] | the kernel lease that lets go of the VIP when the daemon cannot |
 //! | [`departure`], [`departures`], [`inet_diag`] | the clients of an address that is let go, and when they are reset |
 //! | [`lull`] | the moment of a planned hand-over |
 //! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor
@@ -62,6 +62,7 @@ pub mod process;
 pub mod recording;
 pub mod release;
 pub mod reload;
+pub mod renewal;
 pub mod reporter;
 pub mod router;
 pub mod socket;

@@ -6,11 +6,11 @@ mod look;
 
 pub use look::{Seen, expected};
 
-use super::fence::{Family, Set, Table};
+use super::fence::{Family, Keys, Set, TABLE, Table};
 use super::netlink::{NetlinkError, messages, open, serialise};
 use dumped::Dumped;
 use encode::Message;
-use netlink_packet_core::{NLM_F_ACK, NLM_F_DUMP, NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload};
+use netlink_packet_core::{NLM_F_ACK, NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload};
 use netlink_packet_netfilter::nftables::NfTablesMessage;
 use netlink_packet_netfilter::none::ControlMessage;
 use netlink_packet_netfilter::{NetfilterHeader, NetfilterMessage, NetfilterMessageInner, NetfilterProtoFamily};
@@ -24,6 +24,8 @@ use std::time::Duration;
 const SUBSYSTEM_NFTABLES: u16 = 10;
 /// All answers to one transaction, or a piece of a dump.
 const PIECE: usize = 64 * 1024;
+/// How often a dump is repeated because another program's transaction interrupted it.
+const REREADS: u8 = 3;
 
 /// Addresses that are held, and for how long from now.
 pub type Spans = BTreeMap<IpAddr, Duration>;
@@ -105,17 +107,26 @@ impl Nft {
     /// When the kernel does not answer, or changed the rules while it did.
     pub fn look(&mut self, name: &'static str, families: &[Family]) -> Result<Seen, NetlinkError> {
         let mut seen = Seen::of(name);
-        for family in families {
-            for question in encode::questions(name, *family) {
-                match self.dump(question) {
-                    Ok(found) => found.into_iter().for_each(|message| seen.take(*family, message)),
-                    // No such table, or no such set in it.
-                    Err(error) if error.is(libc::ENOENT) => {}
-                    Err(error) => return Err(error),
-                }
-            }
+        for question in families.iter().flat_map(|family| encode::questions(name, *family)) {
+            self.read(&question)?.into_iter().for_each(|message| seen.take(question.family, message));
+        }
+        for (family, chain) in seen.chains_in_use() {
+            self.read(&encode::get_chain(name, family, chain))?.into_iter().for_each(|found| seen.take(family, found));
         }
         Ok(seen)
+    }
+
+    /// Returns the keys that a table holds, and the time that each has left.
+    ///
+    /// # Errors
+    /// When the table is gone.
+    pub fn held(&mut self, family: Family, keys: Keys) -> Result<Spans, NetlinkError> {
+        self.dump(&encode::get_elements(TABLE, family, Set::Held.name(keys)), REREADS).map(look::time_left)
+    }
+
+    /// Returns the answer, which is empty if the table, chain or set does not exist.
+    fn read(&mut self, question: &Message) -> Result<Vec<NfTablesMessage>, NetlinkError> {
+        self.dump(question, REREADS).or_else(|error| if error.is(libc::ENOENT) { Ok(Vec::new()) } else { Err(error) })
     }
 
     /// Sends all of it or nothing.
@@ -160,11 +171,11 @@ impl Nft {
         }
     }
 
-    fn dump(&mut self, question: Message) -> Result<Vec<NfTablesMessage>, NetlinkError> {
+    fn dump(&mut self, question: &Message, rereads: u8) -> Result<Vec<NfTablesMessage>, NetlinkError> {
         let attempt = "read the rules back";
-        let Message { family, message, .. } = question;
+        let Message { family, message, flags } = question;
         let sequence = self.next();
-        self.socket.send(&request(family, message, NLM_F_DUMP, sequence), 0).map_err(NetlinkError::Talk)?;
+        self.socket.send(&request(*family, message.clone(), *flags, sequence), 0).map_err(NetlinkError::Talk)?;
         let refused = |number| NetlinkError::Refused { attempt, source: io::Error::from_raw_os_error(number) };
         let (mut found, mut torn) = (Vec::new(), false);
         let mut piece = Vec::with_capacity(PIECE);
@@ -187,6 +198,7 @@ impl Nft {
                         return error.code.map_or(Ok(found), |code| Err(refused(code.get().saturating_abs())));
                     }
                     // Half of the old and half of the new says nothing.
+                    NetlinkPayload::Done(_) if torn && rereads > 0 => return self.dump(question, rereads - 1),
                     NetlinkPayload::Done(_) if torn => return Err(refused(libc::EINTR)),
                     NetlinkPayload::Done(_) => return Ok(found),
                     _ => {}

@@ -315,6 +315,14 @@ impl FrameSocket {
         Ok(socket)
     }
 
+    /// Sets the mark of the frames that follow.
+    ///
+    /// # Errors
+    /// Without CAP_NET_ADMIN.
+    pub fn mark(&self, mark: u32) -> io::Result<()> {
+        set(&self.0, libc::SOL_SOCKET, libc::SO_MARK, mark)
+    }
+
     /// Returns the next frame that waits.
     pub fn receive<'a>(&self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
         let length = nix::sys::socket::recv(self.0.as_raw_fd(), buffer, MsgFlags::MSG_DONTWAIT).ok()?;

@@ -36,7 +36,7 @@ fn who_answers(asker: &Host, address: IpAddr, times: u32) -> BTreeSet<String> {
 /// Returns the rules as they stand, without what changes by itself.
 fn rules(host: &Host) -> String {
     let text = host.sh("nft -s list ruleset");
-    let own = |line: &&str| !line.contains(" expires ");
+    let own = |line: &&str| !(line.contains("elements") && line.contains(" timeout "));
     text.lines().filter(own).collect::<Vec<_>>().join("\n")
 }
 
@@ -106,6 +106,9 @@ fn a_damaged_fence_is_whole_again() {
             "add element inet quorate_vrrp fenced4 { 10.77.0.7 }",
             "add element arp quorate_vrrp held4 { 10.77.0.9 }",
             "add chain inet quorate_vrrp in { policy drop; }",
+            "add chain inet quorate_vrrp more { type filter hook input priority 0; policy drop; }",
+            "flush chain inet quorate_vrrp lease",
+            "delete chain netdev quorate_vrrp lease",
             "add table arp quorate_vrrp { flags dormant; }",
         ];
         for (count, damage) in (1..).zip(damages) {

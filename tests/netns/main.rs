@@ -20,6 +20,7 @@ mod host_limits;
 mod hostile;
 mod keeping;
 mod lab;
+mod neighbours;
 mod protocol;
 mod refused;
 mod slow;

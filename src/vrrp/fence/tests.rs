@@ -4,6 +4,7 @@ fn ground(addresses: &[&str], links: &[&str]) -> Ground {
     Ground {
         addresses: addresses.iter().map(|text| text.parse().unwrap()).collect(),
         links: links.iter().map(ToString::to_string).collect(),
+        orders: [Order::Hold(270)].into(),
     }
 }
 
@@ -33,15 +34,20 @@ fn the_rules_replace_their_tables_and_name_every_link_once() {
 fn what_every_link_answers_is_fenced_without_naming_a_link() {
     let tables = tables(&ground(&["10.9.0.100"], &["eth0"]), |_| false);
     let [arp, inet, netdev] = &tables;
-    assert_eq!(netdev.chains, [], "a link that does not exist costs no table");
+    let hooks: Vec<_> = netdev.chains.iter().map(|chain| &chain.hook).collect();
+    assert_eq!(hooks, [&Hook::Ingress("lo".into())], "a link that does not exist costs no table");
     let rules = |table: &Table| -> Vec<String> {
         table.chains.iter().flat_map(|chain| &chain.rules).map(ToString::to_string).collect()
     };
     assert_eq!(
         rules(arp),
         [
+            "iif 1 accept",
             "arp daddr ip @fenced4 arp daddr ip != @held4 arp saddr ip != @fenced4 counter drop",
             "arp saddr ip @fenced4 arp saddr ip != @held4 counter drop",
+            "iif != 1 accept",
+            "meta mark 0x7000010e arp daddr ip @fenced4 update @held4 { arp daddr ip timeout 270ms } counter drop",
+            "meta mark 0x70000000 arp daddr ip @fenced4 delete @held4 { arp daddr ip } counter drop",
         ]
     );
     assert_eq!(
@@ -54,6 +60,9 @@ fn what_every_link_answers_is_fenced_without_naming_a_link() {
             "tcp flags == (rst | ack) accept",
             "ip saddr @fenced4 ip saddr != @held4 counter drop",
             "ip6 saddr @fenced6 ip6 saddr != @held6 counter drop",
+            "iif != 1 accept",
+            "meta mark 0x7000010e ip daddr @fenced4 update @held4 { ip daddr timeout 270ms } counter drop",
+            "meta mark 0x70000000 ip daddr @fenced4 delete @held4 { ip daddr } counter drop",
         ]
     );
 }

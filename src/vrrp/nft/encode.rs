@@ -4,7 +4,8 @@ use crate::fence::{
     ANNOUNCEMENT_MARK, Chain, Family, Fate, Field, Hook, Keys, LOOPBACK, PRIORITY, Rule, Set, TABLE, Table, Test, keys,
 };
 use crate::firewall::Net;
-use netlink_packet_core::{DefaultNla, Emitable as _, NLA_F_NESTED, NLM_F_CREATE};
+use crate::renewal::Order;
+use netlink_packet_core::{DefaultNla, Emitable as _, NLA_F_NESTED, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP};
 use netlink_packet_netfilter::nftables::{
     Bitwise, ChainAttribute, ChainMessage, Cmp, DataAttribute, Expressions, Hook as HookAttribute, HookNumber,
     Immediate, ListAttribute, Lookup, Meta, MetaKey, NfTablesMessage, Operator, Payload, Register, RuleAttribute,
@@ -94,22 +95,30 @@ pub(super) fn delete(family: Family, set: Set, addresses: impl Iterator<Item = I
     elements(family, set, addresses.flat_map(keys).map(|key| (key, None)).collect(), Change::Delete)
 }
 
-/// Returns what has to be asked to see a whole table.
+/// Returns what has to be asked to see a whole table, but for its chains.
 pub(super) fn questions(name: &str, family: Family) -> Vec<Message> {
-    let ask = |message| Message { family, message, flags: 0 };
+    let ask = |message| Message { family, message, flags: NLM_F_DUMP };
     let mut questions = vec![
         ask(NfTablesMessage::GetTable(named(name))),
-        ask(NfTablesMessage::GetChain(ChainMessage { attributes: vec![ChainAttribute::Table(name.into())] })),
         ask(NfTablesMessage::GetRule(RuleMessage { attributes: vec![RuleAttribute::Table(name.into())] })),
         ask(NfTablesMessage::GetSet(SetMessage { attributes: vec![SetAttribute::Table(name.into())] })),
     ];
     for keys in family.keys() {
-        for set in [Set::Fenced, Set::Held] {
-            let attributes = vec![SetElementList::Table(name.into()), SetElementList::Set(set.name(*keys).into())];
-            questions.push(ask(NfTablesMessage::GetSetElement(SetElementMessage { attributes })));
-        }
+        questions.extend([Set::Fenced, Set::Held].map(|set| get_elements(name, family, set.name(*keys))));
     }
     questions
+}
+
+/// Returns the request for the elements of a set.
+pub(super) fn get_elements(table: &str, family: Family, set: &str) -> Message {
+    let attributes = vec![SetElementList::Table(table.into()), SetElementList::Set(set.into())];
+    Message { family, message: NfTablesMessage::GetSetElement(SetElementMessage { attributes }), flags: NLM_F_DUMP }
+}
+
+/// Returns the request for one chain. A dump would also list the chains of every other table in the family.
+pub(super) fn get_chain(table: &str, family: Family, chain: String) -> Message {
+    let attributes = vec![ChainAttribute::Table(table.into()), ChainAttribute::Name(chain)];
+    Message { family, message: NfTablesMessage::GetChain(ChainMessage { attributes }), flags: NLM_F_ACK }
 }
 
 fn named(name: &str) -> TableMessage {
@@ -122,7 +131,7 @@ fn new_set(set: Set, keys: Keys, id: u32) -> SetMessage {
         Keys::V4 => (7, 4),
         Keys::V6 => (8, 16),
     };
-    let flags = if set == Set::Held { SetFlags::Timeout } else { SetFlags::empty() };
+    let flags = if set == Set::Held { SetFlags::Timeout | SetFlags::Eval } else { SetFlags::empty() };
     SetMessage {
         attributes: vec![
             SetAttribute::Table(TABLE.into()),
@@ -188,7 +197,8 @@ fn new_chain(table: &Table, chain: &Chain) -> ChainMessage {
         // NF_ARP_IN, NF_ARP_OUT.
         (Hook::Input, Family::Arp) => (0, None),
         (Hook::Output, Family::Arp) => (1, None),
-        // NF_INET_LOCAL_IN, NF_INET_LOCAL_OUT.
+        // NF_INET_PRE_ROUTING, NF_INET_LOCAL_IN, NF_INET_LOCAL_OUT.
+        (Hook::Prerouting, _) => (0, None),
         (Hook::Input, _) => (1, None),
         (Hook::Output, _) => (3, None),
         // NF_NETDEV_INGRESS, NF_NETDEV_EGRESS.
@@ -241,10 +251,14 @@ fn test_of(family: Family, test: Test) -> Vec<Expressions> {
         Test::FromLoopback => return meta_is(MetaKey::Iif, LOOPBACK.to_ne_bytes().to_vec()),
         Test::ToLoopback => return meta_is(MetaKey::Oif, LOOPBACK.to_ne_bytes().to_vec()),
         Test::Reset => return reset(),
-        Test::NotTcp => {
-            let protocol = Meta::Key(MetaKey::L4Proto);
-            let read = Expressions::Meta(vec![protocol, Meta::DestinationRegister(Register::Reg1)]);
-            return vec![read, holds(Operator::NotEqual, vec![TCP])];
+        Test::NotTcp => return meta(MetaKey::L4Proto, Operator::NotEqual, vec![TCP]),
+        Test::NotFromLoopback => return meta(MetaKey::Iif, Operator::NotEqual, LOOPBACK.to_ne_bytes().to_vec()),
+        Test::Obey(order, field) => {
+            let mut expressions = meta_is(MetaKey::Mark, order.mark().to_ne_bytes().to_vec());
+            // The lookup leaves the key in the first register.
+            expressions.extend(test_of(family, Test::In(field, Set::Fenced)));
+            expressions.push(change_lease(order, field.keys()));
+            return expressions;
         }
         Test::PortBelow(port) => return tcp_port(Operator::LessThan, port),
         Test::PortAbove(port) => return tcp_port(Operator::GreaterThan, port),
@@ -279,6 +293,22 @@ fn test_of(family: Family, test: Test) -> Vec<Expressions> {
     lookup.extend(flags);
     expressions.push(Expressions::Lookup(lookup));
     expressions
+}
+
+/// Applies an order to the key in the first register.
+fn change_lease(order: Order, keys: Keys) -> Expressions {
+    // NFTA_DYNSET_*, and NFT_DYNSET_OP_*.
+    let (set_name, operation, key_register, timeout) = (1, 3, 4, 6);
+    let (update, delete) = (1_u32, 2_u32);
+    let mut attributes = vec![
+        DefaultNla::new(set_name, format!("{}\0", Set::Held.name(keys)).into_bytes()),
+        DefaultNla::new(key_register, u32::from(Register::Reg1).to_be_bytes().to_vec()),
+        DefaultNla::new(operation, if order == Order::End { delete } else { update }.to_be_bytes().to_vec()),
+    ];
+    if let Order::Hold(timeout_ms) = order {
+        attributes.push(DefaultNla::new(timeout, u64::from(timeout_ms).to_be_bytes().to_vec()));
+    }
+    Expressions::Other { expression_type: "dynset".into(), attributes }
 }
 
 /// Returns the destination port of a TCP segment.
@@ -338,7 +368,11 @@ fn reset() -> Vec<Expressions> {
 }
 
 fn meta_is(key: MetaKey, value: Vec<u8>) -> Vec<Expressions> {
-    vec![Expressions::Meta(vec![Meta::Key(key), Meta::DestinationRegister(Register::Reg1)]), is(value)]
+    meta(key, Operator::Equal, value)
+}
+
+fn meta(key: MetaKey, compare: Operator, value: Vec<u8>) -> Vec<Expressions> {
+    vec![Expressions::Meta(vec![Meta::Key(key), Meta::DestinationRegister(Register::Reg1)]), holds(compare, value)]
 }
 
 /// Compares the first register with this.

@@ -3,6 +3,7 @@
 //! A rule of nftables never changes in place: another rule has another handle, and so has another table, chain or set.
 //! So what was read right after loading is the measure, and no rule has to be understood.
 
+use super::Spans;
 use crate::fence::{Chain, Family, Hook, Set, Table};
 use netlink_packet_core::Nla;
 use netlink_packet_netfilter::nftables::{
@@ -11,6 +12,7 @@ use netlink_packet_netfilter::nftables::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::time::Duration;
 
 /// Our tables as the kernel has them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +21,8 @@ pub struct Seen {
     name: &'static str,
     /// Handle and flags of each table.
     tables: BTreeMap<Family, (u64, u32)>,
+    /// The number of chains and sets in each table. It shows an added chain that has no rules.
+    sizes: BTreeMap<Family, u32>,
     /// Handle, policy and links of each chain.
     chains: BTreeMap<(Family, String), (u64, u32, BTreeSet<String>)>,
     /// Handles of the rules of each chain.
@@ -65,7 +69,7 @@ impl Seen {
     /// Returns an empty look at the tables of that name.
     pub(super) fn of(name: &'static str) -> Self {
         let (tables, chains, rules) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { name, tables, chains, rules, sets: BTreeMap::new(), elements: BTreeMap::new() }
+        Self { name, tables, chains, rules, sizes: BTreeMap::new(), sets: BTreeMap::new(), elements: BTreeMap::new() }
     }
 
     /// Returns what differs from what was seen `before`, in words; `held` are the keys that may be held. Nothing when
@@ -90,6 +94,9 @@ impl Seen {
         if let Some(key) = unlike(&self.sets, &before.sets) {
             return changed("set", key);
         }
+        if let Some(family) = unlike(&self.sizes, &before.sizes) {
+            return Some(format!("something was added to the table '{family} {table}'"));
+        }
         let fenced = |seen: &Seen| -> BTreeMap<(Family, String), BTreeSet<IpAddr>> {
             let fenced = seen.elements.iter().filter(|((_, name), _)| name.starts_with("fenced"));
             fenced.map(|(key, elements)| (key.clone(), elements.clone())).collect()
@@ -101,6 +108,11 @@ impl Seen {
         stray.map(|key| format!("{key} is held by another program"))
     }
 
+    /// Returns the chains that have rules.
+    pub(super) fn chains_in_use(&self) -> Vec<(Family, String)> {
+        self.rules.keys().cloned().collect()
+    }
+
     fn set(&self, family: Family, set: Set) -> impl Iterator<Item = &IpAddr> {
         let names = family.keys().iter().map(move |keys| (family, set.name(*keys).to_owned()));
         names.filter_map(|key| self.elements.get(&key)).flatten()
@@ -110,17 +122,19 @@ impl Seen {
     pub(super) fn take(&mut self, family: Family, message: NfTablesMessage) {
         match message {
             NfTablesMessage::NewTable(message) => {
-                let (mut name, mut handle, mut flags) = (String::new(), 0, TableFlags::empty());
+                let (mut name, mut handle, mut flags, mut size) = (String::new(), 0, TableFlags::empty(), 0);
                 for attribute in message.attributes {
                     match attribute {
                         TableAttribute::Name(is) => name = is,
                         TableAttribute::Handle(is) => handle = is,
                         TableAttribute::Flags(are) => flags = are,
+                        TableAttribute::Use(is) => size = is,
                         _ => {}
                     }
                 }
                 if name == self.name {
                     self.tables.insert(family, (handle, flags.bits()));
+                    self.sizes.insert(family, size);
                 }
             }
             NfTablesMessage::NewChain(message) => self.chain(family, message.attributes),
@@ -202,6 +216,27 @@ impl Seen {
             self.chains.insert((family, name), (handle, policy, links));
         }
     }
+}
+
+/// Returns the time that each element of a dumped set has left. One without a timeout has [`Duration::MAX`].
+pub(super) fn time_left(dump: Vec<NfTablesMessage>) -> Spans {
+    let mut spans = Spans::new();
+    for message in dump {
+        let NfTablesMessage::NewSetElement(message) = message else { continue };
+        for list in message.attributes {
+            let SetElementList::Elements(elements) = list else { continue };
+            spans.extend(elements.iter().filter_map(|one| Some((address(one)?, expiry(one).unwrap_or(Duration::MAX)))));
+        }
+    }
+    spans
+}
+
+fn expiry(element: &ListAttribute<SetElementAttribute>) -> Option<Duration> {
+    let ListAttribute::Element(attributes) = element else { return None };
+    attributes.iter().find_map(|attribute| match attribute {
+        SetElementAttribute::Expiration(left_ms) => Some(Duration::from_millis(*left_ms)),
+        _ => None,
+    })
 }
 
 fn address(element: &ListAttribute<SetElementAttribute>) -> Option<IpAddr> {
