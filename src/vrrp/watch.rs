@@ -63,8 +63,15 @@ pub fn run(watch: &Watch, event_queue: &EventQueue) -> Result<(), NetlinkError> 
     let mut route = Route::open()?;
     loop {
         let wanted = watch.wanted();
+        let mut indexes: BTreeSet<u32> =
+            wanted.links.iter().filter_map(|link| nix::net::if_::if_nametoindex(link.as_str()).ok()).collect();
         let addresses = address::all(&mut route)?;
+        let vips = addresses.iter().filter(|found| wanted.addresses.contains(&found.address));
+        indexes.extend(vips.map(|found| found.index));
         for (name, view) in views(&mut route, &wanted.links, &addresses)? {
+            if let LinkView::Up { index, .. } = view {
+                indexes.insert(index);
+            }
             event_queue.tell(Fact::Link { name, view });
         }
         // After the links, so that the loop knows where its own are.
@@ -82,7 +89,7 @@ pub fn run(watch: &Watch, event_queue: &EventQueue) -> Result<(), NetlinkError> 
             if watch.poke.read().is_ok() {
                 break;
             }
-            match drain(&events, watch, event_queue)? {
+            match drain(&events, &wanted, &indexes, event_queue)? {
                 Drained::Nothing => {}
                 Drained::SomethingChanged => break,
             }
@@ -96,7 +103,27 @@ enum Drained {
     SomethingChanged,
 }
 
-fn drain(events: &Socket, watch: &Watch, event_queue: &EventQueue) -> Result<Drained, NetlinkError> {
+/// Returns whether an event is about a virtual address or one of these links. Each pod causes several others, and a
+/// look reads every link of the host.
+fn concerns(message: &RouteNetlinkMessage, wanted: &Ground, indexes: &BTreeSet<u32>) -> bool {
+    match message {
+        RouteNetlinkMessage::NewLink(link) | RouteNetlinkMessage::DelLink(link) => {
+            let is_named =
+                |one: &LinkAttribute| matches!(one, LinkAttribute::IfName(name) if wanted.links.contains(name));
+            indexes.contains(&link.header.index) || link.attributes.iter().any(is_named)
+        }
+        RouteNetlinkMessage::NewAddress(message) | RouteNetlinkMessage::DelAddress(message) => address::found(message)
+            .is_some_and(|found| indexes.contains(&found.index) || wanted.addresses.contains(&found.address)),
+        _ => true,
+    }
+}
+
+fn drain(
+    events: &Socket,
+    wanted: &Ground,
+    indexes: &BTreeSet<u32>,
+    event_queue: &EventQueue,
+) -> Result<Drained, NetlinkError> {
     let mut drained = Drained::Nothing;
     let mut piece = Vec::with_capacity(PIECE);
     loop {
@@ -114,6 +141,7 @@ fn drain(events: &Socket, watch: &Watch, event_queue: &EventQueue) -> Result<Dra
         for message in messages::<RouteNetlinkMessage>(&piece) {
             let NetlinkPayload::InnerMessage(message) = message?.payload else { continue };
             match message {
+                _ if !concerns(&message, wanted, indexes) => {}
                 RouteNetlinkMessage::DelAddress(message) => {
                     if let Some(found) = address::found(&message) {
                         event_queue.tell(Fact::AddressGone { index: found.index, address: found.address });
@@ -121,7 +149,7 @@ fn drain(events: &Socket, watch: &Watch, event_queue: &EventQueue) -> Result<Dra
                     drained = Drained::SomethingChanged;
                 }
                 RouteNetlinkMessage::NewLink(message) => {
-                    if let Some(name) = other_way(&message).filter(|name| watch.wanted().links.contains(name)) {
+                    if let Some(name) = other_way(&message).filter(|name| wanted.links.contains(name)) {
                         event_queue.tell(Fact::OtherWay { name });
                     }
                     drained = Drained::SomethingChanged;
