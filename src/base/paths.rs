@@ -179,6 +179,8 @@ paths! {
     kubeadm_settings: "var/lib/quorate/kubernetes/settings.json",
     /// Present from an image roll's drain until the node is back.
     kubernetes_roll: "var/lib/quorate/kubernetes/roll.json",
+    /// The nodes that this master has seen Ready, and whether each still is.
+    kubernetes_nodes: "var/lib/quorate/kubernetes/nodes.json",
     /// Held by the process that runs kubeadm.
     kubernetes_lock: "run/quorate/kubernetes.lock",
     /// The programs of a quorate-etcd package, which take the place of the next two.
@@ -237,6 +239,12 @@ paths! {
     network_trial: "run/quorate/network-trial",
     /// Present while networkd has not reloaded the files below.
     network_unfinished: "run/quorate/network-unfinished",
+    /// The networks whose links and routes may be in the kernel: one, or several during a change.
+    networks_applied: "run/quorate/networks-applied.json",
+    /// The setting with which networkd keeps the routes and rules of a CNI plugin.
+    networkd_drop_in: "usr/lib/systemd/networkd.conf.d/50-quorate.conf",
+    /// A link that systemd creates when it starts networkd.
+    networkd_invocation: "run/systemd/units/invocation:systemd-networkd.service",
     /// The volatile configuration of systemd-networkd.
     networkd_settings: "run/systemd/network",
     /// The DNS servers of the manifest.

@@ -8,6 +8,7 @@ pub mod chrony;
 pub mod lease;
 pub mod links;
 pub mod networkd;
+mod plan;
 pub mod probe;
 pub mod render;
 pub mod services;

@@ -21,17 +21,11 @@ pub fn device(links: &[Link], at: usize) -> Option<String> {
     vlan(links, at).or_else(|| bond(links, at)).map(|name| format!("quorate-{name}"))
 }
 
-/// Returns whether a link with this name is a VLAN or bond that quorate created.
-pub fn is_own_device(name: &str) -> bool {
-    ["quorate-vlan", "quorate-bond", "quorate-v"]
-        .contains(&name.trim_end_matches(|letter: char| letter.is_ascii_digit()))
-}
-
-fn vlan(links: &[Link], at: usize) -> Option<String> {
+pub(super) fn vlan(links: &[Link], at: usize) -> Option<String> {
     links[at].vlan.map(|id| if at == 0 { "vlan".into() } else { format!("v{id}") })
 }
 
-fn bond(links: &[Link], at: usize) -> Option<String> {
+pub(super) fn bond(links: &[Link], at: usize) -> Option<String> {
     let first = links.iter().position(|link| link.ports == links[at].ports)?;
     links[at].bond.map(|_| if first == 0 { "bond".into() } else { format!("bond{first}") })
 }

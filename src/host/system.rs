@@ -1,19 +1,26 @@
 //! Hands the rendered network to systemd-networkd.
 
-use super::store::put;
-use super::{Record, lease, links, networkd};
+use super::store::{put, save};
+use super::{Record, lease, links, networkd, plan};
 use crate::manifest::host::Network;
 use crate::network::{self, Link};
 use crate::paths::Paths;
+use crate::systemd::bus::{Bus, Restart};
+use ipnet::IpNet;
 use nix::net::if_::if_nametoindex;
-use rtnetlink::{Handle, LinkUnspec};
+use rtnetlink::{Handle, LinkUnspec, RouteMessageBuilder};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 use std::{fs, io};
 use zbus::zvariant::DynamicType;
 
 const CALL_LIMIT: Duration = Duration::from_secs(30);
+const NETWORKD: &str = "systemd-networkd.service";
+/// The time in which a restarted networkd takes over the routes of its files.
+const SETTLE: Duration = Duration::from_secs(3);
 
 /// Makes systemd-networkd run `network`; for `None`, the host's own configuration.
 ///
@@ -30,10 +37,18 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
     let unfinished = paths.network_unfinished();
     let differs = |name: &String| fs::read_to_string(place.join(name)).ok().as_ref() != files.get(name);
     if !names.iter().any(differs) && !unfinished.exists() {
-        return Ok(());
+        return save(&paths.networks_applied(), &[network]);
     }
+    protect_foreign_routes(paths).await?;
+    let applied = fs::read(paths.networks_applied()).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    let mut applied: Vec<Option<Network>> = applied.unwrap_or_else(|| vec![None]);
+    // Before version 250, networkd does not notice a changed drop-in, such as those for DHCP.
+    let rewrites_all = unfinished.exists() || network.is_some_and(|network| network.dhcp);
+    applied.push(network.cloned());
+    applied.dedup();
+    save(&paths.networks_applied(), &applied)?;
     put(&unfinished, Some(""))?;
-    for name in &names {
+    for name in names.iter().filter(|name| rewrites_all || differs(name)) {
         // networkd reconfigures only the links whose files are new.
         put(&place.join(name), None)?;
         put(&place.join(name), files.get(name).map(String::as_str))?;
@@ -46,8 +61,11 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
         put(&place.join(name), text.as_deref())?;
     }
     // networkd neither changes nor removes a bond or VLAN that exists.
-    let stacked: Vec<&str> =
-        present.iter().map(|link| link.name.as_str()).filter(|name| networkd::is_own_device(name)).collect();
+    let stacked: Vec<&str> = present
+        .iter()
+        .map(|link| link.name.as_str())
+        .filter(|name| plan::is_outdated(name, &applied, network))
+        .collect();
     // The index is looked up late: a VLAN goes with its bond.
     for index in stacked.iter().filter_map(|name| if_nametoindex(*name).ok()) {
         kernel.link().del(index).execute().await.map_err(io::Error::other)?;
@@ -59,13 +77,38 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
         let link = LinkUnspec::new_with_index(index).mtu(*mtu).build();
         kernel.link().set(link).execute().await.map_err(io::Error::other)?;
     }
+    for (to, via) in plan::outdated_routes(&applied, network) {
+        delete_route(&kernel, to, via).await?;
+    }
     if stacked.is_empty() {
         call("network1", ".Manager", "Reload", &()).await?;
     } else {
         // A reload can overtake the kernel's news of the removal, and networkd then never creates the links again.
-        call("systemd1", ".Manager", "RestartUnit", &("systemd-networkd.service", "replace")).await?;
+        call("systemd1", ".Manager", "RestartUnit", &(NETWORKD, "replace")).await?;
     }
+    save(&paths.networks_applied(), &[network])?;
     put(&unfinished, None).map(drop)
+}
+
+/// Restarts a networkd that started before quorate's package was installed. It reads its own settings only at start, and
+/// would delete a CNI plugin's routes and rules.
+async fn protect_foreign_routes(paths: &Paths) -> io::Result<()> {
+    let changed = |path| fs::symlink_metadata(path).ok().map(|found| (found.ctime(), found.ctime_nsec()));
+    if changed(paths.networkd_invocation()).is_some_and(|started| Some(started) < changed(paths.networkd_drop_in())) {
+        async { Bus::connect().await?.restart(NETWORKD, Restart::IfRunning).await }.await.map_err(io::Error::other)?;
+        tokio::time::sleep(SETTLE).await;
+    }
+    Ok(())
+}
+
+/// Deletes a static route of the main table, if it exists.
+async fn delete_route(kernel: &Handle, to: IpNet, via: IpAddr) -> io::Result<()> {
+    let route = RouteMessageBuilder::<IpAddr>::new().destination_prefix(to.addr(), to.prefix_len());
+    let route = route.and_then(|route| route.gateway(via)).map_err(io::Error::other)?;
+    match kernel.route().del(route.build()).execute().await {
+        Err(rtnetlink::Error::NetlinkError(error)) if error.raw_code() == -libc::ESRCH => Ok(()),
+        deleted => deleted.map_err(io::Error::other),
+    }
 }
 
 /// Checks that systemd-networkd runs.

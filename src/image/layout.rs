@@ -43,10 +43,11 @@ const UNITS: [(&str, &str); 27] = [
 ];
 
 /// Further texts, below `/usr/lib`.
-const TEXTS: [(&str, &str); 18] = [
+const TEXTS: [(&str, &str); 19] = [
     ("systemd/system-preset/50-quorate.preset", PRESET),
     ("tmpfiles.d/quorate.conf", include_str!("../../units/tmpfiles.conf")),
     ("sysusers.d/quorate.conf", include_str!("../../units/sysusers.conf")),
+    ("systemd/networkd.conf.d/50-quorate.conf", include_str!("../../units/networkd.conf")),
     ("udev/rules.d/90-quorate.rules", include_str!("../../units/90-quorate.rules")),
     ("systemd/system/etcd.service.d/50-quorate.conf", include_str!("../../units/etcd.service.conf")),
     ("systemd/system/quorate-seal@.service.d/10-sandbox.conf", LOCAL_SANDBOX),

@@ -5,7 +5,7 @@ use crate::ident::Digest;
 use crate::manifest::Manifest;
 use crate::manifest::host::proxy::Proxy;
 use crate::manifest::host::ssh_key::SshKey;
-use crate::manifest::host::{Network, joined};
+use crate::manifest::host::{Link, Network, joined};
 use crate::plan::Part;
 
 const AT_ONCE: &str = "each master applies it when it accepts the manifest";
@@ -13,6 +13,10 @@ const RESTART: &str = "each master restarts containerd; running pods stay";
 const TRIAL: &str = "it tries the change under the reboot lock, and reverts if its peers or its gateway stop answering";
 const LOCKED_OUT: &str = "this removes the last SSH key: 'quorate apply' stops working unless the hosts have other keys, \
                           and the next manifest has to arrive on a seed volume";
+const COREDNS: &str = "CoreDNS on a master keeps the old servers: afterwards, run \
+                       'kubectl -n kube-system rollout restart deployment coredns'";
+const CNI: &str = "a link is replaced, also if the trial fails, and the CNI plugin's links and routes on it are lost: \
+                   afterwards, restart the plugin's pod there, or use 'quorate reboot'";
 
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     if before.peer_sync != after.peer_sync {
@@ -29,13 +33,13 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         let what = format!("the SSH key {} may no longer log in", described(key));
         effects.add(Part::Network, what, AT_ONCE, new.ssh_keys.is_empty().then_some(LOCKED_OUT));
     }
-    for (kind, was, is) in [
-        ("DNS servers", joined(&old.dns, ", "), joined(&new.dns, ", ")),
-        ("search domains", old.search.join(", "), new.search.join(", ")),
-        ("NTP servers", old.ntp.join(", "), new.ntp.join(", ")),
+    for (kind, was, is, risk) in [
+        ("DNS servers", joined(&old.dns, ", "), joined(&new.dns, ", "), before.api.as_ref().map(|_| COREDNS)),
+        ("search domains", old.search.join(", "), new.search.join(", "), None),
+        ("NTP servers", old.ntp.join(", "), new.ntp.join(", "), None),
     ] {
         if was != is {
-            effects.add(Part::Network, format!("the {kind} are [{is}] instead of [{was}]"), AT_ONCE, None);
+            effects.add(Part::Network, format!("the {kind} are [{is}] instead of [{was}]"), AT_ONCE, risk);
         }
     }
     if old.proxy != new.proxy {
@@ -66,8 +70,22 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             ("", removed) => format!("'{name}' loses {removed}"),
             (added, removed) => format!("'{name}' gets {added} instead of {removed}"),
         };
-        effects.add(Part::Network, what, TRIAL, None);
+        let harms_cni = before.api.is_some() && replaces_link(old.networks.get(name), new.networks.get(name));
+        effects.add(Part::Network, what, TRIAL, harms_cni.then_some(CNI));
     }
+}
+
+/// Returns whether a link that a CNI plugin may be using goes away or changes.
+fn replaces_link(old: Option<&Network>, new: Option<&Network>) -> bool {
+    let is_stacked = |link: &Link| link.bond.is_some() || link.vlan.is_some();
+    let Some((old, new)) = old.zip(new) else {
+        return old.or(new).is_some_and(|it| it.all_links().iter().any(is_stacked));
+    };
+    let [was, is] = [old, new].map(|network| {
+        let device = |link: Link| (link.ports, link.bond.map(|mode| (mode, network.dhcp)), link.vlan, link.mtu);
+        network.all_links().into_iter().map(device).collect::<Vec<_>>()
+    });
+    !is.starts_with(&was)
 }
 
 /// Describes each link and each route.

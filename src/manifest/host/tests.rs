@@ -166,3 +166,17 @@ fn masters_share_the_subnet_of_a_further_link() {
         edited(&[("mtu: 1500", "links: [{ name: s, vlan: 3 }]"), ("name: m1,", &first), ("name: m2,", &second)]);
     assert!(refused.unwrap_err().contains("[10.31.0.12/24] and [10.30.0.11/24] are on the same link"));
 }
+
+#[test]
+fn diff_names_the_pods_that_need_a_restart() {
+    let api = ("peerSync", "api: {}\n  peerSync");
+    for (edit, pod) in [
+        (("dns: [10.20.0.1]", "dns: [10.20.0.2]"), Some("coredns")),
+        (("mtu: 1500", "vlan: 7"), Some("CNI plugin")),
+        (("mtu: 1500", "routes: [{ to: 10.5.0.0/16, via: 10.20.0.2 }]"), None),
+    ] {
+        let effects = change::effects(&edited(&[api]).unwrap(), &edited(&[api, edit]).unwrap());
+        let risk = effects[0].risk.as_deref();
+        assert!(pod.map_or(risk.is_none(), |pod| risk.unwrap().contains(pod)), "{effects:?}");
+    }
+}
