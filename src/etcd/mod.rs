@@ -171,14 +171,15 @@ pub fn client_url(address: IpAddr) -> String {
     format!("https://{}", SocketAddr::new(address, CLIENT_PORT))
 }
 
+/// The port of etcd's metrics and health, as with kubeadm.
+pub const METRICS_PORT: u16 = 2381;
+
 /// Returns the URL for health probes of the member at `address`. They hold no certificate, so it is on loopback.
 pub fn metrics_url(address: IpAddr) -> String {
     format!("http://{}", metrics_address(address))
 }
 
 fn metrics_address(address: IpAddr) -> SocketAddr {
-    /// The port that kubeadm uses too.
-    const METRICS_PORT: u16 = 2381;
     let own = if address.is_loopback() { address } else { IpAddr::from([127, 0, 0, 1]) };
     SocketAddr::new(own, METRICS_PORT)
 }

@@ -490,6 +490,7 @@ fn render(plan: &mut Plan<Action>, seen: &Observed, files: impl IntoIterator<Ite
 /// The environment for a start, and, before there is a process, a note of the settings that are in it.
 fn render_start(plan: &mut Plan<Action>, desired: &Desired, seen: &Observed, start: &Start, why: &str) {
     let mut variables = settings::variables(&desired.settings, seen.disk_bytes);
+    variables.extend(settings::metrics(&desired.settings, desired.address));
     variables.extend(seen.programs.variables());
     variables.extend(revoked::variables(&desired.settings.revoked, &seen.places));
     render(plan, seen, [environment(&desired.me, desired.address, &seen.places, start, variables)], why);

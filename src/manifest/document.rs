@@ -267,6 +267,8 @@ object! {
         "maxRequestBytes" max_request_bytes: Size = default("1536KiB"),
         /// From how much free space in its database on a member is defragmented: both have to be reached.
         "defragment" defragment: Defragment = default("the defaults of its fields"),
+        /// Serves etcd's metrics and health at each master's address too, on port 2381, over HTTP without authentication.
+        "metrics" metrics: bool = default("false: on loopback only"),
         /// Only masters, and whom it names, reach etcd's ports on each master (2379, 2380, 2382).
         "firewall" firewall: Firewall = default("whoever reaches a master reaches them, and has to show a certificate"),
     }
@@ -277,7 +279,7 @@ object! {
     Firewall, "'firewall'" {
         /// Further networks from which masters speak to each other, where that is not their 'address'.
         "masters" masters: Vec<Written<Cidr>> = default("none: each master speaks from its 'address'"),
-        /// Networks of etcd's clients; they reach 2379 alone.
+        /// Networks of etcd's clients; they reach 2379, and with 'metrics' 2381.
         "clients" clients: Vec<Written<Cidr>> = default("none"),
     }
 }

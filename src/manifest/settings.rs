@@ -25,6 +25,9 @@ pub struct EtcdSettings {
     pub max_request: Size,
     /// `defragment`: when it is worth it. No member is restarted for it.
     pub defragment: Defragment,
+    /// `metrics`: true when other hosts may read them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub metrics: bool,
     /// `spec.pki.revoked`: the certificates that no member takes.
     pub revoked: Vec<CertificateSerial>,
 }
@@ -87,6 +90,7 @@ impl Default for EtcdSettings {
             auto_compaction: Keeping::Off,
             max_request: MAX_REQUEST,
             defragment: Defragment::default(),
+            metrics: false,
             revoked: Vec::new(),
         }
     }

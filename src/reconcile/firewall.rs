@@ -8,7 +8,7 @@
 use super::{Desired, Observed};
 use crate::code::Code;
 use crate::etcd::marker::{Held, Marker};
-use crate::etcd::{AGENT_PORT, CLIENT_PORT, PEER_PORT};
+use crate::etcd::{AGENT_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT};
 use crate::ident::Digest;
 use crate::manifest::{self, EtcdPhase};
 use crate::plan::Blocked;
@@ -35,7 +35,16 @@ pub fn firewall(desired: &Desired, observed: &Observed) -> (Option<Firewall>, Op
     let manifest = desired.manifest();
     let Some(wanted) = &manifest.firewall else { return (None, None) };
     let masters: BTreeSet<IpAddr> = manifest.masters.iter().map(|master| master.address).collect();
-    decide(wanted, &masters, &members(desired, observed), in_force(&observed.vrrp.state), &observed.sources)
+    let (firewall, blocked) =
+        decide(wanted, &masters, &members(desired, observed), in_force(&observed.vrrp.state), &observed.sources);
+    (if manifest.settings.metrics { firewall.map(with_metrics) } else { firewall }, blocked)
+}
+
+/// Guards the metrics port too, and admits masters and clients to it.
+fn with_metrics(mut firewall: Firewall) -> Firewall {
+    firewall.ports.push(METRICS_PORT);
+    firewall.admitted.iter_mut().for_each(|admitted| admitted.ports.push(METRICS_PORT));
+    firewall
 }
 
 fn members(desired: &Desired, observed: &Observed) -> Members {

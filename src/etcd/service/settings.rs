@@ -6,10 +6,11 @@
 //! the quota is left out of it: a file system that grows is no reason to restart a member.
 
 use super::material::Material;
-use crate::etcd::Places;
+use crate::etcd::{METRICS_PORT, Places, metrics_url};
 use crate::file::{Owner, RenderedFile};
 use crate::manifest::scalar::{Keeping, Size};
 use crate::manifest::settings::EtcdSettings;
+use std::net::{IpAddr, SocketAddr};
 
 /// The name of the record.
 pub const RECORD: &str = "settings";
@@ -63,6 +64,12 @@ pub fn variables(settings: &EtcdSettings, disk_bytes: Option<u64>) -> Vec<(&'sta
     variables
 }
 
+/// Returns the variable that adds a metrics listener at the member's `address`, if the manifest asks for one.
+pub fn metrics(settings: &EtcdSettings, address: IpAddr) -> Option<(&'static str, String)> {
+    let urls = format!("{},http://{}", metrics_url(address), SocketAddr::new(address, METRICS_PORT));
+    (settings.metrics && !address.is_loopback()).then_some(("ETCD_LISTEN_METRICS_URLS", urls))
+}
+
 /// Returns with which settings a member that is started now runs, in the words of the manifest.
 ///
 /// Of the CAs there is a line while more than one counts: etcd reads them at its start only. Members of before that
@@ -77,9 +84,10 @@ pub fn record(settings: &EtcdSettings, places: &Places, material: Option<&Materi
     // A restart ends the connections of whoever has the key.
     let revoked: Vec<String> = revoked.iter().map(ToString::to_string).collect();
     let refuses = if revoked.is_empty() { String::new() } else { format!("revoked: {}\n", revoked.join(", ")) };
+    let metrics = if settings.metrics { "metrics: true\n" } else { "" };
     let text = format!(
         "quota: {quota}\nheartbeat: {heartbeat}ms\nelection: {election}ms\nsnapshotCount: {snapshot_count}\n\
-         autoCompaction: {auto_compaction}\nmaxRequestBytes: {max_request}\n{trust}{refuses}"
+         autoCompaction: {auto_compaction}\nmaxRequestBytes: {max_request}\n{trust}{refuses}{metrics}"
     );
     RenderedFile { path: places.run.join(RECORD), mode: 0o644, owner: Owner::Root, content: text.into_bytes() }
 }

@@ -55,6 +55,9 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         lost.then_some("an API server compacts as well: with both, the shorter history is what its watches find"),
     );
     changed("the largest request of etcd is", &was.max_request, &is.max_request, None);
+    let place = |is_open| if is_open { "port 2381 of each master's address" } else { "loopback alone" };
+    let risk = (is.metrics && after.firewall.is_none()).then_some("every host that reaches port 2381 can read them");
+    changed("etcd serves its metrics on", &place(was.metrics), &place(is.metrics), risk);
 }
 
 /// Tells whose certificates are refused from now on, and whose no longer.
@@ -87,7 +90,8 @@ fn firewall(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         what.push_str(&format!(" (also from {})", networks(&firewall.masters)));
     }
     if !firewall.clients.is_empty() {
-        what.push_str(&format!(", and clients in {} reach 2379", networks(&firewall.clients)));
+        let ports = if after.settings.metrics { "2379 and 2381" } else { "2379" };
+        what.push_str(&format!(", and clients in {} reach {ports}", networks(&firewall.clients)));
     }
     effects.add(
         Part::Etcd,
