@@ -598,7 +598,7 @@ tests:
           - exp_labels: { severity: ticket, instance: m1, component: kube-scheduler }
             exp_annotations:
               summary: "kube-scheduler is down on m1"
-              description: "Read its log in /var/log/pods there."
+              description: "'quorate status' there names its log."
               runbook_url: "docs/alerts.md#quoratekubernetescomponentdown"
       - eval_time: 5m
         alertname: QuorateKubernetesKeysNotBackedUp

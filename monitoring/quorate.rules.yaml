@@ -261,7 +261,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.component }} is down on {{ $labels.instance }}"
-          description: "Read its log in /var/log/pods there."
+          description: "'quorate status' there names its log."
           runbook_url: "docs/alerts.md#quoratekubernetescomponentdown"
 
       - alert: QuorateKubernetesKeysNotBackedUp

@@ -10,6 +10,7 @@ pub mod plan;
 pub mod settings;
 pub mod state;
 pub mod version;
+pub mod workloads;
 
 use crate::ident::{ClusterId, Digest, NodeName};
 use serde::{Deserialize, Serialize};
@@ -148,6 +149,14 @@ pub enum Step {
     Restore(Keys),
     /// Join the running cluster.
     Join(Keys),
+    /// Let ordinary pods run on this master, or keep them off.
+    Schedule(bool),
+    /// Apply the objects in this YAML text.
+    Apply(String),
+    /// Succeed if the masters are Ready and kube-proxy and CoreDNS run.
+    Ready,
+    /// Move one of CoreDNS's pods if all are on one node.
+    SpreadDns,
     /// Renew kubeadm's certificates.
     Renew,
     /// Run the upgrade's checks and pull its images.

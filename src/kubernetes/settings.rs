@@ -17,6 +17,8 @@ const PROXY: &str = "KubeProxyConfiguration";
 const INIT: &str = "InitConfiguration";
 const JOIN: &str = "JoinConfiguration";
 const UPGRADE: &str = "UpgradeConfiguration";
+/// The key of quorate's own choices, which reach joining masters and backups with kubeadm's documents.
+const OWN: &str = "quorate";
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
 
 /// Fields that differ between masters, hold secrets, or would move files that quorate reads.
@@ -115,6 +117,16 @@ impl Settings {
     pub fn with(mut self, newer: &Self) -> Self {
         self.0.extend(newer.0.clone());
         self
+    }
+
+    /// Returns whether masters take ordinary pods.
+    pub fn is_schedulable(&self) -> bool {
+        self.0.get(OWN).is_some_and(|own| own["schedulable"] == true)
+    }
+
+    /// Records whether masters take ordinary pods.
+    pub fn set_schedulable(&mut self, is_schedulable: bool) {
+        merge(self.0.entry(OWN.into()).or_default(), &json!({ "schedulable": is_schedulable }));
     }
 
     /// Returns the API server's `--etcd-prefix`, if the settings have one.

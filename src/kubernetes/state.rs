@@ -5,6 +5,11 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// kubelet's name among the components.
+pub const KUBELET: &str = "kubelet";
+/// The container runtime's name among the components.
+pub const RUNTIME: &str = "container-runtime";
+
 /// The control plane that kubeadm has set up on this master.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -15,6 +20,9 @@ pub struct ControlPlane {
     pub components: BTreeMap<String, bool>,
     /// The errors of files that could not be read.
     pub unreadable: Vec<String>,
+    /// The nodes that were Ready once, and were not at the last look.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_ready: Vec<String>,
 }
 
 /// One certificate of the control plane.

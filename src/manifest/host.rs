@@ -40,6 +40,11 @@ pub struct Host {
 }
 
 impl Host {
+    /// Returns whether the masters get a DNS server neither from the manifest, nor by DHCP or their own configuration.
+    pub fn lacks_dns(&self) -> bool {
+        self.dns.is_empty() && self.networks.values().any(|network| !network.dhcp)
+    }
+
     /// Resolves the section; none when the manifest has none. Values that could not be read are left out.
     pub(super) fn of(spec: &Spec) -> Option<Self> {
         let written = &spec.host.as_ref()?.value;

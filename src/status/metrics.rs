@@ -246,7 +246,10 @@ impl Page {
         for it in &seen.certificates {
             self.sample(name, &[("certificate", &it.name)], it.warned_from().as_second())?;
         }
-        self.gauge("kubernetes_component_up", "1 when this master's scheduler or controller manager answers.")?;
+        self.gauge(
+            "kubernetes_component_up",
+            "1 when this master's kubelet, runtime, scheduler or controller manager answers.",
+        )?;
         for (name, is_up) in &seen.components {
             self.sample("kubernetes_component_up", &[("component", name)], u8::from(*is_up))?;
         }

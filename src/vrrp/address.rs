@@ -1,7 +1,8 @@
 //! The virtual addresses on a link, over route netlink: put there with a lifetime, kept, taken off.
 //!
 //! A VIP is a host address (/32, /128) without a prefix route, so that it is never the source address of another
-//! program and never a node's address (B10); IPv6 without duplicate detection and deprecated, for the same reason. Its
+//! program (B10); IPv6 without duplicate detection and deprecated, for the same reason. Calico ignores that flag when it
+//! detects a node's address (docs/add-ons.md). The VIP's
 //! `IFA_PROTO` says whose it is: an address that carries the tag was left by us and no other program wants it. The
 //! lifetime makes it vanish if we do.
 

@@ -24,7 +24,7 @@ use std::time::Duration;
 const SUBSYSTEM_NFTABLES: u16 = 10;
 /// All answers to one transaction, or a piece of a dump.
 const PIECE: usize = 64 * 1024;
-/// How often a dump is repeated because another program's transaction interrupted it.
+/// The most repeats of a dump that another program's transaction has interrupted.
 const REREADS: u8 = 3;
 
 /// Addresses that are held, and for how long from now.

@@ -16,7 +16,7 @@ const ETHERTYPE_IPV4: [u8; 2] = [0x08, 0x00];
 /// The protocol number for "no next header" (RFC 8200 §4.7).
 const NO_PAYLOAD: u8 = 59;
 
-/// What a frame does to the lease of its key.
+/// The effect of a frame on the lease of its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Order {
     /// Ends it.

@@ -210,3 +210,19 @@ fn the_readme_leads_from_nothing_to_an_image() {
     }
     assert!(at("ROOT/usr/bin/quorate").exists() && at("manifest.yaml.sig").exists());
 }
+
+#[test]
+fn init_warns_of_kubernetes_without_a_dns_server() {
+    let place = tempfile::tempdir().unwrap();
+    let init = "[ -e key ] || ssh-keygen -q -t ed25519 -N '' -f key
+        \"$0\" init --test --vip 10.20.0.100/24 --master m1,10.20.0.11,52:54:00:00:00:01 --ssh-key key.pub $1";
+    for (flags, warns) in
+        [("--kubernetes", true), ("--kubernetes --dns 10.20.0.1", false), ("--kubernetes --dhcp", false), ("", false)]
+    {
+        let mut shell = std::process::Command::new("sh");
+        let output =
+            shell.args(["-c", init, env!("CARGO_BIN_EXE_quorate"), flags]).current_dir(&place).output().unwrap();
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert_eq!((output.status.success(), said.contains("warning[no-dns]")), (true, warns), "{flags}: {said}");
+    }
+}

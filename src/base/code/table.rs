@@ -61,8 +61,11 @@ codes! {
             "Run 'systemctl unmask UNIT', or reinstall the package or image."
         UnitUnknown "unit-unknown" "systemd did not answer on D-Bus."
             "Run 'systemctl status dbus'."
-        KubernetesComponentDown "kubernetes-component-down" "The scheduler or controller manager is down on this master."
-            "Read 'journalctl -u kubelet' and its log in /var/log/pods."
+        KubernetesComponentDown "kubernetes-component-down"
+            "kubelet, the container runtime, the scheduler or the controller manager is down on this master."
+            "Read 'journalctl -u kubelet -u containerd', and a pod's log in /var/log/pods."
+        KubernetesNodeNotReady "kubernetes-node-not-ready" "A node that was Ready no longer is."
+            "Run 'kubectl describe node NAME'. Delete a node that is gone for good."
         KubernetesFileUnreadable "kubernetes-file-unreadable" "A certificate or static pod of kubeadm cannot be read."
             "Repair the file, or run 'kubeadm reset' there and then 'quorate kubernetes up'."
         RebootLockHeld "reboot-lock-held" "A master holds the reboot lock, so no other may reboot."
@@ -425,6 +428,7 @@ pub const RULES: &[(&str, &str)] = &[
     ("migration", "A migration needs 'formed' and 'api', and excludes 'host' and 'image'."),
     ("missing-key", "A required key is missing."),
     ("no-ca", "The manifest does not pin the cluster CA."),
+    ("no-dns", "Masters that run Kubernetes have no DNS server."),
     ("no-value", "A key has no value."),
     ("no-vip", "The manifest has no VIP."),
     ("not-utf8", "The file is not UTF-8."),

@@ -4,7 +4,7 @@ use crate::cli::{Exit, status};
 use crate::downtime::control_plane::locked;
 use crate::etcd::survey::inspect::Inspector;
 use crate::kubernetes::master::keys::{Scope, collect};
-use crate::kubernetes::master::{Local, nodes};
+use crate::kubernetes::master::{Local, nodes, track_nodes};
 use crate::kubernetes::settings::{Settings, Site};
 use crate::kubernetes::{Error, Request, Step, Work};
 use crate::lock::{self, Lock, LockError};
@@ -43,6 +43,9 @@ pub(super) fn step() -> Result<()> {
 pub(super) fn tend() -> Result<()> {
     let paths = Paths::default();
     let Some(in_force) = intake::in_force(&paths)? else { return Ok(()) };
+    if let Err(error) = track_nodes(&paths) {
+        warnln!("cannot see which nodes are Ready: {error}");
+    }
     let Some(api) = &in_force.manifest.get().api else { return Ok(()) };
     runtime()?.block_on(async {
         let local = local(&paths, in_force.manifest.get(), Settings::default()).await?;
@@ -64,7 +67,7 @@ pub(super) fn tend() -> Result<()> {
 
 async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
     let paths = local.paths;
-    let only_reads = matches!(step, Step::Survey | Step::Nodes | Step::Verify | Step::Validate);
+    let only_reads = matches!(step, Step::Survey | Step::Nodes | Step::Verify | Step::Validate | Step::Ready);
     let _alone = if only_reads { None } else { Some(alone(paths).await?) };
     match step {
         Step::Survey => {
@@ -79,6 +82,10 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         }
         Step::Verify => local.verify()?,
         Step::Validate => local.validate()?,
+        Step::Schedule(is_schedulable) => local.schedule(is_schedulable)?,
+        Step::Apply(objects) => local.apply(&objects)?,
+        Step::Ready => local.check_ready()?,
+        Step::SpreadDns => local.spread_dns()?,
         // A step outlives its SSH connection, and may have ended since the survey.
         Step::Init | Step::Restore(_) | Step::Join(_) if local.is_member()? => local.verify()?,
         Step::Upgrade(upgrade) if local.is_upgraded(upgrade)? => local.verify()?,

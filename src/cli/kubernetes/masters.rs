@@ -20,7 +20,7 @@ pub(super) struct CommonArgs {
     /// Print the steps; change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Longest time that a step waits for etcd or the reboot lock: 0s, 90s, 30m
+    /// Longest time that a step waits for etcd, the reboot lock or pods: 0s, 90s, 30m
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
     wait: Duration,
     /// The manifest that lists the masters

@@ -5,8 +5,9 @@ use crate::cli::Exit;
 use crate::foreign;
 use crate::kubernetes::{Keys, Node, Step, plan};
 use crate::manifest::Manifest;
+use crate::manifest::host::Host;
 use anyhow::{Context, Result};
-use quorate_base::sayln;
+use quorate_base::{sayln, warnln};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate kubernetes up`.
@@ -15,6 +16,12 @@ pub(super) struct UpArgs {
     /// Your own kubeadm settings, as for 'kubeadm init --config'; the masters remember them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Your CNI plugin's YAML: apply it, then wait for Ready masters and CoreDNS; may be repeated
+    #[arg(long, value_name = "FILE")]
+    cni: Vec<PathBuf>,
+    /// Let pods run on the masters, with memory reserved for etcd; the masters remember it
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    schedulable: Option<bool>,
     /// After a restore of etcd: kubernetes-keys.json from 'quorate backup decrypt'
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
@@ -27,6 +34,10 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
     let keys = args.keys.as_deref().map(|file| keys(file, &masters.manifest)).transpose()?;
     if let Some(keys) = &keys {
         masters.settings = keys.settings.clone().with(&masters.settings);
+    }
+    let plugin = args.cni.iter().map(|file| objects(file)).collect::<Result<Vec<_>>>()?;
+    if masters.manifest.host.as_ref().is_some_and(Host::lacks_dns) {
+        warnln!("warning[no-dns]: CoreDNS crashes on masters without a DNS server; list one in 'spec.host.dns'");
     }
     let surveys = masters.survey()?;
     let plan = plan::up(&surveys, keys.is_some())?;
@@ -52,10 +63,34 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
             None => sayln!("{name}  has joined already"),
         }
     }
+    if let Some(is_schedulable) = args.schedulable {
+        let what = if is_schedulable { "reserve memory and admit pods" } else { "keep new pods off" };
+        for name in surveys.iter().map(|master| &master.name) {
+            masters.change(name, what, || masters.ask(name, Step::Schedule(is_schedulable)))?;
+        }
+    }
+    for (file, text) in args.cni.iter().zip(plugin) {
+        masters.change(first, &format!("apply '{}'", foreign::path(file)), || masters.ask(first, Step::Apply(text)))?;
+    }
+    if !args.cni.is_empty() {
+        masters.change(first, "wait for Ready masters and CoreDNS", || {
+            [Step::Ready, Step::SpreadDns, Step::Ready].into_iter().try_for_each(|step| masters.ask(first, step))
+        })?;
+    }
     if !args.common.dry_run {
         advise(&masters.manifest, &masters.ask::<Vec<Node>>(first, Step::Nodes)?);
     }
     Ok(())
+}
+
+/// Reads a file of Kubernetes objects. Only the API server can check them; this catches a failed download early.
+fn objects(file: &Path) -> Result<String> {
+    let (bytes, file) = (read(file)?, foreign::path(file));
+    let text = String::from_utf8(bytes).with_context(|| format!("save '{file}' as UTF-8")).context(Exit::Usage)?;
+    let has_objects = text.contains("apiVersion") && !text.trim_start().starts_with('<');
+    let advice =
+        || format!("'{file}' has no Kubernetes objects; give the CNI plugin's YAML, or the output of 'helm template'");
+    has_objects.then_some(text).with_context(advice).context(Exit::Usage)
 }
 
 fn keys(file: &Path, manifest: &Manifest) -> Result<Keys> {
@@ -70,7 +105,9 @@ fn keys(file: &Path, manifest: &Manifest) -> Result<Keys> {
 fn advise(manifest: &Manifest, nodes: &[Node]) {
     sayln!("Kubernetes runs on every master. Next:");
     sayln!("  - Get access: 'quorate kubernetes kubeconfig'.");
-    sayln!("  - Install a CNI plugin with 'kubectl apply -f FILE' or its Helm chart; nodes are NotReady without one.");
+    if !nodes.iter().any(|node| node.is_ready) {
+        sayln!("  - Install a CNI plugin: repeat this command with '--cni FILE'. Nodes are NotReady without one.");
+    }
     sayln!(
         "  - Add a worker: run 'kubeadm token create --print-join-command' on a master, and its output on the worker."
     );

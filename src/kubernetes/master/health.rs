@@ -1,14 +1,16 @@
 //! The health of this master's control plane: a quick look for status, and the proof after a change.
 
-use super::{Local, certificates, pods, programs};
+use super::kubelet::Kubelet;
+use super::{Local, certificates, files, pods, programs};
 use crate::foreign;
-use crate::kubernetes::state::ControlPlane;
+use crate::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
 use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Node, Result, items};
+use crate::kubernetes::{Error, Node, Result, items, workloads};
 use crate::manifest::Master;
 use crate::paths::Paths;
 use crate::pki::handshake;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// Looks at the files and ports, without the API. Returns none where kubeadm has set up no control plane.
 pub fn observe(paths: &Paths) -> Option<ControlPlane> {
@@ -31,7 +33,30 @@ pub fn observe(paths: &Paths) -> Option<ControlPlane> {
             Err(error) => seen.unreadable.push(error.to_string()),
         }
     }
+    match Kubelet::read(paths) {
+        Ok(kubelet) => {
+            let services = [(KUBELET, kubelet.answers()), (RUNTIME, kubelet.has_runtime(paths))];
+            seen.components.extend(services.into_iter().filter_map(|(name, is_up)| Some((name.into(), is_up?))));
+        }
+        Err(error) => seen.unreadable.push(error.to_string()),
+    }
+    seen.not_ready = tracked(paths).into_iter().filter_map(|(name, is_ready)| (!is_ready).then_some(name)).collect();
     Some(seen)
+}
+
+/// Returns the record of the nodes. [`track_nodes`] replaces a damaged one.
+fn tracked(paths: &Paths) -> BTreeMap<String, bool> {
+    files::load(&paths.kubernetes_nodes()).unwrap_or_default()
+}
+
+/// Records which nodes are Ready, so that reconcile need not ask the API. It reads the table, a fraction of the objects.
+///
+/// # Errors
+/// The API does not answer; the last record then stays.
+pub fn track_nodes(paths: &Paths) -> Result {
+    let before = tracked(paths);
+    let now = workloads::track(&before, &programs::kubectl(paths, &["get", "nodes", "--no-headers"])?);
+    if now == before { Ok(()) } else { files::save(&paths.kubernetes_nodes(), &now) }
 }
 
 fn answers(pod: &Value) -> Option<bool> {
@@ -52,7 +77,7 @@ pub(super) fn node(node: &Value) -> Node {
         name: foreign::line(node["metadata"]["name"].as_str().unwrap_or_default()),
         kubelet: status["nodeInfo"]["kubeletVersion"].as_str().and_then(Version::within),
         is_master: node["metadata"]["labels"].get("node-role.kubernetes.io/control-plane").is_some(),
-        is_ready: items(&status["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True"),
+        is_ready: workloads::is_ready(node),
         addresses: items(&status["addresses"]).filter_map(|it| it["address"].as_str()?.parse().ok()).collect(),
     }
 }

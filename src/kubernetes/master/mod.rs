@@ -4,6 +4,7 @@ pub mod certificates;
 mod files;
 mod health;
 pub mod keys;
+mod kubelet;
 mod pods;
 mod programs;
 mod renew;
@@ -11,8 +12,9 @@ pub mod roll;
 mod set_up;
 mod upgrade;
 pub mod work;
+mod workloads;
 
-pub use health::{nodes, observe};
+pub use health::{nodes, observe, track_nodes};
 
 use super::settings::{CLUSTER, KUBELET, Settings, Site};
 use super::{Result, Survey, document, plan};

@@ -28,18 +28,29 @@ pub(super) fn run(program: &str, words: &[&str]) -> Result<String> {
     Err(Error::Failed(format!("'{program} {}' failed ({}): {said}", verbs.join(" "), output.status)))
 }
 
+/// Returns a file with `text` that only root reads, and that is removed when it is dropped.
+pub(super) fn private_file(paths: &Paths, text: &str) -> Result<tempfile::NamedTempFile> {
+    let mut file = tempfile::NamedTempFile::new_in(paths.run()).map_err(failed("create a file in", &paths.run()))?;
+    file.write_all(text.as_bytes()).map_err(failed("write", file.path()))?;
+    Ok(file)
+}
+
 /// Runs a kubeadm with `configuration` in a private file.
 pub(super) fn configured(paths: &Paths, kubeadm: &str, words: &[&str], configuration: &str) -> Result<String> {
-    let mut file = tempfile::NamedTempFile::new_in(paths.run()).map_err(failed("create a file in", &paths.run()))?;
-    file.write_all(configuration.as_bytes()).map_err(failed("write", file.path()))?;
+    let file = private_file(paths, configuration)?;
     run(kubeadm, &[words, &["--config", &file.path().to_string_lossy()]].concat())
 }
 
 /// Runs kubectl as the administrator, against the VIP unless `words` name a server.
 pub(super) fn kubectl(paths: &Paths, words: &[&str]) -> Result<String> {
+    kubectl_unscoped(paths, &[words, &["--namespace=kube-system"]].concat())
+}
+
+/// Does the same for objects that name their own namespaces.
+pub(super) fn kubectl_unscoped(paths: &Paths, words: &[&str]) -> Result<String> {
     let admin = format!("--kubeconfig={}", paths.kubernetes().join("admin.conf").display());
     let cache = format!("--cache-dir={}", paths.run().join("kubectl").display());
-    run("kubectl", &[words, &[&admin, &cache, "--request-timeout=15s", "--namespace=kube-system"]].concat())
+    run("kubectl", &[words, &[&admin, &cache, "--request-timeout=15s"]].concat())
 }
 
 pub(super) fn get(paths: &Paths, words: &[&str]) -> Result<Value> {

@@ -1,14 +1,13 @@
 //! Kubernetes' part in an image roll: version skew, drain, the wait for Ready, and the check of kubelet at boot.
 
+use super::kubelet::Kubelet;
 use super::{certificates, files, health, pods, programs};
 use crate::kubernetes::state::Certificate;
 use crate::kubernetes::version::Version;
 use crate::kubernetes::{Error, Result, items, plan};
 use crate::paths::Paths;
-use crate::pki::handshake;
 use crate::turn::BootId;
 use serde::{Deserialize, Serialize};
-use std::net::{Ipv4Addr, SocketAddr};
 
 /// Shorter than the two minutes for which the lock waits for the reboot.
 const DRAIN_LIMIT: &str = "--timeout=90s";
@@ -83,12 +82,10 @@ pub fn check_kubelet(paths: &Paths) -> Result {
     if !certificates::of_kubelet(paths).is_ok_and(is_valid) && !paths.kubernetes_roll().exists() {
         return Ok(());
     }
-    let config = files::read_yaml(&paths.kubelet().join("config.yaml"))?.unwrap_or_default();
-    let address = config["address"].as_str().and_then(|it| it.parse().ok()).unwrap_or(Ipv4Addr::LOCALHOST.into());
-    let port = config["port"].as_u64().and_then(|port| port.try_into().ok()).unwrap_or(10250);
+    let running = Kubelet::read(paths)?;
     let mut answers = 0;
     programs::wait(|| {
-        answers = if handshake::answers(SocketAddr::new(address, port)) == Some(false) { 0 } else { answers + 1 };
+        answers = if running.answers() == Some(false) { 0 } else { answers + 1 };
         (answers >= STEADY_ANSWERS).then_some(()).ok_or_else(|| Error::Failed("kubelet does not run".into()))
     })?;
     let kubelet = programs::kubelet_version()?;

@@ -2,6 +2,7 @@
 //! first attempt; the other phases can be repeated.
 
 use super::{Local, files, keys, nodes, programs, work};
+use crate::kubernetes::settings::Settings;
 use crate::kubernetes::{Error, Keys, Result, Work};
 
 const NOT_READY: &str = r#"{"status":{"conditions":[{"type":"Ready","status":"Unknown","reason":"Rejoining"}]}}"#;
@@ -19,6 +20,8 @@ impl Local<'_> {
             files::save(&self.paths.kubeadm_settings(), &self.given)?;
         }
         self.start(Work::Init, &[])?;
+        // A whole init uploads this master's 'resolvConf', which a worker without systemd-resolved lacks.
+        self.upload_kubelet_config(&self.settings()?)?;
         self.finish()
     }
 
@@ -31,9 +34,7 @@ impl Local<'_> {
         self.start(Work::Restore, &["upload-config", "bootstrap-token", "addon"])?;
         // Before 1.34 this phase also notes the runtime's socket on the Node, which an upgrade needs.
         self.refresh()?;
-        let stored = files::load(&self.paths.kubeadm_settings())?;
-        let configuration = self.site.init(&stored, programs::kubeadm_version("kubeadm")?, &[]);
-        self.kubeadm(&["init", "phase", "upload-config", "kubelet"], &configuration)?;
+        self.upload_kubelet_config(&files::load(&self.paths.kubeadm_settings())?)?;
         self.finish()
     }
 
@@ -83,8 +84,16 @@ impl Local<'_> {
         self.kubeadm(&["init", "--skip-token-print"], &self.site.init(&settings, version, &skip)).map(drop)
     }
 
+    fn upload_kubelet_config(&self, settings: &Settings) -> Result {
+        let configuration = self.site.init(settings, programs::kubeadm_version("kubeadm")?, &[]);
+        self.kubeadm(&["init", "phase", "upload-config", "kubelet"], &configuration).map(drop)
+    }
+
     fn finish(&self) -> Result {
         self.verify()?;
+        if self.settings()?.is_schedulable() {
+            self.schedule(true)?;
+        }
         self.refresh()?;
         work::unfinished(self.paths)?.into_iter().try_for_each(|done| work::end(self.paths, done))
     }

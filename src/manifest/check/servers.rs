@@ -45,6 +45,20 @@ pub(super) fn unreachable(spec: &Spec, found: &mut Found<'_>) {
     let Some(host) = Host::of(spec).filter(|_| found.all_read("spec.host")) else { return };
     // DHCP and the host's own configuration may supply DNS servers, search domains and routes.
     let network = host.networks.values().next().filter(|network| !network.dhcp);
+    if let Some(api) = spec.api.as_ref().filter(|_| host.lacks_dns()) {
+        let (what, why) = (
+            "the masters run Kubernetes and have no DNS server",
+            "image pulls fail, and CoreDNS crashes without an upstream server",
+        );
+        found.warning(
+            "no-dns",
+            "spec.host.dns",
+            &api.place,
+            what.into(),
+            why,
+            "list the site's DNS servers in 'spec.host.dns'",
+        );
+    }
     for (field, place, name) in all(spec) {
         let (field, why, instead) = match name.parse::<IpAddr>() {
             Ok(address) if address.is_loopback() || address.is_unspecified() || address.is_multicast() => (
@@ -57,7 +71,7 @@ pub(super) fn unreachable(spec: &Spec, found: &mut Found<'_>) {
                 "it is outside their subnets, and they have no gateway or route for it".into(),
                 "add 'gateways' or 'routes' to 'host.network'",
             ),
-            Err(_) if network.is_some() && host.dns.is_empty() => {
+            Err(_) if host.lacks_dns() => {
                 ("spec.host.dns", "they have no DNS server to resolve it".into(), "add 'dns' to 'spec.host'")
             }
             Err(_) if network.is_some() && host.search.is_empty() && !name.contains('.') => (

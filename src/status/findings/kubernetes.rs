@@ -2,7 +2,7 @@
 
 use super::{Finding, Verdict};
 use crate::code::Code;
-use crate::kubernetes::state::{Certificate, Renewer};
+use crate::kubernetes::state::{Certificate, KUBELET, RUNTIME, Renewer};
 use crate::status::{Status, elapsed};
 use jiff::Timestamp;
 
@@ -62,13 +62,30 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         );
     }
     for (name, _) in seen.components.iter().filter(|(_, is_up)| !**is_up) {
-        add(
-            Code::KubernetesComponentDown,
-            Verdict::Degraded,
-            &format!("{name} is down on this master"),
-            "its port is closed, or its file in /etc/kubernetes/manifests is missing",
-            &format!("read 'journalctl -u kubelet' and 'tail /var/log/pods/*{name}*/*/*.log'"),
-        );
+        let (why, remedy) = match name.as_str() {
+            KUBELET => {
+                ("its port is closed", "read 'journalctl -u kubelet', then run 'systemctl start kubelet'".into())
+            }
+            RUNTIME => (
+                "nothing listens on its socket",
+                "for containerd, read 'journalctl -u containerd', then run 'systemctl start containerd'".into(),
+            ),
+            _ => (
+                "its port is closed, or its file in /etc/kubernetes/manifests is missing",
+                format!("read 'journalctl -u kubelet' and 'tail /var/log/pods/*{name}*/*/*.log'"),
+            ),
+        };
+        add(Code::KubernetesComponentDown, Verdict::Degraded, &format!("{name} is down on this master"), why, &remedy);
+    }
+    if let [name, others @ ..] = &seen.not_ready[..] {
+        let what = match others.len() {
+            0 => format!("the node {name} is no longer Ready"),
+            count => format!("the node {name} and {count} more are no longer Ready"),
+        };
+        let why = "the API said so at the last check, which runs about once a minute";
+        let remedy =
+            format!("run 'kubectl describe node {name}'; if it is gone for good, 'kubectl delete node {name}'");
+        add(Code::KubernetesNodeNotReady, Verdict::Degraded, &what, why, &remedy);
     }
     if !status.has_kubernetes_backup() {
         add(

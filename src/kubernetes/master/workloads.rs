@@ -1,0 +1,96 @@
+//! Prepares the cluster for pods: schedulable masters and the user's CNI plugin.
+
+use super::kubelet::{Kubelet, flags_file};
+use super::{Local, certificates, files, nodes, programs};
+use crate::etcd::service::settings::quota_bytes;
+use crate::kubernetes::settings::Settings;
+use crate::kubernetes::{Error, Result, items, workloads};
+
+const TAINT: &str = "node-role.kubernetes.io/control-plane";
+/// MetalLB announces nothing from a node with this label.
+const LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+const DNS: &str = "--selector=k8s-app=kube-dns";
+
+impl Local<'_> {
+    /// Lets ordinary pods run on this master, or keeps new ones off, and records that for masters that join later.
+    ///
+    /// # Errors
+    /// kubelet or the API does not answer.
+    pub fn schedule(&self, is_schedulable: bool) -> Result {
+        let name = certificates::node_name(self.paths)?;
+        let change = |verb, what: String| programs::kubectl(self.paths, &[verb, "node", &name, &what, "--overwrite"]);
+        if is_schedulable {
+            let node = programs::get(self.paths, &["node", &name])?;
+            let is_tainted = items(&node["spec"]["taints"]).any(|taint| taint["key"] == TAINT);
+            // The taint goes last, so it also shows that an earlier attempt may have missed the restart.
+            if self.reserve_memory()? || is_tainted {
+                programs::run("systemctl", &["restart", "kubelet"])?;
+                let kubelet = Kubelet::read(self.paths)?;
+                let silent = || Error::Failed("kubelet does not answer".into());
+                programs::wait(|| (kubelet.answers() == Some(true)).then_some(()).ok_or_else(silent))?;
+            }
+            change("label", format!("{LABEL}-"))?;
+            if is_tainted {
+                change("taint", format!("{TAINT}-"))?;
+            }
+        } else {
+            change("taint", format!("{TAINT}:NoSchedule"))?;
+            change("label", format!("{LABEL}="))?;
+        }
+        let mut stored: Settings = files::load(&self.paths.kubeadm_settings())?;
+        stored.set_schedulable(is_schedulable);
+        files::save(&self.paths.kubeadm_settings(), &stored)
+    }
+
+    /// Returns whether kubelet's flags have changed.
+    fn reserve_memory(&self) -> Result<bool> {
+        let host = nix::sys::sysinfo::sysinfo()
+            .map_err(|error| Error::Failed(format!("cannot read the memory size: {error}")))?;
+        let Kubelet { config, flags } = Kubelet::read(self.paths)?;
+        let quota = quota_bytes(self.site.manifest.settings.quota, Some(u64::MAX));
+        match workloads::reserve(&flags, &config, quota, host.ram_total()) {
+            None => Ok(false),
+            Some(reserved) if reserved == flags => {
+                Err(files::unreadable(&flags_file(self.paths), "it needs a line KUBELET_KUBEADM_ARGS=\"…\""))
+            }
+            Some(reserved) => files::write(&flags_file(self.paths), &reserved).map(|()| true),
+        }
+    }
+
+    /// Applies the user's objects on the server side, because large definitions exceed the client side's annotation.
+    ///
+    /// # Errors
+    /// The API refuses one. A custom resource waits for its definition, which may come from an operator in the same file.
+    pub fn apply(&self, objects: &str) -> Result {
+        let file = programs::private_file(self.paths, objects)?;
+        let path = file.path().to_string_lossy();
+        let applied = programs::kubectl_unscoped(self.paths, &["apply", "--server-side", "--filename", &path]);
+        applied.map(drop).map_err(|error| workloads::refusal(&error.to_string().replace(&*path, "the file"), objects))
+    }
+
+    /// Has one CoreDNS pod scheduled anew. All start on the first node to become Ready, whose reboot would stop DNS.
+    ///
+    /// # Errors
+    /// The API does not answer.
+    pub fn spread_dns(&self) -> Result {
+        let pods = programs::get(self.paths, &["pods", DNS])?;
+        let Some(pod) = workloads::crowded(&pods).filter(|_| self.site.manifest.masters.len() > 1) else {
+            return Ok(());
+        };
+        programs::kubectl(self.paths, &["delete", "pod", pod, "--timeout=2m"]).map(drop)
+    }
+
+    /// Checks that pods can use Services and DNS.
+    ///
+    /// # Errors
+    /// They cannot yet, or the API does not answer.
+    pub fn check_ready(&self) -> Result {
+        let look = || -> Result<Option<String>> {
+            let mut masters = nodes(self.paths)?;
+            masters.retain(|node| self.site.manifest.masters.iter().any(|it| node.addresses.contains(&it.address)));
+            let dns = programs::get(self.paths, &["deployments", DNS])?;
+            Ok(workloads::obstacle(&masters, &dns, &programs::get(self.paths, &["pods", "--all-namespaces"])?))
+        };
+        look().unwrap_or_else(|error| Some(error.to_string())).map_or(Ok(()), |why| Err(Error::Waiting(why)))
+    }
+}
