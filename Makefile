@@ -1,11 +1,12 @@
 # Everything a newcomer needs, as root on Debian 12 or newer with a Rust toolchain.
 
-.PHONY: help install demo lab check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
+.PHONY: help install demo lab cluster check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
 
 help:
 	@echo "make install         install both programs into ~/.cargo/bin (PREFIX=/usr/local)"
 	@echo "make demo            watch three masters form a cluster and lose one"
 	@echo "make lab             start three masters to practise on"
+	@echo "make cluster         the same with Kubernetes, a worker, flannel and pods"
 	@echo "make image TRUST=F   build the BareOS disk image (docs/image.md)"
 	@echo "make dist            build packages and archives (docs/packages.md)"
 	@echo "make site            build the manual as a site, in target/site"
@@ -31,6 +32,10 @@ prepare:
 
 demo lab:
 	@tests/lab/start $@
+
+cluster: prepare
+	@tests/kube/cluster/prepare >/dev/null
+	@LAB_CLUSTER=1 tests/lab/start lab
 
 # For --version.
 install image: export QUORATE_COMMIT = $(shell dist/version --commit)

@@ -12,6 +12,7 @@ mod damage;
 mod extension;
 #[path = "../lab/harness/mod.rs"]
 mod harness;
+mod kubernetes;
 mod machine;
 mod metal;
 mod processor;
@@ -70,7 +71,8 @@ const BOARDS: &[Named<Site>] = scenarios![
 /// A benchmark.
 const SATURATED: &[Named<Site>] = scenarios![saturated::measure_etcd_beside_busy_pods,];
 
-const KUBERNETES: &[Named<Site>] = scenarios![metal::kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut,];
+const KUBERNETES: &[Named<Site>] =
+    scenarios![kubernetes::a_pod_resolves_a_name_and_etcd_outlives_a_full_disk_and_a_power_cut,];
 
 /// Needs an image for another processor, and emulates that: `make image-arm64`.
 const ARM64: &[Named<Image>] = scenarios![scenarios::a_master_on_arm64_forms_a_cluster_with_two_on_x86_64,];

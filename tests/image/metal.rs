@@ -3,8 +3,8 @@
 use crate::harness::workstation::{KUBERNETES, SIGN, Workstation, blocks};
 use crate::harness::{checkout, must, network};
 use crate::server::Server;
-use crate::site::{self, Site};
-use anyhow::{Context as _, ensure};
+use crate::site::Site;
+use anyhow::ensure;
 use std::fs;
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -100,7 +100,7 @@ pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Res
 }
 
 /// Boots a blank m1 with `seed`, and returns a workstation with the seed of a cluster of one.
-fn single(site: &mut Site, flags: &str, seed: &str) -> anyhow::Result<Workstation> {
+pub fn single(site: &mut Site, flags: &str, seed: &str) -> anyhow::Result<Workstation> {
     site.switch_off()?;
     site.machine.new_disk(&site.image.join("bareos_1.raw"))?;
     let desk = seed_for_one(site, flags)?;
@@ -174,30 +174,4 @@ pub fn the_initrd_has_the_disk_drivers_of_servers_and_microcode(site: &mut Site)
         ensure!(files.contains(&format!("/{name}.")), "the kernel image lacks {name}");
     }
     Ok(())
-}
-
-pub fn kubeadm_runs_the_api_server_as_a_static_pod_across_a_power_cut(site: &mut Site) -> anyhow::Result<()> {
-    let node = site::kubernetes()?.context("the image has no Kubernetes")?;
-    let desk = single(site, "--master m1,10.20.0.11,52:54:00:00:00:01 --kubernetes", "seeds/m1.iso")?;
-    desk.accept_host_key(M1, BOOT)?;
-    // The lab has no registry, and no images of kube-proxy and CoreDNS. An emulated processor needs longer time-outs.
-    desk.run(&format!(
-        "quorate apply
-         {SSH} ctr -n k8s.io images import - <{node}/images.tar
-         quorate kubeadm manifest.yaml | sed \"/^kind: ClusterConfiguration/a kubernetesVersion: $(cat {node}/version)\" >kubeadm.yaml
-         printf '%s\\n' --- 'apiVersion: kubeadm.k8s.io/v1beta4' 'kind: InitConfiguration' \
-             'timeouts: {{ controlPlaneComponentHealthCheck: 12m, kubernetesAPICall: 5m }}' >>kubeadm.yaml
-         scp kubeadm.yaml root@10.20.0.11:/var/tmp/
-         {SSH} kubeadm init --config /var/tmp/kubeadm.yaml --skip-phases=addon
-         {SSH} sync
-         scp root@10.20.0.11:/etc/kubernetes/admin.conf ."
-    ))?;
-    let pod = format!(
-        "{node}/kubectl --kubeconfig admin.conf --cache-dir cache --request-timeout 20s -n kube-system get pod kube-apiserver-m1"
-    );
-    desk.await_output(&pod, "Running", BOOT)?;
-    site.start(Server::default())?;
-    desk.await_output(&pod, "Running", BOOT)?;
-    desk.expect(&format!("{SSH} journalctl --boot=-1 --lines=1 _TRANSPORT=audit"), 0, "No entries")?;
-    desk.await_output("quorate status --on m1", "livez healthy", BOOT)
 }

@@ -48,11 +48,6 @@ impl Server {
                 pairs.push(("-device", format!("{device},drive={id}")));
             }
         }
-        if std::env::var("IMAGE_SUITE").is_ok_and(|suite| suite == "kubernetes") {
-            // The guest's clock advances a nanosecond per instruction, and with the host's clock when idle. A starting API
-            // server gives itself 10 s for dozens of TLS handshakes, which an emulator does not finish in real time.
-            pairs.push(("-icount", "shift=0".into()));
-        }
         pairs.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]).chain(self.devices.clone()).collect()
     }
 }

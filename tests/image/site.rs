@@ -32,10 +32,11 @@ pub struct Site {
 }
 
 /// Returns the directory with Kubernetes, for the suite of that image.
-pub fn kubernetes() -> anyhow::Result<Option<String>> {
+fn kubernetes() -> anyhow::Result<Option<String>> {
     if crate::suite() != "kubernetes" {
         return Ok(None);
     }
+    must(&mut Command::new(checkout().join("tests/kube/cluster/images")))?;
     Ok(Some(String::from_utf8(must(&mut Command::new(checkout().join("tests/kube/node")))?.stdout)?.trim().into()))
 }
 
@@ -102,10 +103,11 @@ impl World for Site {
         }
         let desk = Workstation::new(&directory.join(image_name()), &directory.join("desk/admin"), &programs.quorate())?;
         let (stamp, stamped) = (versions::stamp(&versions::released(programs)?, &trust)?, desk.folder.join("stamp"));
+        let profile =
+            kubernetes()?.map_or("KUBERNETES=".into(), |node| format!("KUBERNETES={node} PACKAGES=open-iscsi"));
         if fs::read_to_string(&stamped).is_ok_and(|found| found == stamp) {
             return Ok(());
         }
-        let profile = format!("KUBERNETES={}", kubernetes()?.unwrap_or_default());
         desk.run(&format!(
             "rm -rf image stamp keys; {SAME_KEYS}\n{} {profile}",
             blocks("getting-started.md", "1.")?[0]

@@ -33,16 +33,29 @@ def add_image(
         add(files, f"bin/{program.name}", program.read_bytes())
         # Position-independent Go programs need the loader, though no library.
         add(files, LOADER.lstrip("/"), Path(LOADER).read_bytes())
-    digest = hashlib.sha256(layer.getvalue()).hexdigest()
+    return add_layers(archive, tag, [layer.getvalue()], {"Entrypoint": [program.name, *arguments]})
+
+
+def add_layers(
+    archive: tarfile.TarFile, tag: str, layers: list[bytes], settings: dict[str, list[str]]
+) -> dict[str, object]:
+    """Add an image of tar files, and return its entry for manifest.json."""
+    digests = [add_once(archive, layer) for layer in layers]
     config = {
         "os": "linux",
         "architecture": ARCHITECTURE,
-        "config": {"Env": ["PATH=/bin"], "Entrypoint": [program.name, *arguments]},
-        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest}"]},
+        "config": {"Env": ["PATH=/sbin:/bin"], **settings},
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest}" for digest in digests]},
     }
-    add(archive, f"{digest}.tar", layer.getvalue())
-    add(archive, f"{digest}.json", json.dumps(config).encode())
-    return {"RepoTags": [tag], "Config": f"{digest}.json", "Layers": [f"{digest}.tar"]}
+    name = add_once(archive, json.dumps(config).encode())
+    return {"RepoTags": [tag], "Config": name, "Layers": digests}
+
+
+def add_once(archive: tarfile.TarFile, content: bytes) -> str:
+    digest = hashlib.sha256(content).hexdigest()
+    if digest not in archive.getnames():
+        add(archive, digest, content)
+    return digest
 
 
 def main() -> None:

@@ -1,4 +1,4 @@
-//! `make lab`: three masters that stay until they are told to go, and the verbs for them (`lab ssh m1`).
+//! `make lab` and `make cluster`: three masters that stay until they are told to go, and the verbs for them (`lab ssh m1`).
 
 #![expect(clippy::disallowed_methods, reason = "a lab drives real programs by the real clock")]
 
@@ -9,6 +9,7 @@ use harness::isolation::{self, Side};
 use harness::master::Master;
 use harness::runner::World;
 use harness::story::Story;
+use harness::whole::{NEW, Whole};
 use harness::{Lab, Programs, kube, tree};
 use std::path::Path;
 use std::process::ExitCode;
@@ -37,7 +38,7 @@ fn main() -> anyhow::Result<ExitCode> {
         }
         Side::Inside(inside) => {
             let mut lab = Lab::furnish(inside, &programs)?;
-            stay(&mut lab, &door)?;
+            if std::env::var_os("LAB_CLUSTER").is_some() { cluster(&mut lab, &door) } else { stay(&mut lab, &door) }?;
             Ok(ExitCode::SUCCESS)
         }
     }
@@ -64,7 +65,18 @@ fn stay(lab: &mut Lab, door: &Path) -> anyhow::Result<()> {
         Err(why) => story.say(&format!("SKIPPED the Kubernetes API server: {why}")),
     }
     story.wait("every status is fine", LIMIT, || lab.masters.iter().try_for_each(Master::status_is_fine))?;
-    let opened = Door::open(door)?;
+    serve(lab, &Door::open(door)?, &story)
+}
+
+/// Sets the whole cluster up. It also stays if that fails, so that it can be examined.
+fn cluster(lab: &mut Lab, door: &Path) -> anyhow::Result<()> {
+    let (story, opened, mut desk) = (Story::new(), Door::open(door)?, lab.workstation()?);
+    let whole = Whole::new(lab, &desk, NEW)?;
+    let outcome = whole.set_up(lab, &mut desk).inspect_err(|error| println!("FAILED: {error:#}"));
+    serve(lab, &opened, &story).and(outcome)
+}
+
+fn serve(lab: &mut Lab, opened: &Door, story: &Story) -> anyhow::Result<()> {
     let program = std::env::current_exe()?;
     story.chapter("The lab stays until 'lab stop' or Ctrl-C. In another terminal:");
     println!("alias lab={}\n{}", program.display(), control::VERBS);

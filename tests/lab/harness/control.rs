@@ -17,6 +17,7 @@ use std::process::Command;
 pub const VERBS: &str = "\
 lab status              what each master says
 lab ssh m1 [COMMAND]    a shell, or one command, on a master
+lab desk [COMMAND]      the same on the workstation of 'make cluster', with quorate and kubectl
 lab cut m2              cut its cable
 lab off m2              cut its power
 lab freeze m2           stop every process of it without ending any
@@ -40,7 +41,10 @@ pub fn act(lab: &mut Lab, words: &[&str]) -> anyhow::Result<String> {
             Ok(format!("every process of {name} is frozen"))
         }
         ["heal"] => {
-            for master in lab.masters.iter().filter(|master| master.is_on()) {
+            for master in lab.masters.iter_mut().chain(&mut lab.workers) {
+                if master.has_gone_down()? {
+                    continue;
+                }
                 // Without control groups of version 2 none can be frozen.
                 let _ = master.thaw();
                 master.set_cable(Cable::Plugged)?;
@@ -54,7 +58,11 @@ pub fn act(lab: &mut Lab, words: &[&str]) -> anyhow::Result<String> {
 }
 
 fn named<'a>(lab: &'a mut Lab, name: &str) -> anyhow::Result<&'a mut Master> {
-    lab.masters.iter_mut().find(|master| master.name == name).with_context(|| format!("no master '{name}'"))
+    lab.masters
+        .iter_mut()
+        .chain(&mut lab.workers)
+        .find(|master| master.name == name)
+        .with_context(|| format!("no master '{name}'"))
 }
 
 /// Returns what `quorate status` says on the first master that has an answer, and which ones are off.
@@ -130,6 +138,9 @@ pub fn typed(place: &Path, words: &[&str]) -> anyhow::Result<u8> {
         let command = if command.is_empty() { &["bash", "-l"] } else { command };
         return Err(enter(place, name, command)?.exec().into());
     }
+    if let ["desk", command @ ..] = words {
+        return Err(desk(place)?.args(if command.is_empty() { &["bash"] } else { command }).exec().into());
+    }
     let (code, said) = ask(place, words)?;
     if code == 0 {
         println!("{said}")
@@ -137,6 +148,25 @@ pub fn typed(place: &Path, words: &[&str]) -> anyhow::Result<u8> {
         eprintln!("{said}")
     }
     Ok(code)
+}
+
+/// Returns a command that runs its arguments on the lab's workstation.
+fn desk(place: &Path) -> anyhow::Result<Command> {
+    let door =
+        UnixStream::connect(place).context("no lab runs here: 'make cluster' starts one, in another terminal")?;
+    let lab = nix::sys::socket::getsockopt(&door, nix::sys::socket::sockopt::PeerCredentials)?.pid();
+    let home = place.with_file_name("run/home1");
+    let (programs, node) = (super::Programs::as_they_are()?.directory, super::whole::node(super::whole::NEW)?);
+    let path = format!("{}:{}:{}", programs.display(), node.display(), std::env::var("PATH")?);
+    let mut enter = Command::new("nsenter");
+    enter.args(["--target", &lab.to_string(), "--mount", "--net", "--pid", "env", "--chdir"]).arg(home.join("site"));
+    enter
+        .env("HOME", &home)
+        .env("DESK", &home)
+        .env("CLONE", super::checkout())
+        .env("PATH", path)
+        .env_remove("KUBECONFIG");
+    Ok(enter)
 }
 
 /// Returns a command on a master, from outside the walls.

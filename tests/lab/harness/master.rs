@@ -47,6 +47,8 @@ pub struct Fittings {
     pub mac: Option<&'static str>,
     /// A root file system of its own that keeps changes, in place of the volatile image.
     pub root: Option<PathBuf>,
+    /// True to mount that root read-only, as the disk image does.
+    pub read_only: bool,
 }
 
 #[derive(Debug)]
@@ -165,6 +167,7 @@ impl Master {
             .arg(format!("{}exec \"$@\"", join.collect::<String>()))
             .args(["sh", "systemd-nspawn", "--quiet", "--boot", "--register=no", "--keep-unit"])
             .args(self.fittings.root.is_none().then_some("--volatile=overlay"))
+            .args(self.fittings.read_only.then_some("--read-only"))
             .arg("--directory")
             .arg(self.fittings.root.as_deref().unwrap_or(image))
             .arg(format!("--machine={}", self.name))

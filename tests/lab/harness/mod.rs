@@ -18,6 +18,7 @@ pub mod carried;
 pub mod clients;
 pub mod cluster;
 pub mod control;
+pub mod daemon;
 pub mod desk;
 pub mod device;
 mod disk;
@@ -40,6 +41,7 @@ pub mod runner;
 pub mod story;
 pub mod tree;
 pub mod wait;
+pub mod whole;
 pub mod workstation;
 #[cfg(test)]
 pub mod writer;
@@ -74,6 +76,8 @@ pub fn masters() -> u8 {
 pub struct Lab {
     /// m1, m2, m3.
     pub masters: Vec<Master>,
+    /// Hosts without quorate.
+    pub workers: Vec<Master>,
     /// The desk at which manifests are written and signed.
     pub desk: Desk,
     /// The output of installing quorate into the image.
@@ -87,10 +91,11 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Boots every master that is off.
+    /// Boots every host that is off.
     pub fn boot_all(&mut self) -> anyhow::Result<()> {
         self.masters
             .iter_mut()
+            .chain(&mut self.workers)
             .filter(|master| !master.is_on())
             .try_for_each(|master| master.boot(&self.inside, &self.image))
     }
@@ -176,7 +181,7 @@ impl runner::World for Lab {
             }
         };
         let programs = programs.clone();
-        Ok(Self { masters, desk, installed, api_servers: None, inside, image, work, programs })
+        Ok(Self { masters, workers: Vec::new(), desk, installed, api_servers: None, inside, image, work, programs })
     }
 
     #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Masters with `dhcp: true`, against dnsmasq.
 
 use super::servers::{HEALTHY, form, reseed, seal, seeded, seeds, until};
-use super::site::Daemon;
+use crate::harness::daemon::Daemon;
 use crate::harness::master::Master;
 use crate::harness::{Lab, network};
 use anyhow::ensure;

@@ -79,6 +79,7 @@ pub const MIGRATION: &[Named<Lab>] = scenarios![
 
 /// `quorate kubernetes`: `make test-lifecycle`.
 pub const LIFECYCLE: &[Named<Lab>] = scenarios![
+    lifecycle::pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot,
     lifecycle::kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];

@@ -33,6 +33,7 @@ pub(super) fn seeded(
     let outcome =
         outcome.map_err(|error| anyhow::anyhow!("{error:#}\n{}", crate::harness::runner::World::evidence(lab)));
     lab.wipe_all()?;
+    lab.workers.drain(..).try_for_each(|mut worker| worker.wipe())?;
     lab.masters = (1..=3).map(|number| lab.new_master(number)).collect::<Result<_, _>>()?;
     outcome
 }

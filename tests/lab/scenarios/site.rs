@@ -2,6 +2,7 @@
 //! the API. dnsmasq, tinyproxy, sshd, resolved and containerd are real.
 
 use super::servers::{form, seeded, until};
+use crate::harness::daemon::Daemon;
 use crate::harness::master::Master;
 use crate::harness::workstation::{SIGN, Workstation};
 use crate::harness::writer::Writer;
@@ -10,32 +11,15 @@ use anyhow::ensure;
 use quorate_testkit::server::{Answer, Pages, Server};
 use serde_json::json;
 use std::fs;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
-/// A server of the site, which ends when it is dropped.
-pub(super) struct Daemon(Child);
-
-impl Daemon {
-    pub(super) fn start(command: &mut Command) -> anyhow::Result<Self> {
-        Ok(Self(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?))
-    }
-
-    pub(super) fn dnsmasq(options: &str) -> anyhow::Result<Self> {
-        let alone =
-            "--keep-in-foreground --pid-file= --conf-file=/dev/null --no-resolv --no-hosts --leasefile-ro --no-ping";
-        Self::start(Command::new("dnsmasq").args(alone.split(' ')).args(options.split(' ')))
-    }
-}
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 const CONTAINERD: &str = "[Service]\nType=notify\nExecStart=/opt/node/debian/usr/bin/containerd\n";
+/// networkd has run since before quorate's files were installed.
+const AS_WITH_PACKAGES: &str = "cd /usr/lib/systemd/networkd.conf.d; mv 50-quorate.conf aside
+    systemctl restart systemd-networkd; sleep 3; mv aside 50-quorate.conf";
+const CNI: &str = "ip route add 10.99.1.0/26 via 10.20.0.19 proto bird; ip route add blackhole 10.99.2.0/26 proto bird
+    ip rule add fwmark 0x200 table 2004";
 const NETWORK: &str = "gateways: [10.21.0.1]
       onLink: true
       links: [{ name: storage, ports: [eth1], mtu: 9000 }]
@@ -59,6 +43,8 @@ pub fn one_manifest_describes_a_whole_site_and_a_wrong_route_is_reverted(lab: &m
         lab.masters[0].put_file("/run/systemd/system/containerd.service", CONTAINERD.as_bytes())?;
         lab.masters[0].must("systemctl", &["start", "containerd"])?;
         until("containerd to refuse the unknown CA", || Ok(pull(&lab.masters[0], desk, &server)?.contains("x509")))?;
+        lab.masters[2].must("sh", &["-ec", AS_WITH_PACKAGES])?;
+        lab.masters.iter().try_for_each(|master| master.must("sh", &["-ec", CNI]).map(drop))?;
         let writer = Writer::start(lab)?;
         describe(lab, desk, &server)?;
         check_services(&lab.masters[0], desk, &server)?;
@@ -73,6 +59,8 @@ pub fn one_manifest_describes_a_whole_site_and_a_wrong_route_is_reverted(lab: &m
                 "{routes}"
             );
             ensure!(routes.contains("default via 10.21.0.1 dev eth0"), "{routes}");
+            ensure!(routes.matches("proto bird").count() == 2, "{routes}");
+            ensure!(master.must("ip", &["rule"])?.contains("fwmark 0x200"));
         }
         let written = writer.end()?;
         // Two masters on trial at once would stop writes for most of 45 s.

@@ -1,0 +1,110 @@
+# shellcheck shell=bash
+# The workstation's helpers, and the steps that set the whole cluster up. Commands come from the manual wherever it has them.
+set -eEu
+shopt -s inherit_errexit
+trap 'echo "${BASH_SOURCE[0]##*/}:$LINENO failed: $BASH_COMMAND" >&2' ERR
+kit=${CLONE:?}/tests/kube/cluster
+NEW=$("$kit/../node" --kept)
+export HOME=${DESK:?} PATH=$PATH:$NEW
+unset KUBECONFIG
+# The last digit of w1's address.
+worker=9
+
+# block PAGE HEADING NUMBER: prints a code block of the manual.
+block() {
+    awk -v heading="## $2" -v wanted="$3" '/^## / { here = index($0, heading) == 1 }
+        here && /^ *```/ { fences++; next } here && fences == 2 * wanted - 1' "$CLONE/docs/$1.md" | grep .
+}
+manual() { local text && text=$(block "$@") && bash -ec "$text"; }
+on() { ssh -l root -- "10.20.0.1$1" "${@:2}"; }
+masters() { sed -n 's/.*name: "\?m\([0-9]\).*/\1/p' manifest.yaml; }
+everywhere() { for n in $(masters); do on "$n" "$@" || return; done; }
+sign() { quorate sign manifest.yaml --key ~/.ssh/id_ed25519; }
+revise() { quorate next && sed -i "$1" manifest.yaml && sign && quorate apply; } >&2
+
+# says TEXT COMMAND...: the command prints that text, whatever its exit code.
+says() {
+    code=0
+    "${@:2}" >said 2>&1 || code=$?
+    tr -s ' \n' ' ' <said | grep -qF -- "$1" || { echo "expected '$1' from '${*:2}':" && cat said && false; } >&2
+}
+# fails CODE TEXT COMMAND...
+fails() { says "${@:2}" && [ "$code" = "$1" ]; }
+# await COMMAND...: repeats a check that changes nothing.
+await() {
+    local limit=$((SECONDS + 900))
+    until "$@" >awaited 2>&1; do
+        [ $SECONDS -lt $limit ] || { cat awaited >&2 && return 1; }
+        sleep 4
+    done
+}
+
+is_lock_free() { says 'no master holds the reboot lock' on 1 quorate turn; }
+
+# write_seeds [EDIT]: step 2 of Getting started, with a sed script for the manifest.
+write_seeds() {
+    rm -rf manifest.yaml* pki seeds
+    EDIT=${1:-} bash -ec "$(block getting-started 2. 1 | sed "s/--ntp [^ ]*//; s/>manifest.yaml/| sed \"\$EDIT\" &/")" >/dev/null
+}
+
+# import NUMBER [VERSION]: gives a node the images of that release, by default its kubeadm's.
+import() {
+    local version archive
+    version=${2:-$(on "$1" kubeadm version -o short)}
+    local -x KUBE_VERSION=${version#v}
+    for archive in "$("$kit/../node" --kept)/images.tar" "$("$kit/images")"; do
+        [[ $1 = "$worker" && $archive = */images.tar ]] || on "$1" ctr -n k8s.io images import - <"$archive" >/dev/null
+    done
+}
+
+# together FUNCTION NUMBER...: runs it for these nodes at once.
+together() {
+    local n job jobs=()
+    for n in "${@:2}"; do
+        "$1" "$n" &
+        jobs+=($!)
+    done
+    for job in "${jobs[@]}"; do wait "$job"; done
+}
+
+form() {
+    together import 1 2 3
+    manual getting-started 4. 1 >/dev/null
+    says '3 of 3 voters healthy' manual getting-started 5. 1
+    cp "$("$kit/../addons/build")/kube-flannel.yml" "$kit/kubeadm.yaml" .
+}
+
+start_kubernetes() { bash -ec "$(block getting-started 6. 1 | sed 's/kubernetes up/& --config kubeadm.yaml/')"; }
+
+join_worker() {
+    import $worker
+    on $worker "$(on 1 kubeadm token create --print-join-command) --ignore-preflight-errors=SystemVerification,Swap" >/dev/null
+    await kubectl wait --for condition=Ready node/w1
+}
+
+deploy() {
+    sed "s|@VIP@|$(kubectl config view -o 'jsonpath={..server}')|" "$kit/workload.yaml" | kubectl apply -f - >/dev/null
+    kubectl -n probe rollout status --timeout 10m daemonset/probe >/dev/null
+    await reach_service
+}
+
+# A pod on the worker reaches every pod of the Deployment by the name of its Service.
+reach_service() {
+    local client
+    client=$(kubectl get pods -l app=web --field-selector spec.nodeName=w1 -o 'jsonpath={.items[0].metadata.name}') &&
+        kubectl exec "$client" -- sh -ec "for _ in \$(seq 60); do timeout 10 wget -qO- http://web/hostname; done" >answers &&
+        [ "$(sort -u answers | wc -l)" = 4 ]
+}
+
+# report START: prints what the probes have seen since START, in seconds since 1970.
+report() {
+    local end=$EPOCHREALTIME
+    kubectl -n probe logs -l app=probe --tail -1 --since-time "$(date -u -d "@$1" +%FT%TZ)" | awk -v end="$end" '
+        function gap(key, at, part) { split(key, part, SUBSEP); if (at - last[key] > most[part[2]]) most[part[2]] = at - last[key] }
+        $4 == "lost" { lost++ }
+        $4 == "ok" || $4 == "fail" { if (!(($2, $3) in last)) last[$2, $3] = $1; count[$3]++; failed[$3] += $4 == "fail" }
+        $4 == "ok" { gap($2 SUBSEP $3, $1); last[$2, $3] = $1 }
+        END { for (key in last) gap(key, end)
+            for (name in count) printf "%-10s %d of %d failed, longest gap %.1f s\n", name, failed[name], count[name], most[name]
+            printf "%-10s %d lost\n", "leases", lost }' | sort
+}
