@@ -16,7 +16,8 @@ use upgrade::{host, packages};
 /// Masters that change between a release and this tree: `make test-upgrade`.
 const UPGRADES: &[Named<Lab>] = scenarios![
     upgrade::the_last_release_is_upgraded_and_rolled_back_without_losing_a_write,
-    host::the_last_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation,
+    host::the_third_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation,
+    upgrade::the_third_release_is_upgraded_and_rolled_back,
     upgrade::the_second_release_is_upgraded_and_rolled_back,
     upgrade::the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps,
     upgrade::masters_of_different_releases_form_one_cluster,
@@ -26,9 +27,9 @@ const UPGRADES: &[Named<Lab>] = scenarios![
 
 /// The same suite's part on Debian.
 const PACKAGE_UPGRADES: &[Named<Lab>] = scenarios![
-    packages::the_packages_of_the_last_release_are_upgraded_and_downgraded,
-    packages::a_migration_that_the_last_release_began_is_undone,
-    packages::a_migration_that_the_last_release_began_is_finished,
+    packages::the_packages_of_the_third_release_are_upgraded_and_downgraded,
+    packages::a_migration_that_the_third_release_began_is_undone,
+    packages::a_migration_that_the_third_release_began_is_finished,
 ];
 
 fn main() -> anyhow::Result<std::process::ExitCode> {

@@ -1,6 +1,6 @@
 //! Masters that have their network and SSH keys from `spec.host` alone change between the last release and this tree.
 
-use super::{LAST, check_rollback, kept_all, members, restart};
+use super::{THIRD, check_rollback, kept_all, members, restart};
 use crate::harness::Lab;
 use crate::harness::master::Fittings;
 use crate::harness::releases::Version;
@@ -12,10 +12,10 @@ use anyhow::{Result, anyhow, ensure};
 use quorate_base::release::VERSION;
 use std::time::Duration;
 
-pub fn the_last_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation(
+pub fn the_third_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation(
     lab: &mut Lab,
 ) -> Result<()> {
-    let old = lab.release(LAST)?;
+    let old = lab.release(THIRD)?;
     lab.wipe_all()?;
     let mut desk = lab.workstation()?;
     desk.use_program(&old.program);

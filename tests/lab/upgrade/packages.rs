@@ -1,6 +1,6 @@
 //! Debian masters go from the packages of the last release to those of this tree, by the commands of the manual.
 
-use super::{LAST, hand_over_for_health, kept_all};
+use super::{THIRD, hand_over_for_health, kept_all};
 use crate::harness::desk::API_PROBE;
 use crate::harness::master::Master;
 use crate::harness::workstation::{SIGN, Workstation, blocks};
@@ -20,7 +20,7 @@ const START_API: &str = "systemd-run --unit=api --property=Restart=always --prop
                          systemd-socket-activate --listen=127.0.0.1:6443 --accept /bin/true";
 
 fn install_released(lab: &Lab, desk: &mut Workstation) -> Result<()> {
-    desk.use_program(&releases::built().context("run 'make test-upgrade'")?.join(LAST).join("quorate"));
+    desk.use_program(&releases::built().context("run 'make test-upgrade'")?.join(THIRD).join("quorate"));
     let turn_on = page("Prepare", 0)?.lines().skip(1).collect::<Vec<_>>().join("\n");
     on_all(lab, &format!("cd /packages; apt install -y ./etcd-*.deb {RELEASED}/*.deb\n{turn_on}")).map(drop)
 }
@@ -34,7 +34,7 @@ fn follow(master: &Master, block: usize, folder: &str, version: &str) -> Result<
     Ok(())
 }
 
-pub fn the_packages_of_the_last_release_are_upgraded_and_downgraded(lab: &mut Lab) -> Result<()> {
+pub fn the_packages_of_the_third_release_are_upgraded_and_downgraded(lab: &mut Lab) -> Result<()> {
     let mut desk = hosts(lab, "released")?;
     install_released(lab, &mut desk)?;
     on_all(lab, START_API)?;
@@ -86,14 +86,14 @@ fn resumed(lab: &mut Lab, auth: &str, command: &str) -> Result<(Workstation, Str
     Ok((desk, ids))
 }
 
-pub fn a_migration_that_the_last_release_began_is_undone(lab: &mut Lab) -> Result<()> {
+pub fn a_migration_that_the_third_release_began_is_undone(lab: &mut Lab) -> Result<()> {
     let (_, ids) = resumed(lab, "PASS", &page("Go back", 0)?)?;
     on_all(lab, "systemctl is-active etcd; systemctl is-active keepalived; ! grep quorate /etc/pf9/ca.crt")?;
     ensure!(shell(&lab.masters[0], MEMBER_IDS)? == ids, "the members changed");
     Ok(())
 }
 
-pub fn a_migration_that_the_last_release_began_is_finished(lab: &mut Lab) -> Result<()> {
+pub fn a_migration_that_the_third_release_began_is_finished(lab: &mut Lab) -> Result<()> {
     let (desk, ids) = resumed(lab, "AH", &page("Migrate", 2)?)?;
     finish(lab, &desk)?;
     let members = lab.masters[0].etcdctl(&["member", "list"])?;
