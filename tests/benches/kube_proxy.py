@@ -19,7 +19,7 @@ import time
 from pathlib import Path
 
 OWN, PEER, VIP, PORT = "192.0.2.11", "192.0.2.12", "192.0.2.100", 8080
-LIMIT_S = 600
+LIMIT_S = 1800
 KUBE = Path(__file__).parent.parent / "kube"
 KINDS = {
     "services": ("v1", "Service"),
@@ -116,11 +116,14 @@ def run(root, mode, count, daemon):
         subprocess.Popen(["chroot", root, "/kube-proxy", *flags.split()], env={"PATH": "/sbin:/bin"}, stderr=log)
     full, added = await_answer(address(96, 0)), []
     for number in range(count, count + 3):
-        time.sleep(2)
-        for resource, item in service(number, [OWN]):
+        # Two events at once may cause two syncs, a second apart.
+        for resource, item in reversed(list(service(number, [OWN]))):
+            time.sleep(2)
             EVENTS[resource].put(item)
         added.append(await_answer(address(96, number)))
     moves = transitions() - before
+    for file in Path("/run").glob("*.state") if moves else []:
+        print(json.loads(file.read_text())["routers"], file=sys.stderr)
     answered = {int(word[4:]) for word in Path("/run/pings").read_text().split()[:-1] if word.startswith("seq=")}
     print(json.dumps([full, statistics.median(added), moves, max(answered) + 1 - len(answered)]))
 
