@@ -23,6 +23,7 @@ use super::reporter::{Note, Notes, Pulse, Reporter};
 use super::socket::{self};
 use super::time::Time;
 use super::watch::{self, Watch};
+use crate::rescue;
 use event_loop::{Loop, SIGNALS, TIMER, WAKE_UP};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::{SigSet, Signal};
@@ -150,13 +151,17 @@ pub fn run(config_path: &Path, state_path: &Path, record: Option<&Path>) -> Resu
     spawn("client_worker", move || client_worker.run(&news_inbox))?;
     let (queue, address_notes, address_news) = (event_queue.clone(), notes.clone(), news.clone());
     let address_worker = AddressWorker { route, clients, event_queue: queue, news: address_news, notes: address_notes };
-    let address_worker = spawn("address_worker", move || address_worker.run(&work))?;
+    let address_worker = spawn("address_worker", move || {
+        rescue::watch_me();
+        address_worker.run(&work);
+    })?;
     let (claims, claim_queue) = sync_channel(COMMANDS);
     let (lease, fence, problem) = open_lease(&config, socket::now().map_err(kernel("read the clock"))?);
     notes.tell(Note::Fenced { fence, problem: problem.clone() });
     let (teller, turning, lease_notes) = (event_queue.clone(), Arc::clone(&pulse), notes.clone());
     let keep = |lease| {
         spawn("lease", move || {
+            rescue::watch_me();
             lease::run(lease, &claim_queue, &teller, &lease_notes, &turning, (fence, problem));
         })
     };
@@ -177,6 +182,16 @@ pub fn run(config_path: &Path, state_path: &Path, record: Option<&Path>) -> Resu
             teller.tell(Fact::Blind(error.to_string()));
         }
     })?;
+
+    rescue::watch_me();
+    for processor in rescue::processors() {
+        let notes = notes.clone();
+        spawn("rescue", move || {
+            if let Err(error) = rescue::run(processor) {
+                notes.tell(Note::Warning(format!("cannot bind a thread to processor {processor}: {error}")));
+            }
+        })?;
+    }
 
     let (recording, recorder) = match record {
         None => (None, None),

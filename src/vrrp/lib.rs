@@ -64,6 +64,7 @@ pub mod release;
 pub mod reload;
 pub mod renewal;
 pub mod reporter;
+pub mod rescue;
 pub mod router;
 pub mod socket;
 pub mod source;
