@@ -1,4 +1,5 @@
-//! Retention: which backups may go, never the newest proven one, and never what quorate did not write.
+//! Retention: which backups may go, never the newest proven one, the newest with Kubernetes' keys, or
+//! what quorate did not write.
 
 use super::{Record, newest_proven};
 use crate::ident::NodeName;
@@ -35,7 +36,8 @@ pub fn expired(records: &[Record], keep: Keep, now: Timestamp) -> Vec<String> {
     let newest = newest_proven(records, now);
     let mut proven: Vec<&Record> = records.iter().filter(|record| record.proven.is_some()).collect();
     proven.sort_by_key(|record| std::cmp::Reverse(record.taken_at));
-    let mut kept: BTreeSet<String> = newest.map(Record::stem).into_iter().collect();
+    let mut kept: BTreeSet<String> =
+        newest.into_iter().chain(super::kubernetes::newest(records)).map(Record::stem).collect();
     // Each period's form names the hour, day or month in UTC: the same on all masters, and without gaps or repeats.
     for (form, most) in [("%Y%m%d%H", keep.hourly), ("%Y%m%d", keep.daily), ("%Y%m", keep.monthly)] {
         let mut periods = BTreeSet::new();
@@ -91,6 +93,14 @@ mod tests {
             left(&taken, keep, "2026-11-22T10:00:00Z"),
             ["20261030T100000Z-m2", "20261121T230000Z-m2", "20261122T081000Z-m2", "20261122T095000Z-m2"]
         );
+    }
+
+    #[test]
+    fn the_last_backup_with_kubernetes_keys_stays() {
+        let mut records = [1, 2, 3, 4].map(|month| record(&format!("2026-0{month}-01T00:00:00Z"), true));
+        records[..2].iter_mut().for_each(|record| record.kubernetes_keys = Some("keys".into()));
+        let gone = expired(&records, Keep { hourly: 1, daily: 1, monthly: 1 }, at("2026-05-01T00:00:00Z"));
+        assert_eq!(gone, [records[0].stem(), records[2].stem()]);
     }
 
     #[test]

@@ -21,7 +21,15 @@ const MOST_BYTES: usize = 60 << 10;
 /// They cannot be read, or are too large.
 pub fn seal(paths: &Paths, cluster: &ClusterId, recipients: &[String], own: &Identity) -> io::Result<Option<String>> {
     for scope in [Scope::All, Scope::Secrets] {
-        let Some(keys) = collect(paths, cluster, scope).map_err(io::Error::other)? else { return Ok(None) };
+        let keys = match collect(paths, cluster, scope) {
+            Ok(Some(keys)) => keys,
+            Ok(None) => return Ok(None),
+            Err(error) if scope == Scope::All => {
+                quorate_base::warnln!("warning: only Kubernetes' essential keys can be backed up: {error}");
+                continue;
+            }
+            Err(error) => return Err(io::Error::other(error)),
+        };
         let mut writer = sealed::writer(recipients, own, Vec::new()).map_err(io::Error::other)??;
         writer.write_all(&Zeroizing::new(serde_json::to_vec(&keys)?))?;
         let text = Base64::encode_string(&writer.finish()?);
@@ -30,6 +38,11 @@ pub fn seal(paths: &Paths, cluster: &ClusterId, recipients: &[String], own: &Ide
         }
     }
     Err(io::Error::other("they are larger than a record may be"))
+}
+
+/// Returns the newest proven backup that has the keys.
+pub fn newest(records: &[super::Record]) -> Option<&super::Record> {
+    records.iter().filter(|it| it.proven.is_some() && it.kubernetes_keys.is_some()).max_by_key(|it| it.taken_at)
 }
 
 /// Decrypts the result of [`seal`].

@@ -185,6 +185,12 @@ pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
         fs::rename(&part, &to).with_context(|| format!("cannot name '{}'", to.display())).context(Exit::Failed)?;
     }
     beside(&to, &format!("{}.json", record.stem()), record)?;
+    if let Some(other) = kubernetes::newest(&records).filter(|_| record.kubernetes_keys.is_none()) {
+        quorate_base::warnln!(
+            "warning: this backup lacks Kubernetes' keys; for those, also fetch '--name {}' and decrypt it into another directory",
+            other.object_name()
+        );
+    }
     if json {
         out::json(&json!({ "file": to, "record": record }));
     } else {
@@ -332,6 +338,8 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
         if !json {
             sayln!("'{}': Kubernetes' private keys, for 'quorate kubernetes up --keys'", path.display());
         }
+    } else if !json {
+        sayln!("this backup has no Kubernetes keys; a cluster made by kubeadm needs those of another backup");
     }
     if json {
         out::json(&json!({ "file": path, "bytes": written.bytes, "sha256": written.digest }));

@@ -29,6 +29,10 @@ pub(super) fn required(path: &Path) -> Result<String> {
     read(path)?.ok_or_else(|| unreadable(path, "it is missing or empty"))
 }
 
+pub(super) fn possibly_empty(path: &Path) -> Result<String> {
+    Ok(fs::read_to_string(path).map_err(failed("read", path))?)
+}
+
 pub(super) fn read_yaml(path: &Path) -> Result<Option<Value>> {
     read(path)?.map(|text| document(&text).map_err(|error| unreadable(path, error))).transpose()
 }

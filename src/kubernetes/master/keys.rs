@@ -24,20 +24,28 @@ pub enum Scope {
 /// One of them cannot be read.
 pub fn collect(paths: &Paths, cluster: &ClusterId, scope: Scope) -> Result<Option<Keys>> {
     let Some(pod) = pods::read(paths, pods::API_SERVER)? else { return Ok(None) };
-    let settings: Settings = files::load(&paths.kubeadm_settings())?;
+    let settings: Settings = match files::load(&paths.kubeadm_settings()) {
+        Err(_) if scope == Scope::Secrets => Settings::default(),
+        loaded => loaded?,
+    };
     let mut wanted: Vec<PathBuf> = SHARED.iter().map(|name| Path::new("/etc/kubernetes/pki").join(name)).collect();
     // A site may keep its CAs' keys off the masters.
     wanted.retain(|path| !path.to_string_lossy().ends_with("ca.key") || paths.at(path).try_exists().unwrap_or(true));
+    wanted.extend(pods::host_files(&pod).filter(|(flag, _)| *flag == "--encryption-provider-config").map(|it| it.1));
+    let essential = wanted.len();
     let is_shared = |flag: &str| {
         let is_own = flag.starts_with("--tls-") || flag.starts_with("--proxy-client-");
         let is_input = flag.ends_with("-file") || flag.ends_with("-config");
-        flag == "--encryption-provider-config" || (scope == Scope::All && is_input && !is_own)
+        scope == Scope::All && is_input && !is_own
     };
     wanted.extend(pods::host_files(&pod).filter(|(flag, _)| is_shared(flag)).map(|(_, path)| path));
     if let Some(directory) = settings.patches().map(Path::new).filter(|_| scope == Scope::All) {
         wanted.extend(files::list(&paths.at(directory))?.iter().filter_map(|it| Some(directory.join(it.file_name()?))));
     }
-    let files = wanted.into_iter().map(|path| files::required(&paths.at(&path)).map(|text| (path, text)));
+    let files = wanted.into_iter().enumerate().map(|(at, path)| {
+        let read = if at < essential { files::required } else { files::possibly_empty };
+        read(&paths.at(&path)).map(|text| (path, text))
+    });
     Ok(Some(Keys { cluster: cluster.clone(), files: files.collect::<Result<_>>()?, settings }))
 }
 
