@@ -246,7 +246,7 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
         render(&mut plan, seen, [replaced::once_more(seen, log)], "etcd panicked at each start; trying once more");
     }
     render(&mut plan, seen, key_files(&seen.places, material), "etcd reads its own copy of the key and certificates");
-    render(&mut plan, seen, revoked::file(&desired.settings.revoked, &seen.places, material), revoked::WHY);
+    render(&mut plan, seen, [revoked::file(&desired.settings.revoked, &seen.places, material)], revoked::WHY);
     render_start(&mut plan, desired, seen, &Start::Existing, "an existing data directory needs no peers to start");
 
     // The start job ends only when the member has a leader. While the first formation is under way this run stays,
@@ -492,7 +492,6 @@ fn render_start(plan: &mut Plan<Action>, desired: &Desired, seen: &Observed, sta
     let mut variables = settings::variables(&desired.settings, seen.disk_bytes);
     variables.extend(settings::metrics(&desired.settings, desired.address));
     variables.extend(seen.programs.variables());
-    variables.extend(revoked::variables(&desired.settings.revoked, &seen.places));
     render(plan, seen, [environment(&desired.me, desired.address, &seen.places, start, variables)], why);
     if matches!(seen.unit, UnitState::Inactive | UnitState::Failed { .. }) {
         let file = settings::record(&desired.settings, &seen.places, seen.material.as_ref().ok());

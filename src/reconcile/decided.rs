@@ -26,6 +26,9 @@ pub struct Decided {
     seen: etcd::Observed,
     #[serde(flatten)]
     role: VipRole,
+    /// False in recordings up to 0.4.0, which gave etcd no empty revocation list.
+    #[serde(default)]
+    has_crl: bool,
     plan: Plan<Json>,
 }
 
@@ -74,7 +77,7 @@ impl Decided {
         role: VipRole,
         plan: Plan<etcd::Action>,
     ) -> Self {
-        Self { at, desired: desired.clone(), seen: seen.without_secrets(), role, plan: noted(plan) }
+        Self { at, desired: desired.clone(), seen: seen.without_secrets(), role, has_crl: true, plan: noted(plan) }
     }
 
     /// Returns the steps and waits, as `quorate plan --json` has them.
@@ -91,7 +94,13 @@ impl Decided {
         // Texts change between versions, and a recording from an earlier release has no codes.
         let same =
             |(then, now): (&Blocked, &Blocked)| then.hold == now.hold && [Code::Unknown, now.code].contains(&then.code);
-        if self.plan.steps.iter().map(|step| &step.action).eq(now.steps.iter().map(|step| &step.action))
+        let is_compared = |action: &String| {
+            self.has_crl || !["/environment", etcd::service::revoked::FILE].iter().any(|file| action.contains(file))
+        };
+        let actions = |plan: &Plan<Json>| {
+            plan.steps.iter().map(|step| step.action.to_string()).filter(is_compared).collect::<Vec<_>>()
+        };
+        if actions(&self.plan) == actions(&now)
             && self.plan.blocked.len() == now.blocked.len()
             && self.plan.blocked.iter().zip(&now.blocked).all(same)
         {

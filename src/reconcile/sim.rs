@@ -284,7 +284,15 @@ impl Host for SimHost {
             )),
             _ => Err("nothing is installed".to_owned()),
         };
-        let files = ["environment", "settings", etcd::plan::replaced::NOTE, pki::KEY, pki::CERTIFICATE, pki::CA];
+        let files = [
+            "environment",
+            "settings",
+            etcd::plan::replaced::NOTE,
+            pki::KEY,
+            pki::CERTIFICATE,
+            pki::CA,
+            etcd::service::revoked::FILE,
+        ];
         let files = files.map(|name| places.run.join(name));
         let local = match self.etcd {
             UnitState::Active => Local::Answers(LocalStatus {

@@ -29,6 +29,14 @@ fn who_has_a_stolen_key_is_refused_by_every_master_and_its_owner_goes_on_with_an
         let mut open = client_of(&thief.node_pki(), 1).await;
         open.put("by", "a thief", None).await.unwrap();
 
+        // The members read their list at each connection, although it was empty when they started.
+        let (places, own) = (quorate::etcd::observe::places(&hosts[0].paths), read_material(&hosts[0].paths).unwrap());
+        for (serials, is_served) in [(vec![stolen.serial().unwrap()], false), (vec![], true)] {
+            let list = quorate::etcd::service::revoked::file(&serials, &places, &own);
+            quorate::durable::replace(&list.path, &list.content, list.mode, None).unwrap();
+            assert_eq!(client_of(&thief.node_pki(), 1).await.put("by", "a thief", None).await.is_ok(), is_served);
+        }
+
         // The next generation names its certificate, and m3 gets a new key with it.
         let before: Vec<_> = hosts.iter().map(Host::etcd_pid).collect();
         while_writing(&world, &MASTERS, async {
@@ -64,5 +72,20 @@ fn who_has_a_stolen_key_is_refused_by_every_master_and_its_owner_goes_on_with_an
             assert_eq!(answer.status(), 403, "the agent of m{master} hears the thief");
             drop(agent);
         }
+    });
+}
+
+#[test]
+fn the_step_that_writes_a_new_key_also_writes_its_certificate() {
+    use quorate::etcd::driver::{Account, Driver};
+    with_etcd(NEWEST, |world| async move {
+        let host = &hosts(&world, &MASTERS)[0];
+        let places = quorate::etcd::observe::places(&host.paths);
+        let [file, certificate, _] = quorate::etcd::service::key_files(&places, &read_material(&host.paths).unwrap());
+        let patience =
+            quorate::etcd::task::patience::Patience { until: tokio::time::Instant::now(), progress: &|_| {} };
+        let mut driver = Driver::new(host.paths.clone(), Account::Own);
+        driver.execute(&quorate::etcd::Action::Render { file }, &host.desired, patience).await.unwrap();
+        assert_eq!(std::fs::read(&certificate.path).unwrap(), certificate.content);
     });
 }

@@ -65,6 +65,7 @@ impl Driver {
         // These need no key.
         match action {
             Action::Unit(_) => return Ok(()),
+            Action::Render { file } if file.path.ends_with(crate::pki::KEY) => return self.render_pair(),
             Action::Render { file } => return self.render(file),
             Action::NoteFormers { masters } => return Ok(store::note_formers(paths, &desired.cluster, masters)?),
             Action::ArchiveData { name } => return self.archive(name),
@@ -105,6 +106,13 @@ impl Driver {
                 Some((user.uid.as_raw(), user.gid.as_raw()))
             }
         })
+    }
+
+    /// Writes the key together with its certificate. etcd reads both at each handshake, and seconds may pass between
+    /// two steps of a plan.
+    fn render_pair(&self) -> Result<(), EtcdError> {
+        let [key, certificate, _] = super::service::key_files(&observe::places(&self.paths), &self.material()?);
+        self.render(&key).and_then(|()| self.render(&certificate))
     }
 
     fn render(&self, file: &RenderedFile) -> Result<(), EtcdError> {

@@ -264,7 +264,7 @@ fn starting(
 ) -> Plan<Action> {
     let mut plan = Plan::default();
     render(&mut plan, seen, key_files(&seen.places, material), "etcd reads its own copy of the key and certificates");
-    render(&mut plan, seen, revoked::file(&desired.settings.revoked, &seen.places, material), revoked::WHY);
+    render(&mut plan, seen, [revoked::file(&desired.settings.revoked, &seen.places, material)], revoked::WHY);
     render_start(&mut plan, desired, seen, start, why);
     let unit = systemd::plan::running(Unit::Etcd, &seen.unit, Part::Etcd, why).map(Action::Unit);
     if unit.blocked.is_empty() {

@@ -184,6 +184,7 @@ pub(in crate::etcd) fn fresh() -> Observed {
 pub(in crate::etcd) fn healthy() -> Observed {
     let seen = fresh();
     let mut wanted = key_files(&seen.places, &material()).to_vec();
+    wanted.push(revoked::file(&[], &seen.places, &material()));
     let variables = settings::variables(&desired().settings, seen.disk_bytes);
     wanted.push(environment(&name(3), address(3), &seen.places, &Start::Existing, variables));
     wanted.push(settings::record(&desired().settings, &seen.places, None));

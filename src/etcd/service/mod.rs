@@ -57,6 +57,8 @@ pub fn environment(
         ("ETCD_CERT_FILE", run("node.crt")),
         ("ETCD_KEY_FILE", run("node.key")),
         ("ETCD_TRUSTED_CA_FILE", run("ca.crt")),
+        ("ETCD_CLIENT_CRL_FILE", run(revoked::FILE)),
+        ("ETCD_PEER_CRL_FILE", run(revoked::FILE)),
         ("ETCD_CLIENT_CERT_AUTH", "true".into()),
         ("ETCD_PEER_CERT_FILE", run("node.crt")),
         ("ETCD_PEER_KEY_FILE", run("node.key")),

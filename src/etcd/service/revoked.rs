@@ -29,27 +29,16 @@ const SINCE: &[u8] = b"000101000000Z";
 /// The name of the file.
 pub const FILE: &str = "revoked.crl";
 /// The reason for it.
-pub const WHY: &str = "the manifest revokes certificates (spec.pki.revoked)";
+pub const WHY: &str = "etcd refuses the certificates of spec.pki.revoked";
 
-/// Returns the file for the unit; none while no certificate is revoked. This master's own one is not in it: quorate
+/// Returns the file for the unit, even an empty one: etcd learns of it only when it starts.
+/// This master's own one is not in it: quorate
 /// itself asks its member with that, until it has another.
-pub fn file(revoked: &[CertificateSerial], places: &Places, material: &Material) -> Option<RenderedFile> {
+pub fn file(revoked: &[CertificateSerial], places: &Places, material: &Material) -> RenderedFile {
     let own = material.serial();
     let others: Vec<CertificateSerial> =
         revoked.iter().filter(|serial| Some(*serial) != own.as_ref()).cloned().collect();
-    (!revoked.is_empty()).then(|| RenderedFile {
-        path: places.run.join(FILE),
-        mode: 0o644,
-        owner: Owner::Etcd,
-        content: list(&others),
-    })
-}
-
-/// Returns the variables by which etcd reads it: for its clients and for its peers.
-pub fn variables(revoked: &[CertificateSerial], places: &Places) -> Vec<(&'static str, String)> {
-    let file = places.run.join(FILE).display().to_string();
-    let variables = ["ETCD_CLIENT_CRL_FILE", "ETCD_PEER_CRL_FILE"].map(|name| (name, file.clone()));
-    if revoked.is_empty() { Vec::new() } else { variables.into() }
+    RenderedFile { path: places.run.join(FILE), mode: 0o644, owner: Owner::Etcd, content: list(&others) }
 }
 
 /// Returns the list in DER.

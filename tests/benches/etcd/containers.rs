@@ -108,6 +108,7 @@ fn by_hand(lab: &Lab, material: &[Material], run: u8) -> anyhow::Result<Vec<Chil
     let mut started = Vec::new();
     for ((master, material), (name, address)) in lab.masters.iter().zip(material).zip(members) {
         let mut files = key_files(&places, material).to_vec();
+        files.push(quorate::etcd::service::revoked::file(&[], &places, material));
         files.push(environment(&name, address, &places, &Start::New(round.clone()), Vec::new()));
         for file in files {
             put(master, &file.path, &file.content)?;
