@@ -84,6 +84,7 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
     masters.repeat(2).into_iter().for_each(Target::reconcile);
     let count = masters.len();
     sayln!("generation {generation} ({digest}) is in force on {count} of {} masters", manifest.masters.len());
+    super::retired::remind(&args.dir, manifest, &args.login);
     Ok(Exit::Fine)
 }
 

@@ -38,6 +38,13 @@ pub(super) struct Targets {
 }
 
 impl Targets {
+    /// Names retired certificates, if all masters are chosen and the CA directory lies beside the manifest.
+    pub(super) fn remind_of_retired(&self) {
+        if let (true, Ok((_, manifest))) = (self.all, cluster::manifest(&self.manifest)) {
+            super::retired::remind(&self.manifest.with_file_name("pki"), &manifest, &self.login);
+        }
+    }
+
     /// Returns the chosen masters; none when the verb runs on this host.
     pub(super) fn masters(&self) -> Result<Option<Vec<Connection>>> {
         if !self.all && self.on.is_none() {

@@ -62,6 +62,7 @@ mod receive;
 #[cfg(target_os = "linux")]
 pub mod reconcile;
 mod report;
+mod retired;
 pub mod schema;
 mod seed;
 pub mod sign;

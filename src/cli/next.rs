@@ -3,7 +3,8 @@
 use super::Exit;
 use super::cluster::{self, LoginArgs};
 use crate::manifest::Manifest;
-use crate::manifest::next::successor;
+use crate::manifest::host::joined;
+use crate::manifest::next::{revoking, successor};
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
@@ -17,6 +18,9 @@ pub struct NextArgs {
     /// The manifest; it is rewritten in place, with its comments and your edits
     #[arg(value_name = "MANIFEST", default_value = "manifest.yaml")]
     manifest: PathBuf,
+    /// Directory of the cluster CA; its certificates that no member uses any longer are revoked
+    #[arg(long, value_name = "DIR", default_value = "pki")]
+    dir: PathBuf,
     #[command(flatten)]
     login: LoginArgs,
 }
@@ -28,13 +32,13 @@ pub struct NextArgs {
 pub fn run(args: &NextArgs) -> Result<Exit> {
     let (text, manifest) = cluster::manifest(&args.manifest)?;
     let file = foreign::path(&args.manifest);
-    write(&args.manifest, &text, &manifest, &args.login)?;
+    write(&args.manifest, &text, &manifest, &args.dir, &args.login)?;
     sayln!("make your changes, then run 'quorate sign {file} --key KEY' and 'quorate apply {file}'");
     Ok(Exit::Fine)
 }
 
 /// Writes `text` to `path` as the generation after the one that the masters of `manifest` run.
-pub(super) fn write(path: &Path, text: &str, manifest: &Manifest, login: &LoginArgs) -> Result<()> {
+pub(super) fn write(path: &Path, text: &str, manifest: &Manifest, pki: &Path, login: &LoginArgs) -> Result<()> {
     let file = foreign::path(path);
     let (mut in_force, mut ids) = (Vec::new(), BTreeSet::new());
     for master in manifest.masters.iter().map(|master| login.to(master)) {
@@ -58,6 +62,16 @@ pub(super) fn write(path: &Path, text: &str, manifest: &Manifest, login: &LoginA
     let now = Timestamp::from_second(Timestamp::now().as_second())?;
     let next = successor(text, newest, ids.first().copied(), now)
         .with_context(|| format!("it would not be valid with today's date (see 'expiresAt'); {by_hand}"))?;
+    let mut retired = super::retired::find(pki, manifest, newest, login);
+    let serials: Vec<_> = retired.iter().map(|it| it.serial.clone()).collect();
+    let next = revoking(&next, &serials).unwrap_or_else(|| {
+        warnln!(
+            "quorate: add the retired certificates to 'spec.pki.revoked' by hand: \"{}\"",
+            joined(&serials, "\", \"")
+        );
+        retired.clear();
+        next
+    });
     let path = path.canonicalize()?;
     let permissions = path.metadata()?.permissions();
     durable::replace(&path, next.as_bytes(), 0o600, None)?;
@@ -65,6 +79,9 @@ pub(super) fn write(path: &Path, text: &str, manifest: &Manifest, login: &LoginA
     sayln!("{file} follows generation {}:", newest.generation);
     for line in next.lines().filter(|line| !text.lines().any(|old| old == *line)) {
         sayln!("  {}", line.split(" #").next().unwrap_or_default().trim());
+    }
+    for certificate in retired {
+        sayln!("it revokes a retired certificate of {}: {}", certificate.master, certificate.serial);
     }
     Ok(())
 }

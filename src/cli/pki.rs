@@ -1,5 +1,6 @@
 //! `quorate pki init|issue|sign`: the cluster CA and the masters' certificates, made on the workstation.
 
+mod bundle;
 pub(super) mod passphrase;
 mod pin;
 mod serving;
@@ -8,15 +9,15 @@ mod sign;
 use super::{Exit, report};
 use crate::clock::now;
 use crate::foreign;
-use crate::ident::Digest;
+use crate::ident::{Digest, NodeName};
 use crate::manifest::{Manifest, Master};
-use crate::pki::bundle::{Expected, Fault, fingerprint};
+use crate::pki::bundle::fingerprint;
 use crate::pki::ca_directory::{CaDirectory, Signs};
 use crate::pki::issue::Authority;
-use crate::pki::profile;
+use crate::pki::profile::{self, CA_WARNING_DAYS, Lifetime, Profile};
 use anyhow::{Context, Result};
 use pin::Pinning;
-use quorate_base::sayln;
+use quorate_base::{sayln, warnln};
 use serde_json::json;
 use serving::Serving;
 use std::path::{Path, PathBuf};
@@ -59,9 +60,15 @@ struct IssueArgs {
     /// Directory of the cluster CA
     #[arg(long, value_name = "DIR", default_value = "pki")]
     dir: PathBuf,
-    /// Issue to every master, also where a good certificate exists
+    /// Issue to every master, with new keys, also where a good certificate exists
     #[arg(long)]
     renew: bool,
+    /// Issue new keys to this master, because its disk or seed has left your control; may be repeated
+    #[arg(long, value_name = "MASTER")]
+    anew: Vec<NodeName>,
+    /// Longest lifetime of node and etcd client certificates [default: that of the CA]
+    #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(1..))]
+    days: Option<u16>,
     /// Report as JSON
     #[arg(long)]
     json: bool,
@@ -114,11 +121,12 @@ struct Desk {
     /// Its fingerprint.
     ca: Digest,
     serving: Option<Serving>,
+    lifetime: Lifetime,
 }
 
 impl Desk {
     /// Opens the directory of the cluster that `manifest` is of.
-    fn open(place: &Path, manifest: &Manifest) -> Result<Self> {
+    fn open(place: &Path, manifest: &Manifest, days: Option<u16>) -> Result<Self> {
         let ca_directory = passphrase::opened(CaDirectory::at(place))?;
         let authority = ca_directory.authority(Signs::Cluster).context(Exit::Usage)?;
         let ca = fingerprint(authority.certificate())?;
@@ -136,7 +144,17 @@ impl Desk {
             .context(Exit::Refused);
         }
         let serving = Serving::of(manifest, &ca_directory)?;
-        Ok(Self { ca_directory, authority, ca, serving })
+        if ends.duration_since(now()).as_hours() < CA_WARNING_DAYS * 24 {
+            warnln!(
+                "warning: the CA expires at {ends}, and no certificate works after that; 'quorate help trust' tells how to replace it"
+            );
+        }
+        let lifetime = Lifetime { ca_ends: ends, days, is_renewed: manifest.renewal.is_some() };
+        Ok(Self { ca_directory, authority, ca, serving, lifetime })
+    }
+
+    fn node(&self, manifest: &Manifest, master: &Master) -> Profile {
+        self.lifetime.given_to(profile::node(manifest, master, now()), now())
     }
 }
 
@@ -146,14 +164,23 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         Ok(parsed) => parsed.manifest,
         Err(findings) => return Ok(report::refuse(&findings, args.json)),
     };
-    let desk = Desk::open(&args.dir, &manifest)?;
+    let desk = Desk::open(&args.dir, &manifest, args.days)?;
+    super::cluster::named(&manifest, &args.anew)?;
+    for name in &args.anew {
+        if desk.ca_directory.enrolled(name)?.is_some() {
+            let why = anyhow::anyhow!(
+                "{name} makes its own keys; sign its new request with 'quorate pki sign {name}.csr --anew {name}'"
+            );
+            return Err(why).context(Exit::Usage);
+        }
+    }
     let (mut rows, mut bundles) = (Vec::new(), 0);
     for master in &manifest.masters {
         let enrolled = desk.ca_directory.enrolled(&master.name)?;
         let is_enrolled = enrolled.is_some();
         let why = match enrolled {
             Some(certificates) => sign::renew(&desk, &manifest, master, certificates, args.renew)?,
-            None => issue_bundle(&desk, &manifest, master, args.renew)?,
+            None => bundle::issue(&desk, &manifest, master, args.renew || args.anew.contains(&master.name))?,
         };
         let path = desk.ca_directory.bundle(&master.name);
         let word = if why.is_some() { "issued" } else { "kept" };
@@ -181,6 +208,9 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         report::print_json(&told);
         return Ok(Exit::Fine);
     }
+    if let Some(master) = manifest.masters.first().filter(|_| rows.iter().any(|row| row["did"] == "issued")) {
+        sayln!("the new node certificates last until {:.0}", desk.node(&manifest, master).not_after);
+    }
     if bundles > 0 {
         sayln!("each file holds a private key; 'quorate seed' or 'quorate apply' takes it to its own master");
         sayln!(
@@ -196,75 +226,4 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         sayln!("kubeconfigs trust {trusted} (certificate-authority): it signed each API server's serving certificate");
     }
     Ok(Exit::Fine)
-}
-
-/// Issues a key and certificates to a master that is given both, where that is due, and says why.
-fn issue_bundle(desk: &Desk, manifest: &Manifest, master: &Master, renew: bool) -> Result<Option<String>> {
-    let Desk { ca_directory, authority, serving, .. } = desk;
-    let why = if renew {
-        Some("asked for".into())
-    } else {
-        needs_one(ca_directory, manifest, master, authority, serving.as_ref())?
-    };
-    if why.is_some() || etcd_client_is_due(ca_directory, master)? {
-        let client = authority.issue(&profile::etcd_client(now()))?;
-        if why.is_some() {
-            let bundle = authority.issue(&profile::node(manifest, master, now()))?;
-            let bundle = if manifest.api.is_some() { bundle.with_client(&client) } else { bundle };
-            let bundle = match serving {
-                Some(serving) => bundle.with_server(&serving.authority.issue(&serving.profile(manifest, master))?),
-                None => bundle,
-            };
-            ca_directory.keep_bundle(&master.name, &bundle)?;
-        }
-        ca_directory.keep_etcd_client(&master.name, &client)?;
-    }
-    Ok(why)
-}
-
-/// Returns whether what the API server of `master` shows to etcd is missing, cannot be used, or ends soon.
-fn etcd_client_is_due(ca_directory: &CaDirectory, master: &Master) -> Result<bool> {
-    let Some(Ok(bundle)) = ca_directory.issued_etcd_client(&master.name)? else { return Ok(true) };
-    Ok(bundle.validity().map_or(true, |validity| validity.is_due(now())))
-}
-
-/// Returns why `master` needs a new bundle of the CA `ours`; nothing when what it has serves for a while yet.
-fn needs_one(
-    ca_directory: &CaDirectory,
-    manifest: &Manifest,
-    master: &Master,
-    ours: &Authority,
-    serving: Option<&Serving>,
-) -> Result<Option<String>> {
-    let bundle = match ca_directory.issued(&master.name)? {
-        None => return Ok(Some("it had none".into())),
-        Some(Err(fault)) => return Ok(Some(fault.to_string())),
-        Some(Ok(bundle)) => bundle,
-    };
-    let revoked = &manifest.settings.revoked;
-    let expected = Expected { name: master.name.as_str(), address: master.address, ca: None, revoked };
-    let mut why: Vec<String> = Vec::new();
-    match fingerprint(bundle.ca()) {
-        Ok(found) if found == fingerprint(ours.certificate())? => {
-            let refused = ours.verify(bundle.certificate(), profile::Purpose::Node).err();
-            why.extend(refused.map(|error| format!("its certificate does not verify: {error}")));
-        }
-        _ => why.push("it came from another CA".into()),
-    }
-    if manifest.api.is_some() && (bundle.client().is_none() || bundle.client_fault().is_some()) {
-        why.push("it has no etcd client certificate for the API server".into());
-    }
-    why.extend(serving.and_then(|serving| serving.due(&bundle, manifest, master)));
-    let lacking = bundle.lacks(&profile::node(manifest, master, now())).unwrap_or_default();
-    if !lacking.is_empty() {
-        why.push(Fault::Covers(lacking.join(", ")).to_string());
-    }
-    why.extend(bundle.faults(&expected, now()).into_iter().filter_map(|fault| match fault {
-        // Said above, with all that is missing, and below, ahead of time.
-        Fault::Address(_) | Fault::Expired(_) => None,
-        fault => Some(fault.to_string()),
-    }));
-    let ends = bundle.validity().ok().filter(|validity| validity.is_due(now()));
-    why.extend(ends.map(|validity| format!("its certificate expires at {}", validity.not_after)));
-    Ok((!why.is_empty()).then(|| why.join("; ")))
 }

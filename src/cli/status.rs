@@ -71,7 +71,11 @@ const EXIT_CODES: &str = "Exit codes: 0 fine, 4 converging, 75 waiting, 9 degrad
 /// No document, one that cannot be read, or a page that cannot be written.
 pub fn run(args: &StatusArgs) -> Result<Exit> {
     if let Some(masters) = args.targets.masters()? {
-        return super::forward::status(&masters, args.json);
+        return super::forward::status(&masters, args.json).inspect(|exit| {
+            if *exit == Exit::Fine && !args.json {
+                args.targets.remind_of_retired();
+            }
+        });
     }
     let paths = Paths::below(&args.root);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;

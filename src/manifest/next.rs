@@ -1,6 +1,7 @@
 //! Rewrites a manifest's text as the next generation, and keeps its comments and layout.
 
 use super::parse::parse;
+use super::serial::CertificateSerial;
 use super::{EtcdPhase, Manifest};
 use crate::ident::Generation;
 use crate::yaml::{self, Node, Place, Value};
@@ -36,6 +37,35 @@ pub fn successor(text: &str, in_force: &Manifest, formed: Option<u64>, now: Time
     (Manifest { digest: wanted.digest, ..after } == wanted).then_some(text)
 }
 
+/// Returns `text` with `serials` at the head of `spec.pki.revoked`. None when the result would differ in anything else.
+pub fn revoking(text: &str, serials: &[CertificateSerial]) -> Option<String> {
+    if serials.is_empty() {
+        return Some(text.into());
+    }
+    let (root, mut wanted) = (yaml::document(text).ok()?, parse("", text.as_bytes()).ok()?.manifest);
+    wanted.settings.revoked.splice(..0, serials.iter().cloned());
+    let quoted: Vec<_> = serials.iter().map(|serial| format!("\"{serial}\"")).collect();
+    let (list, value) = (quoted.join(", "), |path: &[&str]| entry(&root, path).map(|(_, value)| value));
+    let (parent, items) = match (value(&["spec", "pki", "revoked"]), value(&["spec", "pki"])) {
+        (Some(revoked), _) => (revoked, quoted),
+        (None, Some(pki)) => (pki, vec![format!("revoked: [{list}]")]),
+        (None, None) => (value(&["spec"])?, vec![format!("pki: {{ revoked: [{list}] }}")]),
+    };
+    let first = match &parent.value {
+        Value::Sequence(items) => items.first(),
+        Value::Mapping(entries) => entries.first().map(|(key, _)| key),
+        _ => return None,
+    };
+    let at = first.map_or(parent.place.start + 1, |first| first.place.start);
+    let (head, tail) = text.split_at_checked(at)?;
+    // In block style, each item repeats the line break and indentation of the first.
+    let is_flow = text.get(parent.place.start..at).is_some_and(|opening| opening.starts_with(['[', '{']));
+    let separator = if is_flow { ", " } else { &head[head[..head.rfind('\n')?].trim_end_matches('\r').len()..] };
+    let text = [head, &items.join(separator), first.map_or("", |_| separator), tail].concat();
+    let after = parse("", text.as_bytes()).ok()?.manifest;
+    (Manifest { digest: wanted.digest, ..after } == wanted).then_some(text)
+}
+
 /// Returns `text` without the lines of `spec.migration`. None when the result would differ in anything else.
 pub fn without_migration(text: &str) -> Option<String> {
     let before = parse("", text.as_bytes()).ok()?.manifest;
@@ -59,12 +89,16 @@ pub fn without_migration(text: &str) -> Option<String> {
 /// Returns the place of the entry at `path`, from its key to the end of its value.
 fn place(text: &str, path: &[&str]) -> Option<Place> {
     let root = yaml::document(text).ok()?;
-    let (key, value) = path.iter().try_fold((&root, &root), |(_, node), name| {
+    let (key, value) = entry(&root, path)?;
+    Some(key.place.start..end(text, value)?)
+}
+
+fn entry<'a>(root: &'a Node, path: &[&str]) -> Option<(&'a Node, &'a Node)> {
+    path.iter().try_fold((root, root), |(_, node), name| {
         let Value::Mapping(entries) = &node.value else { return None };
         let (key, value) = entries.iter().find(|(key, _)| matches!(&key.value, Value::Text(key) if key == name))?;
         Some((key, value))
-    })?;
-    Some(key.place.start..end(text, value)?)
+    })
 }
 
 fn end(text: &str, node: &Node) -> Option<usize> {
@@ -92,6 +126,30 @@ mod tests {
             assert_eq!(next(&text, None), raised);
             let formed = raised.replace("phase: genesis", "formed: { clusterId: \"00000000000000ab\" }");
             assert_eq!(next(&text, Some(0xab)), formed);
+        }
+    }
+
+    #[test]
+    fn serials_are_revoked_in_every_style_of_yaml() {
+        use crate::yaml::read::Scalar;
+        let serials = ["11", "2B"].map(|text| CertificateSerial::from_text(text).unwrap());
+        for pki in [
+            "",
+            "  pki: {} # kept",
+            "  pki: { ca: CA } # kept",
+            "  pki:\n    # kept\n    ca: CA",
+            "  pki: { revoked: [] }",
+            "  pki:\n    revoked: [\n      AB, # kept\n      CD]",
+            "  pki:\n    revoked:\n      - AB # kept",
+            "  pki:\n    revoked:\n    - \"AB\"",
+        ] {
+            let pki = format!("\nspec:\n{}", pki.replace("CA", &format!("\"sha256:{}\"", "ab".repeat(32))));
+            let text = include_str!("../../spec/examples/servers.yaml").replace("\nspec:", &pki);
+            for text in [format!("\u{feff}{}", text.replace('\n', "\r\n")), text] {
+                let revoked = revoking(&text, &serials).expect(&pki);
+                assert_eq!(parse("", revoked.as_bytes()).unwrap().manifest.settings.revoked[..2], serials);
+                assert_eq!(revoked.matches('#').count(), text.matches('#').count());
+            }
         }
     }
 

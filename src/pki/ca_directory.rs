@@ -7,7 +7,9 @@
 //! ├── apiserver-ca.crt  0644  what clients of API servers trust, where quorate makes their certificates
 //! ├── apiserver-ca.key  0600  never leaves this directory
 //! ├── node.pem          0644  certificates of all masters that made their own keys: goes to each of them, no secret
+//! ├── issued/m1/        0700  every certificate that opens etcd, kept for its revocation
 //! └── nodes/m1/
+//!     ├── identity                        0644  the machine that the keys are for
 //!     ├── node.pem                        0600  goes to master m1, nowhere else (without a key where m1 made its own)
 //!     ├── apiserver-etcd-client.crt       0644  goes to the API server of m1
 //!     └── apiserver-etcd-client.key       0600  the same
@@ -101,7 +103,7 @@ impl Signs {
 /// The directory.
 #[derive(Clone)]
 pub struct CaDirectory {
-    place: PathBuf,
+    pub(super) place: PathBuf,
     /// The passphrase of its keys, where they have one.
     passphrase: Option<Zeroizing<String>>,
 }
@@ -227,6 +229,7 @@ impl CaDirectory {
         let path = self.bundle(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(path.parent().unwrap_or(&self.place), 0o700)?;
+        self.record(master, &bundle.to_pem())?;
         durable::replace(&path, bundle.to_pem().as_bytes(), 0o600, None)?;
         Ok(path)
     }
@@ -260,6 +263,7 @@ impl CaDirectory {
         let path = self.bundle(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(path.parent().unwrap_or(&self.place), 0o700)?;
+        self.record(master, &certificates.to_pem())?;
         durable::replace(&path, certificates.to_pem().as_bytes(), 0o644, None)?;
         Ok(path)
     }
@@ -302,11 +306,12 @@ impl CaDirectory {
         let [certificate, key] = self.etcd_client(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(certificate.parent().unwrap_or(&self.place), 0o700)?;
+        self.record(master, bundle.certificate())?;
         durable::replace(&key, bundle.key().as_bytes(), 0o600, None)?;
         Ok(durable::replace(&certificate, bundle.certificate().as_bytes(), 0o644, None)?)
     }
 
-    fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, WorkshopError> {
+    pub(super) fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, WorkshopError> {
         match crate::limited::read(path, MOST_BYTES as u64).map(Zeroizing::new) {
             Ok(bytes) => Ok(Some(Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned()))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -5,7 +5,7 @@ use super::bundle::{
     Bundle, Fault, common_name, der, fingerprint, lacks, parsed, serves_both_ways, signs_others, validity,
 };
 use super::keys::{Keys, PublicKey};
-use super::profile::Profile;
+use super::profile::{Lifetime, Profile, Purpose};
 use jiff::Timestamp;
 
 /// One certificate.
@@ -91,7 +91,7 @@ impl Certificates {
 
     /// Returns why they have to be made anew to be what `wanted` says, each the content of a certificate and the CA
     /// that signs it, in the order of the keys; nothing when they go on serving after `now`.
-    pub fn due(&self, wanted: &[(Profile, &str)], now: Timestamp) -> Option<String> {
+    pub fn due(&self, wanted: &[(Profile, &str)], lifetime: Lifetime, now: Timestamp) -> Option<String> {
         let mut why = Vec::new();
         for (issued, (profile, ca)) in self.issued.iter().zip(wanted) {
             let lacking = lacks(&issued.pem, profile).unwrap_or_default();
@@ -99,6 +99,7 @@ impl Certificates {
                 why.push(Fault::Covers(lacking.join(", ")).to_string());
             }
             match validity(&issued.pem) {
+                Ok(validity) if profile.purpose != Purpose::Server => why.extend(lifetime.due(validity, now)),
                 Ok(validity) if !validity.is_due(now) => {}
                 Ok(validity) => why.push(format!("its certificate expires at {}", validity.not_after)),
                 Err(fault) => why.push(fault.to_string()),

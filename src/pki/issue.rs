@@ -119,6 +119,16 @@ impl Authority {
         Ok(Bundle::new(key.serialize_pem(), certificate, self.certificate.clone()))
     }
 
+    /// Does the same with the key of `before`, if given. The serial number follows from the key, and so stays.
+    ///
+    /// # Errors
+    /// As [`Authority::issue`].
+    pub fn reissue(&self, profile: &Profile, before: Option<&Bundle>) -> Result<Bundle, IssueError> {
+        let Some(before) = before else { return self.issue(profile) };
+        let key = KeyPair::from_pem(before.key()).map_err(|error| IssueError::Unusable(error.to_string()))?;
+        Ok(Bundle::new(before.key().into(), self.sign(profile, &key)?, self.certificate.clone()))
+    }
+
     /// Returns a certificate after `profile`, PEM, for a key that whoever asked for it keeps.
     ///
     /// # Errors

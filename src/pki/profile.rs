@@ -1,17 +1,20 @@
 //! The content of each certificate: a table of subject, names, usages and lifetime. Pure; the time is an argument.
 
+use super::bundle::Validity;
 use crate::manifest::{Manifest, Master, api};
 use jiff::{SignedDuration, Span, Timestamp, ToSpan};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The CA outlives the hardware of the cluster; replacing it means touching every master.
 const AUTHORITY_LIFETIME_H: i64 = 10 * 365 * 24;
-/// Long enough for a yearly round, short enough that a lost key does not count for ever.
+/// The default of a profile. The workstation gives the certificates that etcd can revoke a [`Lifetime`].
 const NODE_LIFETIME_H: i64 = 365 * 24;
 /// The same where a service of the site renews it (`spec.pki.renewal`).
 const RENEWED_LIFETIME_H: i64 = 30 * 24;
 /// A certificate with less than this left is renewed; a month covers a holiday.
 pub const RENEW_WITHIN: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// Replacing a CA takes three generations, so the warning comes this long before its end.
+pub const CA_WARNING_DAYS: i64 = 365;
 /// Certificates are valid from a little before they were made: the clocks of workstation and master differ.
 const BACKDATED_H: i64 = 1;
 
@@ -35,6 +38,46 @@ pub struct Profile {
     pub not_before: Timestamp,
     /// Last moment of validity.
     pub not_after: Timestamp,
+}
+
+/// The lifetime of new node and etcd client certificates.
+#[derive(Debug, Clone, Copy)]
+pub struct Lifetime {
+    /// The end of their CA.
+    pub ca_ends: Timestamp,
+    /// The operator's limit.
+    pub days: Option<u16>,
+    /// True when an EST service renews them; their profile decides then.
+    pub is_renewed: bool,
+}
+
+impl Lifetime {
+    /// Returns `profile` with this lifetime.
+    pub fn given_to(self, profile: Profile, now: Timestamp) -> Profile {
+        let default = if self.is_renewed { profile.not_after } else { self.ca_ends };
+        Profile { not_after: self.limit(now).map_or(default, |limit| limit.min(self.ca_ends)), ..profile }
+    }
+
+    /// Returns whether a certificate lasts beyond the operator's limit.
+    pub fn is_exceeded(self, valid: Validity, now: Timestamp) -> bool {
+        self.limit(now).is_some_and(|limit| valid.not_after > limit)
+    }
+
+    /// Returns why a certificate of this validity is issued again.
+    pub fn due(self, valid: Validity, now: Timestamp) -> Option<String> {
+        // Releases up to 0.4.0 issued for exactly this long.
+        let is_yearly = valid.not_after == shifted(valid.not_before, BACKDATED_H + NODE_LIFETIME_H);
+        let is_short = valid.is_due(now) || (is_yearly && self.days.is_none() && !self.is_renewed);
+        if self.is_exceeded(valid, now) {
+            return Some("its certificate lasts longer than --days".into());
+        }
+        (is_short && valid.not_after < self.ca_ends).then(|| format!("its certificate expires at {}", valid.not_after))
+    }
+
+    /// Returns the last second within the limit.
+    fn limit(self, now: Timestamp) -> Option<Timestamp> {
+        shifted(now, i64::from(self.days?) * 24).checked_sub(1.second()).ok()
+    }
 }
 
 /// The use that a certificate allows.

@@ -47,6 +47,15 @@ pub fn progress(status: &Value, manifest: &Manifest, delivered: Timestamp) -> (P
     }
 }
 
+/// Returns whether a master runs `manifest`, and sees exactly its masters as voters. A leaving master votes for a while.
+pub fn has_only_listed_members(status: &Value, manifest: &Manifest) -> bool {
+    let masters = status["masters"].as_array().into_iter().flatten();
+    let voters = masters.filter(|master| master["member"] == "voter" || master["member"] == "leader").count();
+    status["manifest"]["digest"] == manifest.digest.to_string()
+        && voters == manifest.masters.len()
+        && status["etcd"]["voters"] == voters
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -25,7 +25,7 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
         let text = without_migration(&text).with_context(|| {
             format!("cannot edit '{file}'; run 'quorate next', remove 'spec.migration', and run this command again")
         })?;
-        next::write(&args.manifest, &text, &manifest, &args.login)?;
+        next::write(&args.manifest, &text, &manifest, "pki".as_ref(), &args.login)?;
     }
     let Some(key) = args.key.clone() else {
         let skip: String = args.without.iter().map(|name| format!(" --skip {name}")).collect();

@@ -36,6 +36,9 @@ pub(super) struct SignArgs {
     /// Accept a new key for this master, because it was reinstalled
     #[arg(long, value_name = "MASTER")]
     anew: Vec<NodeName>,
+    /// Longest lifetime of node and etcd client certificates [default: that of the CA]
+    #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(1..))]
+    days: Option<u16>,
     /// Report as JSON
     #[arg(long)]
     json: bool,
@@ -51,7 +54,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
         Ok(parsed) => parsed.manifest,
         Err(findings) => return Ok(report::refuse(&findings, args.json)),
     };
-    let desk = Desk::open(&args.dir, &manifest)?;
+    let desk = Desk::open(&args.dir, &manifest, args.days)?;
     let mut requests = Vec::new();
     for file in &args.requests {
         let text = report::read(file)?;
@@ -79,7 +82,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
     for (master, request) in masters.iter().zip(&requests) {
         let certificates = certify(&desk, &manifest, master, &request.keys)?;
         desk.ca_directory.keep_certificates(&master.name, &certificates)?;
-        let ends = profile::node(&manifest, master, now()).not_after;
+        let ends = desk.node(&manifest, master).not_after;
         if !args.json {
             sayln!("signed  {}  {}, until {}", master.name, request.fingerprint(), ends.strftime("%Y-%m-%d"));
         }
@@ -123,10 +126,10 @@ fn ask(refusals: &[(usize, Refusal)], known: &mut Known) -> Result<bool> {
 fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
     let ca = desk.authority.certificate();
     let profiles = Role::of(manifest).iter().filter_map(|role| match role {
-        Role::Node => Some((profile::node(manifest, master, now()), ca)),
+        Role::Node => Some((desk.node(manifest, master), ca)),
         // A service renews it together with the master's own.
         Role::EtcdClient => {
-            let not_after = profile::node(manifest, master, now()).not_after;
+            let not_after = desk.node(manifest, master).not_after;
             Some((Profile { not_after, ..profile::etcd_client(now()) }, ca))
         }
         Role::ApiServer => {
@@ -165,7 +168,11 @@ pub(super) fn renew(
     let certificates = certificates.map_err(|fault| {
         anyhow!("'{}' cannot be used: {fault}; 'quorate enrol' on {} prints its request", path.display(), master.name)
     })?;
-    let why = if renew { Some("asked for".into()) } else { certificates.due(&wanted(desk, manifest, master), now()) };
+    let why = if renew {
+        Some("asked for".into())
+    } else {
+        certificates.due(&wanted(desk, manifest, master), desk.lifetime, now())
+    };
     if why.is_some() {
         let anew = certify(desk, manifest, master, &certificates.keys())?;
         desk.ca_directory.keep_certificates(&master.name, &anew)?;

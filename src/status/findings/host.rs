@@ -204,9 +204,13 @@ pub(super) fn reserve_days(not_after: Timestamp, renewed_from: Option<Timestamp>
 }
 
 pub(super) fn certificates(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
-    for seen in &status.certificates {
+    let ca = status.certificates.iter().find(|seen| seen.certificate == Certificate::ClusterCa);
+    // A new certificate would end with the CA as well.
+    let ends_with_ca = |not_after| ca.is_some_and(|ca| ca.not_after == not_after);
+    for seen in status.certificates.iter().filter(|seen| Some(*seen) == ca || !ends_with_ca(seen.not_after)) {
         let days = elapsed::days_until(seen.not_after, now);
         let (soon, at_once) = reserve_days(seen.not_after, seen.renewed_from);
+        let soon = if Some(seen) == ca { crate::pki::profile::CA_WARNING_DAYS } else { soon };
         let (name, remedy) = match seen.certificate {
             Certificate::Node if seen.not_renewed.is_some() => (
                 "this master's certificate",

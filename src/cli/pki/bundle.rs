@@ -1,0 +1,79 @@
+//! Issues keys and certificates to a master that does not make its own keys.
+
+use super::{Desk, now};
+use crate::manifest::{Manifest, Master};
+use crate::pki::bundle::{Bundle, Expected, Fault, fingerprint};
+use crate::pki::profile::{self, Purpose};
+use anyhow::Result;
+
+/// Issues what is due, and says why. The keys stay while they are good, so that there is nothing to revoke.
+pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, anew: bool) -> Result<Option<String>> {
+    let Desk { ca_directory, authority, serving, lifetime, .. } = desk;
+    let (kept, why) = match ca_directory.issued(&master.name)? {
+        _ if anew => (None, vec!["asked for".into()]),
+        None => (None, vec!["it had none".into()]),
+        Some(Err(fault)) => (None, vec![fault.to_string()]),
+        Some(Ok(bundle)) => {
+            let (unfit, outdated) =
+                (unfit(desk, manifest, master, &bundle)?, outdated(desk, manifest, master, &bundle));
+            let expected = Expected { name: master.name.as_str(), address: master.address, ca: None, revoked: &[] };
+            let has_moved = bundle.faults(&expected, now()).contains(&Fault::Address(master.address));
+            // The long certificate would stay valid for the same key.
+            let keeps_key = unfit.is_empty() && !has_moved && !lifetime.is_exceeded(bundle.validity()?, now());
+            (keeps_key.then_some(bundle), [unfit, outdated].concat())
+        }
+    };
+    let client = ca_directory.issued_etcd_client(&master.name)?.and_then(Result::ok).filter(|_| kept.is_some());
+    let lasts = |client: &Bundle| client.validity().is_ok_and(|valid| lifetime.due(valid, now()).is_none());
+    if !why.is_empty() || !client.as_ref().is_some_and(lasts) {
+        let client = authority.reissue(&lifetime.given_to(profile::etcd_client(now()), now()), client.as_ref())?;
+        ca_directory.keep_etcd_client(&master.name, &client)?;
+        if !why.is_empty() {
+            let bundle = authority.reissue(&desk.node(manifest, master), kept.as_ref())?;
+            let bundle = if manifest.api.is_some() { bundle.with_client(&client) } else { bundle };
+            let bundle = match serving {
+                Some(serving) => bundle.with_server(&serving.authority.issue(&serving.profile(manifest, master))?),
+                None => bundle,
+            };
+            ca_directory.keep_bundle(&master.name, &bundle)?;
+            ca_directory.keep_identity(master)?;
+        }
+    }
+    Ok((!why.is_empty()).then(|| why.join("; ")))
+}
+
+/// Returns the reasons for new keys.
+fn unfit(desk: &Desk, manifest: &Manifest, master: &Master, bundle: &Bundle) -> Result<Vec<String>> {
+    let (mut why, revoked) = (Vec::new(), &manifest.settings.revoked);
+    if fingerprint(bundle.ca()) == Ok(desk.ca) {
+        let refused = desk.authority.verify(bundle.certificate(), Purpose::Node).err();
+        why.extend(refused.map(|error| format!("its certificate does not verify: {error}")));
+    } else {
+        why.push("it came from another CA".into());
+    }
+    let faults =
+        bundle.faults(&Expected { name: master.name.as_str(), address: master.address, ca: None, revoked }, now());
+    why.extend(faults.iter().filter(|it| !matches!(it, Fault::Address(_) | Fault::Expired(_))).map(Fault::to_string));
+    if desk.ca_directory.current(&master.name)?.iter().any(|it| !it.is_node && revoked.contains(&it.serial)) {
+        why.push("its etcd client certificate is revoked".into());
+    }
+    if desk.ca_directory.is_of_other_machine(master)? {
+        why.push("its identity has changed".into());
+    }
+    Ok(why)
+}
+
+/// Returns the reasons for new certificates.
+fn outdated(desk: &Desk, manifest: &Manifest, master: &Master, bundle: &Bundle) -> Vec<String> {
+    let mut why = Vec::new();
+    if manifest.api.is_some() && (bundle.client().is_none() || bundle.client_fault().is_some()) {
+        why.push("it has no etcd client certificate for the API server".into());
+    }
+    why.extend(desk.serving.as_ref().and_then(|serving| serving.due(bundle, manifest, master)));
+    let lacking = bundle.lacks(&desk.node(manifest, master)).unwrap_or_default();
+    if !lacking.is_empty() {
+        why.push(Fault::Covers(lacking.join(", ")).to_string());
+    }
+    why.extend(bundle.validity().ok().and_then(|valid| desk.lifetime.due(valid, now())));
+    why
+}
