@@ -562,6 +562,8 @@ tests:
         values: '0x1450'
       - series: 'quorate_kubernetes_component_up{instance="m2",component="kube-scheduler"}'
         values: '1x1450'
+      - series: 'quorate_kubernetes_work_failed{instance="m1"}'
+        values: 1x1500
       - series: 'quorate_kubernetes_keys_backed_up{instance="m1"}'
         values: '0x1450'
       - series: 'quorate_kubernetes_keys_backed_up{instance="m2"}'
@@ -600,6 +602,17 @@ tests:
               summary: "kube-scheduler is down on m1"
               description: "'quorate status' there names its log."
               runbook_url: "docs/alerts.md#quoratekubernetescomponentdown"
+      - eval_time: 5m
+        alertname: QuorateKubernetesWorkFailed
+        exp_alerts: []
+      - eval_time: 1445m
+        alertname: QuorateKubernetesWorkFailed
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: m1 }
+            exp_annotations:
+              summary: "work on Kubernetes has failed or is unfinished on m1"
+              description: "'quorate status' there shows the cause."
+              runbook_url: "docs/alerts.md#quoratekubernetesworkfailed"
       - eval_time: 5m
         alertname: QuorateKubernetesKeysNotBackedUp
         exp_alerts: []

@@ -264,6 +264,15 @@ groups:
           description: "'quorate status' there names its log."
           runbook_url: "docs/alerts.md#quoratekubernetescomponentdown"
 
+      - alert: QuorateKubernetesWorkFailed
+        expr: quorate_kubernetes_work_failed == 1
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "work on Kubernetes has failed or is unfinished on {{ $labels.instance }}"
+          description: "'quorate status' there shows the cause."
+          runbook_url: "docs/alerts.md#quoratekubernetesworkfailed"
+
       - alert: QuorateKubernetesKeysNotBackedUp
         expr: quorate_kubernetes_keys_backed_up == 0
         for: 1d

@@ -99,7 +99,12 @@ pub async fn take_over(paths: &Paths, patience: Duration) -> Result<Lock, LockEr
 
 /// Returns whether a command waits in [`take_over`].
 pub fn is_requested(paths: &Paths) -> bool {
-    File::open(request(paths)).is_ok_and(|file| {
+    is_held(&request(paths))
+}
+
+/// Returns whether a process holds the lock at `path`.
+pub fn is_held(path: &Path) -> bool {
+    File::open(path).is_ok_and(|file| {
         matches!(Flock::lock(file, FlockArg::LockSharedNonblock), Err((_, nix::errno::Errno::EWOULDBLOCK)))
     })
 }

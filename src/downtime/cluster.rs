@@ -5,12 +5,32 @@ use super::host::Host;
 use crate::etcd::change;
 use crate::etcd::client::away::TurnRead;
 use crate::etcd::client::{ClientError, Endpoint, poll};
+use crate::etcd::cluster::claim::{Claim, Work};
 use crate::etcd::cluster::fit::own;
 use crate::etcd::cluster::{Outlook, View};
 use crate::ident::NodeName;
 use crate::quorum::membership::Safety;
-use crate::turn::Turn;
-use crate::turn::permission::{Facts, Taking, may_take};
+use crate::turn::permission::{Cluster, Facts, Taking, may_take, passes};
+use crate::turn::{Held, Purpose, Turn};
+
+/// A request for the reboot lock.
+pub(super) struct Request<'a> {
+    pub(super) turn: Turn,
+    pub(super) rule: &'a dyn Fn(&Facts) -> Safety,
+    /// The claim that stands in for a lock which may be held for long; none for work that waits.
+    pub(super) beside: Option<Work>,
+}
+
+/// A granted request.
+#[derive(Debug)]
+pub struct Grant {
+    /// The lock; or the request, if a claim stands in.
+    pub turn: Turn,
+    /// That claim.
+    pub claim: Option<Claim>,
+    /// The facts by which it was granted.
+    pub(super) facts: Facts,
+}
 
 impl<H: Host> Absence<H> {
     /// Finds a member that reads with quorum: this master's own, or another's if that one is broken.
@@ -51,26 +71,55 @@ impl<H: Host> Absence<H> {
         Ok((asked.outlook(view, endpoint.notices().await?), turn))
     }
 
-    /// Asks `judge` with the member list locked, and writes `turn` if it agrees. A time-out is ambiguous.
-    pub(super) async fn take_turn(
-        &self,
-        turn: Turn,
-        judge: impl Fn(&Facts) -> Safety,
-    ) -> Result<Result<Turn, Safety>, ClientError> {
+    /// Judges `request` on one look.
+    pub(super) fn judge(&self, request: &Request<'_>, outlook: Result<&Outlook, String>) -> Result<Grant, Safety> {
+        let (mut facts, mut claim, turn) = (self.made_of(outlook), None, request.turn.clone());
+        if let (Cluster::Read(list), Some(work)) = (&mut facts.cluster, request.beside)
+            && list.held.turn().is_some_and(|held| passes(held, &turn.holder, turn.owner(), self.host.now()))
+        {
+            (list.held, claim) = (Held::Free, Some(Claim { holder: turn.holder.clone(), work }));
+        }
+        match (request.rule)(&facts) {
+            Safety::Safe => Ok(Grant { turn, claim, facts }),
+            ruling => Err(ruling),
+        }
+    }
+
+    /// Judges `request` without locking or writing anything.
+    pub(super) async fn foresee(&self, request: &Request<'_>) -> Safety {
+        let look = self.look().await;
+        let outlook = look.as_ref().map(|(_, outlook, _)| outlook).map_err(ToString::to_string);
+        self.judge(request, outlook).err().unwrap_or(Safety::Safe)
+    }
+
+    /// Judges `request` with the member list locked, and writes the lock or the claim. A time-out is ambiguous.
+    pub(super) async fn take_turn(&self, request: &Request<'_>) -> Result<Result<Grant, Safety>, ClientError> {
         let endpoint = self.endpoint().await?;
         let lock = endpoint.lock_members().await?;
         let taken = async {
             let (outlook, read) = self.look_at(&endpoint).await?;
-            let ruling = judge(&self.made_of(Ok(&outlook)));
-            let held = outlook.view.turn.among(self.desired.members.keys());
-            let taken = match may_take(&held, &turn.holder, &turn.boot, turn.owner()) {
-                _ if ruling != Safety::Safe => return Ok(Err(ruling)),
-                Taking::Write => endpoint.take_turn(&turn, &read, &lock).await?.then_some(turn),
-                Taking::Has => held.turn().cloned(),
-                Taking::Not => None,
+            let mut grant = match self.judge(request, Ok(&outlook)) {
+                Ok(grant) => grant,
+                refused => return Ok(refused),
+            };
+            let (held, turn) = (outlook.view.turn.among(self.desired.members.keys()), &mut grant.turn);
+            let is_taken = match (&grant.claim, may_take(&held, &turn.holder, &turn.boot, turn.owner()), held.turn()) {
+                (Some(claim), ..) => endpoint.take_claim(claim, &outlook.view.claimed, &lock).await?,
+                (None, Taking::Write, before) => {
+                    // A second reboot must not forget what the first one has yet to prove.
+                    let has_fault = super::facts::told(&outlook, &turn.holder).is_some_and(|told| told.has_fault());
+                    turn.had_fault = turn.purpose == Purpose::Reboot && before.map_or(has_fault, |it| it.had_fault);
+                    turn.image = turn.image.take().or_else(|| before?.image.clone());
+                    endpoint.take_turn(turn, &read, &lock).await?
+                }
+                (None, Taking::Has, Some(own)) => {
+                    turn.clone_from(own);
+                    true
+                }
+                (None, ..) => false,
             };
             let why = "another master was first, or the lock was lost".into();
-            Ok(taken.ok_or(Safety::NotNow { why, until: "another attempt".into() }))
+            Ok(is_taken.then_some(grant).ok_or(Safety::NotNow { why, until: "another attempt".into() }))
         };
         let taken = taken.await;
         endpoint.unlock_members(lock).await;

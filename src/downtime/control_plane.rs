@@ -1,16 +1,20 @@
 //! The renewal or upgrade of Kubernetes' control plane, as planned downtime. etcd keeps running.
 
 use super::cycle::drain;
-use super::host::{end_maintenance, maintenance};
+use super::host::Host;
 use super::{Absence, AbsenceError, Asked};
 use crate::journal::chain;
-use crate::kubernetes::master::work;
-use crate::kubernetes::{Error, Result, Work};
-use crate::systemd::bus::Bus;
+use crate::kubernetes::master::Kubeadm;
+use crate::kubernetes::state::Urgency;
+use crate::kubernetes::{Error, Result, Upgrade, Work};
 use crate::turn::Owner;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
+const RENEWAL: &str = "certificate renewal";
+const UPGRADE: &str = "Kubernetes upgrade; if interrupted, repeat 'quorate kubernetes upgrade'";
+/// Long enough for the other masters, whose certificates are due at the same time.
+const TIMER_PATIENCE: Duration = Duration::from_secs(300);
 /// The longest wait for reconcile to release the lock.
 const RELEASED_WITHIN: Duration = Duration::from_secs(180);
 const PAUSE: Duration = Duration::from_secs(4);
@@ -21,45 +25,131 @@ impl From<AbsenceError> for Error {
     }
 }
 
-/// Runs `change` under the reboot lock, with the VIP elsewhere. An only master keeps the VIP, which kubeadm needs.
-///
-/// # Errors
-/// The lock is not granted within `patience`, or `change` fails. Then this master keeps the lock and stays drained.
-pub async fn locked(absence: &Absence, what: Work, patience: Duration, change: impl FnOnce() -> Result) -> Result {
-    let (owner, reason) = match what {
-        Work::Upgrade => {
-            (Owner::KubernetesUpgrade, "Kubernetes upgrade; if interrupted, repeat 'quorate kubernetes upgrade'")
+/// Returns whether the timer renews now. It finishes an interrupted renewal even if renewal is not automatic.
+pub(crate) fn is_renewal_due(host: &impl Host, kubeadm: &impl Kubeadm, is_automatic: bool) -> Result<bool> {
+    let is_paused = host.failure(Owner::KubernetesRenewal).is_some_and(|it| it.paused_until(host.now()).is_some());
+    Ok(!is_paused && (kubeadm.has_begun(Work::Renew)? || (is_automatic && kubeadm.urgency() >= Urgency::Due)))
+}
+
+impl<H: Host> Absence<H> {
+    /// Renews for the timer. Shortly before expiry it does without a lock that it cannot get, as when etcd is full.
+    pub(crate) async fn renew_unattended(&self, kubeadm: &impl Kubeadm) -> Result {
+        match self.renew(kubeadm, TIMER_PATIENCE).await {
+            Err(Error::Waiting(_)) if kubeadm.urgency() >= Urgency::Critical => {
+                self.run_renewal(kubeadm, None, false).await
+            }
+            outcome => outcome,
         }
-        _ => (Owner::KubernetesRenewal, "certificate renewal; if interrupted, run 'quorate kubernetes renew'"),
-    };
-    let (paths, is_alone) = (&absence.host, absence.desired.members.len() == 1);
-    let is_drained = || maintenance(paths).is_some_and(|note| note.owner() == owner);
-    let runs = if is_alone || (is_drained() && absence.holds(owner).await?) {
-        None
-    } else {
-        match absence.ask(owner, reason, patience, &mut |_| {}).await? {
-            Asked::Taken(_, runs) => Some(runs),
-            Asked::Ruled(ruling) => return Err(AbsenceError::from(ruling).into()),
+    }
+
+    /// Renews under the reboot lock. Whatever the outcome, the master returns to service and releases the lock.
+    pub(crate) async fn renew(&self, kubeadm: &impl Kubeadm, patience: Duration) -> Result {
+        kubeadm.check_ca()?;
+        if self.is_alone() {
+            return self.run_renewal(kubeadm, None, false).await;
         }
-    };
-    work::begin(paths, what)?;
-    if !is_alone {
-        drain(paths, owner, reason).await?;
-    }
-    drop(runs);
-    change()?;
-    // An administrator may have begun maintenance meanwhile.
-    if is_drained() {
-        end_maintenance(paths)?;
-    }
-    work::end(paths, what)?;
-    let until = Instant::now() + RELEASED_WITHIN;
-    while absence.holds(owner).await.unwrap_or(true) {
-        if Instant::now() > until {
-            return Err(Error::Failed("it keeps the reboot lock; 'quorate turn' there says why".into()));
+        self.has_relief(kubeadm).await?;
+        let runs = self.lock(Owner::KubernetesRenewal, RENEWAL, patience).await?;
+        // The last holder's renewal may have broken its API server.
+        let renewed = async { self.run_renewal(kubeadm, Some(runs), self.has_relief(kubeadm).await?).await }.await;
+        if !self.await_release(Owner::KubernetesRenewal).await {
+            let _or_by_the_next_run = self.finish(Owner::KubernetesRenewal).await;
         }
-        let _or_its_timer = async { Bus::connect().await?.queue("quorate-reconcile.service").await }.await;
-        sleep(PAUSE).await;
+        renewed
     }
-    Ok(())
+
+    /// Returns whether another master can serve the VIP's clients. If none can, an early renewal waits.
+    async fn has_relief(&self, kubeadm: &impl Kubeadm) -> Result<bool> {
+        let has_relief = self.facts().await.routers().any(|name| kubeadm.is_ready(name));
+        if has_relief
+            || kubeadm.urgency() >= Urgency::Overdue
+            || kubeadm.has_begun(Work::Renew)?
+            || !kubeadm.is_ready(&self.desired.me)
+        {
+            return Ok(has_relief);
+        }
+        Err(Error::Waiting(
+            "no other master has a ready API server and can take the VIP; see 'quorate status --all'".into(),
+        ))
+    }
+
+    async fn run_renewal(&self, kubeadm: &impl Kubeadm, runs: Option<H::Lock>, has_relief: bool) -> Result {
+        let (host, owner) = (&self.host, Owner::KubernetesRenewal);
+        let drains = has_relief && host.in_maintenance().is_none();
+        let _working = host.begin_work().await.map_err(AbsenceError::from)?;
+        let renewed = async {
+            // The note of an interrupted renewal would count again.
+            self.undrain(owner)?;
+            kubeadm.begin(Work::Renew)?;
+            let required = kubeadm.running();
+            if drains {
+                drain(host, owner, RENEWAL).await?;
+            }
+            drop(runs);
+            kubeadm.renew().await?;
+            // Another renewal would not mend a component that stays down.
+            kubeadm.await_components(&required).await.and(kubeadm.end(Work::Renew))
+        };
+        host.record(owner, renewed.await.and(self.undrain(owner)))
+    }
+
+    /// Upgrades under the reboot lock. After a failure this master keeps the lock and stays drained, so no other follows.
+    /// An only master keeps the VIP, which kubeadm needs.
+    pub(crate) async fn upgrade(&self, kubeadm: &impl Kubeadm, upgrade: Upgrade, patience: Duration) -> Result {
+        let (owner, is_resumed) = (Owner::KubernetesUpgrade, self.is_upgrading().await?);
+        let runs = if self.is_alone() || is_resumed { None } else { Some(self.lock(owner, UPGRADE, patience).await?) };
+        let working = self.host.begin_work().await.map_err(AbsenceError::from)?;
+        if !is_resumed && kubeadm.has_begun(Work::Upgrade)? {
+            // Repairs the files of an abandoned upgrade, and archives its record.
+            kubeadm.begin(Work::Upgrade).and_then(|()| kubeadm.end(Work::Upgrade))?;
+        }
+        kubeadm.begin(Work::Upgrade)?;
+        if !self.is_alone() {
+            drain(&self.host, owner, UPGRADE).await?;
+        }
+        drop(runs);
+        kubeadm.upgrade(upgrade).await?;
+        self.undrain(owner)?;
+        kubeadm.end(Work::Upgrade)?;
+        drop(working);
+        let kept = || Error::Failed("it keeps the reboot lock; 'quorate turn' there says why".into());
+        self.await_release(owner).await.then_some(()).ok_or_else(kept)
+    }
+
+    /// Returns whether an upgrade has held the lock and kept this master drained since it began.
+    pub(crate) async fn is_upgrading(&self) -> Result<bool> {
+        Ok(self.is_drained(Owner::KubernetesUpgrade) && self.holds(Owner::KubernetesUpgrade).await?)
+    }
+
+    async fn lock(&self, owner: Owner, reason: &str, patience: Duration) -> Result<H::Lock> {
+        match self.ask(owner, reason, patience, &mut |_| {}).await? {
+            Asked::Taken(_, runs) => Ok(runs),
+            Asked::Ruled(ruling) => Err(AbsenceError::from(ruling).into()),
+        }
+    }
+
+    fn is_alone(&self) -> bool {
+        self.desired.members.len() == 1
+    }
+
+    fn is_drained(&self, owner: Owner) -> bool {
+        self.host.in_maintenance().is_some_and(|note| note.owner() == owner)
+    }
+
+    fn undrain(&self, owner: Owner) -> Result {
+        if self.is_drained(owner) { Ok(self.host.end_maintenance()?) } else { Ok(()) }
+    }
+
+    /// Has reconcile start the VRRP daemon and release the lock. Returns whether it did so in time.
+    async fn await_release(&self, owner: Owner) -> bool {
+        let until = Instant::now() + RELEASED_WITHIN;
+        while Instant::now() < until {
+            self.host.queue_run().await;
+            if self.holds(owner).await.is_ok_and(|holds| !holds) {
+                return true;
+            }
+            sleep(PAUSE).await;
+        }
+        false
+    }
 }

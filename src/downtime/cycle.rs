@@ -13,24 +13,27 @@
 //!
 //! A caller supplies an [`Owner`], which names its waivers, and does its work after `confirm`.
 
+use super::cluster::{Grant, Request};
 use super::host::Host;
-use super::{Absence, AbsenceError, Asked, TurnAtEnd, facts, roll};
-use crate::ident::NodeName;
+use super::{Absence, AbsenceError, Asked};
+use crate::etcd::client::ClientError;
+use crate::etcd::cluster::claim::Work;
 use crate::quorum::membership::Safety;
-use crate::status::Status;
 use crate::turn::owner::Waiver;
-use crate::turn::permission::{Facts, may_ask, may_lock, may_release, may_stop};
-use crate::turn::proof::Over;
-use crate::turn::{Held, Maintenance, Owner, Released, Turn};
+use crate::turn::permission::{Facts, hands_on, may_ask, may_stop};
+use crate::turn::{Held, Maintenance, Owner, Turn};
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// The pause between two requests for the lock.
 pub(super) const ASK_AGAIN: Duration = Duration::from_secs(2);
 /// The time for all members to follow a leader that has just changed.
 const SETTLES_WITHIN: Duration = Duration::from_secs(3);
 
-type Result<T = ()> = std::result::Result<T, AbsenceError>;
+/// The time for one look at all members.
+pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+
+pub(super) type Result<T = ()> = std::result::Result<T, AbsenceError>;
 
 /// Moves the VIP away. Unless the work is a reboot, a note keeps it away until the work removes that.
 ///
@@ -41,6 +44,10 @@ pub async fn drain(host: &impl Host, owner: Owner, reason: &str) -> Result {
         host.note_maintenance(&Maintenance { since: Some(host.now()), owner: Some(owner), reason: reason.into() })?;
     }
     host.stop_vrrp().await.map_err(|why| AbsenceError::VipStays { why })
+}
+
+fn beside(owner: Owner) -> Option<Work> {
+    (owner == Owner::KubernetesRenewal).then_some(Work::Renewal)
 }
 
 impl<H: Host> Absence<H> {
@@ -57,10 +64,11 @@ impl<H: Host> Absence<H> {
     ) -> Result<Asked<H::Lock>> {
         let (until, mut said) = (Instant::now() + patience, String::new());
         loop {
-            let note = self.host.in_maintenance();
+            let note = self.host.in_maintenance().filter(|_| beside(owner).is_none());
+            let rule = &|facts: &Facts| may_ask(facts, owner);
             let mut ruling = match note.as_ref().filter(|note| owner.waits_for(note.owner())) {
                 Some(note) => Safety::NotNow { why: note.to_string(), until: "the end of that maintenance".into() },
-                None => may_ask(&self.facts().await, owner),
+                None => self.foresee(&Request { turn: self.turn(owner, reason), rule, beside: beside(owner) }).await,
             };
             if ruling == Safety::Safe {
                 let runs = self.host.lock_runs(until.saturating_duration_since(Instant::now())).await?;
@@ -88,27 +96,48 @@ impl<H: Host> Absence<H> {
         }
     }
 
-    /// Asks once, for a caller that has the run lock.
+    /// Asks once, for a caller that has the run lock. Only the holder moves etcd's leadership: each new leader restarts
+    /// all leases, so waiters that did would keep an orphaned lock on the member list alive.
     pub(crate) async fn take(&self, turn: Turn) -> Result<std::result::Result<Turn, Safety>> {
         let owner = turn.owner();
-        if !owner.waivers().contains(&Waiver::LateHandover) {
-            let _judged_below = self.hand_on().await;
+        let request = Request { turn, rule: &|facts| may_ask(facts, owner), beside: beside(owner) };
+        let Grant { turn, facts, .. } = match self.take_turn(&request).await? {
+            Ok(grant) => grant,
+            Err(ruling) => return Ok(Err(ruling)),
+        };
+        if let Some(list) = facts.list().filter(|list| list.leads && !owner.waivers().contains(&Waiver::LateHandover))
+            && let Err(ruling) = self.settle(owner).await
+        {
+            if list.held == Held::Free {
+                self.call_off().await?;
+            }
+            return Ok(Err(ruling));
         }
-        Ok(self.take_turn(turn, |facts| may_lock(facts, owner)).await?)
+        Ok(Ok(turn))
     }
 
-    /// Asks once, by the weaker rule `judge`, for a shutdown that can no longer be refused.
+    /// Asks once, by the weaker `rule`, for a shutdown that can no longer be refused. The holder asks too: a master may
+    /// have failed since it got the lock.
     ///
     /// # Errors
     /// etcd does not answer.
     pub async fn take_in_passing(
         &self,
         reason: &str,
-        judge: fn(&Facts) -> Safety,
-    ) -> Result<std::result::Result<Turn, Safety>> {
-        match self.own(&self.endpoint().await?.turn().await?.held) {
-            Some(own) => Ok(Ok(own.clone())),
-            None => Ok(self.take_turn(self.turn(Owner::Reboot, reason), judge).await?),
+        rule: fn(&Facts) -> Safety,
+    ) -> Result<std::result::Result<Grant, Safety>> {
+        let request = Request { turn: self.turn(Owner::Reboot, reason), rule: &rule, beside: Some(Work::Shutdown) };
+        let late = |_| AbsenceError::NotAsked { why: "the members do not answer in time".into() };
+        let (_, outlook, _) = timeout(ANSWERED_WITHIN, self.look()).await.map_err(late)??;
+        if let refused @ Err(_) = self.judge(&request, Ok(&outlook)) {
+            return Ok(refused);
+        }
+        match self.take_turn(&request).await {
+            // etcd had a quorum a moment ago, so another master probably has the member list locked.
+            Err(error @ ClientError::TimedOut { .. }) => {
+                Ok(Err(Safety::NotNow { why: error.to_string(), until: "another attempt".into() }))
+            }
+            taken => Ok(taken?),
         }
     }
 
@@ -134,101 +163,22 @@ impl<H: Host> Absence<H> {
     /// # Errors
     /// One of these is false or unknown, so the member must keep running.
     pub async fn confirm(&self, owner: Owner) -> Result {
+        Ok(self.settle(owner).await?)
+    }
+
+    async fn settle(&self, owner: Owner) -> std::result::Result<(), Safety> {
         let until = Instant::now() + SETTLES_WITHIN;
         loop {
-            let _judged_below = self.hand_on().await;
-            match may_stop(&self.facts().await, owner) {
+            let mut facts = self.facts().await;
+            if hands_on(&facts, owner) {
+                let _judged_below = self.hand_on().await;
+                facts = self.facts().await;
+            }
+            match may_stop(&facts, owner) {
                 Safety::Safe => return Ok(()),
-                ruling if Instant::now() >= until => return Err(ruling.into()),
+                ruling if Instant::now() >= until => return Err(ruling),
                 _ => self.host.idle(SETTLES_WITHIN / 6).await,
             }
-        }
-    }
-
-    /// Releases a lock of this boot whose work has not begun.
-    ///
-    /// # Errors
-    /// etcd does not answer; a later run releases it.
-    pub async fn call_off(&self) -> Result {
-        let endpoint = self.endpoint().await?;
-        let read = endpoint.turn().await?;
-        if self.own(&read.held).is_some_and(|turn| turn.boot == self.boot) && self.host.in_maintenance().is_none() {
-            endpoint.give_turn(&read, None).await?;
-        }
-        Ok(())
-    }
-
-    /// Ends a run: the holder proves that it is back, and a master in maintenance stops leading. Returns any news.
-    ///
-    /// # Errors
-    /// etcd does not answer; the next run looks again.
-    pub async fn after_run(&self, status: &Status, stopping: bool) -> Result<Option<TurnAtEnd>> {
-        let (me, maintained) = (&self.desired.me, self.host.in_maintenance().is_some());
-        if maintained && let Ok(Some(to)) = self.hand_on().await {
-            return Ok(Some(TurnAtEnd::Settled(format!("{to} leads etcd now: this master is in maintenance"))));
-        }
-        let keeps = |until| format!("{me} keeps the reboot lock; it waits for {until}");
-        // An image is blessed only after the run at boot.
-        if let Some(until) = roll::keeps_the_turn(self).await? {
-            return Ok(Some(TurnAtEnd::Settled(keeps(until))));
-        }
-        Ok(match self.prove(Some(status), stopping).await? {
-            Over::GiveBack { why } => Some(TurnAtEnd::Settled(format!("{me} releases the reboot lock: {why}"))),
-            // In maintenance, the plan says so in every run.
-            Over::Kept { until } => (!maintained).then(|| TurnAtEnd::Unproven(keeps(until))),
-            Over::NotMine => None,
-        })
-    }
-
-    /// Releases the lock of `owner`, whose work has checked everything but the member.
-    ///
-    /// # Errors
-    /// The member is not known to be healthy.
-    pub async fn finish(&self, owner: Owner) -> Result {
-        if self.holds(owner).await?
-            && let Over::Kept { until } = self.prove(None, false).await?
-        {
-            return Err(AbsenceError::NotNow { why: "this master keeps the reboot lock".into(), until });
-        }
-        Ok(())
-    }
-
-    /// Releases the lock if this master is healthy again. Returns the proof, or what is missing.
-    ///
-    /// # Errors
-    /// etcd does not answer.
-    pub async fn prove(&self, status: Option<&Status>, stopping: bool) -> Result<Over> {
-        let (endpoint, outlook, read) = self.look().await?;
-        let over = self.over(&outlook, status, stopping);
-        if matches!(over, Over::GiveBack { .. }) {
-            let rolled = roll::rolled(self, &endpoint, &read.held).await?;
-            if !endpoint.give_turn(&read, rolled.as_ref()).await? {
-                return Ok(Over::Kept { until: "the next run: the lock has changed meanwhile".into() });
-            }
-        }
-        Ok(over)
-    }
-
-    /// Releases the lock of `holder` for an operator, and returns it.
-    ///
-    /// # Errors
-    /// That master does not hold it, or is not lost.
-    pub async fn release(&self, holder: &NodeName, stopping: bool) -> Result<Turn> {
-        let refused = |why: String, instead: &str| Err(AbsenceError::Refused { why, instead: instead.to_owned() });
-        let (endpoint, outlook, read) = self.look().await?;
-        let turn = match &read.held {
-            Held::By(turn) if turn.holder == *holder => turn.clone(),
-            Held::By(turn) => return refused(turn.to_string(), "name that master"),
-            Held::Free => return refused("no master holds the reboot lock".into(), "there is nothing to do"),
-            // Otherwise a damaged key would block reboots and membership changes for good.
-            Held::Unreadable { why } => Turn { holder: holder.clone(), ..self.turn(Owner::Other, why) },
-        };
-        may_release(&turn, &self.desired.me, stopping, facts::answers(&self.desired, &outlook, holder))
-            .map_err(|(why, instead)| AbsenceError::Refused { why, instead })?;
-        let record = Released { turn, by: self.desired.me.clone(), at: self.host.now() };
-        match endpoint.release_turn(&read, &record).await? {
-            true => Ok(record.turn),
-            false => refused("the reboot lock has changed meanwhile".into(), "'quorate turn' shows who holds it"),
         }
     }
 }

@@ -38,15 +38,15 @@ fn is_recovering(desired: &etcd::Desired, outlook: &Outlook) -> bool {
 fn list(desired: &etcd::Desired, outlook: &Outlook) -> List {
     let mut list = List { alarms: outlook.alarms.clone(), ..seats::list(desired, &outlook.view, &outlook.conditions) };
     for peer in &mut list.peers {
-        peer.told = notice(outlook, &peer.name).map(|Notice { generation, phase, trying, vrrp, ails, .. }| Told {
-            generation,
-            open: open(phase).map(str::to_owned),
-            trying,
-            router: plays(vrrp),
-            ails,
-        });
+        peer.told = told(outlook, &peer.name);
     }
     list
+}
+
+/// Returns the last report of a master.
+pub(super) fn told(outlook: &Outlook, name: &NodeName) -> Option<Told> {
+    let Notice { generation, phase, trying, vrrp, ails, .. } = notice(outlook, name)?;
+    Some(Told { generation, open: open(phase).map(str::to_owned), trying, router: plays(vrrp), ails })
 }
 
 fn notice(outlook: &Outlook, name: &NodeName) -> Option<Notice> {

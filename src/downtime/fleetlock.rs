@@ -1,6 +1,7 @@
 //! One FleetLock request on one connection (`turn/fleetlock`): reads it within bounds, and answers for this host.
 
-use super::shutdown::let_pass;
+use super::host::Host;
+use super::inhibitor::let_pass;
 use super::{Absence, AbsenceError, Asked};
 use crate::lock::LockError;
 use crate::status::Status;
@@ -113,7 +114,7 @@ pub async fn answer(
 }
 
 /// Takes the turn if it is free now.
-pub async fn pre_reboot(absence: &Absence, client: &Client) -> Answer {
+pub async fn pre_reboot(absence: &Absence<impl Host>, client: &Client) -> Answer {
     match absence.ask(Owner::FleetLock, &client.reason(), Duration::ZERO, &mut |_| {}).await {
         Ok(Asked::Taken(..)) => Answer::YES,
         Ok(Asked::Ruled(ruling)) => ruled(&ruling),
@@ -122,7 +123,7 @@ pub async fn pre_reboot(absence: &Absence, client: &Client) -> Answer {
 }
 
 /// Gives the turn back, if that is proved, or if the client took it in this boot and does not go after all.
-pub async fn steady_state(absence: &Absence, account: Option<&Status>, stopping: bool) -> Answer {
+pub async fn steady_state(absence: &Absence<impl Host>, account: Option<&Status>, stopping: bool) -> Answer {
     let Some(account) = account else {
         return Answer::no(409, "not_back", "reconcile has not run in this boot yet");
     };

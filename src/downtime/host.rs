@@ -5,10 +5,13 @@ use crate::durable;
 use crate::etcd::task::node::Node;
 use crate::foreign;
 use crate::journal::chain;
+use crate::kubernetes;
+use crate::kubernetes::master::{roll, work};
 use crate::lock::{self, Lock, LockError};
 use crate::paths::Paths;
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitAction, Verb};
+use crate::turn::backoff::Failure;
 use crate::turn::{BootId, Maintenance, Owner};
 use crate::version::ImageVersion;
 use std::fs;
@@ -32,9 +35,28 @@ pub trait Host: Node {
     fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
     /// Returns the version of the running image, and whether it is still on trial.
     fn image(&self) -> (Option<ImageVersion>, bool);
-    /// Returns its Kubernetes node to service after an image roll, or names what that waits for.
-    fn resume_node(&self, _boot: &BootId) -> Option<String> {
-        None
+    /// Removes the note of maintenance.
+    fn end_maintenance(&self) -> Result<(), AbsenceError>;
+    /// Starts a run of reconcile. If that fails, its timer does.
+    fn queue_run(&self) -> impl Future<Output = ()>;
+    /// Marks this process as changing the control plane, until the result is dropped.
+    fn begin_work(&self) -> impl Future<Output = Result<Self::Lock, LockError>>;
+    /// Returns whether a process is so marked.
+    fn is_working(&self) -> bool;
+    /// Returns whether an image roll has yet to return its Kubernetes node to service.
+    fn has_left_node(&self) -> bool;
+    /// Does that; with `boot`, only once the node is Ready in it.
+    fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result;
+    /// Returns the last failure of `owner`'s work.
+    fn failure(&self, owner: Owner) -> Option<Failure>;
+    /// Stores or clears that.
+    fn set_failure(&self, owner: Owner, failure: Option<Failure>);
+
+    /// Records the outcome of `owner`'s work, and returns it.
+    fn record(&self, owner: Owner, outcome: kubernetes::Result) -> kubernetes::Result {
+        let why = outcome.as_ref().err().map(ToString::to_string);
+        self.set_failure(owner, why.map(|why| Failure::after(self.failure(owner), self.now(), why)));
+        outcome
     }
 }
 
@@ -65,8 +87,41 @@ impl Host for Paths {
         async { Bus::connect().await?.execute(stop, STOPS_WITHIN).await }.await.map_err(|error| chain(&error))
     }
 
-    fn resume_node(&self, boot: &BootId) -> Option<String> {
-        crate::kubernetes::master::roll::come_back(self, Some(boot)).err().map(|why| format!("its node ({why})"))
+    fn end_maintenance(&self) -> Result<(), AbsenceError> {
+        end_maintenance(self).map(drop)
+    }
+
+    async fn queue_run(&self) {
+        if *self == Paths::default() {
+            let _or_its_timer = async { Bus::connect().await?.queue("quorate-reconcile.service").await }.await;
+        }
+    }
+
+    async fn begin_work(&self) -> Result<Lock, LockError> {
+        // A process that only tests the lock holds it for a moment.
+        lock::take(&self.working_lock(), Duration::from_secs(10), |_| {}).await
+    }
+
+    fn is_working(&self) -> bool {
+        lock::is_held(&self.working_lock())
+    }
+
+    fn has_left_node(&self) -> bool {
+        self.kubernetes_roll().try_exists().unwrap_or(true)
+    }
+
+    fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result {
+        roll::come_back(self, boot)
+    }
+
+    fn failure(&self, owner: Owner) -> Option<Failure> {
+        work::failure(self, owner)
+    }
+
+    fn set_failure(&self, owner: Owner, failure: Option<Failure>) {
+        if let Err(error) = work::set_failure(self, owner, failure.as_ref()) {
+            quorate_base::warnln!("{error}");
+        }
     }
 
     fn image(&self) -> (Option<ImageVersion>, bool) {
@@ -93,16 +148,16 @@ pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
     // A network trial keeps the VIP, the leadership and the reboot lock as maintenance does.
     let trial =
         || Maintenance { since: None, owner: Some(Owner::Network), reason: "a network change is on trial".into() };
-    match fs::read(paths.maintenance()) {
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            paths.network_trial().try_exists().unwrap_or(true).then(trial)
-        }
+    let note = match fs::read(paths.maintenance()) {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
         Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
         Ok(bytes) => match foreign::json(&bytes) {
             Ok(maintenance) => Some(maintenance),
             Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
         },
-    }
+    };
+    let note = note.filter(|note| note.is_in_force(paths.is_working()));
+    note.or_else(|| paths.network_trial().try_exists().unwrap_or(true).then(trial))
 }
 
 /// Ends maintenance on this host, without etcd, so that it works while etcd does not. Returns whether there was any.

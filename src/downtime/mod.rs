@@ -7,26 +7,34 @@ pub mod cycle;
 pub mod facts;
 pub mod fleetlock;
 pub mod host;
+pub mod inhibitor;
+mod release;
 pub mod roll;
 pub mod shutdown;
+pub mod system;
 pub mod trial;
+
+pub use cluster::Grant;
 
 use crate::etcd;
 use crate::etcd::client::ClientError;
 use crate::etcd::client::network::Network;
 use crate::etcd::cluster::Outlook;
+use crate::etcd::cluster::claim::Claimed;
 use crate::etcd::marker::{Held as MarkerHeld, Marker};
 use crate::ident::NodeName;
 use crate::lock::{self, Lock};
 use crate::paths::Paths;
 use crate::quorum::membership::Safety;
 use crate::status::Status;
-use crate::turn::permission::{Facts, may_go};
-use crate::turn::proof::{Over, is_over};
+use crate::turn::permission::{Cluster, Facts, may_go};
+use crate::turn::proof::{Here, Over, is_over};
 use crate::turn::{BootId, Held, Maintenance, Owner, Turn};
 use facts::Own;
 use host::Host;
 use std::collections::BTreeSet;
+
+const WORKING: &str = "a renewal or upgrade of Kubernetes runs on this master";
 
 /// The reason why planned downtime does not go on.
 #[derive(Debug, thiserror::Error)]
@@ -182,13 +190,26 @@ impl<H: Host> Absence<H> {
     fn made_of(&self, outlook: Result<&Outlook, String>) -> Facts {
         let formed =
             matches!(self.host.marker(), MarkerHeld::Marker(Marker::Formed { .. }) | MarkerHeld::Unknown { .. });
-        facts::facts(&self.desired, outlook, formed || self.migrates).without(&self.lost)
+        let mut facts = facts::facts(&self.desired, outlook, formed || self.migrates).without(&self.lost);
+        if let (Cluster::Read(list), true) = (&mut facts.cluster, self.host.is_working()) {
+            list.at_work = Some(WORKING.into());
+        }
+        facts
     }
 
     /// Returns the lock that this master would write now.
     pub(crate) fn turn(&self, owner: Owner, reason: &str) -> Turn {
         let (holder, boot, reason) = (self.desired.me.clone(), self.boot.clone(), crate::foreign::line(reason));
-        Turn { holder, boot, purpose: owner.purpose(), owner: Some(owner), reason, since: self.host.now(), image: None }
+        Turn {
+            holder,
+            boot,
+            purpose: owner.purpose(),
+            owner: Some(owner),
+            reason,
+            since: self.host.now(),
+            image: None,
+            had_fault: false,
+        }
     }
 
     fn own<'a>(&self, held: &'a Held) -> Option<&'a Turn> {
@@ -204,7 +225,10 @@ impl<H: Host> Absence<H> {
         let maintenance = self.host.in_maintenance();
         let awaits = status.and_then(|status| match self.over(&outlook, Some(status), stopping) {
             Over::Kept { until } => Some(until),
-            Over::GiveBack { .. } => Some("the end of the next run".into()),
+            Over::GiveBack { .. } => {
+                let awaited = self.own(&outlook.view.turn).and_then(|turn| roll::awaited(self, turn));
+                awaited.or_else(|| Some("the end of the next run".into()))
+            }
             Over::NotMine => None,
         });
         let may_go = may_go(&self.made_of(Ok(&outlook)));
@@ -212,15 +236,27 @@ impl<H: Host> Absence<H> {
     }
 
     fn over(&self, outlook: &Outlook, status: Option<&Status>, stopping: bool) -> Over {
+        let mut here = self.here(outlook, status, stopping);
+        // A renewal holds its lock while its process runs, with or without a note.
+        if self.own(&outlook.view.turn).is_some_and(|turn| turn.owner() == Owner::KubernetesRenewal) {
+            here.maintenance = self.host.is_working();
+        }
+        is_over(&outlook.view.turn, &here)
+    }
+
+    fn here(&self, outlook: &Outlook, status: Option<&Status>, stopping: bool) -> Here {
         let maintenance = self.host.in_maintenance().is_some();
         let known = Own { boot: self.boot.clone(), now: self.host.now(), stopping, maintenance, status };
-        is_over(&outlook.view.turn, &facts::here(&self.desired, outlook, &known))
+        facts::here(&self.desired, outlook, &known)
     }
 }
 
 /// Returns whether a run of `me` has to end with [`Absence::after_run`].
-pub fn is_under_way(me: &NodeName, status: &Status, host: &impl Host) -> bool {
-    status.turn.as_ref().is_some_and(|turn| turn.holder == *me) || host.in_maintenance().is_some()
+pub fn is_under_way(me: &NodeName, status: &Status, claimed: Option<&Claimed>, host: &impl Host) -> bool {
+    status.turn.as_ref().is_some_and(|turn| turn.holder == *me)
+        || claimed.and_then(|claimed| claimed.of(me)).is_some_and(|claim| claim.work.is_beside_lock())
+        || host.in_maintenance().is_some()
+        || host.has_left_node()
 }
 
 /// The outcome for the turn at the end of a run, in words.

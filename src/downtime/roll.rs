@@ -2,6 +2,7 @@
 //! image than it went for has the cluster remember that. The shell around `turn/roll`.
 
 use super::host::Host;
+use super::system::System;
 use super::{Absence, AbsenceError};
 use crate::delivery::{self, fetch, here, os_release};
 use crate::durable;
@@ -96,8 +97,7 @@ async fn step(
     Ok((decided, masters))
 }
 
-/// Takes the turn and restarts this host. A master that had the turn before may have found the image to fail: that it
-/// noted before it gave the turn back, so what is read from here on has it.
+/// Checks the version skew, and goes.
 async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Result<Next, AbsenceError> {
     let departure = match status.kubernetes.as_ref().map(|_| departure(&absence.host, &asked.version)).transpose() {
         Ok(departure) => departure,
@@ -107,17 +107,44 @@ async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Res
         }
         Err(error) => return Ok(Next::Waits { why: error.to_string(), until: "Kubernetes answering".into() }),
     };
-    let turn = absence.turn(Owner::Image, &format!("image {}", asked.version));
-    let turn = match absence.take(Turn { image: Some(asked.version.clone()), ..turn }).await?.map_err(Into::into) {
+    let decide = async || facts(asked, status, absence).await.map(|facts| next(&facts));
+    let leave_node = async || departure.map_or(Ok(()), |departure| node::leave(&absence.host, &departure));
+    depart(absence, bus, &asked.version, decide, leave_node).await
+}
+
+/// Takes the lock, decides again, drains the Kubernetes node and reboots. The last holder has recorded a failed image
+/// before it released the lock, so `decide` reads that. After a failed drain, the node takes pods again and the roll pauses.
+pub(crate) async fn depart(
+    absence: &Absence<impl Host>,
+    system: &impl System,
+    version: &ImageVersion,
+    decide: impl AsyncFnOnce() -> Result<Next, AbsenceError>,
+    leave_node: impl AsyncFnOnce() -> kubernetes::Result,
+) -> Result<Next, AbsenceError> {
+    let host = &absence.host;
+    if let Some(failure) = host.failure(Owner::Image)
+        && let Some(end) = failure.paused_until(host.now())
+    {
+        return Ok(Next::Waits { why: failure.why, until: format!("the next attempt at {end:.0}") });
+    }
+    let turn = absence.turn(Owner::Image, &format!("image {version}"));
+    let turn = match absence.take(Turn { image: Some(version.clone()), ..turn }).await?.map_err(Into::into) {
         Ok(turn) => turn,
         Err(AbsenceError::NotNow { why, until }) => return Ok(Next::Waits { why, until }),
         Err(AbsenceError::Refused { why, instead }) => return Ok(Next::Stopped { why, instead }),
         Err(error) => return Err(error),
     };
-    let decided = match facts(asked, status, absence).await.map(|facts| next(&facts)) {
-        Ok(Next::Go) => match reboot(absence, departure, &turn, bus).await {
+    let go = async {
+        leave_node().await?;
+        Ok(absence.reboot(&turn, system).await?)
+    };
+    let decided = match decide().await {
+        Ok(Next::Go) => match host.record(Owner::Image, go.await) {
             Ok(()) => return Ok(Next::Go),
-            Err(error) => Next::Waits { why: chain(&error), until: "the next run".into() },
+            Err(error) => {
+                let _or_by_the_next_run = host.resume_node(None);
+                Next::Waits { why: chain(&error), until: "the next attempt".into() }
+            }
         },
         Ok(other) => other,
         Err(error) => Next::Waits { why: error.to_string(), until: "etcd answering".into() },
@@ -129,17 +156,6 @@ async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Res
 
 fn departure(paths: &Paths, version: &ImageVersion) -> kubernetes::Result<Departure> {
     node::plan(paths, os_release::value(paths, version, "KUBELET_VERSION")?.as_deref().and_then(Version::within))
-}
-
-/// Drains the Kubernetes node, if there is one, and reboots. If either fails, the node takes pods again.
-async fn reboot(absence: &Absence, departure: Option<Departure>, turn: &Turn, bus: &Bus) -> kubernetes::Result {
-    let gone = async {
-        departure.map_or(Ok(()), |departure| node::leave(&absence.host, &departure))?;
-        Ok(absence.reboot(turn, bus).await?)
-    };
-    gone.await.inspect_err(|_| {
-        let _or_the_next_attempt = node::come_back(&absence.host, None);
-    })
 }
 
 /// Has the version brought, unless the units are at it. Starting them once more would fetch what they install.
@@ -226,17 +242,25 @@ pub(super) async fn rolled(
 ///
 /// # Errors
 /// etcd does not answer; then the turn stays.
-pub(super) async fn keeps_the_turn(absence: &Absence<impl Host>) -> Result<Option<String>, AbsenceError> {
-    let subject = &absence.desired;
-    let (_, outlook, _) = absence.look().await?;
-    let Some(turn) = outlook.view.turn.turn().filter(|turn| turn.holder == subject.me) else { return Ok(None) };
+pub(super) async fn keeps_the_turn(
+    absence: &Absence<impl Host>,
+    turn: Option<&Turn>,
+) -> Result<Option<String>, AbsenceError> {
     let (runs, on_trial) = absence.host.image();
-    match returned(turn, &absence.boot, runs.as_ref(), on_trial) {
-        Returned::NotAway => Ok(None),
-        Returned::Runs => Ok(absence.host.resume_node(&absence.boot)),
+    match turn.map_or(Returned::NotAway, |turn| returned(turn, &absence.boot, runs.as_ref(), on_trial)) {
+        Returned::NotAway | Returned::Runs => Ok(None),
         Returned::OnTrial { until } => Ok(Some(until)),
         Returned::Failed { version, why } => {
-            note(absence, &version, subject.generation, why).await.map(|()| absence.host.resume_node(&absence.boot))
+            note(absence, &version, absence.desired.generation, why).await.map(|()| None)
         }
+    }
+}
+
+/// Returns what a roll still awaits on the holder of `turn`. It changes nothing.
+pub(super) fn awaited(absence: &Absence<impl Host>, turn: &Turn) -> Option<String> {
+    let (runs, on_trial) = absence.host.image();
+    match returned(turn, &absence.boot, runs.as_ref(), on_trial) {
+        Returned::OnTrial { until } => Some(until),
+        _ => absence.host.has_left_node().then(|| "its Kubernetes node being Ready ('journalctl -u kubelet')".into()),
     }
 }

@@ -1,219 +1,85 @@
-//! A shutdown of this host that comes from elsewhere: keeps what holds it back in step with what may be, and takes
-//! leave of the cluster once it is under way. The shell around `turn/shutdown`.
-//!
-//! logind ends an inhibitor when the last copy of its descriptor is closed, and every process here ends within minutes.
-//! systemd keeps the descriptor for quorate-handover.service, which is active as long as the host is up: `quorate turn
-//! hold-back` is what that unit runs when it is reloaded, and runs of reconcile reload it when something is due.
+//! Reboots this master, and hands over during any shutdown. `turn/shutdown` decides.
 
-use super::cycle::ASK_AGAIN;
-use super::facts::facts;
-use super::{Absence, AbsenceError};
-use crate::etcd::Desired;
-use crate::etcd::cluster::Outlook;
-use crate::paths::Paths;
+use super::cycle::{ASK_AGAIN, Result};
+use super::host::Host;
+use super::system::System;
+use super::{Absence, Grant};
 use crate::quorum::membership::Safety;
-use crate::systemd::bus::{Bus, BusError};
-use crate::systemd::logind::LogindError;
-use crate::systemd::{HANDOVER, SWITCHED_OFF_BY, Unit, UnitState};
+use crate::systemd::{Unit, UnitState};
 use crate::turn::Turn;
-use crate::turn::shutdown::{Due, Inhibitor, Leaving, Shutdown, binds_root, due, inhibitor, name};
-use quorate_base::notify;
-use std::convert::Infallible;
-use std::os::fd::AsFd;
+use crate::turn::shutdown::Leaving;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Between two looks during a run that waits. Runs come every half minute anyway.
-const LOOK_AGAIN: Duration = Duration::from_secs(20);
-/// For all members to answer; what is not known by then changes nothing.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
-/// For the reload by which an inhibitor ends.
-const LET_PASS_WITHIN: Duration = Duration::from_secs(15);
-/// The time that the VRRP daemon has to resign: it needs milliseconds.
-const RESIGNED_WITHIN: Duration = Duration::from_secs(3);
+/// The time that etcd has to get another leader.
+const HANDED_ON_WITHIN: Duration = Duration::from_secs(5);
 
-/// The reason why nothing was changed.
-#[derive(Debug, thiserror::Error)]
-pub enum HoldBackError {
-    /// This host cannot be judged.
-    #[error("cannot update the shutdown inhibitor")]
-    Unjudged(#[from] AbsenceError),
-    /// The members do not answer in time.
-    #[error("cannot update the shutdown inhibitor: the members of etcd took longer than {} s", ANSWERED_WITHIN.as_secs())]
-    Late,
-    /// Nothing can be held back.
-    #[error(transparent)]
-    Logind(#[from] LogindError),
-    /// systemd does not take or keep it.
-    #[error("systemd does not store the shutdown inhibitor")]
-    Kept(#[source] std::io::Error),
-    /// systemd is not asked.
-    #[error(transparent)]
-    Bus(#[from] BusError),
-}
-
-/// Returns what this host should hold, and what is due by what stands.
-async fn look(absence: Option<&Absence>, bus: &Bus) -> Result<(Inhibitor, Due), HoldBackError> {
-    let standing = bus.shutdown_blocks().await?;
-    let wanted = match absence {
-        Some(absence) => inhibitor(&timeout(ANSWERED_WITHIN, absence.facts()).await.map_err(|_| HoldBackError::Late)?),
-        // No master has no turn.
-        None => Inhibitor::Needless,
-    };
-    let due = due(&wanted, &standing);
-    Ok((wanted, due))
-}
-
-/// Brings the inhibitors in step, in a process of quorate-handover.service. Returns what holds a shutdown back.
-///
-/// # Errors
-/// This host cannot be judged, or there is no logind; nothing is changed then.
-pub async fn hold_back(absence: Result<Absence, AbsenceError>, bus: &Bus) -> Result<Inhibitor, HoldBackError> {
-    let absence = match absence {
-        Ok(absence) => Some(absence),
-        Err(AbsenceError::NotAMaster { .. }) => None,
-        Err(error) => return Err(error.into()),
-    };
-    let (inhibitor, due) = look(absence.as_ref(), bus).await?;
-    if let Some(why) = &due.take {
-        let name = name(why);
-        let inhibitor = bus.block_shutdown(why).await?;
-        // A descriptor of that name would be of an inhibitor that logind knows no longer.
-        notify::close(&name).and_then(|()| notify::keep(&name, inhibitor.as_fd())).map_err(HoldBackError::Kept)?;
-    }
-    for why in &due.end {
-        notify::close(&name(why)).map_err(HoldBackError::Kept)?;
-    }
-    Ok(inhibitor)
-}
-
-/// Has quorate-handover.service bring the inhibitors in step, if anything is due. Without `desired` this host is no
-/// master. etcd is not asked again if `recent` needs no inhibitor and none stands.
-///
-/// # Errors
-/// As [`hold_back`].
-pub async fn keep_in_step(
-    desired: Option<Desired>,
-    recent: Option<&Outlook>,
-    paths: &Paths,
-    bus: &Bus,
-) -> Result<(), HoldBackError> {
-    if let Some((desired, recent)) = desired.as_ref().zip(recent)
-        && let wanted @ Inhibitor::Needless = inhibitor(&facts(desired, Ok(recent), true))
-        && due(&wanted, &bus.shutdown_blocks().await?).is_nothing()
-    {
-        return Ok(());
-    }
-    let absence = desired.filter(|desired| !desired.is_leaving()).map(|desired| Absence::of(desired, paths));
-    let (_, due) = look(absence.transpose()?.as_ref(), bus).await?;
-    if !due.is_nothing() {
-        bus.queue_reload(HANDOVER).await?;
-    }
-    Ok(())
-}
-
-/// Does the same again and again, beside a run that waits.
-pub async fn keep_in_step_meanwhile(desired: Desired, paths: &Paths) -> Infallible {
-    loop {
-        sleep(LOOK_AGAIN).await;
-        if let Ok(bus) = Bus::connect().await {
-            // The end of the run tells what is wrong.
-            let _kept = keep_in_step(Some(desired.clone()), None, paths, &bus).await;
-        }
-    }
-}
-
-/// Lets the shutdown pass for which this master has just taken the turn: what stood was judged before. Whether nothing
-/// of ours is in its way.
-///
-/// # Errors
-/// systemd or logind does not answer.
-pub async fn let_pass(bus: &Bus) -> Result<bool, HoldBackError> {
-    let until = Instant::now() + LET_PASS_WITHIN;
-    let mut reloaded = false;
-    loop {
-        match bus.shutdown_blocks().await {
-            Ok(standing) if standing.is_empty() => return Ok(true),
-            Err(LogindError::Absent) => return Ok(true),
-            Err(error) => return Err(error.into()),
-            Ok(_) if Instant::now() >= until => return Ok(false),
-            Ok(_) if !reloaded => bus.queue_reload(HANDOVER).await?,
-            Ok(_) => sleep(Duration::from_millis(50)).await,
-        }
-        reloaded = true;
-    }
-}
-
-/// Ends the VRRP daemon, which hands the VIP over. Returns the outcome in words.
-pub async fn resign(bus: &Bus) -> String {
-    match bus.end_process(Unit::Vrrpd, RESIGNED_WITHIN).await {
-        Ok(true) => "the virtual router has resigned".into(),
-        Ok(false) => format!("the virtual router has not resigned within {} s", RESIGNED_WITHIN.as_secs()),
-        Err(error) => format!("the virtual router does not run here: {error}"),
-    }
-}
-
-impl Absence {
+impl<H: Host> Absence<H> {
     /// Reboots under `turn`. The VIP leaves first, because kubelet ends the API server once logind announces a reboot.
     ///
-    /// # Errors
-    /// The master stays: the VRRP daemon is started again and the lock is released, at the latest by the next runs.
-    pub async fn reboot(&self, turn: &Turn, bus: &Bus) -> Result<(), AbsenceError> {
-        // An inhibitor that is still there refuses the reboot below, with its reason.
-        let _passes = let_pass(bus).await;
-        let ran = bus.state(Unit::Vrrpd).await == UnitState::Active;
+    /// After an error the master stays: the VRRP daemon starts again, and the lock is released.
+    pub(crate) async fn reboot(&self, turn: &Turn, system: &impl System) -> Result {
+        system.end_inhibitor().await;
+        let ran = system.unit_state(Unit::Vrrpd).await == UnitState::Active;
         let asked = async {
             self.leave(turn).await?;
-            Ok(bus.reboot().await.map_err(Box::new)?)
+            system.begin_reboot().await
         }
         .await;
         if asked.is_err() {
             if ran {
-                let _queued = bus.queue(Unit::Vrrpd.name()).await;
+                system.start_vrrp().await;
             }
-            let _released = self.call_off().await;
+            let _or_by_the_next_runs = self.call_off().await;
         }
         asked
     }
-}
 
-/// Returns how the shutdown that is under way came about. What cannot be asked is taken for the ordinary case.
-async fn shutdown(bus: &Bus) -> Shutdown {
-    let blocked = bus.shutdown_blocks().await.is_ok_and(|standing| !standing.is_empty());
-    let binds = bus.version().await.is_ok_and(|version| binds_root(&version));
-    Shutdown { for_good: bus.has_job(&SWITCHED_OFF_BY).await.unwrap_or(false), overridden: blocked && binds }
-}
+    /// Takes the lock while everything here still serves; then hands over the VIP, the leadership and the API's clients.
+    pub(crate) async fn hand_over(&self, system: &impl System, tell: &mut dyn FnMut(&str)) {
+        match self.take_leave(system, tell).await {
+            Ok(Grant { claim: Some(claim), .. }) => tell(&format!("{claim}; the other masters wait for it")),
+            Ok(Grant { turn, .. }) => tell(&turn.to_string()),
+            Err(why) => tell(&format!("shutting down without the reboot lock: {why}")),
+        }
+        tell(&system.resign().await);
+        tell(&match timeout(HANDED_ON_WITHIN, self.hand_on()).await {
+            Ok(Ok(Some(to))) => format!("{to} leads etcd now"),
+            Ok(Ok(None)) => "another master leads etcd".into(),
+            Ok(Err(why)) => format!("the leadership stays here until etcd stops: {why}"),
+            Err(_) => format!("handing the leadership on took longer than {} s", HANDED_ON_WITHIN.as_secs()),
+        });
+        if let Some(ended) = system.end_api_server().await {
+            tell(&ended);
+        }
+    }
 
-/// Takes the turn for a host whose shutdown is under way, before anything stops; waits for it as long as that may be.
-/// Returns it, or why the host goes without. `tell` hears what is waited for.
-///
-/// # Errors
-/// Why it goes without the turn.
-pub async fn take_leave(absence: &Absence, bus: &Bus, tell: &mut dyn FnMut(&str)) -> Result<Turn, String> {
-    let mut leaving = Leaving { shutdown: shutdown(bus).await, is_needed: false };
-    let (began, mut said) = (Instant::now(), String::new());
-    loop {
-        // systemd restarts no unit during a shutdown, so only the reboot brings a dead member back.
-        leaving.is_needed =
-            leaving.is_needed && !matches!(bus.state(Unit::Etcd).await, UnitState::Inactive | UnitState::Failed { .. });
-        let why = match timeout(ANSWERED_WITHIN, absence.take_in_passing("an ordered shutdown", leaving.rule())).await {
-            Ok(Ok(Ok(turn))) => return Ok(turn),
-            Ok(Ok(Err(Safety::NotNow { why, until }))) => {
-                leaving.is_needed = true;
-                format!("{why}; this waits for {until}")
+    /// Waits for the lock as long as a shutdown may. The error says why the host goes without.
+    async fn take_leave(&self, system: &impl System, tell: &mut dyn FnMut(&str)) -> std::result::Result<Grant, String> {
+        let mut leaving = Leaving { shutdown: system.shutdown().await, is_needed: false };
+        let (began, mut said) = (Instant::now(), String::new());
+        loop {
+            // systemd restarts no unit during a shutdown, so only the reboot brings a dead member back.
+            leaving.is_needed &=
+                !matches!(system.unit_state(Unit::Etcd).await, UnitState::Inactive | UnitState::Failed { .. });
+            let why = match self.take_in_passing("an ordered shutdown", leaving.rule()).await {
+                Ok(Ok(grant)) => return Ok(grant),
+                Ok(Err(Safety::NotNow { why, until })) => {
+                    leaving.is_needed = true;
+                    format!("{why}; this waits for {until}")
+                }
+                Ok(Err(Safety::Never { why, .. })) => return Err(why),
+                Ok(Err(Safety::Safe)) => "the answer was lost".into(),
+                Err(error) => error.to_string(),
+            };
+            if began.elapsed() >= Duration::from_secs(leaving.limit_s()) {
+                return Err(why);
             }
-            Ok(Ok(Err(Safety::Never { why, .. }))) => return Err(why),
-            Ok(Ok(Err(Safety::Safe))) => "the answer was lost".into(),
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => "etcd does not answer".into(),
-        };
-        if began.elapsed() >= Duration::from_secs(leaving.limit_s()) {
-            return Err(why);
+            if said != why {
+                tell(&format!("the shutdown waits: {why}"));
+                said = why;
+            }
+            sleep(ASK_AGAIN).await;
         }
-        if said != why {
-            tell(&format!("the shutdown waits: {why}"));
-            said = why;
-        }
-        sleep(ASK_AGAIN).await;
     }
 }

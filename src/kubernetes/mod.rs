@@ -60,6 +60,12 @@ pub enum Work {
     Upgrade,
 }
 
+impl std::fmt::Display for Work {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&format!("{self:?}").to_lowercase())
+    }
+}
+
 /// The state of one master.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Survey {
@@ -79,6 +85,8 @@ pub struct Survey {
     pub kubelet: Version,
     /// The work that has begun and not ended.
     pub unfinished: Vec<Work>,
+    /// The target of an upgrade that has held the reboot lock since it began.
+    pub upgrading_to: Option<Version>,
     /// The reason why its control plane is not known to be healthy.
     pub unhealthy: Option<String>,
 }

@@ -16,6 +16,11 @@ pub fn is_member(has_pods: bool, unfinished: &[Work]) -> bool {
 }
 
 impl Survey {
+    /// Returns whether the upgrade to `to` was interrupted here, so that its backup and checks still count.
+    pub fn resumes(&self, to: Version) -> bool {
+        self.upgrading_to == Some(to)
+    }
+
     /// Returns whether its set-up has ended.
     pub fn is_member(&self) -> bool {
         is_member(self.control_plane.is_some(), &self.unfinished)
@@ -56,8 +61,8 @@ pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
     if let Some(other) = masters.iter().find(|master| master.ca.is_some() && master.ca != first.ca) {
         let (one, other) = (&first.name, &other.name);
         return refuse(format!(
-            "{one} and {other} differ in /etc/kubernetes/pki/ca.crt; copy the right CA to both, or run 'kubeadm reset' \
-             on the one that belongs to another cluster"
+            "{one} and {other} differ in /etc/kubernetes/pki/ca.crt; save /etc/kubernetes of both, then start the one that \
+             belongs to another cluster afresh (docs/kubernetes.md#start-a-master-afresh)"
         ));
     }
     let version = first.control_plane.filter(|_| start.is_none()).unwrap_or(first.kubeadm);
@@ -80,7 +85,9 @@ pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
 /// # Errors
 /// There are none.
 pub fn order(masters: &[Survey], work: Work) -> Result<Vec<&Survey>> {
-    let mut members: Vec<_> = masters.iter().filter(|master| master.is_member()).collect();
+    // Certificates expire whether or not the set-up has ended.
+    let takes_part = |master: &&Survey| master.is_member() || (work == Work::Renew && master.control_plane.is_some());
+    let mut members: Vec<_> = masters.iter().filter(takes_part).collect();
     members.sort_by_key(|master| (!master.unfinished.contains(&work), master.unhealthy.is_none(), master.holds_vip));
     if members.is_empty() {
         return refuse("no master has kubeadm's control plane; run 'quorate kubernetes up'");

@@ -1,6 +1,7 @@
 //! The control plane of this master in the status document, and when its certificates are due.
 
 use crate::pki::profile::RENEW_WITHIN;
+use crate::turn::backoff::Failure;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -23,6 +24,30 @@ pub struct ControlPlane {
     /// The nodes that were Ready once, and were not at the last look.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_ready: Vec<String>,
+    /// The work that has begun and that no process carries on, such as `join` or `upgrade`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished: Vec<String>,
+    /// A recent failure of the certificates' renewal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_renewal: Option<Failure>,
+    /// A recent failure to drain the node and reboot for an image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_drain: Option<Failure>,
+}
+
+/// The need for a renewal. The days are those of a one-year certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    /// There is none.
+    None,
+    /// 60 days are left.
+    Due,
+    /// 30 days are left, and status warns.
+    Overdue,
+    /// 7 days are left, and status is degraded.
+    Critical,
+    /// No time is left.
+    Expired,
 }
 
 /// One certificate of the control plane.
@@ -54,7 +79,24 @@ pub enum Renewer {
 impl Certificate {
     /// Returns the time from which status warns.
     pub fn warned_from(&self) -> Timestamp {
-        self.before_end(if self.renewed_by == Renewer::Kubelet { 12 } else { 4 }, 1)
+        let months = if self.name.ends_with("ca") { 12 } else { 1 };
+        self.before_end(if self.renewed_by == Renewer::Kubelet { 12 } else { 4 }, months)
+    }
+
+    /// Returns whether most of the time since the first warning has passed.
+    pub fn is_critical(&self, now: Timestamp) -> bool {
+        self.not_after.duration_since(now) <= self.not_after.duration_since(self.warned_from()) * 7 / 30
+    }
+
+    /// Returns how urgently this master has to renew it.
+    pub fn urgency(&self, now: Timestamp) -> Urgency {
+        match now {
+            _ if !self.is_due(now) => Urgency::None,
+            _ if now > self.not_after => Urgency::Expired,
+            _ if self.is_critical(now) => Urgency::Critical,
+            _ if now >= self.warned_from() => Urgency::Overdue,
+            _ => Urgency::Due,
+        }
     }
 
     /// Returns whether the master renews it by itself at `now`.

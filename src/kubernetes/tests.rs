@@ -10,6 +10,7 @@ fn v(minor: u16) -> Version {
 /// Returns m1 to m3 with these control planes. m2 holds the VIP.
 fn masters(minors: [Option<u16>; 3]) -> Vec<Survey> {
     let master = |(number, minor): (u8, Option<u16>)| Survey {
+        upgrading_to: None,
         name: format!("m{number}").parse().unwrap(),
         holds_vip: number == 2,
         etcd_has_cluster: minors != [None; 3],

@@ -22,12 +22,21 @@ pub struct Desired {
     pub address: IpAddr,
     /// The VIP, one address per family.
     pub vips: Vec<IpAddr>,
+    /// The addresses that `spec.host` gives the link, which it may not have yet.
+    pub subnets: Vec<IpNet>,
 }
 
 impl Desired {
     /// Returns what `manifest` asks of the host that is `me`.
     pub fn new(manifest: &Manifest, me: &Master) -> Self {
-        Self { label: manifest.interface_of(me).clone(), address: me.address, vips: manifest.vip.addresses.clone() }
+        let network = manifest.host.as_ref().and_then(|host| host.networks.get(&me.name));
+        let subnets = network.map(|network| network.addresses.clone()).unwrap_or_default();
+        Self {
+            label: manifest.interface_of(me).clone(),
+            address: me.address,
+            vips: manifest.vip.addresses.clone(),
+            subnets,
+        }
     }
 }
 

@@ -32,7 +32,7 @@ pub fn carrier<'a>(desired: &Desired, observed: &'a Observed) -> Result<&'a Link
     }
     let obstacles: Vec<Blocked> = holds_own_address(desired, links)
         .into_iter()
-        .chain(desired.vips.iter().filter_map(|vip| has_base_address(link, *vip)))
+        .chain(desired.vips.iter().filter_map(|vip| has_base_address(desired, link, *vip)))
         .collect();
     if obstacles.is_empty() { Ok(link) } else { Err(obstacles) }
 }
@@ -104,18 +104,23 @@ fn missing_address(desired: &Desired, links: &[Link]) -> Blocked {
     )
 }
 
-fn has_base_address(link: &Link, vip: IpAddr) -> Option<Blocked> {
+fn has_base_address(desired: &Desired, link: &Link, vip: IpAddr) -> Option<Blocked> {
     // The VIP itself is a host prefix on the link once it is active and would contain itself.
     let base = link.addresses.iter().find(|net| net.contains(&vip) && net.addr() != vip);
     let Some(base) = base else {
         let held: Vec<String> = link.addresses.iter().filter(|net| net.addr() != vip).map(IpNet::to_string).collect();
         let held = if held.is_empty() { "none".to_owned() } else { held.join(", ") };
+        let (hold, unblock) =
+            match desired.subnets.iter().find(|net| net.contains(&vip) && !net.contains(&desired.address)) {
+                Some(net) => (Hold::Waiting, format!("the network change that adds {net}")),
+                None => (Hold::Refused, "choose a VIP inside the masters' subnet, or another interface".into()),
+            };
         return Some(obstacle(
             Code::VipOutsideSubnet,
-            Hold::Refused,
+            hold,
             &format!("the VIP {vip} is outside the networks of {}", link.name),
             format!("the VIP {vip} is in the subnet of no address of {} (it has {held})", link.name),
-            "choose a VIP inside the masters' subnet, or another interface",
+            &unblock,
         ));
     };
     let reserved = match base {
@@ -174,6 +179,7 @@ mod tests {
             label: label.parse().unwrap(),
             address: "10.20.0.11".parse().unwrap(),
             vips: vec![vip.parse().unwrap()],
+            subnets: vec!["10.40.0.11/24".parse().unwrap()],
         }
     }
 
@@ -224,6 +230,12 @@ mod tests {
             let found = reasons(&desired("eth0", vip), vec![link("eth0", &["10.20.0.11/24"])]);
             assert_eq!(found, [(Hold::Refused, why.to_owned())]);
         }
+    }
+
+    #[test]
+    fn a_vip_waits_for_an_address_that_the_manifest_adds() {
+        let found = reasons(&desired("eth0", "10.40.0.100"), vec![link("eth0", &["10.20.0.11/24"])]);
+        assert!(matches!(found[..], [(Hold::Waiting, _)]), "{found:?}");
     }
 
     #[test]

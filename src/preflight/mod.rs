@@ -51,7 +51,7 @@ pub async fn routers(manifest: &Manifest, own: IpAddr) -> Result<Vec<Router>, St
     let me = manifest.masters.iter().find(|master| master.address == own).ok_or("this host is no master")?;
     let links = network::kernel::observe().await;
     let link = |label, vip: &Vip| {
-        let wanted = network::Desired { label, address: own, vips: vip.addresses.clone() };
+        let wanted = network::Desired { label, address: own, vips: vip.addresses.clone(), subnets: Vec::new() };
         let found = network::plan::carrier(&wanted, &links).map(|link| link.name.as_str());
         found.map_err(|all| all.iter().take(1).map(|it| format!("{}; {}", it.why, it.unblock)).collect::<String>())
     };

@@ -7,8 +7,8 @@ use super::{Action, Desired, Observed, cautions, consult, observe};
 use crate::clock::now;
 use crate::delivery::here;
 use crate::downtime::host::maintenance;
+use crate::downtime::inhibitor::{self, HoldBackError};
 use crate::downtime::roll;
-use crate::downtime::shutdown::{self, HoldBackError};
 use crate::downtime::{self, Absence, AbsenceError, TurnAtEnd};
 use crate::etcd::EtcdError;
 use crate::etcd::cluster::Outlook;
@@ -105,7 +105,8 @@ impl Machine {
     /// # Errors
     /// etcd does not answer; nothing depends on it.
     pub async fn end_turn(&mut self, desired: &Desired, status: &Status) -> Result<Option<TurnAtEnd>, AbsenceError> {
-        if !downtime::is_under_way(&desired.me().name, status, &self.paths) {
+        let claimed = self.outlook.as_ref().map(|(_, outlook)| &outlook.view.claimed);
+        if !downtime::is_under_way(&desired.me().name, status, claimed, &self.paths) {
             return Ok(None);
         }
         self.outlook = None;
@@ -136,7 +137,7 @@ impl Machine {
         match &self.bus {
             Ok(bus) if !bus.is_stopping().await.unwrap_or(true) => {
                 let recent = self.outlook.as_ref().filter(|(at, _)| at.elapsed() < RECENT).map(|(_, outlook)| outlook);
-                shutdown::keep_in_step(desired.map(Desired::etcd), recent, &self.paths, bus).await
+                inhibitor::keep_in_step(desired.map(Desired::etcd), recent, &self.paths, bus).await
             }
             Ok(_) | Err(_) => Ok(()),
         }

@@ -109,7 +109,17 @@ impl Desired {
     /// Returns the part for the virtual router, on the link that was found for it, with whom the daemon lets to etcd's
     /// ports.
     pub fn vrrp(&self, link: &str, firewall: Option<Firewall>, further: Vec<Router>) -> virtual_router::Desired {
-        let mut config = virtual_router::derive::config(self.manifest(), &self.me, link, firewall);
+        self.vrrp_of(self.manifest(), link, firewall, further)
+    }
+
+    fn vrrp_of(
+        &self,
+        manifest: &Manifest,
+        link: &str,
+        firewall: Option<Firewall>,
+        further: Vec<Router>,
+    ) -> virtual_router::Desired {
+        let mut config = virtual_router::derive::config(manifest, &self.me, link, firewall);
         config.probes.extend(virtual_router::derive::etcd_probe(self.manifest(), &etcd::metrics_url(self.me.address)));
         config.routers.extend(further);
         // Without a password, all users may run `quorate-vrrpd --check`.

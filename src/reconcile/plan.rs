@@ -76,9 +76,12 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
     plan
 }
 
-/// Returns whether an administrator has this host in maintenance; a network trial is none.
+/// Returns whether an administrator has this host in maintenance; a network trial or a renewal is none.
 pub(super) fn is_in_maintenance(observed: &Observed) -> bool {
-    observed.maintenance.as_ref().is_some_and(|maintenance| maintenance.owner() != Owner::Network)
+    observed
+        .maintenance
+        .as_ref()
+        .is_some_and(|maintenance| !matches!(maintenance.owner(), Owner::Network | Owner::KubernetesRenewal))
 }
 
 /// Returns whether etcd has run in this boot and was stopped in maintenance. Its disk may be half moved.
@@ -215,9 +218,8 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
         .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
     let (code, until) = match maintenance.owner() {
         Owner::Network => (Code::NetworkTrial, "the end of that trial"),
-        Owner::KubernetesRenewal | Owner::KubernetesUpgrade => {
-            (Code::InMaintenance, "the end of the work on Kubernetes")
-        }
+        Owner::KubernetesRenewal => (Code::InMaintenance, "the end of the renewal"),
+        Owner::KubernetesUpgrade => (Code::InMaintenance, crate::turn::proof::UPGRADE_ENDS),
         Owner::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
         _ => (Code::InMaintenance, "'quorate maintenance end' on this host"),
     };
@@ -269,14 +271,53 @@ fn vip(desired: &Desired, observed: &Observed) -> Plan<Action> {
             plan
         }
         // What runs stays: the daemon itself gives the VIP up when its link goes, and takes it back when it returns.
-        Err(blocked) => Plan { steps: Vec::new(), blocked },
+        Err(blocked) if !blocked.iter().all(|it| matches!(it.code, Code::VipOutsideSubnet | Code::VipReserved)) => {
+            Plan { steps: Vec::new(), blocked }
+        }
+        Err(blocked) => Plan { blocked, ..without_refused_vips(desired, observed).map(Action::Vrrp) },
     }
+}
+
+/// Keeps the daemon running although a VIP is refused: with its last configuration, or after a boot with the other VIPs.
+fn without_refused_vips(desired: &Desired, observed: &Observed) -> Plan<virtual_router::Action> {
+    if desired.kept.is_some() {
+        return Plan::default();
+    }
+    if observed.vrrp.config_file != ObservedFile::Absent {
+        let why = "the VIPs of its last configuration need it";
+        return systemd::plan::running(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, why)
+            .map(virtual_router::Action::Unit);
+    }
+    let carrier = |vips| network::plan::carrier(&network::Desired { vips, ..desired.network() }, &observed.network);
+    let mut usable = desired.manifest().clone();
+    usable.vip.addresses.retain(|vip| carrier(vec![*vip]).is_ok());
+    let (Ok(link), false) = (carrier(Vec::new()), usable.vip.addresses.is_empty()) else { return Plan::default() };
+    let (firewall, further) = (firewall::firewall(desired, observed).0, further_routers(desired, observed).0);
+    virtual_router::plan::plan(&desired.vrrp_of(&usable, &link.name, firewall, further), &observed.vrrp)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::etcd::cluster::claim::{Claim, Work};
+
+    #[tokio::test]
+    async fn a_refused_second_vip_does_not_keep_the_daemon_stopped() {
+        use crate::reconcile::{host::Host as _, sim};
+        let (mut host, desired) =
+            (sim::SimHost::new(), sim::desired(&[("10.20.0.100", "10.20.0.100, \"fd00:20::100\"")]));
+        for case in ["after a boot", "after a trial"] {
+            host.vrrpd = UnitState::Inactive;
+            let plan = vip(&desired, &host.observe(&desired).await);
+            for Step { action, .. } in &plan.steps {
+                if let Action::Vrrp(virtual_router::Action::WriteConfig(file)) = action {
+                    assert!(!String::from_utf8_lossy(&file.content).contains("fd00"));
+                }
+                host.effect(&desired, action);
+            }
+            assert_eq!((&host.vrrpd, plan.blocked[0].code), (&UnitState::Active, Code::VipOutsideSubnet), "{case}");
+        }
+    }
 
     #[test]
     fn the_vip_leaves_before_the_member_does_and_only_with_the_claim() {

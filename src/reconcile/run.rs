@@ -11,7 +11,7 @@ use super::{Desired, configure, moves, observe};
 use crate::clock::now;
 use crate::code::Code;
 use crate::downtime::TurnAtEnd;
-use crate::downtime::shutdown::{self, HoldBackError};
+use crate::downtime::inhibitor::{self, HoldBackError};
 use crate::durable::{self, DurableError};
 use crate::etcd::local::location;
 use crate::etcd::marker;
@@ -297,7 +297,7 @@ async fn pass(
     };
     let ending = tokio::select! {
         ending = converged => ending,
-        never = shutdown::keep_in_step_meanwhile(desired.etcd(), paths) => match never {},
+        never = inhibitor::keep_in_step_meanwhile(desired.etcd(), paths) => match never {},
         never = meanwhile(&desired) => match never {},
     };
     configure::remember_lease(&desired).await;

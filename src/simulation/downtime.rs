@@ -1,21 +1,26 @@
 //! The planned downtime that administrators ask for, and the end of a run, which ends it.
 
 use super::seat::Seat;
-use super::unit::hand_on;
-use super::{Shared, Watchman, life, manifests};
+use super::{Shared, Watchman, interrupted, manifests};
 use crate::downtime::host::Host as _;
-use crate::downtime::{Absence, Asked, TurnAtEnd, is_under_way};
+use crate::downtime::system::System as _;
+use crate::downtime::{Absence, Asked, TurnAtEnd, control_plane, fleetlock, is_under_way, roll, trial};
 use crate::etcd::client::away::TURN_KEY;
+use crate::etcd::client::notices::NOTICES_KEY;
 use crate::etcd::local::highwater::Mark;
 use crate::etcd::local::highwater::seal::Secret;
 use crate::etcd::survey;
+use crate::kubernetes::{Error, Upgrade, Work};
+use crate::migration::plan::Direction;
 use crate::reconcile::apply::Ending;
 use crate::reconcile::host::Host as _;
 use crate::reconcile::{Desired, Observed};
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::notice::Notice;
 use crate::status::{Phase, Status};
-use crate::turn::{Owner, Turn};
+use crate::turn::Owner;
+use crate::turn::fleetlock::{Answer, Client};
+use crate::turn::roll::Next;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -32,6 +37,11 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
         Ending::NewInput => return,
     };
     let mut host = world.with(|state| state.machines[me].host.clone());
+    // As on a real host, the survey includes this master's own member and last notice.
+    let (name, key) = (manifests::name(me), format!("{NOTICES_KEY}{}", manifests::name(me)));
+    let own = world.with(|state| serde_json::from_str::<Notice>(&state.etcd.shown(me)?.1.values.get(&key)?.text).ok());
+    (host.others, host.etcd) =
+        (own.map(|notice| (name, notice.vrrp)).into_iter().collect(), crate::systemd::UnitState::Active);
     let seen = host.observe(desired).await;
     let (seat, mut status) = (Seat::new(world.clone(), me), status(world, desired, &seen, phase, blocked));
     let Some(notice) = Notice::of(&status).filter(|_| !desired.is_leaving()) else { return };
@@ -41,7 +51,8 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
         seat.with(|machine| machine.kept.mark = Some(Mark::of(&member)));
     }
     status.turn = world.with(|state| serde_json::from_str(&state.etcd.shown(me)?.1.values.get(TURN_KEY)?.text).ok());
-    if is_under_way(&desired.me().name, &status, &seat)
+    seat.with(|machine| machine.status = Some(status.clone()));
+    if is_under_way(&desired.me().name, &status, Some(&world.with(|state| state.claimed())), &seat)
         && let Ok(Some(TurnAtEnd::Settled(what))) = absence(&seat, desired).after_run(&status, false).await
     {
         world.tell("*", what);
@@ -91,72 +102,101 @@ fn status(
     })
 }
 
-/// The request of an administrator.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Wish {
-    Reboot,
-    /// A reboot into an image that is blessed after so many milliseconds.
-    Image(u64),
-    /// Maintenance for so many milliseconds.
-    Maintenance(u64),
+impl Seat {
+    pub(super) fn tell(&self, what: impl std::fmt::Display) {
+        self.world.tell(manifests::name(self.me).as_str(), what);
+    }
 }
 
-/// Runs the command for `wish`, which a power cut ends, and then lets its time pass.
-pub(super) async fn request(world: Shared, me: usize, wish: Wish) {
+/// Runs `owner`'s command once; a shutdown or power cut kills it. A maintenance, or an image's trial, lasts `for_ms`.
+/// Returns whether the command succeeded.
+pub(super) async fn request(world: Shared, me: usize, owner: Owner, for_ms: u64) -> bool {
     let (seat, _watchman) = (Seat::new(world.clone(), me), Watchman(world.clone()));
     let boot = seat.with(|machine| machine.boot);
     let went = tokio::select! {
         biased;
-        () = world.until(me, |machine| !machine.on || machine.boot != boot) => None,
-        went = go(&seat, wish) => went,
+        () = world.until(me, |machine| !machine.on || machine.stopping || machine.boot != boot) => None,
+        went = Box::pin(go(&seat, owner, for_ms)) => went,
     };
     // A power cut may end the command after it has written the note.
-    let is_noted = matches!(wish, Wish::Maintenance(_)) && seat.in_maintenance().is_some();
-    match (went.is_some() || is_noted).then_some(wish) {
-        None => {}
-        Some(Wish::Maintenance(ms)) => {
-            sleep(Duration::from_millis(ms)).await;
-            seat.change(|machine| (machine.kept.maintenance, machine.news) = (None, true));
-        }
-        Some(Wish::Reboot | Wish::Image(_)) => {
-            sleep(Duration::from_secs(45)).await;
-            life::power_on(&world, me);
-        }
+    let is_noted = move |seat: &Seat| {
+        owner == Owner::Maintenance && seat.in_maintenance().is_some_and(|note| note.owner() == owner)
+    };
+    if is_noted(&seat) {
+        tokio::task::spawn_local(async move {
+            sleep(Duration::from_millis(for_ms)).await;
+            if is_noted(&seat) {
+                seat.change(|machine| (machine.kept.maintenance, machine.news) = (None, true));
+            }
+        });
     }
+    went.is_some()
 }
 
-async fn go(seat: &Seat, wish: Wish) -> Option<()> {
+/// Runs the shipped sequence of each kind of work. A new kind needs an arm here, and a place in [`super::progress`].
+#[deny(clippy::wildcard_enum_match_arm)]
+async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
     let (world, me) = (&seat.world, seat.me);
     let absence = absence(seat, &world.desired(me).filter(|desired| !desired.is_leaving())?);
-    let ask = async |owner| match absence.ask(owner, "", PATIENCE, &mut |_| {}).await.ok()? {
+    let ask = async || match absence.ask(owner, "", PATIENCE, &mut |_| {}).await.ok()? {
         Asked::Taken(turn, lock) => Some((turn, lock)),
         Asked::Ruled(_) => None,
     };
-    let (turn, _lock) = match wish {
-        Wish::Reboot => ask(Owner::Reboot).await?,
-        Wish::Image(_) => {
-            let (lock, next) = (seat.lock_runs(PATIENCE).await.ok()?, seat.with(|machine| machine.kept.image.0 + 1));
-            let turn = Turn { image: next.to_string().try_into().ok(), ..absence.turn(Owner::Image, "") };
-            (absence.take(turn).await.ok()?.ok().filter(|turn| turn.image.is_some())?, lock)
+    let alone = seat.with(|machine| machine.plane.alone.clone());
+    match owner {
+        Owner::Reboot => {
+            let (turn, _lock) = ask().await?;
+            absence.reboot(&turn, seat).await.ok()
         }
-        Wish::Maintenance(ms) => {
-            let (turn, _lock) = ask(Owner::Maintenance).await?;
-            world.tell(manifests::name(me).as_str(), "begins maintenance");
-            world.with(|state| state.signed_ms = state.signed_ms.max(state.etcd.now + ms));
-            let _noted_anyway = absence.leave(&turn).await;
-            return Some(());
+        Owner::Image => {
+            let (_lock, next) = (seat.lock_runs(PATIENCE).await.ok()?, seat.with(|machine| machine.kept.image.0 + 1));
+            // The decision of the roll has its own exhaustive test.
+            (seat.in_maintenance().is_none() && !seat.image().1).then_some(())?;
+            let version = next.to_string().try_into().unwrap();
+            let went =
+                roll::depart(&absence, seat, &version, async || Ok(Next::Go), async || seat.drain_node().await).await;
+            (went.ok()? == Next::Go).then(|| seat.with(|machine| machine.kept.image = (next, world.ms() + for_ms)))
         }
-    };
-    absence.leave(&turn).await.ok()?;
-    if let Wish::Image(trial_ms) = wish {
-        seat.with(|machine| machine.kept.image = (machine.kept.image.0 + 1, world.ms() + trial_ms));
+        Owner::FleetLock => {
+            // An updater reports its steady state first, and reboots a while after it may.
+            let status = seat.with(|machine| machine.status.clone());
+            (fleetlock::steady_state(&absence, status.as_ref(), false).await == Answer::YES).then_some(())?;
+            let client = Client { id: "id".into(), group: "default".into() };
+            (fleetlock::pre_reboot(&absence, &client).await == Answer::YES).then_some(())?;
+            world.pause(me, 10_000, 20_000).await;
+            seat.begin_reboot().await.ok()
+        }
+        Owner::Maintenance => {
+            let (turn, _lock) = ask().await?;
+            seat.tell("begins maintenance");
+            world.with(|state| state.signed_ms = state.signed_ms.max(state.etcd.now + for_ms));
+            absence.leave(&turn).await.ok()
+        }
+        Owner::Network => {
+            let (state, _) = trial::locked(&absence, &mut seat.clone(), interrupted::TRIAL).await.ok()?;
+            (state != crate::host::State::Pending).then_some(())
+        }
+        Owner::Migration => interrupted::migrate(seat.clone(), Direction::Forward, |_| {}).await.then_some(()),
+        Owner::KubernetesRenewal => {
+            let _alone = alone.lock().await;
+            if control_plane::is_renewal_due(seat, seat, true).unwrap() {
+                seat.tell(format_args!("renewal: {:?}", absence.renew_unattended(seat).await));
+            }
+            seat.judge_expiry();
+            seat.with(|it| it.plane.due.is_none() && !it.plane.begun.contains(&Work::Renew)).then_some(())
+        }
+        Owner::KubernetesUpgrade if seat.with(|it| it.plane.upgraded && !it.plane.begun.contains(&Work::Upgrade)) => {
+            Some(())
+        }
+        Owner::KubernetesUpgrade => {
+            let (_alone, to) = (alone.lock().await, "v1.34.3".parse().unwrap());
+            let upgraded = absence
+                .upgrade(seat, Upgrade { to, is_first: false, is_uploaded: false }, Duration::from_secs(15))
+                .await;
+            seat.tell(format_args!("upgrade: {upgraded:?}"));
+            // The workstation repeats a step only while it waits.
+            (!matches!(upgraded, Err(Error::Waiting(_)))).then_some(())
+        }
+        Owner::Other => unreachable!("this release runs no such work"),
     }
-    world.pause(me, 100, 5_000).await;
-    world.tell(manifests::name(me).as_str(), "goes down with the turn");
-    world.change(|state| {
-        state.leaves(me, "reboots");
-        hand_on(state, me);
-    });
-    life::power_off(world, me);
-    Some(())
 }

@@ -1,12 +1,13 @@
 //! The faults that strike the masters, and the acts of their administrators. Each seed draws which kinds there are at
 //! all: a world with one kind goes deeper than one with all (swarm testing; Groce and others, 2012).
 
-use super::downtime::{Wish, request};
+use super::downtime::request;
 use super::manifests::{self, Intent, MACHINES};
 use super::{Shared, life, recovery, unit};
 use crate::etcd::marker::{Held, Marker};
 use crate::manifest::succession;
 use crate::trust::Verified;
+use crate::turn::Owner;
 use jiff::SignedDuration;
 use quorate_testkit::chance::Chance;
 use quorate_testkit::etcd::Disk;
@@ -176,9 +177,9 @@ pub(super) fn strike(world: &Shared, event: Event) {
         }
         'F' | 'R' | 'G' | 'S' => sign(world, event),
         'Q' => recovery::lose_quorum(world, one, event.other.is_multiple_of(2), Duration::from_millis(event.for_ms)),
-        'B' => drop(spawn_local(request(world.clone(), one, Wish::Reboot))),
-        'U' => drop(spawn_local(request(world.clone(), one, Wish::Image(event.for_ms.min(600_000))))),
-        'M' => drop(spawn_local(request(world.clone(), one, Wish::Maintenance(event.for_ms)))),
+        'B' => drop(spawn_local(request(world.clone(), one, Owner::Reboot, 0))),
+        'U' => drop(spawn_local(request(world.clone(), one, Owner::Image, event.for_ms.min(600_000)))),
+        'M' => drop(spawn_local(request(world.clone(), one, Owner::Maintenance, event.for_ms))),
         'n' if world.with(|state| state.votes(one) && state.leader() != Some(one)) => {
             world.change(|state| state.etcd.stalled.insert(one));
             later(Box::new(move |world| world.change(|state| state.etcd.stalled.retain(|host| *host != one))));

@@ -23,7 +23,7 @@ use tokio::time::{sleep, timeout};
 
 const FAULT_LASTS: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(10);
-const TRIAL: Duration = Duration::from_secs(8);
+pub(super) const TRIAL: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
@@ -40,7 +40,7 @@ pub(super) enum Fault {
 }
 
 impl Seat {
-    fn absence(&self) -> Absence<Seat> {
+    pub(super) fn absence(&self) -> Absence<Seat> {
         absence(self, &self.world.desired(self.me).unwrap())
     }
 
@@ -91,20 +91,25 @@ async fn strike(seat: Seat, fault: Fault) {
 
 /// Runs `scenario` with the first master of a formed cluster, which has to be healthy again afterwards.
 fn in_cluster<T>(seed: u64, scenario: impl AsyncFnOnce(&Seat) -> T) -> T {
+    among(3, seed, scenario)
+}
+
+/// Does the same with so many masters.
+pub(super) fn among<T>(masters: usize, seed: u64, scenario: impl AsyncFnOnce(&Seat) -> T) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let world = Rc::new(World::new(seed));
-        begin(&world, 3);
+        begin(&world, masters);
         heal(&world).await;
         sleep(3 * FAULT_LASTS).await;
-        let ended = timeout(Duration::from_secs(3 * 3600), scenario(&Seat::new(world.clone(), 0))).await;
+        let ended = timeout(Duration::from_secs(8 * 3600), scenario(&Seat::new(world.clone(), 0))).await;
         sleep(9 * FAULT_LASTS).await;
         heal(&world).await;
         let left = world.with(|state| (state.laws.broken.take(), state.reboot_lock()));
         let told = world.with(|state| state.told[state.told.len().saturating_sub(60)..].join("\n"));
         assert!(
             ended.is_ok() && left == (None, None) && !world.fell.get(),
-            "{told}\nended: {}, {left:?}",
+            "{told}\nseed {seed}, ended: {}, {left:?}",
             ended.is_ok()
         );
         ended.unwrap()
@@ -127,7 +132,7 @@ async fn everywhere(world: &Shared, command: impl AsyncFn(Seat) -> bool) {
     join_all([on(0), on(1), on(2)]).await;
 }
 
-async fn migrate(seat: Seat, direction: Direction, begins: impl Fn(&str)) -> bool {
+pub(super) async fn migrate(seat: Seat, direction: Direction, begins: impl Fn(&str)) -> bool {
     let unit = |name: &str| Service::Unit(name.into());
     let from =
         &Migration { etcd: unit("etcd"), vip: None, shared_vip: true, api_server: Some(unit("api")), kubeadm: false };
@@ -249,7 +254,7 @@ fn maintenance_fails_while_the_vip_stays_and_its_reason_lets_no_other_work_in() 
 #[test]
 fn an_operator_can_release_a_damaged_lock() {
     in_cluster(0, async |seat| {
-        let damaged = quorate_testkit::etcd::Value { text: "{".into(), ends: None };
+        let damaged = quorate_testkit::etcd::Value { text: "{".into(), lease: None };
         seat.world.change(|state| state.etcd.write(0, Vec::new(), vec![(TURN_KEY.into(), Some(damaged))])).unwrap();
         seat.absence().release(&manifests::name(1), false).await.unwrap_err();
         seat.absence().release(&manifests::name(0), false).await.unwrap();

@@ -8,6 +8,7 @@ use crate::ident::Generation;
 use crate::reconcile::Desired;
 use crate::reconcile::apply::{Ending, Event};
 use crate::reconcile::decided::Decided;
+use crate::turn::Owner;
 use jiff::Timestamp;
 use quorate_testkit::etcd::{Disk, Id};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,10 @@ pub(super) enum Law {
     OneHolder,
     AHolder,
     Converges,
+    WorkEnds,
+    WaitingMovesNothing,
+    VipStays,
+    NothingExpires,
 }
 
 impl fmt::Display for Law {
@@ -48,6 +53,10 @@ impl fmt::Display for Law {
             Law::PlansRepeat => "what a host decided is decided again from what it wrote down",
             Law::OneHolder => "no two masters that reach each other answer for the VIP",
             Law::AHolder => "a healthy master holds the VIP or reaches who does, and it stays there",
+            Law::WorkEnds => "once the faults stop, work ends within the bound, or a printed remedy ends it",
+            Law::WaitingMovesNothing => "a master that waits moves neither etcd's leadership nor the VIP",
+            Law::VipStays => "planned work never leaves a working API without a VIP",
+            Law::NothingExpires => "no certificate expires while a quorum runs",
             Law::Converges => "once the faults stop, every master is as its manifest says within the bound",
         })
     }
@@ -130,6 +139,12 @@ impl Laws {
         self.acknowledged.retain(|key| agreed.values.contains_key(key));
     }
 
+    /// Takes note that `machine` has failed for good.
+    pub(super) fn lose(&mut self, machine: usize) {
+        self.away.remove(&machine);
+        self.gone.insert(machine);
+    }
+
     /// A new disk remembers nothing.
     pub(super) fn forget(&mut self, machine: usize) {
         self.generations.remove(&machine);
@@ -177,6 +192,30 @@ impl State {
         self.laws.away.insert(machine);
     }
 
+    /// Judges that `machine` moves the leadership or the VIP away. Only a fault since its last look excuses a waiter.
+    pub(super) fn moves(&mut self, machine: usize, what: &str) {
+        let (name, it) = (super::manifests::name(machine), &self.machines[machine]);
+        let is_admitted = self.reboot_lock().is_some_and(|turn| turn.holder == name)
+            || self.claimed().of(&name).is_some()
+            || self.laws.locked.contains_key(&machine);
+        let is_out = it.stopping
+            || it.work.struck
+            || it.kept.maintenance.as_ref().is_some_and(|note| !note.owner().is_kubernetes());
+        if !is_admitted && !is_out && self.laws.is_as_it_looked(machine) {
+            self.laws.break_it(Law::WaitingMovesNothing, format!("{name} moves {what}"));
+        }
+    }
+
+    /// Judges that planned work stops the VRRP daemon of `machine`.
+    pub(super) fn drains(&mut self, machine: usize) {
+        self.moves(machine, "the VIP");
+        let all = || 0..self.machines.len();
+        let is_last = all().filter(|at| self.machines[*at].runs.is_some()).eq([machine]);
+        if is_last && all().any(|at| self.serves_api(at)) && self.laws.is_as_it_looked(machine) {
+            self.laws.break_it(Law::VipStays, format!("machine {machine} stops the last VRRP daemon"));
+        }
+    }
+
     /// Judges a call that `machine` makes.
     pub(super) fn judge_call(&mut self, machine: usize, request: &Request) {
         let first = if let Request::Txn(txn) = request { txn.then.first() } else { None };
@@ -192,11 +231,21 @@ impl State {
             self.laws.break_it(Law::LockedAndRead, format!("machine {machine}"));
         }
         let kept = &self.machines[machine].kept;
-        if gives && (kept.maintenance.is_some() || self.etcd.now < kept.image.1 || self.laws.is_away(machine)) {
+        let is_out = || match self.reboot_lock().map(|turn| turn.owner()) {
+            Some(Owner::KubernetesRenewal) => self.machines[machine].plane.is_working(),
+            _ => {
+                kept.maintenance.as_ref().is_some_and(|note| note.is_in_force(false))
+                    || self.etcd.now < kept.image.1
+                    || self.machines[machine].plane.cordoned
+                    || self.laws.is_away(machine)
+            }
+        };
+        if gives && is_out() {
             self.laws.break_it(Law::KeptWhileAway, format!("machine {machine}"));
         }
         match request {
             Request::LeaseRevoke(_) => drop(self.laws.locked.remove(&machine)),
+            Request::MoveLeader(_) => self.moves(machine, "the leadership"),
             // Only `Endpoint::view` reads this key.
             Request::Range(read) if read.key == MEMBERS_KEY.as_bytes() => {
                 self.laws.locked.entry(machine).and_modify(|read| *read = true);
@@ -226,7 +275,7 @@ impl State {
 
     /// Writes a new key at the member of `at`, as an API server would. What is acknowledged has to be there for ever.
     pub(super) fn client_writes(&mut self, at: usize, key: String) {
-        let value = quorate_testkit::etcd::Value { text: String::new(), ends: None };
+        let value = quorate_testkit::etcd::Value { text: String::new(), lease: None };
         if self.etcd.write(at, Vec::new(), vec![(key.clone(), Some(value))]) != Ok(true) {
             return;
         }

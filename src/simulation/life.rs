@@ -64,6 +64,8 @@ pub(super) fn power_off(world: &Shared, me: usize) {
         (machine.on, machine.frozen_ms, machine.converged) = (false, 0, false);
         (machine.environment, machine.failed, machine.agent) = (None, None, None);
         (machine.rendered, machine.runs) = (None, None);
+        (machine.stopping, machine.status, machine.plane.restarting) = (false, None, false);
+        machine.plane.failures.clear();
         machine.record = Default::default();
     });
 }
@@ -92,7 +94,7 @@ async fn runs(world: Shared, me: usize) {
         };
         let lock = world.with(|state| state.machines[me].lock.clone());
         let _alone = lock.lock().await;
-        if world.with(|state| state.machines[me].work.parked) {
+        if world.with(|state| state.machines[me].work.parked || state.machines[me].stopping) {
             continue;
         }
         let mut seat = Seat::new(world.clone(), me);

@@ -9,7 +9,9 @@
 //! | [`seat`] | one master behind [`crate::reconcile::host::Host`] |
 //! | [`node`], [`unit`] | its disk and clock, and the unit of etcd |
 //! | [`network`] | etcd's ports, served by the model |
-//! | [`downtime`] | reboots, image updates and maintenance that administrators ask for |
+//! | [`downtime`] | every kind of work that takes the reboot lock |
+//! | [`kubernetes`], [`shutdown`] | its control plane, and its way down |
+//! | [`progress`], [`operator`] | work that overlaps or fails for good, and the remedies that end it |
 //! | [`work`], [`interrupted`] | migrations and network trials, and a fault after each of their steps |
 //! | [`recovery`] | a quorum that is lost for good, and what its administrators sign then |
 //! | [`faults`] | what happens to them; each seed draws which kinds there are |
@@ -27,13 +29,17 @@ mod downtime;
 mod explored;
 mod faults;
 mod interrupted;
+mod kubernetes;
 mod laws;
 mod life;
 mod manifests;
 mod network;
 mod node;
+mod operator;
+mod progress;
 mod recovery;
 mod seat;
+mod shutdown;
 mod story;
 mod tests;
 mod unit;
@@ -141,6 +147,11 @@ struct Machine {
     /// One run at a time, and none once the turn is taken.
     lock: std::sync::Arc<Mutex<()>>,
     work: work::Work,
+    plane: kubernetes::Plane,
+    /// True from the start of a shutdown.
+    stopping: bool,
+    /// The status that its last run wrote.
+    status: Option<crate::status::Status>,
 }
 
 /// The world; one thread, so it is borrowed for moments only.
@@ -176,6 +187,8 @@ struct State {
     told: Vec<String>,
     /// Answers of etcd get lost until then, one of so many.
     lossy: (u64, u64),
+    /// True until the next revocation of a lease, which does not reach etcd.
+    loses_revocation: bool,
     /// The manifests that were signed, oldest first, and the intent of the newest.
     signed: Vec<Verified<Manifest>>,
     /// The time of the last signature, in milliseconds, also of one that is still to come: what waits for people is not
@@ -209,6 +222,9 @@ impl World {
             copy: None,
             lock: Default::default(),
             work: work::Work::default(),
+            plane: kubernetes::Plane::default(),
+            stopping: false,
+            status: None,
         };
         for number in 0..manifests::MACHINES {
             let address = manifests::address(number);
@@ -224,6 +240,7 @@ impl World {
             laws: Laws::default(),
             told: Vec::new(),
             lossy: (0, 1),
+            loses_revocation: false,
             signed: Vec::new(),
             signed_ms: 0,
             newest: None,

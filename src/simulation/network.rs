@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep_until};
 /// The model keeps no leases: the id of one has its seconds in these bits.
 const SECONDS: i64 = 0xffff;
 /// The key of the one lock that quorate uses.
-const LOCK: &str = "lock";
+pub(super) const LOCK: &str = "lock";
 
 /// Returns an index of the model's log as one of etcd's, which has many more entries.
 pub(super) fn entries(index: u64) -> u64 {
@@ -90,6 +90,12 @@ impl Server for Link {
                 world.delay(me, 1, 3).await;
                 world.with(serve)
             }
+            Request::LeaseRevoke(_)
+                if world.is_lost() || world.with(|state| std::mem::take(&mut state.loses_revocation)) =>
+            {
+                world.with(|state| state.judge_call(me, &request));
+                Err(Error::TimedOut)
+            }
             // No plan depends on these, so they wake no other run.
             Request::Put(_) | Request::Lock(_) | Request::LeaseRevoke(_) => loop {
                 world.pause(me, 1, 20).await;
@@ -150,14 +156,16 @@ impl State {
                 });
                 Response::Range(m::RangeResponse { kvs: kvs.collect(), count: 0 })
             }
-            Request::Put(one) => self.etcd.write(at, Vec::new(), vec![put(one)]).map(|_| Response::Put(Done {}))?,
+            // Without its lease: a quiet world skips the runs that would renew a notice.
+            Request::Put(one) => {
+                self.etcd.write(at, Vec::new(), vec![put(one, None)]).map(|_| Response::Put(Done {}))?
+            }
             Request::Txn(txn) => Response::Txn(m::TxnResponse { succeeded: self.transact(at, txn)? }),
             Request::LeaseGrant(lease) => Response::LeaseGrant(m::LeaseGrantResponse {
                 id: self.chance.draw().cast_signed() & !SECONDS | lease.ttl,
             }),
             Request::Lock(m::LockRequest { lease, .. }) => {
-                let ends = Some(self.etcd.now + 1000 * (lease & SECONDS).unsigned_abs());
-                let value = Some(Value { text: String::new(), ends });
+                let value = Some(Value { text: String::new(), lease: leased(*lease, self.etcd.now) });
                 if !self.etcd.write(at, vec![(LOCK.into(), None)], lock(*lease, value))? {
                     return Err(Error::Refused(LOCK));
                 }
@@ -196,15 +204,20 @@ impl State {
             }
             when.push((text(&compare.key), found.cloned()));
         }
+        let now = self.etcd.now;
+        let put = |request: &m::PutRequest| put(request, leased(request.lease, now));
         let change =
             |op: &m::RequestOp| op.put.as_ref().map(put).or_else(|| Some((text(&op.delete.as_ref()?.key), None)));
         self.etcd.write(at, when, txn.then.iter().filter_map(change).collect())
     }
 }
 
-/// Ignores the lease: a quiet world skips the runs that would renew a notice.
-fn put(request: &m::PutRequest) -> (String, Option<Value>) {
-    (text(&request.key), Some(Value { text: text(&request.value), ends: None }))
+fn leased(id: i64, now: u64) -> Option<(u64, u64)> {
+    (id != 0).then_some((now, 1000 * (id & SECONDS).unsigned_abs()))
+}
+
+fn put(request: &m::PutRequest, lease: Option<(u64, u64)>) -> (String, Option<Value>) {
+    (text(&request.key), Some(Value { text: text(&request.value), lease }))
 }
 
 /// Stands in for a key's revision. A counter would make equal states differ in the exhaustive search.

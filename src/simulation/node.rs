@@ -19,9 +19,11 @@ use crate::etcd::measure::Measured;
 use crate::etcd::task::node::Node;
 use crate::etcd::{DataDirectory, Desired, EtcdError, Local, Observed, Recent};
 use crate::ident::ClusterId;
+use crate::kubernetes;
 use crate::lock::LockError;
 use crate::systemd::UnitState;
-use crate::turn::{Maintenance, Owner};
+use crate::turn::backoff::Failure;
+use crate::turn::{BootId, Maintenance, Owner};
 use crate::version::ImageVersion;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
@@ -90,7 +92,8 @@ impl Host for Seat {
     }
 
     fn in_maintenance(&self) -> Option<Maintenance> {
-        self.with(|machine| machine.kept.maintenance.clone().or(machine.work.trial.clone()))
+        let note = self.with(|machine| machine.kept.maintenance.clone());
+        note.filter(|note| note.is_in_force(self.is_working())).or(self.with(|machine| machine.work.trial.clone()))
     }
 
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError> {
@@ -103,11 +106,46 @@ impl Host for Seat {
 
     async fn stop_vrrp(&self) -> Result<(), String> {
         self.call_systemd().map_err(|error| error.to_string())?;
-        self.change(|machine| {
-            (machine.runs, machine.host.vrrpd_runs, machine.host.vrrpd) = (None, None, UnitState::Inactive)
-        });
+        self.world.with(|state| state.drains(self.me));
+        self.end_vrrp();
         self.stepped().await;
         Ok(())
+    }
+
+    fn end_maintenance(&self) -> Result<(), AbsenceError> {
+        self.change(|machine| machine.kept.maintenance = None);
+        Ok(())
+    }
+
+    async fn queue_run(&self) {
+        self.change(|_| ());
+    }
+
+    async fn begin_work(&self) -> Result<Self::Lock, LockError> {
+        Ok(self.with(|machine| machine.plane.working.clone()).lock_owned().await)
+    }
+
+    fn is_working(&self) -> bool {
+        self.with(|machine| machine.plane.is_working())
+    }
+
+    fn has_left_node(&self) -> bool {
+        self.with(|machine| machine.plane.cordoned)
+    }
+
+    fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result {
+        self.with(|machine| {
+            machine.plane.cordoned &= boot.is_some() && machine.plane.bad_image && machine.kept.image.0 > 1
+        });
+        if self.has_left_node() { Err(kubernetes::Error::Waiting("it is not Ready".into())) } else { Ok(()) }
+    }
+
+    fn failure(&self, owner: Owner) -> Option<Failure> {
+        self.with(|machine| machine.plane.failures.get(&owner).cloned().flatten())
+    }
+
+    fn set_failure(&self, owner: Owner, failure: Option<Failure>) {
+        self.with(|machine| machine.plane.failures.insert(owner, failure));
     }
 
     fn image(&self) -> (Option<ImageVersion>, bool) {

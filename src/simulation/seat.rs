@@ -98,6 +98,9 @@ impl Host for Seat {
         self.world.pause(self.me, 1, 30).await;
         match action {
             Action::Etcd(action) => self.etcd(desired, action, deadline).await,
+            Action::Vrrp(virtual_router::Action::Unit(_)) if self.with(|machine| machine.work.vrrp_fails) => {
+                Err(failed("start the VRRP daemon", "exit-code"))
+            }
             Action::Pki(_) | Action::Vrrp(virtual_router::Action::WriteConfig(_) | virtual_router::Action::Unit(_)) => {
                 self.world.change(|state| {
                     let machine = &mut state.machines[self.me];

@@ -289,7 +289,7 @@ impl State {
             Condition {
                 runs: machine.runs.clone().filter(|_| machine.on),
                 frozen: machine.frozen_ms > self.etcd.now,
-                healthy: machine.on && self.votes(at),
+                healthy: self.serves_api(at),
             }
         };
         let conditions = (0..self.machines.len()).map(condition).collect();

@@ -7,6 +7,7 @@ use super::seat::Seat;
 use super::{State, unit};
 use crate::downtime::trial::{Change, Verdict};
 use crate::etcd::client::away::TURN_KEY;
+use crate::etcd::cluster::claim::Claimed;
 use crate::migration::plan::{Direction, Step};
 use crate::migration::stages::Software;
 use crate::migration::{Progress, Result, Stage};
@@ -32,11 +33,18 @@ pub(super) struct Work {
     pub(super) struck: bool,
     pub(super) own_port_closed: bool,
     pub(super) systemd_fails: bool,
+    /// True while the VRRP daemon does not start.
+    pub(super) vrrp_fails: bool,
 }
 
 impl State {
     pub(super) fn reboot_lock(&self) -> Option<Turn> {
         Some(serde_json::from_str(&self.etcd.shown(self.leader()?)?.1.values.get(TURN_KEY)?.text).unwrap())
+    }
+
+    pub(super) fn claimed(&self) -> Claimed {
+        let text = || Some(self.etcd.shown(self.leader()?)?.1.values.get("/quorate/care")?.text.as_bytes());
+        Claimed::read(text())
     }
 
     pub(super) fn connect(&mut self, me: usize, connected: bool) {

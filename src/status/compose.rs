@@ -398,7 +398,8 @@ pub(super) fn line(
         true => (Health::Unknown, None),
         false => health(member, hindrance),
     };
-    let told_role = notice.as_ref().filter(|_| answers).map(|notice| notice.vrrp);
+    // This master's own notice comes from this role, which would keep a stopped daemon's role alive.
+    let told_role = notice.as_ref().filter(|_| answers && !here).map(|notice| notice.vrrp);
     MasterStatus {
         name: name.clone(),
         address,

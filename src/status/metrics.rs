@@ -253,6 +253,9 @@ impl Page {
         for (name, is_up) in &seen.components {
             self.sample("kubernetes_component_up", &[("component", name)], u8::from(*is_up))?;
         }
+        let has_failed = seen.failed_renewal.is_some() || seen.failed_drain.is_some() || !seen.unfinished.is_empty();
+        self.gauge("kubernetes_work_failed", "1 when work on this master's Kubernetes has failed or is unfinished.")?;
+        self.sample("kubernetes_work_failed", &[], u8::from(has_failed))?;
         self.gauge("kubernetes_keys_backed_up", "1 when the newest proven backup has Kubernetes' keys.")?;
         self.sample("kubernetes_keys_backed_up", &[], u8::from(status.has_kubernetes_backup()))
     }

@@ -5,6 +5,7 @@
 //! administrator says by name that it is over. Whether a master may take it is [`permission`], what that means for a
 //! shutdown that comes from elsewhere is [`shutdown`]. All are pure; `downtime` carries them out.
 
+pub mod backoff;
 pub mod fleetlock;
 pub mod owner;
 pub mod permission;
@@ -19,6 +20,9 @@ pub use owner::Owner;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
+
+/// The age in seconds at which a lock is overdue. The firmware of a large server takes ten minutes.
+pub const OVERDUE_AFTER_S: i64 = 900;
 
 /// One boot of one host, as the kernel names it in /proc/sys/kernel/random/boot_id; only compared.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -75,12 +79,20 @@ pub struct Turn {
     /// The image that it restarts for, if the manifest asked for one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<ImageVersion>,
+    /// True if the holder had reported a fault before it took the lock.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub had_fault: bool,
 }
 
 impl Turn {
     /// Returns the operation that holds the lock.
     pub fn owner(&self) -> Owner {
         self.owner.unwrap_or_else(|| Owner::of_earlier_release(self.purpose, &self.reason))
+    }
+
+    /// Returns its age in seconds.
+    pub fn age_s(&self, now: Timestamp) -> i64 {
+        now.as_second().saturating_sub(self.since.as_second())
     }
 
     /// Returns the event that releases the lock.
@@ -159,6 +171,11 @@ pub struct Maintenance {
 }
 
 impl Maintenance {
+    /// Returns whether the note counts. A renewal's ends with its process, since no operator may be watching.
+    pub fn is_in_force(&self, is_working: bool) -> bool {
+        is_working || self.owner() != Owner::KubernetesRenewal
+    }
+
     /// Returns the operation that keeps the VIP away.
     pub fn owner(&self) -> Owner {
         self.owner.unwrap_or_else(|| Owner::of_earlier_release(Purpose::Maintenance, &self.reason))

@@ -4,7 +4,7 @@ use super::Purpose;
 use serde::{Deserialize, Serialize};
 
 /// The operation that holds the reboot lock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Owner {
     /// `quorate reboot`, or a shutdown that systemd has begun.
@@ -28,7 +28,7 @@ pub enum Owner {
     Other,
 }
 
-/// An exception to the rules. None relaxes the lock, the claim or the health of the other members.
+/// An exception to the rules. None relaxes the lock or the claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Waiver {
     /// Masters may have another generation, an open plan or a failing probe.
@@ -41,6 +41,8 @@ pub enum Waiver {
     LateHandover,
     /// The cluster may have fewer than three masters.
     SmallCluster,
+    /// A quorum is enough, whatever the state of each master. Only for work that stops no member.
+    Health,
 }
 
 impl Owner {
@@ -51,8 +53,8 @@ impl Owner {
             Self::Network => &[Waiver::Convergence, Waiver::FormerAddress],
             // Reconcile cannot write to the old etcd, and most stages stop no member.
             Self::Migration => &[Waiver::PeerReports, Waiver::LateHandover],
-            // Neither stops a member. Expired certificates fail probes, which must not block their renewal.
-            Self::KubernetesRenewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Convergence],
+            // Neither stops a member, and certificates also expire while a master is dead.
+            Self::KubernetesRenewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Health],
             Self::KubernetesUpgrade => &[Waiver::LateHandover, Waiver::SmallCluster],
             Self::Reboot | Self::Image | Self::FleetLock | Self::Maintenance | Self::Other => &[],
         }
@@ -71,6 +73,11 @@ impl Owner {
     /// Returns whether its work is a reboot.
     pub fn reboots(self) -> bool {
         matches!(self, Self::Reboot | Self::Image | Self::FleetLock)
+    }
+
+    /// Returns whether it changes Kubernetes' control plane, and leaves etcd alone.
+    pub fn is_kubernetes(self) -> bool {
+        matches!(self, Self::KubernetesRenewal | Self::KubernetesUpgrade)
     }
 
     /// Returns whether it has to wait for `other` on the same master. An operator may repair a master that a network

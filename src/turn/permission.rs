@@ -6,10 +6,11 @@
 //! the manifest of this one and could take the VIP. What is not known is not in order.
 
 use super::owner::Waiver;
-use super::{BootId, Held, Owner, Turn};
+use super::{BootId, Held, OVERDUE_AFTER_S, Owner, Turn};
 use crate::ident::{Generation, NodeName};
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
+use jiff::Timestamp;
 use std::collections::BTreeSet;
 
 /// The seat of a member in the list that was read with quorum.
@@ -39,6 +40,13 @@ pub struct Told {
     /// Another fault of that host that would not let it stand in: a probe that fails, a full disk, a certificate that
     /// ends.
     pub ails: Option<String>,
+}
+
+impl Told {
+    /// Returns whether the master could not stand in for another.
+    pub fn has_fault(&self) -> bool {
+        self.open.is_some() || !self.router || self.ails.is_some()
+    }
 }
 
 /// Another master of the manifest.
@@ -104,6 +112,17 @@ pub struct Facts {
 }
 
 impl Facts {
+    /// Returns the member list, if it was read.
+    pub fn list(&self) -> Option<&List> {
+        if let Cluster::Read(list) = &self.cluster { Some(list) } else { None }
+    }
+
+    /// Returns the masters that could take the VIP from this one.
+    pub fn routers(&self) -> impl Iterator<Item = &NodeName> {
+        let healthy = self.list().into_iter().flat_map(|list| &list.peers).filter(|peer| peer.unhealthy.is_none());
+        healthy.filter(|peer| peer.told.as_ref().is_some_and(|told| told.router)).map(|peer| &peer.name)
+    }
+
     /// Returns the facts with the masters that are declared lost.
     #[must_use]
     pub fn without(mut self, lost: &BTreeSet<NodeName>) -> Self {
@@ -122,15 +141,28 @@ pub fn may_go(facts: &Facts) -> Safety {
     judge(facts, &[], |_| None)
 }
 
-/// Decides whether `owner` would get the lock once etcd's leadership has left this master.
+/// Decides whether `owner` gets the lock.
 pub fn may_ask(facts: &Facts, owner: Owner) -> Safety {
     judge(facts, owner.waivers(), |list| busy(list, owner))
 }
 
-/// Decides whether `owner` gets the lock.
-pub fn may_lock(facts: &Facts, owner: Owner) -> Safety {
-    let may_lead = owner.waivers().contains(&Waiver::LateHandover);
-    judge(facts, owner.waivers(), |list| busy(list, owner).or_else(|| leads(list).filter(|_| !may_lead)))
+/// Decides whether a shutdown or renewal on `me` goes on beside `turn`, under the claim. Neither can wait for weeks.
+///
+/// The holder's own shutdown needs the claim well before any other may pass its lock, so the two exclude each other.
+pub fn passes(turn: &Turn, me: &NodeName, owner: Owner, now: Timestamp) -> bool {
+    match (turn.holder == *me, owner.reboots()) {
+        (true, true) => !turn.owner().reboots() || turn.age_s(now) > OVERDUE_AFTER_S / 3,
+        (true, false) if turn.owner() == owner => false,
+        _ => turn.owner() == Owner::Maintenance || turn.age_s(now) > OVERDUE_AFTER_S,
+    }
+}
+
+/// Decides whether `owner` moves etcd's leadership away: only if nothing else keeps its member from stopping.
+pub fn hands_on(facts: &Facts, owner: Owner) -> bool {
+    facts.list().is_some_and(|list| {
+        let cluster = Cluster::Read(List { leads: false, ..list.clone() });
+        list.leads && may_stop(&Facts { cluster, ..facts.clone() }, owner) == Safety::Safe
+    })
 }
 
 /// Decides whether `owner` may stop this master's member now. The peers' reports lag behind the VIP that has just moved.
@@ -178,6 +210,9 @@ fn obstacle(facts: &Facts, list: &List, waivers: &[Waiver]) -> Option<Wait> {
     }
     if let Some(work) = &list.at_work {
         return wait(work, "the end of that work");
+    }
+    if waivers.contains(&Waiver::Health) {
+        return None;
     }
     if let Some(newest) = list.changed_by.filter(|newest| *newest > facts.generation) {
         let why = format!("generation {newest} has changed the members already, this master runs {}", facts.generation);

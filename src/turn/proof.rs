@@ -6,7 +6,7 @@
 
 use super::owner::Waiver;
 use super::permission::Seat;
-use super::{BootId, Held, Owner, Turn};
+use super::{BootId, Held, OVERDUE_AFTER_S, Owner, Turn};
 use crate::ident::NodeName;
 use jiff::Timestamp;
 use std::time::Duration;
@@ -19,6 +19,10 @@ pub const CALLED_OFF_AFTER_S: i64 = 120;
 /// The time for which a run at boot looks for the proof again. A probe has to succeed more than once, and the next run
 /// of the timer is half a minute away, for which the other masters would wait.
 const PROVEN_WITHIN: Duration = Duration::from_secs(15);
+
+/// The event that returns a master to service during an upgrade of Kubernetes.
+pub const UPGRADE_ENDS: &str = "the end of the upgrade; if it has stopped, repeat 'quorate kubernetes upgrade' on the \
+                                workstation, or run 'quorate maintenance end' on this host";
 
 /// The knowledge of this host about itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -87,19 +91,22 @@ fn away(turn: &Turn, here: &Here) -> Option<String> {
     if here.maintenance {
         return Some(match turn.owner() {
             Owner::Network => "the end of the network trial".into(),
-            Owner::KubernetesRenewal | Owner::KubernetesUpgrade => "the end of the work on Kubernetes".into(),
+            Owner::KubernetesRenewal => "the end of the renewal".into(),
+            Owner::KubernetesUpgrade => UPGRADE_ENDS.into(),
             owner => format!("'{}' on this host", owner.ended_by().unwrap_or("quorate maintenance end")),
         });
     }
     // A clock that was set back counts as no time: the wait begins anew.
-    let seconds = here.now.as_second().saturating_sub(turn.since.as_second());
-    let fresh = !(CALLED_OFF_AFTER_S..).contains(&seconds);
+    let fresh = !(CALLED_OFF_AFTER_S..).contains(&turn.age_s(here.now));
     let about_to_go = turn.owner().reboots() && turn.boot == here.boot && fresh;
     about_to_go.then(|| format!("the reboot, or {CALLED_OFF_AFTER_S} s without one"))
 }
 
 /// Finds what this host lacks to be back.
 fn unproven(turn: &Turn, here: &Here) -> Option<String> {
+    if turn.owner().waivers().contains(&Waiver::Health) {
+        return None;
+    }
     match here.seat {
         Seat::Voter => {}
         Seat::Learner => return Some("its member getting its vote".into()),
@@ -111,6 +118,9 @@ fn unproven(turn: &Turn, here: &Here) -> Option<String> {
     if let Some(lags) = &here.lags {
         return Some(format!("its member catching up ({lags})"));
     }
+    if is_excused(turn, here) {
+        return None;
+    }
     let converges = !turn.owner().waivers().contains(&Waiver::Convergence);
     if let Some(open) = here.open.as_ref().filter(|_| converges) {
         return Some(format!("this master converging ({open})"));
@@ -121,8 +131,21 @@ fn unproven(turn: &Turn, here: &Here) -> Option<String> {
     here.ails.as_ref().filter(|_| converges).map(|fault| format!("a fix for this fault: {fault}"))
 }
 
+/// Returns whether the master's fault is older than its lock, and it has had time to recover all the same.
+fn is_excused(turn: &Turn, here: &Here) -> bool {
+    turn.had_fault && turn.age_s(here.now) > OVERDUE_AFTER_S * 2 / 3
+}
+
+/// Decides whether a master is back from a shutdown under the claim. Otherwise the claim ends with its lease.
+pub fn is_back(here: &Here) -> bool {
+    let serves = here.maintenance || (here.router && here.ails.is_none());
+    !here.stopping && here.seat == Seat::Voter && here.unhealthy.is_none() && here.lags.is_none() && serves
+}
+
 fn proof(turn: &Turn, here: &Here) -> &'static str {
     match turn.owner().reboots() {
+        _ if turn.owner().waivers().contains(&Waiver::Health) => "the work has ended",
+        _ if is_excused(turn, here) => "its etcd member is healthy, and it had a fault before it took the lock",
         false => "the work has ended, and it is healthy",
         true if turn.boot != here.boot => "it has rebooted and is healthy",
         true => "the reboot did not come, and it is healthy",

@@ -333,7 +333,10 @@ pub enum Returned {
 /// Decides how a host that has this `turn` came back, in this `boot`; `runs` is its image, and `on_trial` says that the
 /// boot loader still counts its starts.
 pub fn returned(turn: &Turn, boot: &BootId, runs: Option<&ImageVersion>, on_trial: bool) -> Returned {
-    let Some(version) = turn.image.as_ref().filter(|_| turn.boot != *boot) else { return Returned::NotAway };
+    // A lock that was taken again for a second reboot has this boot.
+    let Some(version) = turn.image.as_ref().filter(|image| turn.boot != *boot || runs == Some(image)) else {
+        return Returned::NotAway;
+    };
     match runs {
         Some(runs) if runs != version => Returned::Failed {
             version: version.clone(),

@@ -4,7 +4,6 @@
 //! under way nothing can call it off; then it is only a question whether the master goes now, or waits a while for the
 //! turn.
 
-use super::Purpose;
 use super::permission::{Cluster, Facts, List, Peer, Seat, may_change_members, may_go};
 use crate::ident::Digest;
 use crate::quorum::membership::Safety;
@@ -89,9 +88,7 @@ pub fn may_go_in_passing(facts: &Facts) -> Safety {
         return without("etcd loses its quorum without this master, even with the reboot lock".into());
     }
     if let Err((why, until)) = may_change_members(&list.held, &facts.me) {
-        // A master in maintenance votes as long as it is up, and may keep the lock for hours.
-        let lasts = list.held.turn().is_some_and(|turn| turn.purpose == Purpose::Maintenance);
-        return if lasts && quorum_without(list).is_none() { without(why) } else { not_now(why, until) };
+        return not_now(why, until);
     }
     if let Some(work) = &list.at_work {
         return not_now(work.clone(), "the end of that work".into());

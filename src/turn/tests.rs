@@ -1,8 +1,8 @@
 //! The decision tables of spec/turns.md, row by row.
 
 use super::permission::{
-    Cluster, Facts, List, Peer, Seat, Taking, Told, may_ask, may_change_members, may_go, may_lock, may_release,
-    may_stop, may_take,
+    Cluster, Facts, List, Peer, Seat, Taking, Told, hands_on, may_ask, may_change_members, may_go, may_release,
+    may_stop, may_take, passes,
 };
 use super::proof::{CALLED_OFF_AFTER_S, Here, Over, is_looked_for, is_over};
 use super::{BootId, Held, Owner, Purpose, Turn};
@@ -33,6 +33,7 @@ pub(crate) fn turn(holder: usize, boot_number: u64) -> Turn {
         reason,
         since: at(0),
         image: None,
+        had_fault: false,
     }
 }
 
@@ -97,16 +98,26 @@ fn a_master_may_go_when_all_others_are_healthy_voters_that_run_its_manifest_and_
 }
 
 #[test]
-fn a_master_that_leads_gives_that_away_before_the_others_are_judged() {
-    let may_go_as_follower = |facts: &Facts| may_lock(facts, Owner::Reboot);
-    let leading = List { leads: true, ..well(3).1 };
-    let facts = |list| Facts { cluster: Cluster::Read(list), ..well(3).0 };
-    assert_eq!(may_go(&facts(leading.clone())), Safety::Safe, "it can hand that on");
-    let Safety::NotNow { until, .. } = may_go_as_follower(&facts(leading.clone())) else { panic!() };
-    assert_eq!(until, "another member leading");
-    assert_eq!(may_go_as_follower(&well(3).0), Safety::Safe);
-    let held = List { held: Held::By(turn(2, 1)), ..leading };
-    assert_eq!(may_go_as_follower(&facts(held.clone())), may_go(&facts(held)), "what is in the way comes first");
+fn only_a_holder_that_waits_for_nothing_else_moves_the_leadership() {
+    let hands_on = |list| hands_on(&Facts { cluster: Cluster::Read(list), ..well(3).0 }, Owner::Reboot);
+    let holder = List { leads: true, held: Held::By(turn(1, 1)), ..well(3).1 };
+    assert!(hands_on(holder.clone()));
+    assert!(!hands_on(List { held: Held::Free, ..holder.clone() }));
+    assert!(!hands_on(List { at_work: Some("m2 is rebooting".into()), ..holder }));
+}
+
+#[test]
+fn a_holders_shutdown_needs_the_claim_before_another_may_pass_its_lock() {
+    for (owner, second, expected) in [
+        (Owner::Reboot, 0, [false, false]),
+        (Owner::Image, 400, [true, false]),
+        (Owner::Image, 1000, [true, true]),
+        (Owner::KubernetesRenewal, 0, [true, false]),
+        (Owner::Maintenance, 0, [true, true]),
+    ] {
+        let turn = Turn { owner: Some(owner), ..turn(1, 1) };
+        assert_eq!([1, 2].map(|me| passes(&turn, &name(me), Owner::Reboot, at(second))), expected, "{owner:?}");
+    }
 }
 
 #[test]
@@ -286,7 +297,7 @@ fn each_owner_is_spared_only_the_rules_that_it_waives() {
         (|list| list.held = owned(1, Migration), &[Migration]),
         (|list| list.peers[0].told.as_mut().unwrap().ails = Some("probe".into()), &[Network, Migration]),
         (|list| list.peers[0].told.as_mut().unwrap().router = false, &[Migration]),
-        (|list| list.leads = true, &[Migration]),
+        (|list| list.leads = true, &[Reboot, Image, FleetLock, Maintenance, Network, Migration]),
         (|list| moved(list, 1), &[Network]),
         (|list| moved(list, 2), &[]),
         (|list| list.strangers.push(("old".into(), Seat::Voter)), &[]),
@@ -296,8 +307,7 @@ fn each_owner_is_spared_only_the_rules_that_it_waives() {
         change(&mut list);
         let facts = Facts { cluster: Cluster::Read(list.clone()), ..facts };
         for owner in [Reboot, Image, FleetLock, Maintenance, Network, Migration] {
-            assert_eq!(may_lock(&facts, owner) == Safety::Safe, granted.contains(&owner), "{row} {owner:?}");
-            assert!(list.leads || may_ask(&facts, owner) == may_lock(&facts, owner), "{row} {owner:?}");
+            assert_eq!(may_ask(&facts, owner) == Safety::Safe, granted.contains(&owner), "{row} {owner:?}");
             assert_eq!(may_stop(&facts, owner) == Safety::Safe, list.held == owned(1, owner), "{row} {owner:?}");
         }
     }

@@ -3,7 +3,7 @@
 //!
 //! Raft is modelled in whole exchanges: an election or a replication happens at once among those that reach each other
 //! (`raft`). What a crash can separate is separate: each member has its own log and its own idea of what is
-//! committed. A log is never compacted, and a lease ends by the clock of the model, never later. The caller says what
+//! committed. A log is never compacted, and each new leader restarts all leases. The caller says what
 //! time it is and which hosts reach each other, and calls [`Etcd::settle`] whenever that changes.
 
 mod calls;
@@ -36,8 +36,8 @@ pub struct Member {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Value {
     pub text: String,
-    /// The end of its lease, in milliseconds.
-    pub ends: Option<u64>,
+    /// The start and the length of its lease, in milliseconds.
+    pub lease: Option<(u64, u64)>,
 }
 
 /// One change of what the members agree on.
@@ -200,6 +200,8 @@ pub struct Etcd {
     pub stalled: BTreeSet<usize>,
     /// Since when the links are as they are.
     steady_since: u64,
+    /// The time of the last change of leader.
+    led_since: u64,
 }
 
 impl Etcd {

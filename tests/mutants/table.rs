@@ -37,6 +37,56 @@ const fn vrrp(
 }
 
 pub const MUTANTS: &[Mutant] = &[
+    // Work that never ends, or does harm while it waits
+    etcd(
+        "progress: waiters hand the leadership on",
+        "src/downtime/cycle.rs",
+        "let owner = turn.owner();",
+        "let owner = turn.owner(); let _early = self.hand_on().await;",
+        "progress::an_orphaned",
+    ),
+    etcd(
+        "progress: a failed renewal keeps the lock",
+        "src/downtime/mod.rs",
+        "here.maintenance = self.host.is_working();",
+        "here.maintenance = self.host.is_working() || self.host.failure(Owner::KubernetesRenewal).is_some();",
+        "progress::a_renewal_needs",
+    ),
+    etcd(
+        "progress: shutdowns pass a lock together",
+        "src/downtime/cluster.rs",
+        "(Some(claim), ..) =>",
+        "(Some(Claim { work: Work::Shutdown, .. }), ..) => true, (Some(claim), ..) =>",
+        "progress::plain_reboots",
+    ),
+    etcd(
+        "progress: a stopped daemon keeps its last role",
+        "src/status/compose.rs",
+        "answers && !here",
+        "answers",
+        "progress::a_renewal_keeps",
+    ),
+    etcd(
+        "progress: a dead master prevents renewal",
+        "src/turn/owner.rs",
+        "Waiver::SmallCluster, Waiver::Health",
+        "Waiver::SmallCluster, Waiver::Convergence",
+        "progress::renewal_goes_on",
+    ),
+    etcd(
+        "progress: the holder shuts down without a judgement",
+        "src/downtime/cluster.rs",
+        "ruling => Err(ruling),",
+        "_ if facts.list().is_some_and(|list| self.own(&list.held).is_some()) => Ok(Grant { turn, claim, facts }), ruling => Err(ruling),",
+        "progress::a_granted",
+    ),
+    etcd(
+        "progress: a reboot does not wait for kubeadm",
+        "src/downtime/mod.rs",
+        "list.at_work = Some(WORKING.into());",
+        "list.at_work = list.at_work.take();",
+        "progress::a_reboot_waits",
+    ),
     // In the shipped drivers, which the simulator runs
     etcd(
         "the member list is changed without the lock",
@@ -68,7 +118,7 @@ pub const MUTANTS: &[Mutant] = &[
     ),
     etcd(
         "the turn is given back without proof",
-        "src/downtime/cycle.rs",
+        "src/downtime/release.rs",
         "matches!(over, Over::GiveBack { .. })",
         "over != Over::NotMine",
         "simulation::tests::planned",

@@ -1,12 +1,12 @@
 //! The two entries on a master: a request of the workstation, and the timer.
 
 use crate::cli::{Exit, status};
-use crate::downtime::control_plane::locked;
+use crate::downtime::control_plane::is_renewal_due;
 use crate::etcd::survey::inspect::Inspector;
 use crate::kubernetes::master::keys::{Scope, collect};
 use crate::kubernetes::master::{Local, nodes, track_nodes};
 use crate::kubernetes::settings::{Settings, Site};
-use crate::kubernetes::{Error, Request, Step, Work};
+use crate::kubernetes::{Error, Request, Step};
 use crate::lock::{self, Lock, LockError};
 use crate::manifest::{Manifest, identity, intake};
 use crate::out;
@@ -19,8 +19,6 @@ use std::time::Duration;
 
 /// The workstation shows the obstacle after this time, and asks again.
 const STEP_PATIENCE: Duration = Duration::from_secs(15);
-/// Long enough for the other masters, whose certificates are due at the same time.
-const TIMER_PATIENCE: Duration = Duration::from_secs(300);
 
 pub(super) fn step() -> Result<()> {
     let request = serde_json::from_reader(std::io::stdin().lock()).ok();
@@ -50,13 +48,14 @@ pub(super) fn tend() -> Result<()> {
     runtime()?.block_on(async {
         let local = local(&paths, in_force.manifest.get(), Settings::default()).await?;
         let _alone = alone(&paths).await?;
-        if !local.is_member()? {
+        if !local.has_pods() {
             return Ok(());
         }
-        if api.renew && local.is_renewal_due()? {
-            renew(&local, TIMER_PATIENCE).await?;
+        if is_renewal_due(&paths, &local, api.renew)? {
+            observe::absence(&paths).await?.renew_unattended(&local).await?;
             sayln!("renewed kubeadm's certificates");
         } else if local.needs_refresh()
+            && local.is_member()?
             && let Err(error) = local.refresh()
         {
             warnln!("cannot copy kubeadm's configuration for backups: {error}");
@@ -72,7 +71,8 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
     match step {
         Step::Survey => {
             let holder = status::read(&paths.status()).ok().and_then(|status| status.vip?.active);
-            return Ok(json!(local.survey(holder.as_ref() == Some(&local.site.me.name), has_cluster(local).await?)?));
+            let holds_vip = holder.as_ref() == Some(&local.site.me.name);
+            return Ok(json!(local.survey(holds_vip, has_cluster(local).await?, is_upgrading(paths).await?)?));
         }
         Step::Nodes => return Ok(json!(nodes(paths)?)),
         Step::Kubeconfig => return Ok(json!(local.kubeconfig()?)),
@@ -92,18 +92,15 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         Step::Init => local.init(has_cluster(local).await?)?,
         Step::Restore(keys) => local.restore(&keys)?,
         Step::Join(keys) => local.join(&keys)?,
-        Step::Renew => renew(local, STEP_PATIENCE).await?,
-        Step::Prepare(upgrade) => local.prepare(upgrade)?,
-        Step::Upgrade(upgrade) => {
-            locked(&observe::absence(paths).await?, Work::Upgrade, STEP_PATIENCE, || local.upgrade(upgrade)).await?;
-        }
+        Step::Renew => observe::absence(paths).await?.renew(local, STEP_PATIENCE).await?,
+        Step::Prepare(upgrade) => local.prepare(upgrade, is_upgrading(paths).await?)?,
+        Step::Upgrade(upgrade) => observe::absence(paths).await?.upgrade(local, upgrade, STEP_PATIENCE).await?,
     }
     Ok(Value::Null)
 }
 
-async fn renew(local: &Local<'_>, patience: Duration) -> Result<()> {
-    local.may_renew()?;
-    Ok(locked(&observe::absence(local.paths).await?, Work::Renew, patience, || local.renew()).await?)
+async fn is_upgrading(paths: &Paths) -> Result<bool> {
+    Ok(observe::absence(paths).await?.is_upgrading().await?)
 }
 
 /// Reads whether etcd holds Kubernetes' keys. The quorum read brings the local member up to date first.

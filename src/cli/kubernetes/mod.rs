@@ -32,7 +32,7 @@ enum Verb {
     /// Add the cluster to your kubeconfig, with a new administrator's certificate
     Kubeconfig(kubeconfig::KubeconfigArgs),
     /// Renew kubeadm's certificates and restart the control plane, one master at a time
-    Renew(masters::CommonArgs),
+    Renew(renew::RenewArgs),
     /// Upgrade the control plane, one master at a time
     Upgrade(upgrade::UpgradeArgs),
     #[cfg(target_os = "linux")]

@@ -42,13 +42,14 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
     };
     // An interrupted master is finished alone: kubeadm's checks on the others fail while it is not Ready.
     let mut is_first = left.len() == surveys.len();
-    for batch in left.chunk_by(|master, _| !master.unfinished.contains(&Work::Upgrade)) {
+    let mut needs_backup = !left.iter().any(|master| master.resumes(to));
+    for batch in left.chunk_by(|master, _| !master.resumes(to)) {
         for Survey { name, .. } in batch.iter().copied() {
             let prepare = || upload(name).and_then(|()| masters.ask(name, Step::Prepare(upgrade)));
             masters.change(name, &format!("check the upgrade and pull the images of {to}"), prepare)?;
         }
-        for Survey { name, unfinished, .. } in batch.iter().copied() {
-            if is_first && !unfinished.contains(&Work::Upgrade) {
+        for Survey { name, .. } in batch.iter().copied() {
+            if std::mem::take(&mut needs_backup) {
                 back_up(&masters, name)?;
             }
             let step = Step::Upgrade(Upgrade { is_first: std::mem::take(&mut is_first), ..upgrade });

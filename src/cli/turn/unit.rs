@@ -1,8 +1,9 @@
 //! The parts of `quorate turn` that units run: handing over at a shutdown, holding one back, and a FleetLock request.
 
 use super::{Exit, classed, status};
-use crate::downtime::shutdown::{HoldBackError, hold_back, resign, take_leave};
-use crate::downtime::{api_server, fleetlock};
+use crate::downtime::fleetlock;
+use crate::downtime::inhibitor::{HoldBackError, hold_back};
+use crate::downtime::system::System as _;
 use crate::journal::chain;
 use crate::paths::Paths;
 use crate::reconcile::follow::follow;
@@ -14,37 +15,22 @@ use anyhow::{Context, Result};
 use futures_util::StreamExt as _;
 use quorate_base::sayln;
 use std::os::fd::AsFd;
-use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// The time that etcd has to get another leader.
-const HANDED_ON_WITHIN: Duration = Duration::from_secs(5);
-
-/// First the turn, while everything here still serves; then the VIP, the leadership and the API server. Nothing here fails the unit,
-/// for the host goes down whatever comes of it.
+/// Hands over at a shutdown. A failed step does not fail the unit, for the host goes down whatever comes of it.
 pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
     if !bus.is_stopping().await.context("cannot ask systemd")? {
         sayln!("this host is not going down: nothing is handed over");
         return Ok(Exit::Fine);
     }
-    let absence = observe::absence(paths).await;
-    if let Ok(absence) = &absence {
-        match take_leave(absence, &bus, &mut |what| sayln!("{what}")).await {
-            Ok(turn) => sayln!("{turn}"),
-            Err(why) => sayln!("shutting down without the reboot lock: {why}"),
+    match observe::absence(paths).await {
+        Ok(absence) => absence.hand_over(&bus, &mut |what| sayln!("{what}")).await,
+        Err(error) => {
+            let resigned = bus.resign().await;
+            sayln!("{resigned}");
+            return Err(classed(error));
         }
-    }
-    let resigned = resign(&bus).await;
-    sayln!("{resigned}");
-    match tokio::time::timeout(HANDED_ON_WITHIN, absence.map_err(classed)?.hand_on()).await {
-        Ok(Ok(Some(to))) => sayln!("{to} leads etcd now"),
-        Ok(Ok(None)) => sayln!("another master leads etcd"),
-        Ok(Err(why)) => sayln!("the leadership stays here until etcd stops: {why}"),
-        Err(_) => sayln!("handing the leadership on took longer than {} s", HANDED_ON_WITHIN.as_secs()),
-    }
-    if let Some(ended) = api_server::end().await {
-        sayln!("{ended}");
     }
     Ok(Exit::Fine)
 }
@@ -62,7 +48,7 @@ pub(super) async fn await_shutdown(paths: &Paths) -> Result<Exit> {
     let mut shutdowns = bus.shutdowns().await?;
     while let Some(begins) = shutdowns.next().await {
         if begins && bus.is_shutdown_delayed().await {
-            let resigned = resign(&bus).await;
+            let resigned = bus.resign().await;
             sayln!("a shutdown is announced: {resigned}");
         }
     }

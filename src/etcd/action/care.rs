@@ -41,6 +41,7 @@ impl fmt::Display for CareStep {
             }
         };
         match claim.work {
+            Work::Shutdown | Work::Renewal => write!(f, "{verb} the lock for work on this master"),
             Work::Restart => write!(f, "{verb} the lock for restarting this master's member"),
             Work::Defragment => write!(f, "{verb} the lock for defragmenting this master's member"),
         }

@@ -86,6 +86,7 @@ fn no_work_on_a_member_begins_while_another_master_is_away_on_purpose() {
             reason,
             since,
             image: None,
+            had_fault: false,
         })
     };
     let with = |turn: Held, seen: Observed| {

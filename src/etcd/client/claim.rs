@@ -1,9 +1,10 @@
 //! The claim in etcd: which master is at work on its own member ([`crate::etcd::care`]).
 
 use super::lock::MembersLock;
-use super::messages::{Compare, RangeRequest, RequestOp};
-use super::{ClientError, Endpoint, READ_DEADLINE};
+use super::messages::{Compare, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp};
+use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
 use crate::etcd::cluster::claim::{Claim, Claimed};
+use crate::turn::OVERDUE_AFTER_S;
 
 /// The key of the claim.
 const CLAIM_KEY: &str = "/quorate/care";
@@ -27,7 +28,11 @@ impl Endpoint {
             Claimed::Free | Claimed::Unreadable { .. } => Compare::absent(CLAIM_KEY),
         };
         let when = [unchanged, Compare::present(&lock.key)];
-        self.write_if("claim", when, [RequestOp::put(CLAIM_KEY, value(claim))]).await
+        let mut put = PutRequest { key: CLAIM_KEY.into(), value: value(claim), lease: 0 };
+        if claim.work.is_beside_lock() {
+            put.lease = self.ask("lease", WRITE_DEADLINE, LeaseGrantRequest { ttl: OVERDUE_AFTER_S }).await?.id;
+        }
+        self.write_if("claim", when, [RequestOp { put: Some(put), delete: None }]).await
     }
 
     /// Removes `claim`, if it is what stands there.

@@ -31,7 +31,7 @@ impl Endpoint {
         taken.map(|taken| MembersLock { lease, key: taken.key })
     }
 
-    /// Gives the lock back. Failing at it costs the others [`LOCK_S`] at most.
+    /// Gives the lock back. If that fails, the others wait for [`LOCK_S`], which each new leader counts anew.
     pub async fn unlock_members(&self, lock: MembersLock) {
         let _revoked = self.ask("lease", READ_DEADLINE, LeaseRevokeRequest { id: lock.lease }).await;
     }

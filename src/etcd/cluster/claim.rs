@@ -13,6 +13,17 @@ pub enum Work {
     Restart,
     /// Its database is written anew.
     Defragment,
+    /// Its host shuts down while the reboot lock is taken.
+    Shutdown,
+    /// Its host renews Kubernetes' certificates while the reboot lock is taken.
+    Renewal,
+}
+
+impl Work {
+    /// Returns whether the claim stands in for the reboot lock. Such a claim has a lease.
+    pub fn is_beside_lock(self) -> bool {
+        matches!(self, Self::Shutdown | Self::Renewal)
+    }
 }
 
 /// The claim of a master that works on its own member.
@@ -29,6 +40,8 @@ impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.work {
             Work::Restart => write!(f, "{} restarts its member with other settings", self.holder),
+            Work::Shutdown => write!(f, "{} is rebooting", self.holder),
+            Work::Renewal => write!(f, "{} renews Kubernetes' certificates", self.holder),
             Work::Defragment => write!(f, "{} defragments its member", self.holder),
         }
     }

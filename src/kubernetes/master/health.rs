@@ -1,7 +1,7 @@
 //! The health of this master's control plane: a quick look for status, and the proof after a change.
 
 use super::kubelet::Kubelet;
-use super::{Local, certificates, files, pods, programs};
+use super::{Local, certificates, files, pods, programs, work};
 use crate::foreign;
 use crate::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
 use crate::kubernetes::version::Version;
@@ -9,14 +9,13 @@ use crate::kubernetes::{Error, Node, Result, items, workloads};
 use crate::manifest::Master;
 use crate::paths::Paths;
 use crate::pki::handshake;
+use crate::turn::Owner;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Looks at the files and ports, without the API. Returns none where kubeadm has set up no control plane.
 pub fn observe(paths: &Paths) -> Option<ControlPlane> {
-    let may_exist = |path: std::path::PathBuf| path.try_exists().unwrap_or(true);
-    if !may_exist(paths.kubernetes().join("admin.conf")) || !pods::ALL.iter().any(|it| may_exist(pods::file(paths, it)))
-    {
+    if !paths.kubernetes().join("admin.conf").try_exists().unwrap_or(true) || !pods::any(paths) {
         return None;
     }
     let mut seen = ControlPlane::default();
@@ -41,6 +40,12 @@ pub fn observe(paths: &Paths) -> Option<ControlPlane> {
         Err(error) => seen.unreadable.push(error.to_string()),
     }
     seen.not_ready = tracked(paths).into_iter().filter_map(|(name, is_ready)| (!is_ready).then_some(name)).collect();
+    match work::interrupted(paths) {
+        Ok(unfinished) => seen.unfinished = unfinished.iter().map(ToString::to_string).collect(),
+        Err(error) => seen.unreadable.push(error.to_string()),
+    }
+    let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(crate::clock::now()));
+    (seen.failed_renewal, seen.failed_drain) = (recent(Owner::KubernetesRenewal), recent(Owner::Image));
     Some(seen)
 }
 
@@ -93,10 +98,28 @@ impl Local<'_> {
 
     /// Checks that this master's own API server is ready, and that all three pods run as their files say.
     pub(super) fn health(&self) -> Result {
+        self.health_of(&pods::ALL)
+    }
+
+    /// Returns the components that run. With expired certificates, the API server's readiness cannot be read.
+    pub(super) fn running_components(&self, is_expired: bool) -> Vec<&'static str> {
+        let runs = |name: &&str| match pods::read(self.paths, name) {
+            Ok(Some(_)) if *name == pods::API_SERVER => is_expired || self.serves(self.site.me).is_ok(),
+            Ok(Some(pod)) => answers(&pod) != Some(false),
+            Ok(None) | Err(_) => false,
+        };
+        pods::ALL.into_iter().filter(runs).collect()
+    }
+
+    /// Checks these components; without the API server among them, only their ports.
+    pub(super) fn health_of(&self, names: &[&str]) -> Result {
         let mut wanted = Vec::new();
-        for name in pods::ALL {
+        for name in names {
             let pod = pods::read(self.paths, name)?.filter(|pod| answers(pod) != Some(false));
             wanted.push((name, pod.ok_or_else(|| Error::Failed(format!("{name} is not running")))?));
+        }
+        if !names.contains(&pods::API_SERVER) {
+            return Ok(());
         }
         let here = format!("--field-selector=spec.nodeName={}", certificates::node_name(self.paths)?);
         let mirrors = programs::get(self.paths, &["pods", &here, "--server", &self.site.server(self.site.me)])?;

@@ -4,6 +4,7 @@ pub mod certificates;
 mod files;
 mod health;
 pub mod keys;
+mod kubeadm;
 mod kubelet;
 mod pods;
 mod programs;
@@ -15,6 +16,7 @@ pub mod work;
 mod workloads;
 
 pub use health::{nodes, observe, track_nodes};
+pub(crate) use kubeadm::Kubeadm;
 
 use super::settings::{CLUSTER, KUBELET, Settings, Site};
 use super::{Result, Survey, document, plan};
@@ -41,7 +43,7 @@ impl Local<'_> {
     ///
     /// # Errors
     /// A file cannot be read, or a program is missing.
-    pub fn survey(&self, holds_vip: bool, etcd_has_cluster: bool) -> Result<Survey> {
+    pub fn survey(&self, holds_vip: bool, etcd_has_cluster: bool, is_upgrading: bool) -> Result<Survey> {
         Ok(Survey {
             name: self.site.me.name.clone(),
             holds_vip,
@@ -51,8 +53,14 @@ impl Local<'_> {
             kubeadm: programs::kubeadm_version("kubeadm")?,
             kubelet: programs::kubelet_version()?,
             unfinished: work::unfinished(self.paths)?,
+            upgrading_to: self.upgrade_target().filter(|_| is_upgrading),
             unhealthy: self.health().err().map(|error| error.to_string()),
         })
+    }
+
+    /// Returns whether kubeadm has written a static pod here, even if the set-up has not ended.
+    pub fn has_pods(&self) -> bool {
+        pods::any(self.paths)
     }
 
     /// Returns whether this master's set-up has ended.

@@ -18,6 +18,10 @@ pub(super) fn file(paths: &Paths, name: &str) -> PathBuf {
     paths.kubernetes().join(format!("manifests/{name}.yaml"))
 }
 
+pub(super) fn any(paths: &Paths) -> bool {
+    ALL.iter().any(|name| file(paths, name).try_exists().unwrap_or(true))
+}
+
 pub(super) fn read(paths: &Paths, name: &str) -> Result<Option<Value>> {
     files::read_yaml(&file(paths, name))
 }
@@ -32,7 +36,7 @@ pub(super) fn oldest(paths: &Paths) -> Result<Option<Version>> {
 }
 
 pub(super) fn restart(paths: &Paths, name: &str) -> Result {
-    let mut pod = read(paths, name)?.ok_or_else(|| files::unreadable(&file(paths, name), "it is missing"))?;
+    let Some(mut pod) = read(paths, name)? else { return Ok(()) };
     merge(&mut pod, &json!({ "metadata": { "annotations": { RESTARTED: format!("@{}", crate::clock::now()) } } }));
     files::write(&file(paths, name), &yaml(&pod)?)
 }

@@ -1,22 +1,29 @@
 //! Upgrades this master's control plane.
 
 use super::{Local, certificates, files, nodes, pods, programs, work};
+use crate::kubernetes::version::Version;
 use crate::kubernetes::{Error, Result, UPLOADED_KUBEADM, Upgrade, Work};
 use std::path::Path;
+
+/// The record of the version that the last upgrade went for.
+const TARGET: &str = "upgrade-target.json";
 
 impl Local<'_> {
     /// Runs kubeadm's checks and pulls the missing images.
     ///
     /// # Errors
     /// kubeadm has another version, or a check fails.
-    pub fn prepare(&self, upgrade: Upgrade) -> Result {
+    pub fn prepare(&self, upgrade: Upgrade, is_upgrading: bool) -> Result {
         let (found, to) = (programs::kubeadm_version(kubeadm(upgrade))?, upgrade.to);
         if found.minor != to.minor || found < to {
             return Err(Error::Refused(format!("kubeadm is {found}; download that of {to} and add '--kubeadm FILE'")));
         }
         // The checks of an interrupted upgrade have passed, and may fail on its half-written files.
-        if self.is_upgraded(upgrade)? || work::has_begun(self.paths, Work::Upgrade)? {
+        if self.is_upgraded(upgrade)? || (is_upgrading && self.upgrade_target() == Some(to)) {
             return Ok(());
+        }
+        if work::has_begun(self.paths, Work::Upgrade)? {
+            work::begin(self.paths, Work::Upgrade)?;
         }
         self.run_upgrade(upgrade, &["upgrade", "apply", "phase", "preflight", "--yes"])
     }
@@ -29,11 +36,13 @@ impl Local<'_> {
         Ok(pods::oldest(self.paths)? == Some(upgrade.to) && !work::has_begun(self.paths, Work::Upgrade)?)
     }
 
-    /// Replaces the control plane.
-    ///
-    /// # Errors
-    /// kubeadm fails, or the control plane does not come back.
-    pub fn upgrade(&self, upgrade: Upgrade) -> Result {
+    /// Returns the target of the last upgrade. If it is unknown, the next one backs up and checks again.
+    pub(super) fn upgrade_target(&self) -> Option<Version> {
+        files::load(&self.paths.kubernetes_work().join(TARGET)).unwrap_or_default()
+    }
+
+    pub(super) fn replace_control_plane(&self, upgrade: Upgrade) -> Result {
+        files::save(&self.paths.kubernetes_work().join(TARGET), &upgrade.to)?;
         // After a power cut, kubeadm would find the node not Ready yet.
         let name = certificates::node_name(self.paths)?;
         programs::wait(|| match nodes(self.paths)?.iter().any(|node| node.name == name && node.is_ready) {

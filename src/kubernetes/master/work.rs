@@ -5,11 +5,16 @@ use super::{certificates, files, pods};
 use crate::durable::failed;
 use crate::kubernetes::{Result, Work};
 use crate::paths::Paths;
+use crate::turn::Owner;
+use crate::turn::backoff::Failure;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+/// The longest that one step takes.
+const STEP: jiff::SignedDuration = jiff::SignedDuration::from_mins(20);
+
 fn record(paths: &Paths, work: Work) -> PathBuf {
-    paths.kubernetes_work().join(format!("{work:?}.json").to_lowercase())
+    paths.kubernetes_work().join(format!("{work}.json"))
 }
 
 fn touched(paths: &Paths) -> impl Iterator<Item = PathBuf> {
@@ -28,6 +33,29 @@ pub fn has_begun(paths: &Paths, work: Work) -> Result<bool> {
 pub(super) fn unfinished(paths: &Paths) -> Result<Vec<Work>> {
     let all = [Work::Init, Work::Restore, Work::Join, Work::Renew, Work::Upgrade].into_iter();
     all.filter_map(|work| has_begun(paths, work).map(|begun| begun.then_some(work)).transpose()).collect()
+}
+
+/// Returns the unfinished work that no process carries on. The timer also takes the lock, for a moment each minute.
+pub(super) fn interrupted(paths: &Paths) -> Result<Vec<Work>> {
+    let is_fresh =
+        |work| files::modified(&record(paths, work)).is_some_and(|at| crate::clock::now().duration_since(at) < STEP);
+    let runs = |work| is_fresh(work) && crate::lock::is_held(&paths.kubernetes_lock());
+    Ok(unfinished(paths)?.into_iter().filter(|work| !runs(*work)).collect())
+}
+
+/// Returns the record of a failure. It is in /run, because a full disk is a likely cause.
+fn failure_record(paths: &Paths, owner: Owner) -> PathBuf {
+    paths.run().join(format!("failed-{owner:?}.json").to_lowercase())
+}
+
+/// Returns the last failure of `owner`'s work. A damaged record only ends the pause early.
+pub(crate) fn failure(paths: &Paths, owner: Owner) -> Option<Failure> {
+    files::load(&failure_record(paths, owner)).unwrap_or_default()
+}
+
+pub(crate) fn set_failure(paths: &Paths, owner: Owner, failure: Option<&Failure>) -> Result {
+    let record = failure_record(paths, owner);
+    failure.map_or_else(|| files::remove(&record), |failure| files::save(&record, failure))
 }
 
 /// Records the start of `work`, or repairs the files that its interruption has left missing or empty.

@@ -84,6 +84,7 @@ async fn a_master_with_the_turn_does_not_wait_for_what_the_others_do_without_it(
             reason,
             since: sim::now(),
             image: None,
+            had_fault: false,
         });
         let since = Instant::now();
         let (ending, done) = run(&mut host, Duration::from_secs(600)).await;

@@ -373,7 +373,7 @@ impl super::super::State {
             }
         }
         let Some(at) = self.leader() else { return };
-        let value = (!*written).then(|| Value { text: String::new(), ends: None });
+        let value = (!*written).then(|| Value { text: String::new(), lease: None });
         if self.etcd.write(at, Vec::new(), vec![(WRITTEN.to_owned(), value)]) == Ok(true) {
             *written = !*written;
             self.acknowledges(at);

@@ -36,7 +36,6 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         let due = || seen.certificates.iter().filter(|it| it.renewed_by == renewer && now >= it.warned_from());
         let Some(first @ Certificate { not_after, .. }) = due().min_by_key(|it| it.not_after) else { continue };
         let left = not_after.duration_since(now);
-        let is_close = left <= not_after.duration_since(first.warned_from()) * 7 / 30;
         let what = match left.as_secs() {
             ..=0 => "Kubernetes certificates of this master have expired".into(),
             seconds => format!("Kubernetes certificates of this master expire in {}", elapsed::words(seconds)),
@@ -45,14 +44,15 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         let why = format!("{}: valid until {not_after}", names.join(", "));
         add(
             Code::KubernetesCertificateExpiry,
-            if is_close { Verdict::Degraded } else { Verdict::Fine },
+            if first.is_critical(now) { Verdict::Degraded } else { Verdict::Fine },
             &what,
             &why,
             remedy,
         );
     }
     for why in &seen.unreadable {
-        let remedy = "repair that file, or run 'kubeadm reset' here and 'quorate kubernetes up' on the workstation";
+        let remedy = "copy /etc/kubernetes away, then restore that file: another master has the same CAs, and \
+                      /var/lib/quorate/kubernetes has the other files from before each renewal (docs/kubernetes.md#repair-a-master)";
         add(
             Code::KubernetesFileUnreadable,
             Verdict::Degraded,
@@ -87,6 +87,29 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
             format!("run 'kubectl describe node {name}'; if it is gone for good, 'kubectl delete node {name}'");
         add(Code::KubernetesNodeNotReady, Verdict::Degraded, &what, why, &remedy);
     }
+    for (failure, what, remedy) in [
+        (
+            &seen.failed_renewal,
+            "the renewal of Kubernetes' certificates failed",
+            "fix the cause, then run 'quorate kubernetes renew' on the workstation",
+        ),
+        (
+            &seen.failed_drain,
+            "this master could not drain and reboot for the image",
+            "fix the cause, such as a PodDisruptionBudget; the master tries again within an hour",
+        ),
+    ] {
+        if let Some(failure) = failure {
+            let why = format!("attempt {} at {:.0}: {}", failure.count, failure.at, failure.why);
+            add(Code::KubernetesWorkFailed, Verdict::Degraded, what, &why, remedy);
+        }
+    }
+    for work in seen.unfinished.iter().filter(|work| *work != "renew" || seen.failed_renewal.is_none()) {
+        let verb = if matches!(work.as_str(), "renew" | "upgrade") { work } else { "up" };
+        let what = format!("'quorate kubernetes {verb}' has not finished on this master");
+        let why = format!("its step '{work}' failed or was interrupted");
+        add(Code::KubernetesWorkUnfinished, Verdict::Degraded, &what, &why, "repeat that command on the workstation");
+    }
     if !status.has_kubernetes_backup() {
         add(
             Code::KubernetesKeysNotBackedUp,
@@ -94,7 +117,7 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
             "no current backup has Kubernetes' keys",
             "if all masters are lost, etcd's data alone does not bring Kubernetes back",
             match status.backup {
-                Some(_) => "run 'quorate backup take' on this master",
+                Some(_) => "run 'quorate backup take' on this master; it names any file that it cannot read",
                 None => "add 'spec.backup' to the manifest (docs/backup.md)",
             },
         );

@@ -3,11 +3,8 @@
 use super::{Finding, Verdict};
 use crate::code::Code;
 use crate::status::{Status, elapsed};
-use crate::turn::Purpose;
+use crate::turn::OVERDUE_AFTER_S;
 use jiff::Timestamp;
-
-/// A reboot that takes longer than this needs a look: firmware of large machines takes ten minutes.
-const LATE_AFTER_S: i64 = 900;
 
 pub(super) fn turn(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let Some(turn) = &status.turn else { return };
@@ -15,7 +12,7 @@ pub(super) fn turn(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let here = Some(name) == status.host.as_ref();
     let (seconds, reason) = (elapsed::seconds(turn.since, now), &turn.reason);
     let age = elapsed::words(seconds);
-    let late = turn.purpose == Purpose::Reboot && seconds > LATE_AFTER_S;
+    let late = turn.owner().ended_by().is_none() && seconds > OVERDUE_AFTER_S;
     let named = if reason.is_empty() { String::new() } else { format!(", for: {reason}") };
     let who = if here { "this master" } else { name.as_str() };
     let (what, remedy) = match turn.owner().ended_by() {

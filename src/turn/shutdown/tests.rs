@@ -97,7 +97,7 @@ fn a_shutdown_under_way_takes_the_turn_unless_it_would_cost_the_quorum_or_anothe
         ("a learner beside", facts(3, |list| list.strangers.push(("9".into(), Seat::Learner))), Takes),
         // What only says that another one could not take the VIP: two that wait for each other would wait for nothing.
         ("a silent one", facts(3, |list| list.peers[0].told = None), Takes),
-        ("maintenance", facts(3, |list| list.held = maintained(2)), Without),
+        ("maintenance", facts(3, |list| list.held = maintained(2)), Waits("quorate maintenance end")),
         (
             "maintenance of one that is down",
             facts(3, |list| {

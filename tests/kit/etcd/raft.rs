@@ -133,6 +133,7 @@ impl Etcd {
 
     fn crown(&mut self, host: usize, granted: &[usize]) {
         self.stalled.remove(&host);
+        self.led_since = self.now;
         let terms = granted.iter().filter_map(|voter| Some(self.hosts[*voter].disk.as_ref()?.term));
         let term = terms.max().unwrap_or_default() + 1;
         for voter in granted {
@@ -280,7 +281,8 @@ impl Etcd {
         let (mut moved, now) = (false, self.now);
         for leader in (0..self.hosts.len()).filter(|host| self.leads(*host)).collect::<Vec<_>>() {
             let Some((disk, process)) = self.member(leader) else { continue };
-            let is_over = |value: &super::Value| value.ends.is_some_and(|ends| ends <= now);
+            let is_over =
+                |value: &super::Value| value.lease.is_some_and(|(start, ms)| start.max(self.led_since) + ms <= now);
             let over = process.state.values.iter().filter(|(_, value)| is_over(value));
             let then: Vec<_> = over.map(|(key, _)| (key.clone(), None)).collect();
             if !then.is_empty() && disk.commit == disk.log.len() {

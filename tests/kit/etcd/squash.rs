@@ -11,7 +11,7 @@ impl Etcd {
     pub fn squash(&mut self) {
         let clusters: BTreeSet<Id> = self.hosts.iter().filter_map(|host| Some(host.disk.as_ref()?.cluster)).collect();
         clusters.into_iter().for_each(|cluster| self.squash_logs(cluster));
-        (self.now, self.steady_since) = (0, 0);
+        (self.now, self.steady_since, self.led_since) = (0, 0, 0);
     }
 
     fn squash_logs(&mut self, cluster: Id) {
@@ -38,7 +38,7 @@ impl Etcd {
         let (mut state, mut from, mut log) = (State::default(), 0, history[..first].to_vec());
         for point in &points {
             history[from..*point].iter().for_each(|entry| state.apply(&entry.change));
-            state.values.values_mut().for_each(|value| value.ends = value.ends.and(Some(0)));
+            state.values.values_mut().for_each(|value| value.lease = value.lease.and(Some((0, 0))));
             let last = history[*point - 1].term;
             log.push(Rc::new(Entry { term: term(last), change: Change::Snapshot(state.clone()) }));
             from = *point;

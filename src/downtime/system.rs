@@ -1,0 +1,63 @@
+//! systemd's part in a reboot.
+
+use super::inhibitor::let_pass;
+use super::{AbsenceError, api_server};
+use crate::systemd::bus::Bus;
+use crate::systemd::{SWITCHED_OFF_BY, Unit, UnitState};
+use crate::turn::shutdown::{Shutdown, binds_root};
+use std::time::Duration;
+
+/// The time that the VRRP daemon has to resign: it needs milliseconds.
+const RESIGNED_WITHIN: Duration = Duration::from_secs(3);
+
+/// The service manager of this host, or of a machine of the simulator.
+pub(crate) trait System {
+    async fn unit_state(&self, unit: Unit) -> UnitState;
+    /// Starts the VRRP daemon. If that fails, the next run does.
+    async fn start_vrrp(&self);
+    /// Ends quorate's inhibitor. If it stays, it refuses the reboot with its reason.
+    async fn end_inhibitor(&self);
+    async fn begin_reboot(&self) -> Result<(), AbsenceError>;
+    /// Returns how the shutdown under way came about. An unknown counts as the ordinary case.
+    async fn shutdown(&self) -> Shutdown;
+    /// Ends the VRRP daemon, which hands the VIP over. Returns the outcome in words.
+    async fn resign(&self) -> String;
+    /// Ends a static pod's API server. Returns the outcome in words, if there is one.
+    async fn end_api_server(&self) -> Option<String>;
+}
+
+impl System for Bus {
+    async fn unit_state(&self, unit: Unit) -> UnitState {
+        self.state(unit).await
+    }
+
+    async fn start_vrrp(&self) {
+        let _queued = self.queue(Unit::Vrrpd.name()).await;
+    }
+
+    async fn end_inhibitor(&self) {
+        let _passes = let_pass(self).await;
+    }
+
+    async fn begin_reboot(&self) -> Result<(), AbsenceError> {
+        Ok(self.reboot().await.map_err(Box::new)?)
+    }
+
+    async fn shutdown(&self) -> Shutdown {
+        let blocked = self.shutdown_blocks().await.is_ok_and(|standing| !standing.is_empty());
+        let binds = self.version().await.is_ok_and(|version| binds_root(&version));
+        Shutdown { for_good: self.has_job(&SWITCHED_OFF_BY).await.unwrap_or(false), overridden: blocked && binds }
+    }
+
+    async fn resign(&self) -> String {
+        match self.end_process(Unit::Vrrpd, RESIGNED_WITHIN).await {
+            Ok(true) => "the virtual router has resigned".into(),
+            Ok(false) => format!("the virtual router has not resigned within {} s", RESIGNED_WITHIN.as_secs()),
+            Err(error) => format!("the virtual router does not run here: {error}"),
+        }
+    }
+
+    async fn end_api_server(&self) -> Option<String> {
+        api_server::end().await
+    }
+}

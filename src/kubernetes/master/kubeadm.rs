@@ -1,0 +1,70 @@
+//! The control plane as planned downtime sees it.
+
+use super::{Local, certificates, work};
+use crate::clock::now;
+use crate::ident::NodeName;
+use crate::kubernetes::state::Urgency;
+use crate::kubernetes::{Error, Result, Upgrade, Work};
+
+/// kubeadm's control plane on this master, or on a machine of the simulator.
+pub(crate) trait Kubeadm {
+    /// Returns the urgency of the most urgent certificate.
+    fn urgency(&self) -> Urgency;
+    /// Checks that kubeadm can sign.
+    fn check_ca(&self) -> Result;
+    /// Returns whether that master's API server is ready.
+    fn is_ready(&self, master: &NodeName) -> bool;
+    /// Returns the components that have to run after a renewal, because they do now.
+    fn running(&self) -> Vec<&'static str>;
+    fn has_begun(&self, work: Work) -> Result<bool>;
+    fn begin(&self, work: Work) -> Result;
+    fn end(&self, work: Work) -> Result;
+    /// Renews the certificates and restarts the components.
+    async fn renew(&self) -> Result;
+    async fn await_components(&self, names: &[&str]) -> Result;
+    /// Replaces the components, and waits for all of them.
+    async fn upgrade(&self, upgrade: Upgrade) -> Result;
+}
+
+impl Kubeadm for Local<'_> {
+    fn urgency(&self) -> Urgency {
+        certificates::all(self.paths).flatten().map(|it| it.urgency(now())).max().unwrap_or(Urgency::None)
+    }
+
+    fn check_ca(&self) -> Result {
+        let missing = || Error::Refused("/etc/kubernetes/pki/ca.key is missing; renew with your external CA".into());
+        self.paths.kubernetes().join("pki/ca.key").exists().then_some(()).ok_or_else(missing)
+    }
+
+    fn is_ready(&self, master: &NodeName) -> bool {
+        self.site.manifest.master(master).is_some_and(|master| self.serves(master).is_ok())
+    }
+
+    fn running(&self) -> Vec<&'static str> {
+        self.running_components(self.urgency() == Urgency::Expired)
+    }
+
+    fn has_begun(&self, work: Work) -> Result<bool> {
+        work::has_begun(self.paths, work)
+    }
+
+    fn begin(&self, work: Work) -> Result {
+        work::begin(self.paths, work)
+    }
+
+    fn end(&self, work: Work) -> Result {
+        work::end(self.paths, work)
+    }
+
+    async fn renew(&self) -> Result {
+        self.renew_certificates()
+    }
+
+    async fn await_components(&self, names: &[&str]) -> Result {
+        self.verify_renewal(names)
+    }
+
+    async fn upgrade(&self, upgrade: Upgrade) -> Result {
+        self.replace_control_plane(upgrade)
+    }
+}

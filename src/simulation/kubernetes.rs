@@ -1,0 +1,141 @@
+//! kubeadm's control plane on a simulated machine.
+
+use super::State;
+use super::laws::Law;
+use super::seat::Seat;
+use crate::ident::NodeName;
+use crate::kubernetes::master::Kubeadm;
+use crate::kubernetes::state::{Certificate, Renewer, Urgency};
+use crate::kubernetes::{Error, Result, Upgrade, Work};
+use crate::turn::Owner;
+use crate::turn::backoff::Failure;
+use jiff::SignedDuration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::Mutex;
+
+/// The lifetime of a certificate that is due. Half of it is left.
+pub(super) const LIFETIME: SignedDuration = SignedDuration::from_hours(8);
+const SCHEDULER: &str = "kube-scheduler";
+
+#[derive(Debug, Default)]
+pub(super) struct Plane {
+    /// The certificate, until it is renewed.
+    pub(super) due: Option<Certificate>,
+    pub(super) upgraded: bool,
+    pub(super) cordoned: bool,
+    pub(super) restarting: bool,
+    pub(super) begun: Vec<Work>,
+    pub(super) working: Arc<Mutex<()>>,
+    /// Lets one `quorate kubernetes` process run at a time.
+    pub(super) alone: Arc<Mutex<()>>,
+    pub(super) failures: BTreeMap<Owner, Option<Failure>>,
+    /// The renewals, upgrades and drains that have begun.
+    pub(super) attempts: usize,
+    pub(super) scheduler_down: bool,
+    /// The scheduler runs until it is restarted.
+    pub(super) scheduler_fragile: bool,
+    pub(super) kubeadm_fails: bool,
+    pub(super) drain_fails: bool,
+    /// The node is not Ready on the new image.
+    pub(super) bad_image: bool,
+}
+
+impl Plane {
+    pub(super) fn is_working(&self) -> bool {
+        self.working.try_lock().is_err()
+    }
+}
+
+impl State {
+    pub(super) fn serves_api(&self, at: usize) -> bool {
+        self.machines[at].on && self.votes(at) && !self.machines[at].plane.restarting
+    }
+}
+
+fn fails_if(fails: bool, why: &str) -> Result {
+    if fails { Err(Error::Failed(why.into())) } else { Ok(()) }
+}
+
+impl Seat {
+    pub(super) fn age_certificate(&self) {
+        let (issued_at, name) = (self.world.now() - LIFETIME / 2, "apiserver".into());
+        let due = Certificate { name, renewed_by: Renewer::Kubeadm, issued_at, not_after: issued_at + LIFETIME };
+        self.with(|machine| machine.plane.due = Some(due));
+    }
+
+    pub(super) fn judge_expiry(&self) {
+        if self.urgency() == Urgency::Expired && self.world.with(|state| state.votes(self.me)) {
+            self.world.with(|state| state.laws.break_it(Law::NothingExpires, format!("{self:?}")));
+        }
+    }
+
+    pub(super) async fn drain_node(&self) -> Result {
+        self.with(|it| (it.plane.cordoned, it.plane.attempts) = (true, it.plane.attempts + 1));
+        self.world.pause(self.me, 1_000, 90_000).await;
+        fails_if(self.with(|machine| machine.plane.drain_fails), "a pod cannot be evicted")
+    }
+
+    /// Runs kubeadm, and has kubelet replace the pods.
+    async fn run_kubeadm(&self, effect: fn(&mut Plane)) -> Result {
+        self.with(|machine| machine.plane.attempts += 1);
+        self.world.pause(self.me, 2_000, 10_000).await;
+        fails_if(self.with(|machine| machine.plane.kubeadm_fails), "kubeadm failed")?;
+        self.change(|super::Machine { plane, .. }| {
+            effect(plane);
+            (plane.restarting, plane.scheduler_down) = (true, plane.scheduler_down || plane.scheduler_fragile);
+        });
+        self.world.pause(self.me, 10_000, 60_000).await;
+        self.change(|machine| machine.plane.restarting = false);
+        Ok(())
+    }
+}
+
+impl Kubeadm for Seat {
+    fn urgency(&self) -> Urgency {
+        self.with(|machine| machine.plane.due.clone()).map_or(Urgency::None, |it| it.urgency(self.world.now()))
+    }
+
+    fn check_ca(&self) -> Result {
+        Ok(())
+    }
+
+    fn is_ready(&self, master: &NodeName) -> bool {
+        self.world.with(|state| state.machine_of(master).is_some_and(|at| state.serves_api(at)))
+    }
+
+    fn running(&self) -> Vec<&'static str> {
+        if self.with(|machine| machine.plane.scheduler_down) { Vec::new() } else { vec![SCHEDULER] }
+    }
+
+    fn has_begun(&self, work: Work) -> Result<bool> {
+        Ok(self.with(|machine| machine.plane.begun.contains(&work)))
+    }
+
+    fn begin(&self, work: Work) -> Result {
+        self.with(|machine| machine.plane.begun.push(work));
+        Ok(())
+    }
+
+    fn end(&self, work: Work) -> Result {
+        self.with(|machine| machine.plane.begun.retain(|begun| *begun != work));
+        Ok(())
+    }
+
+    async fn renew(&self) -> Result {
+        self.run_kubeadm(|plane| plane.due = None).await
+    }
+
+    async fn await_components(&self, names: &[&str]) -> Result {
+        let fails = names.contains(&SCHEDULER) && self.running().is_empty();
+        if fails {
+            self.world.pause(self.me, 240_000, 243_000).await;
+        }
+        fails_if(fails, "kube-scheduler is not running")
+    }
+
+    async fn upgrade(&self, _: Upgrade) -> Result {
+        self.run_kubeadm(|plane| plane.upgraded = true).await?;
+        self.await_components(&[SCHEDULER]).await
+    }
+}
