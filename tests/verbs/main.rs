@@ -14,8 +14,11 @@ mod enrol;
 mod fleetlock;
 mod host;
 mod import;
+mod kubernetes;
+mod lifetime;
 mod releases;
 mod schemas;
+mod site;
 mod varlink;
 
 use regex_lite::Regex;

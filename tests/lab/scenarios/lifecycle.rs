@@ -18,6 +18,7 @@ fn steps(desk: &Workstation, steps: &[&str]) -> anyhow::Result<()> {
     whole::steps(desk, "lifecycle", steps)
 }
 
+/// It ends with renewals beside a dead master, which would otherwise need a set-up of their own.
 pub fn pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot(lab: &mut Lab) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
         let site = Whole::new(lab, desk, NEW)?;
@@ -29,7 +30,9 @@ pub fn pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot(lab:
         )?;
         lab.masters[1].await_off(Duration::from_secs(600))?;
         lab.boot_all()?;
-        whole::steps(desk, STEPS, &["finish_reboot", "scrape_etcd", "stop_kubelet", "fill_disk"])
+        whole::steps(desk, STEPS, &["finish_reboot", "scrape_etcd", "stop_kubelet", "fill_disk"])?;
+        lab.masters[2].cut_power()?;
+        steps(desk, &["fail_renewal", "renew_without_m3"])
     })
 }
 

@@ -61,6 +61,7 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::a_new_network_is_kept_and_an_interrupted_trial_is_not,
     servers::a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall,
     servers::new_seeds_renumber_a_site_in_one_generation,
+    servers::an_orphaned_mutex_delays_a_network_change_only_by_its_lease,
     servers::a_wrong_gateway_vlan_or_mtu_is_reverted_and_writes_go_on,
     servers::a_disk_in_a_new_board_votes_again_once_a_seed_names_its_port,
     site::one_manifest_describes_a_whole_site_and_a_wrong_route_is_reverted,

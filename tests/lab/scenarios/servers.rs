@@ -72,7 +72,58 @@ pub fn the_manual_forms_a_cluster_and_replaces_a_dead_master(lab: &mut Lab) -> a
         desk.accept_host_key(lab.masters[2].address, 90)?;
         desk.expect(&steps[3], 0, HEALTHY)?;
         ensure!(lab.masters[2].etcdctl(&["get", "witness"])?.contains("kept"));
-        lab.converged()
+        let writes = |lab: &Lab| -> anyhow::Result<usize> {
+            let mut accepted = 0;
+            for [certificate, key] in [["node.pem"; 2], ["apiserver-etcd-client.crt", "apiserver-etcd-client.key"]] {
+                for Master { address, .. } in &lab.masters {
+                    let answer = desk.run(&format!(
+                        "tar -C pki/nodes/m3 -c . | ssh root@10.20.0.11 'cd /var/tmp; tar -x; etcdctl --cert {certificate} --key {key} \
+                         --cacert /run/quorate/etcd/ca.crt --endpoints https://{address}:2379 put by m3 || echo refused'"
+                    ))?;
+                    accepted += usize::from(answer.lines().any(|line| line == "OK"));
+                }
+            }
+            Ok(accepted)
+        };
+        ensure!(writes(lab)? == 6, "m3's certificates do not work even before their revocation");
+        desk.expect("quorate status --all", 0, "retired certificates of m3")?;
+        desk.expect(&steps[4], 0, "it revokes a retired certificate of m3")?;
+        ensure!(writes(lab)? == 0, "etcd accepts a certificate of the replaced master");
+        lab.await_converged()
+    })
+}
+
+pub fn an_orphaned_mutex_delays_a_network_change_only_by_its_lease(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        let etcdctl = |words: &[&str]| lab.masters[0].etcdctl(words);
+        let read = || {
+            anyhow::Ok(serde_json::from_str::<serde_json::Value>(&etcdctl(&[
+                "get",
+                "/quorate/turn/orphan",
+                "-w",
+                "json",
+            ])?)?)
+        };
+        desk.revise(&[("gateways:", "routes: [{ to: 10.50.0.0/16, via: 10.20.0.1 }]\n      gateways:")])?;
+        let (granted, start) = (etcdctl(&["lease", "grant", "20"])?, std::time::Instant::now());
+        etcdctl(&["put", "/quorate/turn/orphan", "x", "--lease", granted.split(' ').nth(1).context("no lease")?])?;
+        let mut terms = vec![read()?["header"]["raft_term"].as_u64().context("no term")?];
+        desk.expect("quorate apply --wait 0s", 75, "not every master")?;
+        let mut waiters = 0;
+        until("the end of the lease", || {
+            waiters =
+                waiters.max(etcdctl(&["get", "/quorate/turn/", "--prefix", "--keys-only"])?.split_whitespace().count());
+            let answer = read()?;
+            terms.extend(answer["header"]["raft_term"].as_u64().filter(|_| answer["kvs"].is_array()));
+            Ok(answer["kvs"].is_null())
+        })?;
+        let ended = start.elapsed();
+        terms.dedup();
+        ensure!(waiters > 1 && terms.len() == 1, "{waiters} keys queued, and the terms were {terms:?}");
+        desk.expect("quorate apply --wait 5m", 0, "on 3 of 3 masters")?;
+        println!("  the key ended after {ended:.0?}, and the change after {:.0?}", start.elapsed());
+        lab.await_converged()
     })
 }
 
