@@ -27,9 +27,10 @@ pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, anew: boo
     let lasts = |client: &Bundle| client.validity().is_ok_and(|valid| lifetime.due(valid, now()).is_none());
     if !why.is_empty() || !client.as_ref().is_some_and(lasts) {
         let client = authority.reissue(&lifetime.given_to(profile::etcd_client(now()), now()), client.as_ref())?;
+        // Before the first write, because the CA may be unable to vouch for this master.
+        let bundle = authority.reissue(&desk.node(manifest, master), kept.as_ref())?;
         ca_directory.keep_etcd_client(&master.name, &client)?;
         if !why.is_empty() {
-            let bundle = authority.reissue(&desk.node(manifest, master), kept.as_ref())?;
             let bundle = if manifest.api.is_some() { bundle.with_client(&client) } else { bundle };
             let bundle = match serving {
                 Some(serving) => bundle.with_server(&serving.authority.issue(&serving.profile(manifest, master))?),
