@@ -40,6 +40,7 @@ fn holding_and_moving_the_vip_commit_no_transaction() {
         let before = [active, backup].map(generation);
         sleep(Duration::from_secs(4));
         assert_eq!([active, backup].map(held), [7, 0]);
+        assert_eq!([active, backup].map(generation), before, "while the VIP was held");
         lab.port(first, "down");
         until_true("the lease to move", || [active, backup].map(held) == [0, 7]);
         assert_eq!([active, backup].map(generation), before);
