@@ -1,11 +1,14 @@
-//! The acknowledgements by which a successor makes the clients of a vanished Active find out: one bare acknowledgement
+//! The acknowledgements by which a successor makes the clients of a vanished Active find out: one segment
 //! each, which CTDB and others call a tickle.
 //!
-//! A client waits in silence at a connection of which the new Active knows nothing. It gets an acknowledgement from the
-//! virtual address whose sequence number is outside its window, and answers with one of its own (RFC 9293 §3.10.7.4).
+//! A client waits in silence at a connection of which the new Active knows nothing. It gets a SYN-ACK from the virtual
+//! address, and answers with an acknowledgement whatever the sequence numbers are (RFC 9293 §3.10.7.4).
 //! That arrives at a host without the connection, whose kernel resets it, with the very numbers that the client takes
 //! (§3.10.7.1). The successor needs neither the sequence numbers nor a decision: where the connection lives after all,
 //! both ends see a duplicate acknowledgement and go on.
+//!
+//! A bare acknowledgement would not reach pods: Linux's connection tracking translates one only if its numbers happen to
+//! lie behind the window, and a SYN-ACK always.
 
 use super::client_list::Client;
 use super::machine::Reason;
@@ -22,8 +25,8 @@ const ROUNDS: [Duration; 3] = [Duration::from_millis(10), Duration::from_millis(
 const TCP: u8 = 6;
 const HOPS: u8 = 64;
 const TCP_HEADER: u16 = 20;
-/// Five words of header, the flag ACK.
-const OFFSET_AND_FLAGS: [u8; 2] = [0x50, 0x10];
+/// Five words of header, the flags SYN and ACK.
+const OFFSET_AND_FLAGS: [u8; 2] = [0x50, 0x12];
 /// Not 0: a client that took it for the truth would stop sending.
 const WINDOW: u16 = u16::MAX;
 
@@ -104,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_packet_is_a_bare_acknowledgement_from_the_virtual_address() {
+    fn a_packet_is_a_syn_ack_from_the_virtual_address() {
         for (vip, address, head) in [("10.7.0.100", "10.7.0.9", 20), ("fd00::100", "fd00::9", 40)] {
             let packet = packet(&client(vip, address));
             assert_eq!(packet.len(), head + 20);
@@ -114,7 +117,7 @@ mod tests {
             let tcp = &packet[head..];
             assert_eq!(tcp[..4], [0x19, 0x2b, 0x9c, 0x40]);
             assert_eq!(tcp[4..12], [0; 8]);
-            assert_eq!(tcp[12..16], [0x50, 0x10, 0xff, 0xff]);
+            assert_eq!(tcp[12..16], [0x50, 0x12, 0xff, 0xff]);
             // A receiver sums pseudo-header and segment to all ones.
             let pseudo = sum(&packet[from]) + sum(&packet[to]) + 20 + u32::from(TCP);
             assert_eq!(fold(pseudo + sum(tcp)), 0xffff, "{vip}");
