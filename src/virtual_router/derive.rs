@@ -7,7 +7,7 @@
 
 use crate::manifest::parse::API_PORT;
 use crate::manifest::{self, Manifest, Master, ProbeTarget, VrrpChecksum, VrrpVersion};
-use quorate_vrrp::config::{Config, Probe, Router, Target, Transport};
+use quorate_vrrp::config::{ApiServer, Config, Probe, Router, Target, Transport};
 use quorate_vrrp::firewall::Firewall;
 use quorate_vrrp::health::target::endpoint;
 use quorate_vrrp::machine::Preempt;
@@ -27,6 +27,24 @@ pub fn config(manifest: &Manifest, master: &Master, link: &str, firewall: Option
     Config { routers: vec![router], probes: probes(&manifest.health), firewall }
 }
 
+/// Has the daemon also probe the etcd member at `metrics_url`, and reset the API server's clients while either fails.
+pub fn watch_api(config: &mut Config, manifest: &Manifest, metrics_url: &str) {
+    let Some((api, etcd)) = api_probe(manifest).zip(etcd_probe(manifest, metrics_url)) else { return };
+    if let Some(router) = config.routers.first_mut() {
+        router.api = Some(ApiServer { port: api_port(manifest), probes: vec![api.target, etcd.target.clone()] });
+    }
+    config.probes.push(etcd);
+}
+
+fn api_port(manifest: &Manifest) -> u16 {
+    manifest.api.as_ref().map_or(API_PORT, |api| api.port)
+}
+
+fn api_probe(manifest: &Manifest) -> Option<Probe> {
+    let asks_api = |target: &Target| endpoint(target).is_ok_and(|at| at.address.port() == api_port(manifest));
+    probes(&manifest.health).into_iter().find(|it| matches!(it.target, Target::Https(_)) && asks_api(&it.target))
+}
+
 /// Returns a probe of the etcd member at `metrics_url`, at the pace of the API server's probe if there is one. The API
 /// server caches its own check of etcd, and reports a dead member two seconds late.
 pub fn etcd_probe(manifest: &Manifest, metrics_url: &str) -> Option<Probe> {
@@ -34,14 +52,10 @@ pub fn etcd_probe(manifest: &Manifest, metrics_url: &str) -> Option<Probe> {
     if manifest.migration.is_some() {
         return None;
     }
-    let port = manifest.api.as_ref().map_or(API_PORT, |api| api.port);
-    let asks_api = |probe: &Probe| {
-        matches!(probe.target, Target::Https(_)) && endpoint(&probe.target).is_ok_and(|at| at.address.port() == port)
-    };
     // Any answer shows that the process runs; older versions lack the path. A slow disk or a lost leader must not fail
     // this probe, since they strike all masters alike.
     let target = Target::Http(format!("{metrics_url}/livez?exclude=serializable_read"));
-    probes(&manifest.health).into_iter().find(asks_api).map(|api| Probe { target, expect: vec![200, 404], ..api })
+    api_probe(manifest).map(|api| Probe { target, expect: vec![200, 404], ..api })
 }
 
 /// Returns one of `spec.routers`, on `link`.
@@ -87,6 +101,7 @@ fn router(manifest: &Manifest, master: &Master, link: &str, vip: &manifest::Vip,
         probes: None,
         ignore_conflicts: !vip.detect_conflicts,
         yields: manifest.migration.is_some(),
+        api: None,
     }
 }
 

@@ -14,6 +14,7 @@ use super::netlink::NetlinkError;
 use super::packet::Family;
 use super::process;
 use super::reporter::{Note, Notes};
+use super::shedding::Shedding;
 use super::socket::{self, ListBuffer, ListPort, RawSender};
 use super::tickle::{self, Tickling};
 use super::time::Time;
@@ -55,6 +56,8 @@ pub struct Position {
     pub key: Key,
     /// In Initialize it is forgotten.
     pub state: State,
+    /// The port of a failing API server, whose clients are reset.
+    pub failing_port: Option<u16>,
     /// The link.
     pub index: u32,
     /// The family in which lists travel: one, as for the comparison of equals.
@@ -127,6 +130,7 @@ pub struct ClientWorker {
     routers: BTreeMap<Key, Known>,
     ports: BTreeMap<(String, Family), ListPort>,
     diag: Option<Diag>,
+    shedding: Option<Shedding>,
     /// The time when clients were listed last, and missing sockets requested.
     turned: Time,
     /// The faults that were already warned of, so that the warning does not come every second.
@@ -137,7 +141,7 @@ impl ClientWorker {
     /// Knows nothing yet.
     pub fn new(notes: Notes) -> Self {
         let (routers, ports, warned) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
-        Self { notes, routers, ports, diag: None, turned: Time::default(), warned }
+        Self { notes, routers, ports, diag: None, shedding: None, turned: Time::default(), warned }
     }
 
     /// Works until the loop is gone.
@@ -164,6 +168,7 @@ impl ClientWorker {
             }
             self.hear(&mut buffer, now);
             self.tickle(now);
+            self.shed(now);
             if now.since(self.turned) >= EVERY {
                 self.turned = now;
                 self.open_ports();
@@ -175,7 +180,7 @@ impl ClientWorker {
     /// Returns how long nothing is to be done unless something comes.
     fn left(&self, now: Time) -> Duration {
         let rounds = self.routers.values().filter_map(|known| known.tickling.as_ref()?.next());
-        let next = rounds.min().map_or(EVERY, |at| at.since(now));
+        let next = rounds.chain(self.shedding.map(|shedding| shedding.next)).min().map_or(EVERY, |at| at.since(now));
         next.min(self.turned.after(EVERY).since(now))
     }
 
@@ -275,6 +280,22 @@ impl ClientWorker {
             if tickling.next().is_none() {
                 known.tickling = None;
             }
+        }
+    }
+
+    /// Resets the clients of a failing API server.
+    fn shed(&mut self, now: Time) {
+        let port = self.routers.values().find_map(|known| known.position.failing_port);
+        if port != self.shedding.map(|shedding| shedding.port) {
+            self.shedding = port.map(Shedding::new);
+        }
+        let Some((port, wanted)) = self.shedding.as_mut().and_then(|it| Some((it.port, it.due(now)?))) else { return };
+        let reset = self.ask("the API server's connections", |diag| {
+            let connections = diag.served(port, wanted)?;
+            diag.reset(&connections)
+        });
+        if let Some(clients @ 1..) = reset {
+            self.notes.tell(Note::ClientsShed { port, clients });
         }
     }
 

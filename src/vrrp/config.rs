@@ -79,6 +79,19 @@ pub struct Router {
     /// True during a migration: it leaves its addresses to any other software that holds them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub yields: bool,
+    /// The API server behind its addresses, whose clients are reset while it fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api: Option<ApiServer>,
+}
+
+/// This host's API server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ApiServer {
+    /// Its port.
+    pub port: u16,
+    /// The targets of the probes that show whether it can serve: its own, and its etcd's.
+    pub probes: Vec<Target>,
 }
 
 fn ttl_default() -> u8 {

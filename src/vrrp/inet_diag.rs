@@ -29,6 +29,7 @@ const ID: std::ops::Range<usize> = 8..56;
 const FOUND_ID: std::ops::Range<usize> = 4..52;
 /// The state of a connection that both ends have, in which a client may wait in silence (linux/tcp_states.h).
 const ESTABLISHED: u32 = 1 << 1;
+const LISTEN: u32 = 1 << 10;
 /// Of the states in linux/tcp_states.h those of a connection: ESTABLISHED, SYN_SENT, SYN_RECV, FIN_WAIT1, FIN_WAIT2,
 /// CLOSE_WAIT, LAST_ACK, CLOSING, NEW_SYN_RECV. Not TCP_LISTEN: a listener at an address that went waits for it to come
 /// back.
@@ -132,6 +133,19 @@ impl Diag {
     pub fn of_clients(&mut self, clients: &BTreeSet<Client>) -> Result<Vec<Connection>, NetlinkError> {
         let established = self.every(ESTABLISHED)?.into_iter();
         Ok(established.filter(|connection| clients.contains(&connection.as_client())).collect())
+    }
+
+    /// Returns the established connections at the local `port` whose client is `wanted`. There are none without a
+    /// listener: a server that has closed its port is stopping, and finishes its requests.
+    ///
+    /// # Errors
+    /// When the kernel refuses or does not answer.
+    pub fn served(&mut self, port: u16, wanted: impl Fn(&Client) -> bool) -> Result<Vec<Connection>, NetlinkError> {
+        if !self.every(LISTEN)?.iter().any(|listener| listener.client().service == port) {
+            return Ok(Vec::new());
+        }
+        let found = self.dump(|family| Message::Measure { family, port })?.into_iter();
+        Ok(found.map(|(connection, _)| connection).filter(|connection| wanted(&connection.client())).collect())
     }
 
     /// Returns every established connection with its traffic, or only those at the local `port`.

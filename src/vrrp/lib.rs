@@ -66,6 +66,7 @@ pub mod renewal;
 pub mod reporter;
 pub mod rescue;
 pub mod router;
+pub mod shedding;
 pub mod socket;
 pub mod source;
 pub mod state;

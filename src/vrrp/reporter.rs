@@ -280,6 +280,11 @@ impl Reporter {
                     );
                 }
             }
+            Note::ClientsShed { port, clients } => {
+                if let Some(more) = draft.limiter.admits("clients of a failing server", moment()) {
+                    tracing::info!("the API server or its etcd fails: reset {clients} clients of port {port}{more}");
+                }
+            }
             Note::Warning(text) => {
                 if let Some(more) = draft.limiter.admits("warnings", moment()) {
                     warning!(VrrpWarning, "{text}{more}");

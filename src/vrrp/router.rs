@@ -62,6 +62,8 @@ pub struct Router {
     silenced: u8,
     /// The last other router that advertised, and when: a Backup's Active, or an Active's rival.
     rival: Option<(IpAddr, Time)>,
+    /// The time of the last advertisement, if its sender was healthy.
+    healthy_rival: Option<Time>,
     obstacle: Option<Obstacle>,
     fence: Fence,
     /// Its link was down and has not been usable since.
@@ -76,7 +78,7 @@ pub struct Router {
     preempt: Preempt,
     told: Option<RouterReport>,
     /// The last news for the client worker.
-    stood: Option<(State, Option<Place>, Sources)>,
+    stood: Option<(State, Option<Place>, Sources, Option<u16>)>,
     track: Option<Track>,
 }
 
@@ -123,6 +125,7 @@ impl Router {
             counters: Arc::default(),
             silenced: 0,
             rival: None,
+            healthy_rival: None,
             families: outlets(config),
             obstacle: Some(Obstacle::LinkMissing),
             fence,
@@ -282,6 +285,9 @@ impl Router {
         let priority = self.weigh(advert.priority, now);
         let heard = Heard { source: datagram.source, priority, interval: advert.interval };
         self.rival = (advert.priority > WITNESS).then_some((datagram.source, now));
+        if advert.priority != WITNESS {
+            self.healthy_rival = (advert.priority >= self.config.healthy_from).then_some(now);
+        }
         // A Backup counts from the moment of arrival; an Active must not send on the strength of an old one.
         let moment = if self.machine.state() == State::Backup { at.min(now) } else { now };
         if self.machine.advert_due().is_none() && advert.priority > WITNESS {
@@ -400,7 +406,8 @@ impl Router {
         /// A list is sent every second: three in a row may be lost.
         const LOST: Duration = Duration::from_secs(3);
         let state = self.machine.state();
-        let stand = (state, self.place, self.machine.sources());
+        let failing_port = self.failing_port();
+        let stand = (state, self.place, self.machine.sources(), failing_port);
         if self.stood.replace(stand) == Some(stand) {
             return None;
         }
@@ -413,6 +420,7 @@ impl Router {
         Some(Position {
             key: Key { link: self.config.link.clone(), vrid: self.config.vrid },
             state,
+            failing_port,
             index: place.index,
             family: outlet.family,
             source: self.machine.sources().of(outlet.family),

@@ -96,6 +96,7 @@ struct Scene {
 }
 
 const CLIENT: usize = 2;
+const POD: usize = 3;
 
 impl Scene {
     fn new(changes: &serde_json::Value) -> Self {
@@ -104,7 +105,7 @@ impl Scene {
 
     /// With changes for each master.
     fn with(changes: [&serde_json::Value; 2]) -> Self {
-        let mut lab = Lab::new(3);
+        let mut lab = Lab::new(4);
         for (at, priority) in [(0, 254), (1, 253)] {
             let mut changes = changes[at].clone();
             changes["addresses"] = json!([VIP6, VIP]);
@@ -234,6 +235,76 @@ fn silent_clients_of_a_vanished_unicast_peer_are_reset_and_forged_lists_change_n
         scene.clients_of_the_vanished_follow();
         let log = scene.lab.hosts[1 - scene.active].log();
         assert!(log.contains(" 4 clients of the former Active"), "a list of a stranger was believed: {log}");
+    });
+}
+
+/// Makes a network behind `node`, as a pod has it: the node translates the returned address to the VIP, and
+/// masquerades.
+fn attach_pod(node: &Host, pod: &Host) -> String {
+    let (gateway, number) = (node.address(), node.wire.index);
+    let service = format!("10.96.0.{}", number + 1);
+    node.sh(&format!(
+        "ip address add 10.244.{number}.1/24 dev eth0; sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 \
+             net.ipv4.conf.eth0.send_redirects=0
+         nft 'table ip pods {{
+             chain to {{ type nat hook prerouting priority -100; ip daddr {service} dnat to {VIP}; }}
+             chain from {{ type nat hook postrouting priority 100; ct status dnat snat to {gateway}; }}
+             chain through {{ type filter hook forward priority 0; ct state invalid drop; }}
+         }}'"
+    ));
+    pod.sh(&format!(
+        "ip address replace 10.244.{number}.2/24 dev eth0; ip route replace {service} via 10.244.{number}.1"
+    ));
+    service
+}
+
+#[test]
+fn silent_pods_on_a_worker_and_on_the_successor_are_reset_when_the_holder_vanishes() {
+    on_wires(|| {
+        let scene = Scene::new(&json!({}));
+        let (hosts, successor) = (&scene.lab.hosts, 1 - scene.active);
+        let mut waiting = Vec::new();
+        for node in [CLIENT, successor] {
+            let service = attach_pod(&hosts[node], &hosts[POD]);
+            // Whether connection tracking passes a packet can depend on the connection's random sequence numbers.
+            waiting.extend((0..16).map(|_| (node, connect(&hosts[POD], &service).unwrap().0)));
+        }
+        sleep(Duration::from_secs(2));
+        hosts[scene.active].signal(Signal::SIGSTOP);
+        scene.lab.port(scene.active, "down");
+        for (node, mut stream) in waiting {
+            assert_eq!(learns(&mut stream), ErrorKind::ConnectionReset, "behind host {node}");
+        }
+    });
+}
+
+#[test]
+fn a_server_without_its_etcd_keeps_no_clients_unless_no_master_is_healthy() {
+    on_wires(|| {
+        let etcd = json!({ "tcp": "127.0.0.1:2381" });
+        let probes = json!([{ "target": etcd, "intervalMs": 100, "fall": 3, "rise": 1 }]);
+        let scene = Scene::new(&json!({ "probes": probes, "api": { "port": PORT, "probes": [etcd] } }));
+        let hosts = &scene.lab.hosts;
+        let clients = || [0, 1].map(|at| connect(&hosts[CLIENT], &hosts[at].address().to_string()).unwrap().0);
+        let stays = |stream: &mut TcpStream| {
+            stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+            learns(stream) == ErrorKind::WouldBlock
+        };
+        let [mut on_first, mut on_second] = clients();
+        assert!(stays(&mut on_first) && stays(&mut on_second), "no master has its etcd");
+
+        let mut local = connect(&hosts[1], "127.0.0.1").unwrap().0;
+        on_second.set_read_timeout(Some(PATIENCE)).unwrap();
+        let _etcd = hosts[0].wire.namespace.within(|| TcpListener::bind("127.0.0.1:2381").unwrap());
+        assert_eq!(learns(&mut on_second), ErrorKind::ConnectionReset);
+        let mut again = hosts[CLIENT].wire.namespace.within(|| TcpStream::connect((hosts[1].address(), PORT)).unwrap());
+        again.set_read_timeout(Some(PATIENCE)).unwrap();
+        assert_eq!(again.read_to_end(&mut Vec::new()).unwrap_err().kind(), ErrorKind::ConnectionReset);
+        assert!(stays(&mut on_first) && stays(&mut local));
+
+        let _etcd = hosts[1].wire.namespace.within(|| TcpListener::bind("127.0.0.1:2381").unwrap());
+        until_true("the second master to be healthy", || hosts[1].router().is_some_and(|it| it.priority == 253));
+        assert!(clients().iter_mut().all(stays));
     });
 }
 

@@ -18,7 +18,7 @@ mod processors;
 pub mod target;
 pub mod watch;
 
-use super::config::Probe;
+use super::config::{Probe, Target};
 use super::state::Complaint;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -92,6 +92,8 @@ struct ProbeCount {
     health: Health,
     /// Attempts in a row that contradict the health.
     contradicting: u8,
+    /// Failures in a row.
+    failures: u8,
     /// The last failure.
     complaint: String,
     /// The length of the present stall, or zero.
@@ -135,6 +137,7 @@ impl ProbeTable {
                     probe: probe.clone(),
                     health: Health::Unhealthy,
                     contradicting: 0,
+                    failures: 0,
                     complaint: "it has not succeeded yet".into(),
                     stalled: Duration::ZERO,
                     is_slow: false,
@@ -180,6 +183,7 @@ impl ProbeTable {
         if let Some(why) = attempt.complaint() {
             (count.complaint, count.is_slow) = (why, is_slow);
         }
+        count.failures = if shown == Health::Healthy { 0 } else { count.failures.saturating_add(1).max(at_least) };
         if shown == count.health {
             count.contradicting = 0;
             return;
@@ -208,6 +212,12 @@ impl ProbeTable {
         if healthy { Health::Healthy } else { Health::Unhealthy }
     }
 
+    /// Returns whether a probe of `target` has failed `fall` times in a row. One that has yet to pass `rise` times is
+    /// unhealthy, but does not fail.
+    pub fn fails(&self, target: &Target) -> bool {
+        self.counts.iter().any(|count| count.probe.target == *target && count.failures >= count.probe.fall)
+    }
+
     /// Returns whether any probe is in a stall.
     pub fn is_stalled(&self) -> bool {
         self.counts.iter().any(|count| !count.stalled.is_zero())
@@ -229,7 +239,6 @@ impl ProbeTable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Target;
 
     fn probe(port: u16) -> Probe {
         let target = Target::Tcp(format!("127.0.0.1:{port}"));
@@ -254,6 +263,13 @@ mod tests {
             table.record(&probe(1), attempt);
         }
         table
+    }
+
+    #[test]
+    fn a_probe_fails_from_its_last_allowed_failure_to_its_first_success() {
+        let fails = |attempts| table_after(attempts).fails(&probe(1).target);
+        assert_eq!(["", "+", "t", "++--", "++ss", "++---+"].map(fails), [false; 6]);
+        assert_eq!(["---", "++---", "++tt", "++f", "++ssss"].map(fails), [true; 5]);
     }
 
     /// Returns the health after each of them.

@@ -65,7 +65,7 @@ impl Prober {
                 let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
                 let news = |table: &ProbeTable| {
                     let own = table.of(std::slice::from_ref(probe));
-                    (table.complaints(), own.is_stalled(), own.is_only_slow())
+                    (table.complaints(), own.is_stalled(), own.is_only_slow(), own.fails(&probe.target))
                 };
                 let before = news(&table);
                 table.record(probe, attempt);

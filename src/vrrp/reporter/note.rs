@@ -165,6 +165,13 @@ pub enum Note {
         /// The number.
         clients: usize,
     },
+    /// Clients of a failing API server were reset.
+    ClientsShed {
+        /// Its port.
+        port: u16,
+        /// The number.
+        clients: usize,
+    },
     /// A plain warning.
     Warning(String),
     /// The daemon has done its last command: nothing is written after this.

@@ -18,6 +18,7 @@ impl Router {
 
     /// Ends damping in time, and begins or ends the delay of preemption after a probe has failed.
     pub fn attend_health(&mut self, now: Time) {
+        self.healthy_rival.take_if(|heard| now.since(*heard) > self.config.advert_interval_cs.span() * 3);
         if self.damping.holds() {
             self.apply_health(now);
         }
@@ -40,6 +41,14 @@ impl Router {
     /// Returns whether it keeps the VIP although its probes are slow.
     pub fn is_damped(&self) -> bool {
         self.damping.holds()
+    }
+
+    /// Returns the port of an API server whose clients have to go elsewhere. That needs a healthy Active on another
+    /// master, so an election or a lost quorum never takes all servers away.
+    pub fn failing_port(&self) -> Option<u16> {
+        let api = self.config.api.as_ref()?;
+        let has_relief = self.machine.state() == State::Backup && self.healthy_rival.is_some();
+        (has_relief && api.probes.iter().any(|target| self.probes.fails(target))).then_some(api.port)
     }
 
     /// Returns whether it holds the VIP, and its probes pass.
