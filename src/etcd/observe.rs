@@ -32,7 +32,8 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
     let material = read_material(paths);
     let places = places(paths);
     let files =
-        ["environment", RECORD, KEY, CERTIFICATE, CA, revoked::FILE, replaced::NOTE].map(|name| places.run.join(name));
+        ["environment", super::service::memory::FILE, RECORD, KEY, CERTIFICATE, CA, revoked::FILE, replaced::NOTE]
+            .map(|name| places.run.join(name));
     let data = data_directory(paths);
     // Reading the whole log costs a second on a large one: only a start that failed is worth it.
     let damage = matches!(unit, UnitState::Failed { .. }).then(|| storage::damage(paths, &data)).flatten();
@@ -100,7 +101,8 @@ fn programs_here(paths: &Paths, data: &DataDirectory, unit: &UnitState) -> Progr
     if !matches!(unit, UnitState::Inactive | UnitState::Failed { .. }) {
         return Programs::default();
     }
-    let mut seen = Programs { own: programs::own(paths), ..Programs::default() };
+    let mut seen =
+        Programs { own: programs::own(paths), lockable_bytes: programs::lockable_bytes(paths), ..Programs::default() };
     seen.unread = programs::ran(paths).map(|ran| seen.ran = ran).err().map(|error| chain(&error));
     if *data == DataDirectory::HasWal && seen.minds_old_requests() {
         match storage::holds_old_requests(paths) {

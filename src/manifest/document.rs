@@ -269,6 +269,8 @@ object! {
         "defragment" defragment: Defragment = default("the defaults of its fields"),
         /// Serves etcd's metrics and health at each master's address too, on port 2381, over HTTP without authentication.
         "metrics" metrics: bool = default("false: on loopback only"),
+        /// Keeps the database in memory on each master that has at least 4GiB more than the quota.
+        "lockMemory" lock_memory: bool = default("true"),
         /// Only masters, and whom it names, reach etcd's ports on each master (2379, 2380, 2382).
         "firewall" firewall: Firewall = default("whoever reaches a master reaches them, and has to show a certificate"),
     }

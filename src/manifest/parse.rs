@@ -428,6 +428,7 @@ fn settings(written: &document::Etcd) -> EtcdSettings {
         auto_compaction: written.auto_compaction.as_ref().map_or(default.auto_compaction, |written| written.value),
         max_request: written.max_request_bytes.as_ref().map_or(default.max_request, |written| written.value),
         metrics: written.metrics.as_ref().is_some_and(|written| written.value),
+        pageable: written.lock_memory.as_ref().is_some_and(|written| !written.value),
         defragment: defragment(written.defragment.as_ref().map(|written| &written.value)),
         ..default
     }

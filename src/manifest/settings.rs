@@ -28,6 +28,9 @@ pub struct EtcdSettings {
     /// `metrics`: true when other hosts may read them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub metrics: bool,
+    /// True for `lockMemory: false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pageable: bool,
     /// `spec.pki.revoked`: the certificates that no member takes.
     pub revoked: Vec<CertificateSerial>,
 }
@@ -91,6 +94,7 @@ impl Default for EtcdSettings {
             max_request: MAX_REQUEST,
             defragment: Defragment::default(),
             metrics: false,
+            pageable: false,
             revoked: Vec::new(),
         }
     }

@@ -75,9 +75,6 @@ struct Options {
     /// Strike nothing, and load the masters for so many minutes.
     #[arg(long, value_name = "MINUTES")]
     load: Option<u64>,
-    /// With --load: lock etcd's database in memory, as docs/etcd.md describes.
-    #[arg(long)]
-    mlock: bool,
     /// Time the removal of a master from the 'kubernetes' service instead.
     #[arg(long)]
     pods: bool,
@@ -123,7 +120,7 @@ fn main() -> anyhow::Result<ExitCode> {
         keeper::prepare(&mut lab, &api_servers)?;
         println!("with Kubernetes {} and etcd's {}", kube::version(&api_servers), timing(&lab)?);
         if let Some(minutes) = options.load {
-            return outages::load::run(&mut lab, &client_go, Duration::from_secs(60 * minutes), options.mlock);
+            return outages::load::run(&mut lab, &client_go, Duration::from_secs(60 * minutes));
         }
         if options.pods {
             return outages::pods::run(&mut lab, options.runs).map(|()| ExitCode::SUCCESS);

@@ -2,7 +2,7 @@
 
 use crate::durable::{self, DurableError};
 use crate::paths::Paths;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 fn path(paths: &Paths) -> PathBuf {
@@ -52,4 +52,15 @@ pub fn own(paths: &Paths) -> Option<String> {
     let said = Command::new(etcd(paths)).arg("--version").env_clear().output().ok()?;
     let said = String::from_utf8(said.stdout).ok()?;
     said.lines().next()?.strip_prefix("etcd Version: ").map(|version| version.trim().to_owned())
+}
+
+/// Returns the host's memory, if a unit can get the right to lock it. etcd exits when a lock fails, as it does in a
+/// container that lacks `CAP_IPC_LOCK` or has a user namespace.
+pub fn lockable_bytes(paths: &Paths) -> Option<u64> {
+    const CAP_IPC_LOCK: u64 = 1 << 14;
+    let of_init = |name: &str| std::fs::read_to_string(paths.at(&Path::new("/proc/1").join(name))).ok();
+    let (status, users) = (of_init("status")?, of_init("uid_map")?);
+    let allowed = u64::from_str_radix(status.lines().find_map(|line| line.strip_prefix("CapBnd:"))?.trim(), 16).ok()?;
+    let has_all_users = users.split_whitespace().nth(2)?.parse() == Ok(u32::MAX);
+    (allowed & CAP_IPC_LOCK != 0 && has_all_users).then_some(nix::sys::sysinfo::sysinfo().ok()?.ram_total())
 }

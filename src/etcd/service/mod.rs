@@ -6,6 +6,7 @@
 //! peers, which etcd refuses, instead of an old `new`, which it would obey (E2).
 
 pub mod material;
+pub mod memory;
 pub mod revoked;
 pub mod settings;
 pub mod step;

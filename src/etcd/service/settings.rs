@@ -85,9 +85,10 @@ pub fn record(settings: &EtcdSettings, places: &Places, material: Option<&Materi
     let revoked: Vec<String> = revoked.iter().map(ToString::to_string).collect();
     let refuses = if revoked.is_empty() { String::new() } else { format!("revoked: {}\n", revoked.join(", ")) };
     let metrics = if settings.metrics { "metrics: true\n" } else { "" };
+    let memory = if settings.pageable { "lockMemory: false\n" } else { "" };
     let text = format!(
         "quota: {quota}\nheartbeat: {heartbeat}ms\nelection: {election}ms\nsnapshotCount: {snapshot_count}\n\
-         autoCompaction: {auto_compaction}\nmaxRequestBytes: {max_request}\n{trust}{refuses}{metrics}"
+         autoCompaction: {auto_compaction}\nmaxRequestBytes: {max_request}\n{trust}{refuses}{metrics}{memory}"
     );
     RenderedFile { path: places.run.join(RECORD), mode: 0o644, owner: Owner::Root, content: text.into_bytes() }
 }

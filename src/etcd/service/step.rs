@@ -32,6 +32,9 @@ pub struct Programs {
     /// The error, if one of the last two could not be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unread: Option<String>,
+    /// The host's memory, if etcd may lock it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lockable_bytes: Option<u64>,
 }
 
 impl Programs {

@@ -55,6 +55,8 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         lost.then_some("an API server compacts as well: with both, the shorter history is what its watches find"),
     );
     changed("the largest request of etcd is", &was.max_request, &is.max_request, None);
+    let memory = |is_pageable| if is_pageable { "pageable" } else { "locked in memory" };
+    changed("etcd's database is", &memory(was.pageable), &memory(is.pageable), None);
     let place = |is_open| if is_open { "port 2381 of each master's address" } else { "loopback alone" };
     let risk = (is.metrics && after.firewall.is_none()).then_some("every host that reaches port 2381 can read them");
     changed("etcd serves its metrics on", &place(was.metrics), &place(is.metrics), risk);

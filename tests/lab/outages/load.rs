@@ -4,7 +4,6 @@ use super::causes;
 use super::client_go::ClientGo;
 use crate::beside::keeper::{self, Keeper};
 use crate::harness::master::Master;
-use crate::harness::workstation::blocks;
 use crate::harness::{Lab, kube};
 use anyhow::{Context as _, ensure};
 use std::fs::{self, File};
@@ -27,10 +26,7 @@ const QUIET: Duration = Duration::from_secs(30);
 const ANSWER: Duration = Duration::from_secs(60);
 
 /// Runs the load for `time`, and fails if the VIP moved or etcd held an election.
-pub fn run(lab: &mut Lab, client: &ClientGo, time: Duration, locks_database: bool) -> anyhow::Result<ExitCode> {
-    if locks_database {
-        lock_database(lab)?;
-    }
+pub fn run(lab: &mut Lab, client: &ClientGo, time: Duration) -> anyhow::Result<ExitCode> {
     keeper::ready(lab, Keeper::Quorate)?;
     let quiet = daemon_cost(lab)?.0;
     sleep(QUIET);
@@ -63,19 +59,10 @@ pub fn run(lab: &mut Lab, client: &ClientGo, time: Duration, locks_database: boo
     for master in &lab.masters {
         print!("{}", String::from_utf8_lossy(&master.ask("quorate", &["status"])?.stdout));
     }
+    let locked = "grep VmLck /proc/$(systemctl show -P MainPID quorate-etcd)/status";
+    print!("etcd: {}", lab.masters[0].must("sh", &["-c", locked])?);
     print_cost(lab, "under load", ticks, time)?;
     Ok(if caused == Counts::default() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-/// Restarts each member with the manual's drop-in.
-fn lock_database(lab: &Lab) -> anyhow::Result<()> {
-    const FOLDER: &str = "/run/systemd/system/quorate-etcd.service.d";
-    for master in &lab.masters {
-        master.must("mkdir", &["-p", FOLDER])?;
-        master.put_file(&format!("{FOLDER}/override.conf"), blocks("etcd.md", "Stalls")?[0].as_bytes())?;
-        master.must("sh", &["-c", "systemctl daemon-reload && systemctl restart quorate-etcd"])?;
-    }
-    Ok(())
 }
 
 /// Counters that only a failover raises.
