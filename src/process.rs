@@ -57,6 +57,14 @@ impl Process {
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(self.0.cast_signed()), nix::sys::signal::SIGTERM)
     }
 
+    /// Sends it SIGKILL.
+    ///
+    /// # Errors
+    /// As [`Self::terminate`].
+    pub fn kill(self) -> nix::Result<()> {
+        nix::sys::signal::kill(nix::unistd::Pid::from_raw(self.0.cast_signed()), nix::sys::signal::SIGKILL)
+    }
+
     /// Returns its systemd service.
     pub fn unit(self) -> Option<String> {
         let groups = self.text("cgroup");

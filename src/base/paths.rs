@@ -183,6 +183,8 @@ paths! {
     kubernetes_nodes: "var/lib/quorate/kubernetes/nodes.json",
     /// Held by the process that runs kubeadm.
     kubernetes_lock: "run/quorate/kubernetes.lock",
+    /// The reason why the `kubernetes` Service is not yet as the manifest says.
+    kubernetes_service: "run/quorate/service-pending",
     /// Locked while a renewal or upgrade changes the control plane.
     working_lock: "run/quorate/working.lock",
     /// The programs of a quorate-etcd package, which take the place of the next two.

@@ -2,6 +2,7 @@
 //! `ClusterConfiguration`.
 
 use super::{Exit, report};
+use crate::kubernetes::service::RECONCILER;
 use crate::manifest::parse::{API_PORT, CLUSTER_RANGES};
 use crate::manifest::{Manifest, api};
 use anyhow::Result;
@@ -64,6 +65,9 @@ localAPIEndpoint:
     let vip = manifest.vip.addresses.first().copied().unwrap_or(unspecified);
     let name = manifest.api.as_ref().and_then(|api| api.endpoint.as_ref());
     let endpoint = name.map_or_else(|| SocketAddr::new(vip, port).to_string(), |name| format!("{name}:{port}"));
+    let reconciler = api::service_vip(manifest).map_or_else(String::new, |_| {
+        format!("    - {{ name: {RECONCILER}, value: none }}   # quorate points the 'kubernetes' Service at the VIP\n")
+    });
     let mut text = format!(
         "\
 # For 'kubeadm init --config' on the first master: made from generation {} of cluster {} by 'quorate kubeadm'.
@@ -76,7 +80,7 @@ apiServer:
   extraArgs:   # at a stop, it answers until pods have left it
     - {{ name: shutdown-delay-duration, value: 3s }}
     - {{ name: shutdown-watch-termination-grace-period, value: 2s }}
-  certSANs:
+{reconciler}  certSANs:
 ",
         manifest.generation, manifest.name, manifest.name, endpoint
     );

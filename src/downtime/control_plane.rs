@@ -1,4 +1,4 @@
-//! The renewal or upgrade of Kubernetes' control plane, as planned downtime. etcd keeps running.
+//! The renewal, restart or upgrade of Kubernetes' control plane, as planned downtime. etcd keeps running.
 
 use super::cycle::drain;
 use super::host::Host;
@@ -12,9 +12,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const RENEWAL: &str = "certificate renewal";
+const SERVICE: &str = "restart of the API server for 'spec.api.service'";
 const UPGRADE: &str = "Kubernetes upgrade; if interrupted, repeat 'quorate kubernetes upgrade'";
 /// Long enough for the other masters, whose certificates are due at the same time.
 const TIMER_PATIENCE: Duration = Duration::from_secs(300);
+/// Long enough for one other master. The workstation's steps wait meanwhile.
+const SERVICE_PATIENCE: Duration = Duration::from_secs(60);
 /// The longest wait for reconcile to release the lock.
 const RELEASED_WITHIN: Duration = Duration::from_secs(180);
 const PAUSE: Duration = Duration::from_secs(4);
@@ -91,6 +94,29 @@ impl<H: Host> Absence<H> {
             kubeadm.await_components(&required).await.and(kubeadm.end(Work::Renew))
         };
         host.record(owner, renewed.await.and(self.undrain(owner)))
+    }
+
+    /// Switches the API server for `spec.api.service` under the reboot lock, which stays until this master is healthy.
+    pub(crate) async fn switch_service(&self, kubeadm: &impl Kubeadm) -> Result {
+        let (host, owner) = (&self.host, Owner::KubernetesService);
+        if let Some(failure) = host.failure(owner)
+            && let Some(end) = failure.paused_until(host.now())
+        {
+            return Err(Error::Waiting(format!("{}; the next attempt is at {end:.0}", failure.why)));
+        }
+        let runs = if self.is_alone() { None } else { Some(self.lock(owner, SERVICE, SERVICE_PATIENCE).await?) };
+        let working = host.begin_work().await.map_err(AbsenceError::from)?;
+        let switched = async {
+            if !self.is_alone() {
+                drain(host, owner, SERVICE).await?;
+            }
+            drop(runs);
+            kubeadm.switch_service().await
+        };
+        let outcome = host.record(owner, switched.await.and(self.undrain(owner)));
+        drop(working);
+        host.queue_run().await;
+        outcome
     }
 
     /// Upgrades under the reboot lock. After a failure this master keeps the lock and stays drained, so no other follows.

@@ -3,7 +3,7 @@
 //! | state | transition | next state |
 //! |---|---|---|
 //! | in service | [`Absence::ask`] | locked |
-//! | locked | [`drain`] | drained |
+//! | locked | [`drain`]; [`Absence::leave`] also sends pods away | drained |
 //! | | [`Absence::call_off`] | in service |
 //! | drained | [`Absence::confirm`], before each step that stops the member | at work |
 //! | at work | the reboot, or the removal of the maintenance note | returning |
@@ -149,13 +149,26 @@ impl<H: Host> Absence<H> {
         Ok(self.own(&self.endpoint().await?.turn().await?.held).is_some_and(|turn| turn.owner() == owner))
     }
 
-    /// Drains and confirms, for work that is one step.
+    /// Drains, takes the API server away from pods and confirms, for work that is one step.
     ///
     /// # Errors
     /// As [`drain`] and [`Self::confirm`]. The lock and the note stay.
     pub async fn leave(&self, turn: &Turn) -> Result {
-        drain(&self.host, turn.owner(), &turn.reason).await?;
-        self.confirm(turn.owner()).await
+        self.leave_for(turn, turn.owner().reboots()).await
+    }
+
+    /// Does the same under any owner's lock. Work that `reboots` evicts pods first, and ends the API server during the
+    /// shutdown.
+    pub(super) async fn leave_for(&self, turn: &Turn, reboots: bool) -> Result {
+        let owner = turn.owner();
+        if reboots || owner == Owner::Maintenance {
+            self.host.leave_node(reboots).await;
+        }
+        drain(&self.host, owner, &turn.reason).await?;
+        if !reboots {
+            self.host.withdraw_api(&self.desired).await;
+        }
+        self.confirm(owner).await
     }
 
     /// Hands etcd's leadership over, and checks that `owner` still holds the lock and all other members are healthy.

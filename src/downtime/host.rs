@@ -2,6 +2,7 @@
 
 use super::AbsenceError;
 use crate::durable;
+use crate::etcd;
 use crate::etcd::task::node::Node;
 use crate::foreign;
 use crate::journal::chain;
@@ -33,6 +34,9 @@ pub trait Host: Node {
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError>;
     /// Stops the VRRP daemon, which hands the VIP over.
     fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
+    /// Takes the API server away from pods, if another master's can serve them. The next run that finds no work under way
+    /// starts it again. A failure is only logged: it costs pods time, and must not keep a master from being repaired.
+    fn withdraw_api(&self, desired: &etcd::Desired) -> impl Future<Output = ()>;
     /// Returns the version of the running image, and whether it is still on trial.
     fn image(&self) -> (Option<ImageVersion>, bool);
     /// Removes the note of maintenance.
@@ -43,7 +47,10 @@ pub trait Host: Node {
     fn begin_work(&self) -> impl Future<Output = Result<Self::Lock, LockError>>;
     /// Returns whether a process is so marked.
     fn is_working(&self) -> bool;
-    /// Returns whether an image roll has yet to return its Kubernetes node to service.
+    /// Records that its Kubernetes node has to be Ready again, and `evicts` its pods for a limited time. A failure is only
+    /// logged too.
+    fn leave_node(&self, evicts: bool) -> impl Future<Output = ()>;
+    /// Returns whether its Kubernetes node has yet to return to service.
     fn has_left_node(&self) -> bool;
     /// Does that; with `boot`, only once the node is Ready in it.
     fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result;
@@ -85,6 +92,18 @@ impl Host for Paths {
         }
         let stop = UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop };
         async { Bus::connect().await?.execute(stop, STOPS_WITHIN).await }.await.map_err(|error| chain(&error))
+    }
+
+    async fn withdraw_api(&self, desired: &etcd::Desired) {
+        if let Err(error) = super::api_server::withdraw(self, desired.peers().map(|(_, address)| *address)).await {
+            quorate_base::warnln!("pods may stay connected to this master's API server: {error}");
+        }
+    }
+
+    async fn leave_node(&self, evicts: bool) {
+        if let Err(error) = roll::prepare(self, evicts) {
+            quorate_base::warnln!("going on although pods may still run on this master: {error}");
+        }
     }
 
     fn end_maintenance(&self) -> Result<(), AbsenceError> {

@@ -34,7 +34,7 @@ use facts::Own;
 use host::Host;
 use std::collections::BTreeSet;
 
-const WORKING: &str = "a renewal or upgrade of Kubernetes runs on this master";
+const WORKING: &str = "a renewal, restart or upgrade of Kubernetes runs on this master";
 
 /// The reason why planned downtime does not go on.
 #[derive(Debug, thiserror::Error)]
@@ -238,7 +238,7 @@ impl<H: Host> Absence<H> {
     fn over(&self, outlook: &Outlook, status: Option<&Status>, stopping: bool) -> Over {
         let mut here = self.here(outlook, status, stopping);
         // A renewal holds its lock while its process runs, with or without a note.
-        if self.own(&outlook.view.turn).is_some_and(|turn| turn.owner() == Owner::KubernetesRenewal) {
+        if self.own(&outlook.view.turn).is_some_and(|turn| turn.owner().ends_with_process()) {
             here.maintenance = self.host.is_working();
         }
         is_over(&outlook.view.turn, &here)

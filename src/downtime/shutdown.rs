@@ -6,8 +6,8 @@ use super::system::System;
 use super::{Absence, Grant};
 use crate::quorum::membership::Safety;
 use crate::systemd::{Unit, UnitState};
-use crate::turn::Turn;
-use crate::turn::shutdown::Leaving;
+use crate::turn::shutdown::{Leaving, Shutdown};
+use crate::turn::{Owner, Turn};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -22,7 +22,7 @@ impl<H: Host> Absence<H> {
         system.end_inhibitor().await;
         let ran = system.unit_state(Unit::Vrrpd).await == UnitState::Active;
         let asked = async {
-            self.leave(turn).await?;
+            self.leave_for(turn, true).await?;
             system.begin_reboot().await
         }
         .await;
@@ -30,14 +30,28 @@ impl<H: Host> Absence<H> {
             if ran {
                 system.start_vrrp().await;
             }
+            // Any other owner's record of the node ends with that work.
+            if turn.owner() == Owner::Reboot {
+                let _or_once_it_is_ready = self.host.resume_node(None);
+            }
             let _or_by_the_next_runs = self.call_off().await;
         }
         asked
     }
 
-    /// Takes the lock while everything here still serves; then hands over the VIP, the leadership and the API's clients.
+    /// Takes the lock while everything here still serves; then evicts pods, and hands over the VIP, the leadership and the API's clients.
     pub(crate) async fn hand_over(&self, system: &impl System, tell: &mut dyn FnMut(&str)) {
-        match self.take_leave(system, tell).await {
+        let mut granted = self.take_leave(system, tell).await;
+        let Shutdown { for_good, overridden } = system.shutdown().await;
+        if granted.is_ok() && !for_good && !overridden {
+            let began = Instant::now();
+            self.host.leave_node(true).await;
+            // Another master may have failed meanwhile.
+            if began.elapsed() > ASK_AGAIN {
+                granted = self.take_leave(system, tell).await;
+            }
+        }
+        match granted {
             Ok(Grant { claim: Some(claim), .. }) => tell(&format!("{claim}; the other masters wait for it")),
             Ok(Grant { turn, .. }) => tell(&turn.to_string()),
             Err(why) => tell(&format!("shutting down without the reboot lock: {why}")),

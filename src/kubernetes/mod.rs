@@ -3,10 +3,13 @@
 //! The workstation collects a [`Survey`] from each master, decides in [`plan`], and sends one [`Request`] at a time over
 //! SSH. `master` carries it out with kubeadm and kubectl.
 
+pub mod eviction;
 pub mod kubeconfig;
 #[cfg(target_os = "linux")]
 pub mod master;
 pub mod plan;
+pub mod presence;
+pub mod service;
 pub mod settings;
 pub mod state;
 pub mod version;

@@ -33,6 +33,9 @@ pub struct ControlPlane {
     /// A recent failure to drain the node and reboot for an image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_drain: Option<Failure>,
+    /// The reason why the `kubernetes` Service is not yet as the manifest says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_service: Option<String>,
 }
 
 /// The need for a renewal. The days are those of a one-year certificate.

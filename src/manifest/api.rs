@@ -1,7 +1,7 @@
 //! The names of the API server and the default service range, which certificates, kubeadm and the proxy share.
 
 use super::scalar::Cidr;
-use super::{Manifest, Master};
+use super::{ApiService, Manifest, Master};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Returns the service range for a master at `address` if the manifest names none. For IPv4 it is kubeadm's default; an
@@ -27,4 +27,11 @@ pub fn names(manifest: &Manifest, masters: &[Master]) -> Vec<String> {
     names.extend(manifest.api.iter().flat_map(|api| api.endpoint.iter().chain(&api.names)).cloned());
     let mut seen = std::collections::BTreeSet::new();
     names.iter().map(|name| name.to_ascii_lowercase()).filter(|name| seen.insert(name.clone())).collect()
+}
+
+/// Returns the VIP that is the only endpoint of the `kubernetes` Service, if the manifest asks for that.
+pub fn service_vip(manifest: &Manifest) -> Option<IpAddr> {
+    manifest.api.as_ref().filter(|api| api.service == ApiService::Vip)?;
+    let master = manifest.masters.first()?.address;
+    manifest.vip.addresses.iter().copied().find(|vip| vip.is_ipv4() == master.is_ipv4())
 }

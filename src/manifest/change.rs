@@ -112,6 +112,19 @@ fn api(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         }
         _ => {}
     }
+    const RESTARTS: &str = "within minutes, each master restarts its API server under the reboot lock";
+    match [before, after].map(super::api::service_vip) {
+        [was, Some(vip)] if was != Some(vip) => effects.add(
+            Part::Vrrp,
+            format!("pods reach the API at the VIP {vip} alone"),
+            if was.is_none() { RESTARTS } else { "the masters update the Service within two minutes" },
+            Some("a NetworkPolicy or firewall that admits only other addresses cuts pods off from the API"),
+        ),
+        [Some(_), None] => {
+            effects.add(Part::Vrrp, "pods reach the API at each master's address".into(), RESTARTS, None)
+        }
+        _ => {}
+    }
     let serving = |manifest: &Manifest| manifest.api.as_ref().and_then(|api| api.serving.clone());
     match (serving(before), serving(after)) {
         (was, is) if was == is => {}

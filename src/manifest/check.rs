@@ -65,6 +65,7 @@ pub(super) fn document(document: &Document, unread: &[Finding]) -> Vec<Finding> 
     routers::routers(document, spec, &mut found);
     migration::migration(spec, &mut found);
     api::serving(spec, &mut found);
+    api::service(spec, &mut found);
     authority::trust(spec, &mut found);
     authority::renewal(spec, &mut found);
     image::image(document.metadata.as_ref().map(|metadata| &metadata.value), spec, &mut found);

@@ -17,7 +17,7 @@ use super::scalar::{
     Size, Socket, SystemUuid, TimeOfDay, UserName,
 };
 use super::serial::CertificateSerial;
-use super::{Environment, Transport, VrrpChecksum, VrrpVersion};
+use super::{ApiService, Environment, Transport, VrrpChecksum, VrrpVersion};
 use crate::ident::{ClusterId, ClusterName, Digest, LinkLabel, Mac, MachineId, NodeName, Password};
 use crate::trust::rollback::GenerationBounds;
 use crate::version::ImageVersion;
@@ -239,6 +239,9 @@ object! {
         "serving" serving: bool = default("false: kubeadm's CA, or the site's, signs that"),
         /// True to have each master renew kubeadm's certificates 60 days before they expire, under the reboot lock.
         "renew" renew: bool = default("false: run 'quorate kubernetes renew' each year"),
+        /// The endpoints of the 'kubernetes' Service. With `vip`, pods fail over with the VIP, and its holder serves them
+        /// all. A change restarts kubeadm's API servers, one at a time.
+        "service" service: ApiService = default("masters: each API server lists its own address"),
     }
 }
 

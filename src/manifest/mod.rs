@@ -346,10 +346,22 @@ pub struct Api {
     pub serving: Option<Vec<IpAddr>>,
     /// True when masters renew kubeadm's certificates by themselves.
     pub renew: bool,
+    /// The endpoints of the `kubernetes` Service.
+    pub service: ApiService,
     /// The DNS name of the VIP.
     pub endpoint: Option<String>,
     /// Further names and addresses for its certificate.
     pub names: Vec<String>,
+}
+
+/// The endpoints of the `kubernetes` Service.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum ApiService {
+    /// Each API server lists its own address.
+    #[default]
+    Masters,
+    /// The VIP alone.
+    Vip,
 }
 
 /// A health probe whose failure lowers this master's priority.

@@ -19,7 +19,7 @@ pub use store::{BucketName, Endpoint, ObjectPrefix, Region};
 pub use target::{HttpUrl, HttpsUrl, Socket};
 
 use super::document::{ApiVersion, Day, Kind, Phase};
-use super::{Environment, Transport, VrrpChecksum, VrrpVersion};
+use super::{ApiService, Environment, Transport, VrrpChecksum, VrrpVersion};
 use crate::ident::{ClusterId, ClusterName, Digest, IdentError, LinkLabel, MachineId, NodeName};
 use crate::trust::moment;
 use crate::version::ImageVersion;
@@ -102,6 +102,7 @@ word_scalar! {
     ApiVersion: "a known version", "quorate/v1" => ApiVersion;
     Kind: "a known kind", "ClusterManifest" => Kind;
     Environment: "an environment", "production" => Environment::Production, "test" => Environment::Test;
+    ApiService: "a choice of endpoints", "masters" => ApiService::Masters, "vip" => ApiService::Vip;
     Transport: "a transport", "multicast" => Transport::Multicast, "unicast" => Transport::Unicast;
     VrrpVersion: "a version of VRRP", "v3" | "3" => VrrpVersion::V3, "v2" | "2" => VrrpVersion::V2;
     VrrpChecksum: "a form of checksum", "message-only" => VrrpChecksum::MessageOnly,

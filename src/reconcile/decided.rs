@@ -59,9 +59,9 @@ impl Decided {
         if !leaves && !pki::plan::usable(&desired.pki(), &observed.pki) {
             return None;
         }
-        let steps = plan.steps.iter().filter_map(|step| match &step.action {
+        let steps = super::api_server::without(plan).filter_map(|step| match &step.action {
             Action::Etcd(action) => Some(Step { action: action.clone(), why: step.why.clone() }),
-            Action::Pki(_) | Action::Vrrp(_) => None,
+            Action::Pki(_) | Action::Vrrp(_) | Action::ApiServer(_) => None,
         });
         let blocked = plan.blocked.iter().filter(|blocked| blocked.part == Part::Etcd).cloned();
         let plan = Plan { steps: steps.collect(), blocked: blocked.collect() };

@@ -1,5 +1,6 @@
 //! The real host behind [`Host`]: kernel, systemd, files, etcd. Gathers and delegates; decides nothing.
 
+use super::api_server::ApiStep;
 use super::host::{Fault, Host, StepError};
 use super::input::Drops;
 use super::storage::Looks;
@@ -266,6 +267,7 @@ impl Host for Machine {
             pki,
             api: desired.api().map(|desired| pki::host::observe_handed_over(&desired)),
             api_shown,
+            api_server: crate::kubernetes::master::api_server::presence(&self.paths),
             network,
             vrrp: observe::vrrp(&self.paths, vrrpd),
             sources: observe::sources(desired),
@@ -318,6 +320,16 @@ impl Host for Machine {
                     _ => None,
                 };
                 crate::durable::replace(&file.path, &file.content, file.mode, owner)
+                    .map_err(|error| StepError::here(format!("could not {action}"), error))
+            }
+            Action::ApiServer(ApiStep::Withdraw) => {
+                downtime::host::Host::withdraw_api(&self.paths, &desired.etcd()).await;
+                Ok(())
+            }
+            Action::ApiServer(ApiStep::Restore) => {
+                let restored = std::pin::pin!(downtime::api_server::restore(&self.paths, desired.me().address));
+                told_when_slow(restored, || progress("waiting for the API server to answer"))
+                    .await
                     .map_err(|error| StepError::here(format!("could not {action}"), error))
             }
             Action::Etcd(step) => self.etcd_action(desired, step, deadline, progress).await,

@@ -4,6 +4,7 @@
 //! order, the lock, the deadline and the status document. It never carries out anything that is not in a plan.
 
 pub mod account;
+pub mod api_server;
 pub mod apply;
 pub mod attempt;
 mod beside;
@@ -30,6 +31,7 @@ pub mod trial;
 
 use crate::file::{Owner, RenderedFile};
 use crate::ident::NodeName;
+use crate::kubernetes::presence::Presence;
 use crate::manifest::earlier::Earlier;
 use crate::manifest::{Manifest, Master};
 use crate::paths::Paths;
@@ -38,6 +40,7 @@ use crate::status::Volume;
 use crate::trust::Verified;
 use crate::turn::Maintenance;
 use crate::{etcd, migration, network, pki, virtual_router};
+use api_server::ApiStep;
 use quorate_vrrp::config::Router;
 use quorate_vrrp::firewall::Firewall;
 use serde::Serialize;
@@ -120,7 +123,7 @@ impl Desired {
         further: Vec<Router>,
     ) -> virtual_router::Desired {
         let mut config = virtual_router::derive::config(manifest, &self.me, link, firewall);
-        config.probes.extend(virtual_router::derive::etcd_probe(self.manifest(), &etcd::metrics_url(self.me.address)));
+        virtual_router::derive::watch_api(&mut config, self.manifest(), &etcd::metrics_url(self.me.address));
         config.routers.extend(further);
         // Without a password, all users may run `quorate-vrrpd --check`.
         let is_secret = config.routers.iter().any(|router| router.password.is_some());
@@ -155,6 +158,8 @@ pub struct Observed {
     /// The certificate that the API server shows to clients; none where the manifest names no API server. No plan
     /// rests on it.
     pub api_shown: Option<pki::serving::Seen>,
+    /// The API server's static pod.
+    pub api_server: Presence,
     /// Links and addresses.
     pub network: network::Observed,
     /// The VRRP daemon.
@@ -186,6 +191,8 @@ pub enum Action {
     Vrrp(virtual_router::Action),
     /// On the etcd member.
     Etcd(etcd::Action),
+    /// On the API server's static pod.
+    ApiServer(ApiStep),
 }
 
 impl Action {
@@ -193,8 +200,9 @@ impl Action {
     pub fn part(&self) -> Part {
         match self {
             Action::Pki(_) => Part::Pki,
-            Action::Vrrp(_) => Part::Vrrp,
-            Action::Etcd(_) => Part::Etcd,
+            // A claim that is not granted stops no server, and a server that does not start holds up no member.
+            Action::Vrrp(_) | Action::ApiServer(ApiStep::Restore) => Part::Vrrp,
+            Action::Etcd(_) | Action::ApiServer(ApiStep::Withdraw) => Part::Etcd,
         }
     }
 
@@ -210,7 +218,7 @@ impl Action {
             ) => "spec.masters",
             Action::Pki(pki::Action::Trust { .. }) => "spec.pki.trust",
             Action::Pki(pki::Action::Renew(_)) => "spec.pki.renewal",
-            Action::Pki(pki::Action::HandOver { .. }) => "spec.api",
+            Action::Pki(pki::Action::HandOver { .. }) | Action::ApiServer(_) => "spec.api",
             Action::Vrrp(virtual_router::Action::WriteConfig(_)) => {
                 "spec.vip, spec.vrrp, spec.health, spec.etcd.firewall"
             }
@@ -240,6 +248,7 @@ impl fmt::Display for Action {
             Action::Pki(action) => action.fmt(f),
             Action::Vrrp(action) => action.fmt(f),
             Action::Etcd(action) => action.fmt(f),
+            Action::ApiServer(step) => step.fmt(f),
         }
     }
 }

@@ -18,7 +18,8 @@ use serde::{Deserialize, Serialize};
 ///
 /// Network and VRRP never wait for etcd, nor etcd for them: the VIP must not depend on the cluster behind it.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
-    let mut plan = super::beside::restrict(by_the_manifest(desired, observed), desired, observed);
+    let plan = super::api_server::add(by_the_manifest(desired, observed), desired, observed);
+    let mut plan = super::beside::restrict(plan, desired, observed);
     if let Some(newest) = desired.manifest().stands_in_for {
         // The CAs that are installed are those of the newer generation.
         plan.steps.retain(|step| !matches!(step.action, Action::Pki(pki::Action::Trust { .. })));
@@ -81,7 +82,7 @@ pub(super) fn is_in_maintenance(observed: &Observed) -> bool {
     observed
         .maintenance
         .as_ref()
-        .is_some_and(|maintenance| !matches!(maintenance.owner(), Owner::Network | Owner::KubernetesRenewal))
+        .is_some_and(|maintenance| maintenance.owner() != Owner::Network && !maintenance.owner().ends_with_process())
 }
 
 /// Returns whether etcd has run in this boot and was stopped in maintenance. Its disk may be half moved.
@@ -139,11 +140,7 @@ pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, role: VipRole) -> 
 /// election for a restart too: a stopping member passes its probe for seconds, so that master could win the VIP.
 fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, role: VipRole) -> Plan<etcd::Action> {
     let claims = |step: &Step<etcd::Action>| matches!(step.action, etcd::Action::Care(CareStep::Take { .. }));
-    let goes = |step: &Step<etcd::Action>| match &step.action {
-        etcd::Action::Care(CareStep::Defragment) => true,
-        etcd::Action::Unit(unit) => (unit.unit, unit.verb) == (Unit::Etcd, Verb::Stop),
-        _ => false,
-    };
+    let goes = |step: &Step<etcd::Action>| super::api_server::interrupts(&step.action);
     let defragments = plan.steps.iter().any(|step| step.action == etcd::Action::Care(CareStep::Defragment));
     if let Some(before) = before.filter(|_| role.holds_vip && defragments) {
         return Plan {
@@ -219,6 +216,7 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
     let (code, until) = match maintenance.owner() {
         Owner::Network => (Code::NetworkTrial, "the end of that trial"),
         Owner::KubernetesRenewal => (Code::InMaintenance, "the end of the renewal"),
+        Owner::KubernetesService => (Code::InMaintenance, "the restart of the API server"),
         Owner::KubernetesUpgrade => (Code::InMaintenance, crate::turn::proof::UPGRADE_ENDS),
         Owner::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
         _ => (Code::InMaintenance, "'quorate maintenance end' on this host"),

@@ -352,6 +352,7 @@ impl Host for SimHost {
             },
             api: None,
             api_shown: None,
+            api_server: Default::default(),
             network: network::Observed::Links(vec![Link {
                 name: "eth0".into(),
                 alt_names: Vec::new(),

@@ -10,6 +10,7 @@ use crate::etcd::client::notices::NOTICES_KEY;
 use crate::etcd::local::highwater::Mark;
 use crate::etcd::local::highwater::seal::Secret;
 use crate::etcd::survey;
+use crate::kubernetes::presence::Presence;
 use crate::kubernetes::{Error, Upgrade, Work};
 use crate::migration::plan::Direction;
 use crate::reconcile::apply::Ending;
@@ -184,6 +185,14 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
             }
             seat.judge_expiry();
             seat.with(|it| it.plane.due.is_none() && !it.plane.begun.contains(&Work::Renew)).then_some(())
+        }
+        Owner::KubernetesService => {
+            let (_alone, is_switched) =
+                (alone.lock().await, || seat.with(|it| it.plane.presence() == Presence::Unlisted));
+            if !is_switched() {
+                seat.tell(format_args!("service: {:?}", absence.switch_service(seat).await));
+            }
+            is_switched().then_some(())
         }
         Owner::KubernetesUpgrade if seat.with(|it| it.plane.upgraded && !it.plane.begun.contains(&Work::Upgrade)) => {
             Some(())

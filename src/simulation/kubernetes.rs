@@ -5,6 +5,7 @@ use super::laws::Law;
 use super::seat::Seat;
 use crate::ident::NodeName;
 use crate::kubernetes::master::Kubeadm;
+use crate::kubernetes::presence::Presence;
 use crate::kubernetes::state::{Certificate, Renewer, Urgency};
 use crate::kubernetes::{Error, Result, Upgrade, Work};
 use crate::turn::Owner;
@@ -24,6 +25,12 @@ pub(super) struct Plane {
     pub(super) due: Option<Certificate>,
     pub(super) upgraded: bool,
     pub(super) cordoned: bool,
+    /// The API server's static pod; none while the Service lists it.
+    pub(super) presence: Option<Presence>,
+    /// The node has pods, whose eviction takes time.
+    pub(super) has_pods: bool,
+    /// The node never becomes Ready again.
+    pub(super) kubelet_fails: bool,
     pub(super) restarting: bool,
     pub(super) begun: Vec<Work>,
     pub(super) working: Arc<Mutex<()>>,
@@ -42,6 +49,10 @@ pub(super) struct Plane {
 }
 
 impl Plane {
+    pub(super) fn presence(&self) -> Presence {
+        self.presence.unwrap_or(Presence::Listed)
+    }
+
     pub(super) fn is_working(&self) -> bool {
         self.working.try_lock().is_err()
     }
@@ -49,7 +60,25 @@ impl Plane {
 
 impl State {
     pub(super) fn serves_api(&self, at: usize) -> bool {
-        self.machines[at].on && self.votes(at) && !self.machines[at].plane.restarting
+        self.has_api_server(at) && self.votes(at)
+    }
+
+    fn has_api_server(&self, at: usize) -> bool {
+        let plane = &self.machines[at].plane;
+        self.machines[at].on && !plane.restarting && plane.presence() != Presence::Stopped
+    }
+
+    /// Returns whether the Service leads to the API server of `me`, although another master's could serve its pods.
+    fn keeps_pods(&self, me: usize) -> bool {
+        let relieves = |at: usize| at != me && self.serves_api(at);
+        self.machines[me].plane.presence() == Presence::Listed && (0..self.machines.len()).any(relieves)
+    }
+
+    /// Judges that planned work takes the member of `me` away from its API server.
+    pub(super) fn cuts_api_off(&mut self, me: usize) {
+        if self.keeps_pods(me) && self.laws.is_as_it_looked(me) {
+            self.laws.break_it(Law::PodsLeaveFirst, format!("machine {me}"));
+        }
     }
 }
 
@@ -74,6 +103,13 @@ impl Seat {
         self.with(|it| (it.plane.cordoned, it.plane.attempts) = (true, it.plane.attempts + 1));
         self.world.pause(self.me, 1_000, 90_000).await;
         fails_if(self.with(|machine| machine.plane.drain_fails), "a pod cannot be evicted")
+    }
+
+    pub(super) async fn stop_api_server(&self) {
+        if self.world.with(|state| state.keeps_pods(self.me)) {
+            self.change(|machine| machine.plane.presence = Some(Presence::Stopped));
+            self.world.pause(self.me, 3_000, 10_000).await;
+        }
     }
 
     /// Runs kubeadm, and has kubelet replace the pods.
@@ -132,6 +168,10 @@ impl Kubeadm for Seat {
             self.world.pause(self.me, 240_000, 243_000).await;
         }
         fails_if(fails, "kube-scheduler is not running")
+    }
+
+    async fn switch_service(&self) -> Result {
+        self.run_kubeadm(|plane| plane.presence = Some(Presence::Unlisted)).await
     }
 
     async fn upgrade(&self, _: Upgrade) -> Result {

@@ -8,7 +8,6 @@ use crate::ident::Generation;
 use crate::reconcile::Desired;
 use crate::reconcile::apply::{Ending, Event};
 use crate::reconcile::decided::Decided;
-use crate::turn::Owner;
 use jiff::Timestamp;
 use quorate_testkit::etcd::{Disk, Id};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +34,7 @@ pub(super) enum Law {
     WaitingMovesNothing,
     VipStays,
     NothingExpires,
+    PodsLeaveFirst,
 }
 
 impl fmt::Display for Law {
@@ -56,6 +56,7 @@ impl fmt::Display for Law {
             Law::WorkEnds => "once the faults stop, work ends within the bound, or a printed remedy ends it",
             Law::WaitingMovesNothing => "a master that waits moves neither etcd's leadership nor the VIP",
             Law::VipStays => "planned work never leaves a working API without a VIP",
+            Law::PodsLeaveFirst => "planned work takes an API server away from pods before it takes its member away",
             Law::NothingExpires => "no certificate expires while a quorum runs",
             Law::Converges => "once the faults stop, every master is as its manifest says within the bound",
         })
@@ -96,7 +97,7 @@ impl Laws {
         self.looked.insert(machine, self.faults);
     }
 
-    fn is_as_it_looked(&self, machine: usize) -> bool {
+    pub(super) fn is_as_it_looked(&self, machine: usize) -> bool {
         self.looked.get(&machine) == Some(&self.faults)
     }
 
@@ -232,7 +233,7 @@ impl State {
         }
         let kept = &self.machines[machine].kept;
         let is_out = || match self.reboot_lock().map(|turn| turn.owner()) {
-            Some(Owner::KubernetesRenewal) => self.machines[machine].plane.is_working(),
+            Some(owner) if owner.ends_with_process() => self.machines[machine].plane.is_working(),
             _ => {
                 kept.maintenance.as_ref().is_some_and(|note| note.is_in_force(false))
                     || self.etcd.now < kept.image.1

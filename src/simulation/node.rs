@@ -112,6 +112,17 @@ impl Host for Seat {
         Ok(())
     }
 
+    async fn withdraw_api(&self, _: &crate::etcd::Desired) {
+        self.stop_api_server().await;
+    }
+
+    async fn leave_node(&self, evicts: bool) {
+        let had_left = self.with(|machine| std::mem::replace(&mut machine.plane.cordoned, true));
+        if evicts && !had_left && self.with(|machine| machine.plane.has_pods) {
+            self.world.pause(self.me, 500, 60_000).await;
+        }
+    }
+
     fn end_maintenance(&self) -> Result<(), AbsenceError> {
         self.change(|machine| machine.kept.maintenance = None);
         Ok(())
@@ -135,7 +146,8 @@ impl Host for Seat {
 
     fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result {
         self.with(|machine| {
-            machine.plane.cordoned &= boot.is_some() && machine.plane.bad_image && machine.kept.image.0 > 1
+            let is_broken = machine.plane.kubelet_fails || (machine.plane.bad_image && machine.kept.image.0 > 1);
+            machine.plane.cordoned &= boot.is_some() && is_broken
         });
         if self.has_left_node() { Err(kubernetes::Error::Waiting("it is not Ready".into())) } else { Ok(()) }
     }

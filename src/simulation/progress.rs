@@ -11,8 +11,10 @@ use crate::downtime::host::Host as _;
 use crate::etcd::client::away::TURN_KEY;
 use crate::etcd::client::lock::LOCK_S;
 use crate::etcd::cluster::claim::Claimed;
+use crate::kubernetes::presence::Presence;
 use crate::turn::Owner::{
-    self, FleetLock, Image, KubernetesRenewal, KubernetesUpgrade, Maintenance, Migration, Network, Reboot,
+    self, FleetLock, Image, KubernetesRenewal, KubernetesService, KubernetesUpgrade, Maintenance, Migration, Network,
+    Reboot,
 };
 use futures_util::future::join_all;
 use quorate_testkit::chance::Chance;
@@ -30,6 +32,7 @@ const SEEDS: u64 = 8;
 fn scenario(masters: usize, seed: u64, run: impl AsyncFnOnce(&[Seat])) {
     among(masters, seed, async |first| {
         let all: Vec<_> = (0..masters).map(|me| Seat::new(first.world.clone(), me)).collect();
+        all.iter().for_each(|seat| seat.with(|machine| machine.plane.has_pods = true));
         let is_broken = async {
             while first.world.with(|state| state.laws.broken.is_none()) {
                 sleep(MINUTE).await;
@@ -55,8 +58,10 @@ async fn within(seats: &[Seat], minutes: u32, work: impl Future) {
 
 /// Requires the same, and that these masters are then in service, with the lock and the claim free.
 async fn ends(seats: &[Seat], minutes: u32, work: impl Future) {
-    let serves =
-        |seat: &Seat| seat.with(|it| (it.runs.is_some() || it.work.vrrp_fails) && !it.plane.cordoned && !it.stopping);
+    let serves = |seat: &Seat| {
+        seat.with(|it| (it.runs.is_some() || it.work.vrrp_fails) && !it.plane.cordoned && !it.stopping)
+            && seat.with(|it| it.plane.presence() != Presence::Stopped)
+    };
     let is_free = || {
         seats[0].world.with(|it| it.leader().is_some() && it.reboot_lock().is_none() && it.claimed() == Claimed::Free)
     };
@@ -159,7 +164,7 @@ fn a_renewal_needs_no_scheduler_that_was_down_and_is_not_repeated_for_one_that_i
 
 #[test]
 fn unattended_work_that_fails_returns_its_master_to_service_and_backs_off() {
-    for owner in [KubernetesRenewal, Image] {
+    for owner in [KubernetesRenewal, KubernetesService, Image] {
         scenario(3, 0, async |all| {
             all[0].with(|it| (it.plane.kubeadm_fails, it.plane.drain_fails) = (true, true));
             let others = async {
@@ -183,6 +188,58 @@ fn an_interrupted_renewal_frees_its_master_and_the_lock_by_itself() {
         assert!(first.holds_the_lock());
         ends(all, 3, first.queue_run()).await;
     });
+}
+
+#[test]
+fn the_service_is_switched_after_a_power_cut_and_waits_for_a_dead_master() {
+    scenario(3, 0, async |all| {
+        let cut = async {
+            all[0].world.until(0, |it| it.runs.is_none()).await;
+            all[0].cut_power();
+        };
+        tokio::join!(all[0].attempt(KubernetesService), cut);
+        assert!(timeout(MINUTE * 30, everywhere(&all[1..], KubernetesService)).await.is_err());
+        assert_eq!(attempts(all)[1..], [0, 0]);
+        life::power_on(&all[0].world, 0);
+        ends(all, 20, everywhere(all, KubernetesService)).await;
+    });
+}
+
+#[test]
+fn an_api_server_stays_stopped_in_maintenance_and_returns_after_an_interrupted_trial() {
+    scenario(3, 0, async |all| {
+        let (first, is_stopped) = (&all[0], |it: &super::Machine| it.plane.presence() == Presence::Stopped);
+        first.finish(Maintenance).await;
+        first.reboot_plainly().await;
+        sleep(MINUTE * 10).await;
+        assert!(first.with(|it| is_stopped(it)));
+        ends(all, 5, async { first.end_maintenance().unwrap() }).await;
+        let cut = async {
+            first.world.until(0, is_stopped).await;
+            first.cut_power();
+        };
+        tokio::join!(first.finish(Network), async {
+            cut.await;
+            sleep(MINUTE).await;
+            life::power_on(&first.world, 0);
+        });
+        ends(all, 10, async {}).await;
+    });
+}
+
+#[test]
+fn every_reboot_keeps_the_lock_until_its_node_is_ready() {
+    for owner in [Some(Reboot), Some(FleetLock), None] {
+        scenario(3, 0, async |all| {
+            all[0].with(|machine| machine.plane.kubelet_fails = true);
+            match owner {
+                Some(owner) => all[0].finish(owner).await,
+                None => all[0].reboot_plainly().await,
+            }
+            assert!(timeout(MINUTE * 30, all[1].finish(Reboot)).await.is_err() && all[0].holds_the_lock());
+            ends(all, 3, async { all[0].change(|machine| machine.plane.kubelet_fails = false) }).await;
+        });
+    }
 }
 
 #[test]
@@ -309,7 +366,8 @@ fn a_migration_and_renewals_both_end() {
 
 /// Draws work and faults for ten minutes. An operator looks every twenty, and repairs a dead master after two hours.
 async fn mixed(all: &[Seat], seed: u64) {
-    const KINDS: [Owner; 7] = [Reboot, Image, FleetLock, Maintenance, Network, KubernetesRenewal, KubernetesUpgrade];
+    const KINDS: [Owner; 8] =
+        [Reboot, Image, FleetLock, Maintenance, Network, KubernetesRenewal, KubernetesService, KubernetesUpgrade];
     let mut chance = Chance::of(seed, 4);
     let mut pick = |below: usize| usize::try_from(chance.within(0, below as u64)).unwrap();
     let mut draw = |kinds: usize| (MINUTE / 60 * pick(600).try_into().unwrap(), &all[pick(all.len())], pick(kinds));

@@ -6,6 +6,7 @@ use crate::etcd::task::Task;
 use crate::etcd::task::patience::Patience;
 use crate::paths::Paths;
 use crate::plan::Hold;
+use crate::reconcile::api_server::ApiStep;
 use crate::reconcile::host::{Fault, Host, StepError};
 use crate::reconcile::machine::step_error;
 use crate::reconcile::{Action, Desired, Observed};
@@ -83,6 +84,7 @@ impl Host for Seat {
         let mut seen = host.observe(desired).await;
         seen.etcd = self.look(&desired.etcd(), seen.etcd).await;
         seen.maintenance = crate::downtime::host::Host::in_maintenance(self);
+        seen.api_server = self.with(|machine| machine.plane.presence());
         // One daemon stands for quorate's and for the former software's.
         seen.migration = Ok(crate::migration::Progress { owns_vip: true, ..self.with(|it| it.work.progress) });
         seen
@@ -98,6 +100,14 @@ impl Host for Seat {
         self.world.pause(self.me, 1, 30).await;
         match action {
             Action::Etcd(action) => self.etcd(desired, action, deadline).await,
+            Action::ApiServer(ApiStep::Withdraw) => {
+                self.stop_api_server().await;
+                Ok(())
+            }
+            Action::ApiServer(ApiStep::Restore) => {
+                self.change(|machine| machine.plane.presence = None);
+                Ok(())
+            }
             Action::Vrrp(virtual_router::Action::Unit(_)) if self.with(|machine| machine.work.vrrp_fails) => {
                 Err(failed("start the VRRP daemon", "exit-code"))
             }

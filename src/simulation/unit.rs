@@ -7,7 +7,7 @@ use crate::etcd::marker::{Held, Marker};
 use crate::etcd::plan::replaced::PANICKED;
 use crate::plan::Hold;
 use crate::reconcile::host::StepError;
-use crate::systemd::{UnitAction, UnitState, Verb};
+use crate::systemd::{Unit, UnitAction, UnitState, Verb};
 use quorate_testkit::etcd::{End, Id, Start};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,8 +33,12 @@ impl Seat {
                     return Err(failed("start etcd", result));
                 }
             }
+            Verb::Stop if action.unit == Unit::Vrrpd => self.end_vrrp(),
             Verb::Stop => {
                 world.change(|state| {
+                    if state.claimed().of(&super::manifests::name(me)).is_some() && state.votes(me) {
+                        state.cuts_api_off(me);
+                    }
                     state.leaves(me, "stops its member");
                     hand_on(state, me);
                     state.etcd.kill(me);

@@ -146,6 +146,7 @@ impl Change for Seat {
         self.call_systemd()?;
         self.world.change(|state| {
             state.takes_out(self.me, Owner::Network);
+            state.cuts_api_off(self.me);
             state.connect(self.me, false);
         });
         self.stepped().await;

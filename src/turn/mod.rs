@@ -173,7 +173,7 @@ pub struct Maintenance {
 impl Maintenance {
     /// Returns whether the note counts. A renewal's ends with its process, since no operator may be watching.
     pub fn is_in_force(&self, is_working: bool) -> bool {
-        is_working || self.owner() != Owner::KubernetesRenewal
+        is_working || !self.owner().ends_with_process()
     }
 
     /// Returns the operation that keeps the VIP away.

@@ -21,6 +21,8 @@ pub enum Owner {
     Migration,
     /// The renewal of kubeadm's certificates.
     KubernetesRenewal,
+    /// The restart of the API server for `spec.api.service`.
+    KubernetesService,
     /// `quorate kubernetes upgrade`.
     KubernetesUpgrade,
     /// An operation of a later release.
@@ -55,7 +57,7 @@ impl Owner {
             Self::Migration => &[Waiver::PeerReports, Waiver::LateHandover],
             // Neither stops a member, and certificates also expire while a master is dead.
             Self::KubernetesRenewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Health],
-            Self::KubernetesUpgrade => &[Waiver::LateHandover, Waiver::SmallCluster],
+            Self::KubernetesUpgrade | Self::KubernetesService => &[Waiver::LateHandover, Waiver::SmallCluster],
             Self::Reboot | Self::Image | Self::FleetLock | Self::Maintenance | Self::Other => &[],
         }
     }
@@ -64,9 +66,12 @@ impl Owner {
     pub fn purpose(self) -> Purpose {
         match self {
             Self::Reboot | Self::Image | Self::FleetLock | Self::Network => Purpose::Reboot,
-            Self::Maintenance | Self::Migration | Self::KubernetesRenewal | Self::KubernetesUpgrade | Self::Other => {
-                Purpose::Maintenance
-            }
+            Self::Maintenance
+            | Self::Migration
+            | Self::KubernetesRenewal
+            | Self::KubernetesService
+            | Self::KubernetesUpgrade
+            | Self::Other => Purpose::Maintenance,
         }
     }
 
@@ -77,14 +82,18 @@ impl Owner {
 
     /// Returns whether it changes Kubernetes' control plane, and leaves etcd alone.
     pub fn is_kubernetes(self) -> bool {
-        matches!(self, Self::KubernetesRenewal | Self::KubernetesUpgrade)
+        self.ends_with_process() || self == Self::KubernetesUpgrade
+    }
+
+    /// Returns whether its lock and note count only while its process runs, since no operator may be watching.
+    pub fn ends_with_process(self) -> bool {
+        matches!(self, Self::KubernetesRenewal | Self::KubernetesService)
     }
 
     /// Returns whether it has to wait for `other` on the same master. An operator may repair a master that a network
     /// trial has left unhealthy.
     pub fn waits_for(self, other: Self) -> bool {
-        let yields =
-            matches!(self, Self::Network | Self::Migration | Self::KubernetesRenewal | Self::KubernetesUpgrade);
+        let yields = matches!(self, Self::Network | Self::Migration) || self.is_kubernetes();
         self != other && (yields || other == Self::Migration)
     }
 

@@ -41,8 +41,8 @@ pub const MUTANTS: &[Mutant] = &[
     etcd(
         "progress: waiters hand the leadership on",
         "src/downtime/cycle.rs",
-        "let owner = turn.owner();",
-        "let owner = turn.owner(); let _early = self.hand_on().await;",
+        "let request = Request { turn, rule",
+        "let _early = self.hand_on().await; let request = Request { turn, rule",
         "progress::an_orphaned",
     ),
     etcd(

@@ -70,6 +70,8 @@ codes! {
             "Copy /etc/kubernetes away, then restore the file from another master or from /var/lib/quorate/kubernetes."
         KubernetesWorkFailed "kubernetes-work-failed" "A certificate renewal, or the drain before an image update, failed."
             "Fix the cause that status shows. The master repeats unfinished work within an hour."
+        KubernetesServicePending "kubernetes-service-pending" "This master has yet to apply or check 'spec.api.service'."
+            "Wait, or fix the cause that status shows. The change needs all masters to be healthy."
         KubernetesWorkUnfinished "kubernetes-work-unfinished" "A set-up, renewal or upgrade has begun and not ended."
             "Repeat the 'quorate kubernetes' command that status names."
         RebootLockHeld "reboot-lock-held" "A master holds the reboot lock, so no other may reboot."
@@ -397,6 +399,7 @@ pub const RULES: &[(&str, &str)] = &[
     ("address-in-cluster-range", "The VIP or a master's address is inside the pod or service range."),
     ("advertise-interval", "VRRP cannot carry this advertisement interval."),
     ("anchor", "The file uses a YAML anchor or alias."),
+    ("api-service-family", "The 'kubernetes' Service cannot lead to a VIP of another address family."),
     ("api-services", "A serving certificate is requested without the service range."),
     ("api-without-probe", "No probe asks the API server."),
     ("backup-every", "The backup interval is too short or too long."),

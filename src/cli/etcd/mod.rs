@@ -86,7 +86,7 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
             Verb::MoveData(how) => move_data::run(&paths, how, args.json).await,
             Verb::Archive(how) => archive::run(&paths, how, archive::Scope::Data, args.json).await,
             Verb::Reset(how) => archive::run(&paths, how, archive::Scope::Bootstrap, args.json).await,
-            Verb::Defrag => upkeep::defrag(&inspector().await?, args.json).await,
+            Verb::Defrag => upkeep::defrag(&paths, &inspector().await?, args.json).await,
             Verb::Disarm(disarm) => disarm::run(&inspector().await?, disarm, args.json).await,
             Verb::DisableAuth => {
                 let password = disable_auth::password()?;

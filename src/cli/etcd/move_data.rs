@@ -4,6 +4,7 @@ use crate::cli::turn::{classed, exit_of, in_words};
 use crate::cli::{Exit, duration};
 use crate::delivery::here;
 use crate::downtime::Asked;
+use crate::downtime::host::Host as _;
 use crate::etcd::local::location::Move;
 use crate::etcd::local::storage;
 use crate::lock;
@@ -87,6 +88,7 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
     let stop = |unit| bus.execute(UnitAction { unit, verb: Verb::Stop }, STOPS_WITHIN);
     stop(Unit::Vrrpd).await.context(Exit::Failed)?;
     if let Some(absence) = absence {
+        paths.withdraw_api(&absence.desired).await;
         absence.confirm(Owner::Maintenance).await.map_err(classed)?;
     }
     stop(Unit::Etcd).await.context(Exit::Failed)?;

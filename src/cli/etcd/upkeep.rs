@@ -2,14 +2,24 @@
 
 use super::mib;
 use crate::cli::Exit;
+use crate::downtime::Absence;
+use crate::downtime::host::Host as _;
 use crate::etcd::care::defragment;
 use crate::etcd::recovery::snapshot;
 use crate::etcd::survey::inspect::Inspector;
+use crate::kubernetes::master::api_server;
+use crate::lock::Lock;
 use crate::out;
+use crate::paths::Paths;
+use crate::reconcile::observe;
 use anyhow::{Context, Result};
 use quorate_base::sayln;
 use serde_json::json;
 use std::path::PathBuf;
+use std::time::Duration;
+
+/// The longest wait for a run of reconcile to end.
+const RUN_PATIENCE: Duration = Duration::from_secs(90);
 
 /// Arguments of `quorate etcd get`.
 #[derive(Debug, clap::Args)]
@@ -48,16 +58,37 @@ pub(super) async fn get(inspector: &Inspector, args: &GetArgs, json: bool) -> Re
     Ok(Exit::Fine)
 }
 
-pub(super) async fn defrag(inspector: &Inspector, json: bool) -> Result<Exit> {
+async fn may_defragment(inspector: &Inspector) -> Result<Result<(), String>> {
     let look = super::look(inspector).await?;
     let others: Vec<_> = look
         .members
         .iter()
         .map(|found| (found.listed.name.as_str(), found.listed.role, found.status.as_ref().filter(|_| found.current)))
         .collect();
-    if let Err(why) =
-        defragment::by_hand(&inspector.me, &look.turn, &look.claimed, look.leader.as_ref().ok().copied(), &others)
-    {
+    Ok(defragment::by_hand(&inspector.me, &look.turn, &look.claimed, look.leader.as_ref().ok().copied(), &others))
+}
+
+/// Sends the clients of this master's API server to the others, until the returned run lock is dropped.
+async fn send_clients_away(paths: &Paths) -> Result<Option<Lock>> {
+    let Ok(Absence { desired, .. }) = observe::absence(paths).await else { return Ok(None) };
+    if !api_server::has_relief(paths, desired.peers().map(|(_, address)| *address)) {
+        return Ok(None);
+    }
+    let runs = paths.lock_runs(RUN_PATIENCE).await.context(Exit::Waiting)?;
+    // That run waits for the lock, and starts both again however this command ends.
+    paths.queue_run().await;
+    paths.stop_vrrp().await.map_err(anyhow::Error::msg).context(Exit::Failed)?;
+    paths.withdraw_api(&desired).await;
+    Ok(Some(runs))
+}
+
+pub(super) async fn defrag(paths: &Paths, inspector: &Inspector, json: bool) -> Result<Exit> {
+    let mut ruling = may_defragment(inspector).await?;
+    let runs = if ruling.is_ok() { send_clients_away(paths).await? } else { None };
+    if runs.is_some() {
+        ruling = may_defragment(inspector).await?;
+    }
+    if let Err(why) = ruling {
         if json {
             out::json(&json!({ "done": false, "why": why }));
         } else {

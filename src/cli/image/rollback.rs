@@ -7,6 +7,8 @@ use crate::code::Code;
 use crate::etcd::change::MEMBER_LIST;
 use crate::etcd::local::storage;
 use crate::foreign;
+use crate::kubernetes::master::api_server;
+use crate::kubernetes::presence::Presence;
 use crate::paths::Paths;
 use crate::pki;
 use crate::plan::{Blocked, Part};
@@ -41,8 +43,20 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
             "- It looks for etcd's data in /var/lib/etcd. Move it there:\n    quorate etcd move-data --back".into(),
         ];
     }
+    if api_server::presence(&paths) == Presence::Stopped {
+        obstacles.push(
+            "- Planned work has stopped the API server, and an earlier version may never start it. Wait for that work, or \
+             end it:\n    quorate maintenance end"
+                .into(),
+        );
+    }
     if obstacles.is_empty() {
         sayln!("'{shown}' reads what this master has stored: the rollback can go ahead");
+        if paths.kubernetes().join("admin.conf").exists() {
+            sayln!(
+                "A reboot cordons this master's node. With 0.4.0 or older, run 'kubectl uncordon' for it afterwards."
+            );
+        }
         if !has_verb(&["turn"]) {
             sayln!(
                 "It would never give the reboot lock back. When all members are healthy, reboot without the lock:\n    \

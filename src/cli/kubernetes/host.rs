@@ -8,6 +8,7 @@ use crate::kubernetes::master::{Local, nodes, track_nodes};
 use crate::kubernetes::settings::{Settings, Site};
 use crate::kubernetes::{Error, Request, Step};
 use crate::lock::{self, Lock, LockError};
+use crate::manifest::api::service_vip;
 use crate::manifest::{Manifest, identity, intake};
 use crate::out;
 use crate::paths::Paths;
@@ -51,6 +52,8 @@ pub(super) fn tend() -> Result<()> {
         if !local.has_pods() {
             return Ok(());
         }
+        // Before a renewal, which may wait for minutes or fail.
+        let switches = local.keep_endpoints();
         if is_renewal_due(&paths, &local, api.renew)? {
             observe::absence(&paths).await?.renew_unattended(&local).await?;
             sayln!("renewed kubeadm's certificates");
@@ -60,8 +63,28 @@ pub(super) fn tend() -> Result<()> {
         {
             warnln!("cannot copy kubeadm's configuration for backups: {error}");
         }
-        Ok(())
+        tend_service(&local, switches).await
     })
+}
+
+/// Switches this master's API server if that is due, and keeps status informed.
+async fn tend_service(local: &Local<'_>, switches: Result<bool, Error>) -> Result<()> {
+    let outcome = match switches {
+        Ok(true) if local.is_member()? => {
+            local.note_pending_service(Some("its API server restarts as soon as it has the reboot lock"))?;
+            let switched = observe::absence(local.paths).await?.switch_service(local).await;
+            switched.inspect(|()| sayln!("restarted the API server for 'spec.api.service'"))
+        }
+        Ok(_) => Ok(()),
+        // Nothing is known to be pending, and status has its own findings for a server that is down.
+        Err(error) if service_vip(local.site.manifest).is_none() => {
+            warnln!("cannot check the 'kubernetes' Service: {error}");
+            return Ok(());
+        }
+        Err(error) => Err(Error::Waiting(error.to_string())),
+    };
+    local.note_pending_service(outcome.as_ref().err().map(ToString::to_string).as_deref())?;
+    Ok(outcome?)
 }
 
 async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {

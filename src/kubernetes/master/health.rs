@@ -46,6 +46,7 @@ pub fn observe(paths: &Paths) -> Option<ControlPlane> {
     }
     let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(crate::clock::now()));
     (seen.failed_renewal, seen.failed_drain) = (recent(Owner::KubernetesRenewal), recent(Owner::Image));
+    seen.pending_service = files::read(&paths.kubernetes_service()).unwrap_or_else(|error| Some(error.to_string()));
     Some(seen)
 }
 

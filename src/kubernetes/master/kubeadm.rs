@@ -22,6 +22,8 @@ pub(crate) trait Kubeadm {
     /// Renews the certificates and restarts the components.
     async fn renew(&self) -> Result;
     async fn await_components(&self, names: &[&str]) -> Result;
+    /// Restarts the API server for `spec.api.service`, and waits for it.
+    async fn switch_service(&self) -> Result;
     /// Replaces the components, and waits for all of them.
     async fn upgrade(&self, upgrade: Upgrade) -> Result;
 }
@@ -62,6 +64,10 @@ impl Kubeadm for Local<'_> {
 
     async fn await_components(&self, names: &[&str]) -> Result {
         self.verify_renewal(names)
+    }
+
+    async fn switch_service(&self) -> Result {
+        self.switch_reconciler()
     }
 
     async fn upgrade(&self, upgrade: Upgrade) -> Result {

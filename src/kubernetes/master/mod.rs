@@ -1,6 +1,8 @@
 //! The part of `quorate kubernetes` that runs on a master.
 
+pub mod api_server;
 pub mod certificates;
+mod eviction;
 mod files;
 mod health;
 pub mod keys;
@@ -10,6 +12,7 @@ mod pods;
 mod programs;
 mod renew;
 pub mod roll;
+mod service;
 mod set_up;
 mod upgrade;
 pub mod work;

@@ -36,7 +36,12 @@ pub(super) fn oldest(paths: &Paths) -> Result<Option<Version>> {
 }
 
 pub(super) fn restart(paths: &Paths, name: &str) -> Result {
+    restart_with(paths, name, |_| {})
+}
+
+pub(super) fn restart_with(paths: &Paths, name: &str, change: impl FnOnce(&mut Value)) -> Result {
     let Some(mut pod) = read(paths, name)? else { return Ok(()) };
+    change(&mut pod);
     merge(&mut pod, &json!({ "metadata": { "annotations": { RESTARTED: format!("@{}", crate::clock::now()) } } }));
     files::write(&file(paths, name), &yaml(&pod)?)
 }

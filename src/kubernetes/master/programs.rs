@@ -54,7 +54,12 @@ pub(super) fn kubectl_unscoped(paths: &Paths, words: &[&str]) -> Result<String> 
 }
 
 pub(super) fn get(paths: &Paths, words: &[&str]) -> Result<Value> {
-    serde_json::from_str(&kubectl(paths, &[&["get"], words, &["--output=json"]].concat())?)
+    json(&kubectl(paths, &[&["get"], words, &["--output=json"]].concat())?)
+}
+
+/// Reads kubectl's output. With `--ignore-not-found` it may be empty, which is null.
+pub(super) fn json(output: &str) -> Result<Value> {
+    serde_json::from_str(if output.is_empty() { "null" } else { output })
         .map_err(|error| Error::Failed(format!("kubectl printed no JSON: {error}")))
 }
 

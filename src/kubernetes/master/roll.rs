@@ -1,13 +1,14 @@
-//! Kubernetes' part in an image roll: version skew, drain, the wait for Ready, and the check of kubelet at boot.
+//! The node's part in a reboot or image roll: version skew, drain, the wait for Ready, and the check of kubelet at boot.
 
 use super::kubelet::Kubelet;
-use super::{certificates, files, health, pods, programs};
+use super::{certificates, eviction, files, health, pods, programs};
 use crate::kubernetes::state::Certificate;
 use crate::kubernetes::version::Version;
 use crate::kubernetes::{Error, Result, items, plan};
 use crate::paths::Paths;
 use crate::turn::BootId;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// Shorter than the two minutes for which the lock waits for the reboot.
 const DRAIN_LIMIT: &str = "--timeout=90s";
@@ -22,6 +23,9 @@ pub struct Departure {
     uncordons: bool,
     /// False for a node that was not Ready before, as without a CNI plugin.
     awaits_ready: bool,
+    /// True once a reboot has evicted what it could, so that the shutdown does not wait for the rest again.
+    #[serde(default)]
+    has_evicted: bool,
 }
 
 /// Plans the reboot into an image with the kubelet `next`.
@@ -34,9 +38,36 @@ pub fn plan(paths: &Paths, next: Option<Version>) -> Result<Departure> {
     servers.extend(pods::oldest(paths)?);
     let drains = plan::drains(programs::kubelet_version()?, next, &servers)?;
     let node = programs::get(paths, &["node", &certificates::node_name(paths)?])?;
-    let interrupted: Departure = files::load(&paths.kubernetes_roll())?;
-    let uncordons = interrupted.uncordons || (drains && node["spec"]["unschedulable"] != true);
-    Ok(Departure { drains, uncordons, awaits_ready: health::node(&node).is_ready })
+    Ok(Departure { drains, ..departure(paths, &node, drains)? })
+}
+
+/// Adds to the record of a departure that is under way.
+fn departure(paths: &Paths, node: &Value, cordons: bool) -> Result<Departure> {
+    let mut departure: Departure = files::load(&paths.kubernetes_roll())?;
+    departure.uncordons |= cordons && node["spec"]["unschedulable"] != true;
+    departure.awaits_ready |= health::node(node).is_ready;
+    Ok(departure)
+}
+
+/// Records that a Ready node has to be Ready again. Before a reboot, it also `evicts` the node's pods.
+///
+/// # Errors
+/// The API does not answer, or pods are left at the time limit.
+pub fn prepare(paths: &Paths, evicts: bool) -> Result {
+    let Some((name, node)) = own_node(paths)?.filter(|(_, node)| health::node(node).is_ready) else { return Ok(()) };
+    let before = departure(paths, &node, evicts)?;
+    files::save(&paths.kubernetes_roll(), &Departure { has_evicted: before.has_evicted || evicts, ..before })?;
+    if evicts && !before.has_evicted { eviction::evict(paths, &name) } else { Ok(()) }
+}
+
+/// Returns this master's node and its name; none without kubeadm's files, or if the node was deleted.
+fn own_node(paths: &Paths) -> Result<Option<(String, Value)>> {
+    if !paths.kubernetes().join("admin.conf").try_exists().unwrap_or(true) {
+        return Ok(None);
+    }
+    let name = certificates::node_name(paths)?;
+    let node = programs::get(paths, &["node", &name, "--ignore-not-found"])?;
+    Ok((!node.is_null()).then_some((name, node)))
 }
 
 /// Records the departure, and drains the node if it says so.
@@ -52,15 +83,14 @@ pub fn leave(paths: &Paths, departure: &Departure) -> Result {
     Ok(())
 }
 
-/// Undoes [`leave`]; after a reboot, only once the node is Ready in that `boot`.
+/// Undoes [`leave`] or [`prepare`]; after a reboot, only once the node is Ready in that `boot`.
 ///
 /// # Errors
 /// It is not, or the API does not answer.
 pub fn come_back(paths: &Paths, boot: Option<&BootId>) -> Result {
     let Some(departure) = files::load::<Option<Departure>>(&paths.kubernetes_roll())? else { return Ok(()) };
-    let name = certificates::node_name(paths)?;
+    let Some((name, node)) = own_node(paths)? else { return files::remove(&paths.kubernetes_roll()) };
     if departure.awaits_ready && boot.is_some() {
-        let node = programs::get(paths, &["node", &name])?;
         let reported = node["status"]["nodeInfo"]["bootID"].as_str().and_then(BootId::read);
         if reported.as_ref() != boot || !health::node(&node).is_ready {
             return Err(Error::Waiting(format!("kubelet has not reported {name} as Ready since the boot")));

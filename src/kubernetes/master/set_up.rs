@@ -91,6 +91,7 @@ impl Local<'_> {
 
     fn finish(&self) -> Result {
         self.verify()?;
+        self.keep_endpoints()?;
         if self.settings()?.is_schedulable() {
             self.schedule(true)?;
         }

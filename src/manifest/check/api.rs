@@ -1,6 +1,7 @@
 //! The API server beside each master, and the probe of it.
 
 use super::Found;
+use crate::manifest::ApiService;
 use crate::manifest::document::{Probe, Spec};
 use crate::manifest::parse::API_PORT;
 use std::collections::BTreeSet;
@@ -20,6 +21,27 @@ pub(super) fn serving(spec: &Spec, found: &mut Found<'_>) {
             "the range of the services is not named".into(),
             "pods reach the API server by its first address, and verify that name",
             "add 'networks: { services: [10.96.0.0/12] }' with the --service-cluster-ip-range of the API server",
+        );
+    }
+}
+
+/// The `kubernetes` Service has one address family, that of the API servers' own addresses.
+pub(super) fn service(spec: &Spec, found: &mut Found<'_>) {
+    let service = spec.api.as_ref().and_then(|api| api.value.service.as_ref());
+    let vips = spec.vip.as_ref().and_then(|vip| vip.value.addresses.as_ref());
+    let master = spec.masters.as_ref().and_then(|masters| masters.value.first()?.value.address.as_ref());
+    if let (Some(service), Some(vips), Some(master)) = (service, vips, master)
+        && service.value == ApiService::Vip
+        && found.all_read("spec.vip.addresses")
+        && vips.value.iter().all(|vip| vip.value.is_ipv4() != master.value.is_ipv4())
+    {
+        found.invalid(
+            "api-service-family",
+            "spec.api.service",
+            &service.place,
+            format!("no VIP has the address family of {}", master.value),
+            "the 'kubernetes' Service has only the family of the masters' addresses",
+            "add a VIP of that family, or write 'service: masters'",
         );
     }
 }

@@ -110,6 +110,11 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         let why = format!("its step '{work}' failed or was interrupted");
         add(Code::KubernetesWorkUnfinished, Verdict::Degraded, &what, &why, "repeat that command on the workstation");
     }
+    if let Some(why) = &seen.pending_service {
+        let what = "this master has yet to apply or check 'spec.api.service'";
+        let remedy = "the master tries again by itself; 'journalctl -u quorate-kubernetes' shows each attempt";
+        add(Code::KubernetesServicePending, Verdict::Fine, what, why, remedy);
+    }
     if !status.has_kubernetes_backup() {
         add(
             Code::KubernetesKeysNotBackedUp,

@@ -26,7 +26,15 @@ pub fn pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot(lab:
         whole::steps(
             desk,
             STEPS,
-            &["first_workload", "check_reservation", "move_vip", "change_network", "begin_reboot"],
+            &[
+                "first_workload",
+                "check_reservation",
+                "move_vip",
+                "switch_service masters",
+                "change_network",
+                "switch_service vip",
+                "begin_reboot",
+            ],
         )?;
         lab.masters[1].await_off(Duration::from_secs(600))?;
         lab.boot_all()?;

@@ -1,0 +1,72 @@
+//! Decides which pods leave a master before it reboots, and in what order.
+
+use super::items;
+use super::workloads::is_ready;
+use serde_json::Value;
+
+/// Returns the pods in this list that a controller would start elsewhere. Any other would be lost, or come back here.
+pub fn movable(pods: &Value) -> Vec<&Value> {
+    let moves = |pod: &Value| controller(pod).is_some_and(|it| it["kind"] != "DaemonSet" && it["kind"] != "Node");
+    items(&pods["items"]).filter(|pod| moves(pod) && !has_ended(pod)).collect()
+}
+
+/// Returns whether `pod`, one of those `here`, may be evicted now. While no replica on another node is ready, only one
+/// goes: CoreDNS has no disruption budget, and both of its pods may be here.
+pub fn may_go(pod: &Value, here: &[&Value], elsewhere: &[&Value]) -> bool {
+    let is_sibling = |other: &&&Value| controller(other).map(|it| &it["uid"]) == controller(pod).map(|it| &it["uid"]);
+    let (here, elsewhere) = (|| here.iter().filter(is_sibling), || elsewhere.iter().filter(is_sibling));
+    let is_first = here().next() == Some(&pod) && !here().any(|it| is_leaving(it)) && elsewhere().next().is_none();
+    !is_leaving(pod) && (is_first || !is_ready(pod) || elsewhere().any(|it| is_ready(it) && !is_leaving(it)))
+}
+
+fn controller(pod: &Value) -> Option<&Value> {
+    items(&pod["metadata"]["ownerReferences"]).find(|owner| owner["controller"] == true)
+}
+
+fn has_ended(pod: &Value) -> bool {
+    pod["status"]["phase"] == "Succeeded" || pod["status"]["phase"] == "Failed"
+}
+
+fn is_leaving(pod: &Value) -> bool {
+    !pod["metadata"]["deletionTimestamp"].is_null()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn pod(name: &str, kind: &str, state: &str) -> Value {
+        let owners =
+            if kind.is_empty() { json!([]) } else { json!([{ "controller": true, "kind": kind, "uid": kind }]) };
+        let ready = json!({ "type": "Ready", "status": if state == "Pending" { "False" } else { "True" } });
+        json!({
+            "metadata": { "name": name, "ownerReferences": owners, "deletionTimestamp": (state == "leaving").then_some("now") },
+            "status": { "phase": state, "conditions": [ready] },
+        })
+    }
+
+    #[test]
+    fn only_pods_that_start_elsewhere_are_moved() {
+        let kinds = ["", "Node", "DaemonSet", "ReplicaSet"].map(|kind| pod(kind, kind, "Running"));
+        let all = [&kinds[..], &[pod("done", "Job", "Succeeded")]].concat();
+        assert_eq!(movable(&json!({ "items": all })), [&kinds[3]]);
+    }
+
+    #[test]
+    fn the_last_ready_replica_waits_for_the_replacement_of_the_first() {
+        let replica = |name, state| pod(name, "ReplicaSet", state);
+        for (first, other, expected) in [
+            ("Running", pod("x", "Job", "Running"), [true, false]),
+            ("leaving", pod("x", "Job", "Running"), [false, false]),
+            ("leaving", replica("c", "Pending"), [false, false]),
+            ("leaving", replica("c", "Running"), [false, true]),
+            ("Running", replica("c", "Running"), [true, true]),
+            ("Running", replica("c", "leaving"), [false, false]),
+            ("Pending", replica("c", "Pending"), [true, false]),
+        ] {
+            let here = [&replica("a", first), &replica("b", "Running")];
+            assert_eq!(here.map(|pod| may_go(pod, &here, &[&other])), expected, "{first} {other}");
+        }
+    }
+}

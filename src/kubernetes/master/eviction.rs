@@ -1,0 +1,63 @@
+//! Evicts this master's pods before a reboot. `kubectl drain` would either stop at a pod without a controller, or delete it.
+
+use super::programs;
+use crate::kubernetes::eviction::{may_go, movable};
+use crate::kubernetes::{Error, Result};
+use crate::paths::Paths;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// Twice a pod's default grace period, and half of the time for which the lock waits for the reboot.
+const LIMIT: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Cordons `node`, evicts its pods and waits until they are gone. The error names one that is left.
+#[expect(clippy::disallowed_methods, reason = "a driver: it waits by the real clock")]
+pub(super) fn evict(paths: &Paths, node: &str) -> Result {
+    let (start, mut refusals) = (Instant::now(), BTreeMap::new());
+    programs::kubectl(paths, &["cordon", node])?;
+    loop {
+        let on_node = list(paths, "--all-namespaces", &format!("={node}"))?;
+        let here = movable(&on_node);
+        let Some(first) = here.first() else { return Ok(()) };
+        if start.elapsed() >= LIMIT {
+            let (count, (namespace, name), limit) = (here.len(), id(first), LIMIT.as_secs());
+            let why = refusals.remove(&path(first)).map(|why| format!(": {why}")).unwrap_or_default();
+            return Err(Error::Waiting(format!("{count} left after {limit} s, such as {namespace}/{name}{why}")));
+        }
+        for pods in here.chunk_by(|one, other| id(one).0 == id(other).0).take_while(|_| start.elapsed() < LIMIT) {
+            let elsewhere = list(paths, &format!("--namespace={}", id(pods[0]).0), &format!("!={node}"))?;
+            let elsewhere = movable(&elsewhere);
+            for pod in pods.iter().filter(|pod| start.elapsed() < LIMIT && may_go(pod, pods, &elsewhere)) {
+                refusals.extend(request(paths, pod).err().map(|why| (path(pod), why)));
+            }
+        }
+        std::thread::sleep(PAUSE);
+    }
+}
+
+fn list(paths: &Paths, scope: &str, node: &str) -> Result<Value> {
+    let selector = format!("--field-selector=spec.nodeName{node}");
+    programs::json(&programs::kubectl_unscoped(paths, &["get", "pods", scope, &selector, "--output=json"])?)
+}
+
+fn id(pod: &Value) -> (&str, &str) {
+    let field = |name| pod["metadata"][name].as_str().unwrap_or_default();
+    (field("namespace"), field("name"))
+}
+
+fn path(pod: &Value) -> String {
+    let (namespace, name) = id(pod);
+    format!("/api/v1/namespaces/{namespace}/pods/{name}/eviction")
+}
+
+fn request(paths: &Paths, pod: &Value) -> Result {
+    // A StatefulSet's replacement has the same name.
+    let options = json!({ "preconditions": { "uid": pod["metadata"]["uid"] } });
+    let metadata = json!({ "name": id(pod).1 });
+    let eviction =
+        json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata, "deleteOptions": options });
+    let file = programs::private_file(paths, &eviction.to_string())?;
+    programs::kubectl(paths, &["create", "--raw", &path(pod), "--filename", &file.path().to_string_lossy()]).map(drop)
+}

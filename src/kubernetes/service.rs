@@ -1,0 +1,183 @@
+//! Decides how the `kubernetes` Service comes to lead to the VIP, or to the masters again.
+//!
+//! An API server that stops removes its own endpoint, even the last one. quorate therefore keeps the VIP in an
+//! EndpointSlice of its own until every master is listed again. That slice also marks the cluster as switched by quorate:
+//! without it, a flag that an administrator has set stays.
+
+use super::items;
+use serde_json::{Value, json};
+use std::net::SocketAddr;
+
+/// The API server's flag that, with the value `none`, keeps it from writing the Service's endpoints.
+pub const RECONCILER: &str = "endpoint-reconciler-type";
+/// The name of quorate's EndpointSlice.
+pub const OWN_SLICE: &str = "kubernetes-vip";
+/// The name of the Service, its Endpoints and the API servers' EndpointSlice.
+pub const SERVICE: &str = "kubernetes";
+
+/// A change to the Service's endpoints.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    /// Apply [`objects`].
+    Publish(SocketAddr),
+    /// Delete [`OWN_SLICE`].
+    Retract,
+}
+
+/// The things that one master has left to do, in this order.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// The change to the endpoints.
+    pub change: Option<Change>,
+    /// True if its API server has to restart with the reconciler switched.
+    pub restarts: bool,
+}
+
+/// Plans for a master whose API server `is_listed`. `vip` is the manifest's endpoint, and `slices` are the Service's.
+pub fn plan(vip: Option<SocketAddr>, is_listed: bool, slices: &Value, masters: usize) -> Plan {
+    let slice = |name: &str| items(&slices["items"]).find(|slice| slice["metadata"]["name"] == name);
+    let endpoints = |name| slice(name).map(endpoints).unwrap_or_default();
+    match vip {
+        Some(vip) => {
+            let is_published = endpoints(OWN_SLICE) == [vip] && (is_listed || endpoints(SERVICE) == [vip]);
+            Plan { change: (!is_published).then_some(Change::Publish(vip)), restarts: is_listed }
+        }
+        None if slice(OWN_SLICE).is_none() => Plan::default(),
+        None => {
+            let listed = endpoints(SERVICE).into_iter().filter(|it| !endpoints(OWN_SLICE).contains(it)).count();
+            Plan { change: (is_listed && listed >= masters).then_some(Change::Retract), restarts: !is_listed }
+        }
+    }
+}
+
+fn endpoints(slice: &Value) -> Vec<SocketAddr> {
+    let endpoint = |it: &Value| {
+        let port = slice["ports"][0]["port"].as_u64()?.try_into().ok()?;
+        Some(SocketAddr::new(it["addresses"][0].as_str()?.parse().ok()?, port))
+    };
+    items(&slice["endpoints"]).filter_map(endpoint).collect()
+}
+
+/// Returns the objects that lead to `vip`. kube-proxy needs only one slice; other programs read the API servers' objects.
+pub fn objects(vip: SocketAddr) -> Value {
+    let ports = json!([{ "name": "https", "port": vip.port(), "protocol": "TCP" }]);
+    let slice = |name: &str| {
+        json!({
+            "apiVersion": "discovery.k8s.io/v1",
+            "kind": "EndpointSlice",
+            "metadata": { "name": name, "labels": { "kubernetes.io/service-name": SERVICE } },
+            "addressType": if vip.is_ipv4() { "IPv4" } else { "IPv6" },
+            "endpoints": [{ "addresses": [vip.ip()], "conditions": { "ready": true } }],
+            "ports": ports,
+        })
+    };
+    let endpoints = json!({
+        "apiVersion": "v1",
+        "kind": "Endpoints",
+        "metadata": { "name": SERVICE, "labels": { "endpointslice.kubernetes.io/skip-mirror": "true" } },
+        "subsets": [{ "addresses": [{ "ip": vip.ip() }], "ports": ports }],
+    });
+    json!({ "apiVersion": "v1", "kind": "List", "items": [slice(OWN_SLICE), slice(SERVICE), endpoints] })
+}
+
+/// Returns whether the API server of this static pod lists itself in the Service.
+pub fn is_listed(pod: &Value) -> bool {
+    let container = &pod["spec"]["containers"][0];
+    let words = items(&container["command"]).chain(items(&container["args"]));
+    words.filter_map(reconciler).last() != Some("none")
+}
+
+fn reconciler(word: &Value) -> Option<&str> {
+    word.as_str()?.strip_prefix("--")?.strip_prefix(RECONCILER)?.strip_prefix('=')
+}
+
+/// Switches the reconciler in the API server's static pod.
+pub fn switch_pod(pod: &mut Value, is_listed: bool) {
+    let mut flag = (!is_listed).then(|| format!("--{RECONCILER}=none").into());
+    for list in ["/spec/containers/0/args", "/spec/containers/0/command"] {
+        if let Some(words) = pod.pointer_mut(list).and_then(Value::as_array_mut) {
+            words.retain(|word| reconciler(word).is_none());
+            words.extend(flag.take());
+        }
+    }
+}
+
+/// Does the same in kubeadm's `ClusterConfiguration`, from which joins and upgrades write that pod.
+pub fn switch_settings(cluster: &mut Value, is_listed: bool) {
+    let is_mapping = cluster["apiVersion"] == "kubeadm.k8s.io/v1beta3";
+    let old = &cluster["apiServer"]["extraArgs"];
+    let new = if is_mapping {
+        let mut flags = old.as_object().cloned().unwrap_or_default();
+        flags.remove(RECONCILER);
+        flags.extend((!is_listed).then(|| (RECONCILER.into(), "none".into())));
+        Value::Object(flags)
+    } else {
+        let flag = (!is_listed).then(|| json!({ "name": RECONCILER, "value": "none" }));
+        items(old).filter(|it| it["name"] != RECONCILER).cloned().chain(flag).collect()
+    };
+    if let Some(cluster) = cluster.as_object_mut() {
+        let server = cluster.entry("apiServer").or_insert(Value::Null);
+        let mut fields = server.as_object().cloned().unwrap_or_default();
+        fields.insert("extraArgs".into(), new);
+        *server = Value::Object(fields);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the slices, with the last octets of their addresses.
+    fn slices(own: Option<u8>, servers: &[u8]) -> Value {
+        let slice = |name, octets: &[u8]| {
+            let endpoints: Vec<_> = octets.iter().map(|it| json!({ "addresses": [format!("10.0.0.{it}")] })).collect();
+            json!({ "metadata": { "name": name }, "ports": [{ "port": 6443 }], "endpoints": endpoints })
+        };
+        let own = own.map(|octet| slice(OWN_SLICE, &[octet]));
+        json!({ "items": own.into_iter().chain([slice(SERVICE, servers)]).collect::<Vec<_>>() })
+    }
+
+    #[test]
+    fn the_vip_is_published_before_any_server_leaves_and_retracted_after_all_are_back() {
+        let vip: SocketAddr = "10.0.0.100:6443".parse().unwrap();
+        let publish = Some(Change::Publish(vip));
+        for (case, wanted, is_listed, seen, change, restarts) in [
+            ("the first master", Some(vip), true, slices(None, &[1, 2, 3]), publish, true),
+            ("the next", Some(vip), true, slices(Some(100), &[2, 3]), None, true),
+            ("the last has left", Some(vip), false, slices(Some(100), &[]), publish, false),
+            ("another VIP", Some(vip), false, slices(Some(99), &[99]), publish, false),
+            ("done", Some(vip), false, objects(vip), None, false),
+            ("the way back", None, false, objects(vip), None, true),
+            ("one is missing", None, true, slices(Some(100), &[1, 2]), None, false),
+            ("all are back", None, true, slices(Some(100), &[1, 2, 3]), Some(Change::Retract), false),
+            ("an older cluster", None, true, slices(None, &[1, 2, 3]), None, false),
+            ("an administrator's own endpoints", None, false, slices(None, &[100]), None, false),
+        ] {
+            assert_eq!(plan(wanted, is_listed, &seen, 3), Plan { change, restarts }, "{case}");
+        }
+    }
+
+    #[test]
+    fn the_flag_is_switched_and_other_flags_stay() {
+        let original = json!({ "spec": { "containers": [{ "command": ["kube-apiserver", "--v=2"] }] } });
+        let mut pod = original.clone();
+        for wanted in [false, false, true] {
+            switch_pod(&mut pod, wanted);
+            assert_eq!(is_listed(&pod), wanted);
+        }
+        assert_eq!(pod, original);
+
+        let (none, verbose) = (json!({ "name": RECONCILER, "value": "none" }), json!({ "name": "v", "value": "2" }));
+        for (version, before, after) in [
+            ("v1beta4", json!([verbose]), json!([verbose, none])),
+            ("v1beta3", json!({ "v": "2" }), json!({ "v": "2", RECONCILER: "none" })),
+        ] {
+            let with = |flags| json!({ "apiVersion": format!("kubeadm.k8s.io/{version}"), "apiServer": { "extraArgs": flags } });
+            let mut cluster = with(&before);
+            for (is_listed, expected) in [(false, &after), (false, &after), (true, &before)] {
+                switch_settings(&mut cluster, is_listed);
+                assert_eq!(cluster, with(expected));
+            }
+        }
+    }
+}
