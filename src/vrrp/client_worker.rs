@@ -290,8 +290,10 @@ impl ClientWorker {
             self.shedding = port.map(Shedding::new);
         }
         let Some((port, wanted)) = self.shedding.as_mut().and_then(|it| Some((it.port, it.due(now)?))) else { return };
+        // The VIP's clients are reset when it leaves, once its successor has settled. Any sooner, their next SYN is lost.
+        let vips: Vec<IpAddr> = self.routers.values().flat_map(|it| it.position.terms.vips.iter().copied()).collect();
         let reset = self.ask("the API server's connections", |diag| {
-            let connections = diag.served(port, wanted)?;
+            let connections = diag.served(port, |client| wanted(client) && !vips.contains(&client.vip))?;
             diag.reset(&connections)
         });
         if let Some(clients @ 1..) = reset {
