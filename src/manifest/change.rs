@@ -120,6 +120,12 @@ fn api(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             if was.is_none() { RESTARTS } else { "the masters update the Service within two minutes" },
             Some("a NetworkPolicy or firewall that admits only other addresses cuts pods off from the API"),
         ),
+        [Some(_), None] if after.api.is_none() => effects.add(
+            Part::Vrrp,
+            "the 'kubernetes' Service stays at the VIP".into(),
+            "to go back to the masters' addresses, deliver 'service: masters' before you remove 'spec.api'",
+            Some("nothing updates the Service when the VIP changes"),
+        ),
         [Some(_), None] => {
             effects.add(Part::Vrrp, "pods reach the API at each master's address".into(), RESTARTS, None)
         }

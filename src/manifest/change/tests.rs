@@ -17,6 +17,21 @@ fn nothing_changes_between_equal_manifests() {
 }
 
 #[test]
+fn the_service_goes_back_to_the_masters_only_while_the_manifest_has_an_api() {
+    let with = |api: &str| {
+        parse("manifest.yaml", EXAMPLE.replace("\nspec:\n", &format!("\nspec:\n{api}")).as_bytes()).unwrap().manifest
+    };
+    let (vip, masters, none) = (with("  api: { service: vip }\n"), with("  api: { port: 6443 }\n"), with(""));
+    for (before, after, expected) in [
+        (&masters, &vip, "pods reach the API at the VIP 10.20.0.100 alone"),
+        (&vip, &masters, "pods reach the API at each master's address"),
+        (&vip, &none, "the 'kubernetes' Service stays at the VIP"),
+    ] {
+        assert!(effects(before, after).iter().any(|effect| effect.what == expected), "{expected}");
+    }
+}
+
+#[test]
 fn every_change_is_told_in_the_order_of_its_execution() {
     let five = "    - { name: m4, address: 10.20.0.14, identity: { hostname: m4 } }\n    - { name: m5, address: \
                 10.20.0.15, identity: { hostname: m5 } }\n  vrrp:";
