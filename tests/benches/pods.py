@@ -11,6 +11,7 @@ import mmap
 import os
 import statistics
 import subprocess
+import threading
 import time
 from collections import defaultdict
 from contextlib import suppress
@@ -27,6 +28,8 @@ FAULT_S = 15
 RECONCILE = "quorate-reconcile.timer quorate-reconcile.path quorate-reconcile.service quorate-kubernetes.timer"
 QUORATE = f"{RECONCILE} quorate-shutdown-watch.service quorate-handover.service quorate-vrrpd.service"
 CARRIED = "/var/carried/ld-linux-x86-64.so.2 --library-path /var/carried /var/carried/"
+# keepalived runs under its loader's name.
+FAVOURED = {"kube-apiserver", "etcd", "probe", "coredns", "ld-linux-x86-64"}
 DROP_IN = "/run/systemd/system/quorate-etcd.service.d"
 
 
@@ -70,6 +73,22 @@ def pin_programs():
                 raise OSError(ctypes.get_errno(), "cannot lock a program in memory")
 
 
+def favour_requests():
+    """Let the programs on a request's path run first. Real nodes do not wait for each other's systemd and kubelet."""
+    seen = set()
+    while True:
+        for process in set(Path("/proc").glob("[0-9]*")) - seen:
+            with suppress(OSError):
+                name = (process / "comm").read_text().strip()
+                if name in FAVOURED and "quorate-lab" in (process / "cgroup").read_text():
+                    (process / "autogroup").write_text("-15")
+                # systemd and runc rename a process when they start its program.
+                if not name.startswith(("(", "runc", "systemd")):
+                    seen.add(process)
+        seen = {process for process in seen if process.exists()}
+        time.sleep(1)
+
+
 def holder():
     return next((name for name in MASTERS if f"{VIP}/" in on(name, "ip address")), None)
 
@@ -102,7 +121,8 @@ def start_keepalived(name):
 
 
 def switch(setup):
-    if setup != "stock" or "service: vip" in desk("cat manifest.yaml"):
+    is_running = f"service: {setup}" in desk("cat manifest.yaml") and not on("m1", "ls /var/carried", check=False)
+    if not is_running and (setup != "stock" or "service: vip" in desk("cat manifest.yaml")):
         for name in MASTERS:
             on(name, f"systemctl stop keepalived || true; systemctl unmask --runtime {QUORATE}")
         for name in MASTERS:
@@ -163,6 +183,9 @@ def place_dns(name):
         closed = name if name in words else " ".join({*MASTERS, "w1"} - {name})
         desk(f"kubectl cordon {closed}; kubectl -n kube-system delete pod {words[1]}; kubectl uncordon {closed}")
     desk("kubectl -n kube-system rollout status --timeout 5m deployment/coredns")
+    # A lookup that went to the deleted pod fails 5 s later.
+    time.sleep(6)
+    wait("the probes", do_all_clients_work)
 
 
 def lasting(name, strike, repair):
@@ -270,9 +293,12 @@ def main():
     RUNS.touch()
     runs = [json.loads(line) for line in RUNS.read_text().splitlines()]
     rows = [row for row in ROWS if any(part in row for part in options.only or [""])]
+    threading.Thread(target=favour_requests, daemon=True).start()
     for setup in options.setup or SETUPS:
         done = [run["row"] for run in runs if run["setup"] == setup]
         missing = [row for number in range(options.runs) for row in rows if done.count(row) <= number]
+        # After a series of faults, kube-proxy waits up to a minute between its lists, and would miss an eviction.
+        missing.sort(key=lambda row: ROWS[row] is not reboot)
         if missing:
             switch(setup)
             pin_programs()

@@ -14,9 +14,10 @@ import (
 	"time"
 
 	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
-	apply "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -44,7 +45,7 @@ func connect(host string, limit time.Duration) *kubernetes.Clientset {
 	if host != "" {
 		config.Host = host
 	}
-	config.QPS, config.Timeout = -1, limit
+	config.QPS, config.Timeout, config.ContentType = -1, limit, runtime.ContentTypeProtobuf
 	// client-go's own values. Without a dialer, all clients would share one connection.
 	config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext
 	return kubernetes.NewForConfigOrDie(config)
@@ -71,8 +72,12 @@ func write(client, host string) {
 	repeat(client, func(ctx context.Context) error {
 		// Overlapping writes to one object would conflict, and their retries would prolong a stall.
 		name := fmt.Sprintf("%s-%s-%d", client, node, count.Add(1)%16)
-		next := apply.ConfigMap(name, namespace).WithData(map[string]string{"at": time.Now().String()})
-		_, err := maps.Apply(ctx, next, meta.ApplyOptions{FieldManager: "probe"})
+		next := &core.ConfigMap{ObjectMeta: meta.ObjectMeta{Name: name}, Data: map[string]string{"at": time.Now().String()}}
+		// A plain update costs the API server much less than server-side apply.
+		_, err := maps.Update(ctx, next, meta.UpdateOptions{})
+		if errors.IsNotFound(err) {
+			_, err = maps.Create(ctx, next, meta.CreateOptions{})
+		}
 		return err
 	})
 }
