@@ -81,9 +81,8 @@ pub fn build(programs: &Programs, trust: &Path) -> anyhow::Result<()> {
             for part in parts(&directory, version)? {
                 fs::rename(&part, update.join(part.file_name().unwrap_or_default()))?;
             }
-            // As docs/upgrades.md has it.
-            let list = format!("sha256sum bareos_{version}.efi bareos_{version}.*.raw >bareos_{version}.SHA256SUMS");
-            must(Command::new("sh").args(["-euc", &list]).current_dir(&update))?;
+            let list = format!("bareos_{version}.SHA256SUMS");
+            fs::rename(directory.join(&list), update.join(list))?;
             fs::remove_file(directory.join(format!("bareos_{version}.raw")))?;
         }
     }
