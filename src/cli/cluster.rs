@@ -1,32 +1,31 @@
-//! The part that all verbs share which reach masters over SSH: options, and the questions that they ask.
+//! The part that all verbs share which reach masters over SSH: options, the manifest, and waiting.
 
 use super::{Exit, report};
 use crate::foreign;
 use crate::ident::NodeName;
 use crate::manifest::host::joined;
-use crate::manifest::parse::parse_in_force;
 use crate::manifest::{Manifest, Master};
-use crate::remote::ssh::{Connection, Login, Reply};
+use crate::remote::poll::{Poll, poll};
+use crate::remote::ssh::Login;
 use anyhow::{Context, Result, anyhow};
-use serde_json::Value;
+use quorate_base::sayln;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// The options of the SSH login.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct LoginArgs {
     /// Account on the masters; any other than root needs sudo without a password
-    #[arg(long, value_name = "NAME", default_value = "root")]
+    #[arg(long, value_name = "NAME", default_value = "root", global = true)]
     user: String,
     /// SSH configuration file, in place of ~/.ssh/config
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", global = true)]
     ssh_config: Option<PathBuf>,
 }
 
 impl LoginArgs {
-    /// Returns the connection to `master`.
-    pub(super) fn to(&self, master: &Master) -> Connection {
-        let login = Login { user: self.user.clone(), config: self.ssh_config.clone() };
-        Connection { login, name: master.name.clone(), address: master.address, known_as: None }
+    pub(super) fn login(&self) -> Login {
+        Login { user: self.user.clone(), config: self.ssh_config.clone() }
     }
 }
 
@@ -50,36 +49,17 @@ pub(super) fn named<'a>(manifest: &'a Manifest, names: &[NodeName]) -> Result<Ve
     Ok(manifest.masters.iter().filter(|master| names.is_empty() || names.contains(&master.name)).collect())
 }
 
-/// Returns the output of a command that succeeded; a failure keeps its exit code.
-pub(super) fn output(master: &Connection, reply: Reply) -> Result<Vec<u8>> {
-    if reply.code == 0 {
-        return Ok(reply.output);
-    }
-    let exit = Exit::from_code(reply.code);
-    let cause = reply.errors.trim_start_matches("quorate: ").trim_start_matches(&format!("{exit}: "));
-    Err(anyhow!("{} ({}): {cause}", master.name, master.address)).context(exit)
-}
-
-/// Returns the manifest in force on `master`.
-pub(super) fn in_force(master: &Connection) -> Result<Option<Manifest>> {
-    let read = r#"[ ! -e "$0" ] || cat "$0""#;
-    let bytes =
-        output(master, master.run(&["sh", "-c", read, "/var/lib/quorate/manifests/current/manifest.yaml"], &[])?)?;
-    if bytes.is_empty() {
-        return Ok(None);
-    }
-    match parse_in_force(master.name.as_str(), &bytes) {
-        Ok(parsed) => Ok(Some(parsed.manifest)),
-        Err(findings) => {
-            Err(anyhow!("cannot read the manifest in force on {}; upgrade quorate here: {findings}", master.name))
+/// Repeats `attempt` while it ends as waiting, for at most `limit`, and prints each new reason.
+pub(super) fn patiently<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
+    let ask = |_| match attempt() {
+        Err(error) if Exit::of(&error) == Exit::Waiting => Poll::Pending(format!("{error:#}"), Err(error)),
+        ended => Poll::Ready(ended),
+    };
+    // Without a wait, the error is printed once, by the caller.
+    let tell = |line: &str| {
+        if !limit.is_zero() {
+            sayln!("{line}");
         }
-    }
-}
-
-/// Returns the status document of `master`, and the exit code that goes with it.
-pub(super) fn status(master: &Connection) -> Result<(Value, Exit)> {
-    let reply = master.run(&["quorate", "status", "--json"], &[])?;
-    let status =
-        foreign::json(&reply.output).map_err(|_| anyhow!("{} has no status: {}", master.name, reply.errors))?;
-    Ok((status, Exit::from_code(reply.code)))
+    };
+    poll(limit, Duration::from_secs(1), tell, ask)
 }

@@ -111,6 +111,10 @@ fn read(file: &Path) -> Result<Status> {
 
 pub(super) fn print(before: &Manifest, after: &Manifest, effects: &[Effect]) {
     sayln!("cluster '{}', generation {} -> {}", after.name, before.generation, after.generation);
+    print_effects(effects);
+}
+
+pub(super) fn print_effects(effects: &[Effect]) {
     if effects.is_empty() {
         sayln!("nothing changes for the cluster");
     }

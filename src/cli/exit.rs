@@ -36,9 +36,14 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// Returns how an error ends the process: the class it was given, or [`Exit::Unexpected`].
+    /// Returns how an error ends the process: the class it was given, that of a master's own failure, or
+    /// [`Exit::Unexpected`].
     pub fn of(error: &anyhow::Error) -> Exit {
-        error.downcast_ref::<Exit>().copied().unwrap_or(Exit::Unexpected)
+        match (error.downcast_ref::<Exit>(), error.downcast_ref()) {
+            (Some(exit), _) => *exit,
+            (None, Some(crate::remote::Error::Failed { code, .. })) => Exit::from_code(*code),
+            (None, _) => Exit::Unexpected,
+        }
     }
 
     /// Returns the meaning of the exit code of quorate on another host.

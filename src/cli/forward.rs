@@ -3,22 +3,25 @@
 use super::Exit;
 use super::cluster::{self, LoginArgs};
 use crate::ident::NodeName;
-use crate::remote::ssh::Connection;
+use crate::remote::poll::{Poll, poll};
+use crate::remote::ssh::{Connection, together};
+use crate::remote::status::Report;
 use crate::status::Status;
 use crate::status::human;
-use crate::{foreign, out};
+use crate::{foreign, out, remote};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{say, sayln, warnln};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, json};
+use std::cell::Cell;
 use std::fs::File;
-use std::io::Write;
+use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Servers spend many minutes in their firmware.
 const BACK_WITHIN: Duration = Duration::from_secs(20 * 60);
-const PAUSE: Duration = Duration::from_secs(3);
+const PAUSE: Duration = Duration::from_secs(2);
 
 /// The masters on which a verb runs, in place of this host.
 #[derive(Debug, clap::Args)]
@@ -41,7 +44,7 @@ impl Targets {
     /// Names retired certificates, if all masters are chosen and the CA directory lies beside the manifest.
     pub(super) fn remind_of_retired(&self) {
         if let (true, Ok((_, manifest))) = (self.all, cluster::manifest(&self.manifest)) {
-            super::retired::remind(&self.manifest.with_file_name("pki"), &manifest, &self.login);
+            super::retired::remind(&self.manifest.with_file_name("pki"), &manifest, &self.login.login());
         }
     }
 
@@ -51,89 +54,111 @@ impl Targets {
             return Ok(None);
         }
         let (_, manifest) = cluster::manifest(&self.manifest)?;
-        Ok(Some(
-            cluster::named(&manifest, self.on.as_slice())?.into_iter().map(|master| self.login.to(master)).collect(),
-        ))
+        let login = self.login.login();
+        Ok(Some(cluster::named(&manifest, self.on.as_slice())?.into_iter().map(|master| login.to(master)).collect()))
     }
+}
+
+/// The status of several masters.
+struct Overview {
+    /// A line for each master that answers.
+    lines: Vec<String>,
+    /// The reason for each that does not.
+    errors: Vec<String>,
+    /// The page of the one that is worst off.
+    page: String,
+    exit: Exit,
+}
+
+fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overview {
+    use Exit::{Degraded, Down, Failed, Fine, Pending, Refused, Unexpected, Waiting};
+    let rank = |exit: &Exit| {
+        [Down, Failed, Refused, Degraded, Unexpected, Waiting, Pending, Fine].iter().position(|one| one == exit)
+    };
+    let exit = |report: &remote::Result<Report>| report.as_ref().map_or(Unexpected, |it| Exit::from_code(it.code));
+    let (mut lines, mut errors, mut pages) = (Vec::new(), Vec::new(), Vec::new());
+    for (master, answer) in masters.iter().zip(reports) {
+        match answer.as_ref().map_err(|error| anyhow!("{error}")).and_then(|report| Ok((report, page(report)?))) {
+            Ok((report, page)) => {
+                let version = foreign::line(report.summary.version.as_deref().unwrap_or("<0.4"));
+                lines.push(format!("{}  {version:<5}  {}", master.name, page.lines().next().unwrap_or_default()));
+                pages.push((exit(answer), page));
+            }
+            Err(error) => errors.push(format!("{error:#}")),
+        }
+    }
+    let worst = pages.into_iter().min_by_key(|(exit, _)| rank(exit));
+    let page = worst.map(|(_, page)| super::wrap::fitted(page)).unwrap_or_default();
+    Overview { lines, errors, page, exit: reports.iter().map(exit).min_by_key(rank).unwrap_or(Unexpected) }
 }
 
 /// Prints a line for each master, then the page of the one that is worst off. With `json`, the documents by name.
-pub(super) fn status(masters: &[Connection], json: bool) -> Result<Exit> {
-    use Exit::{Degraded, Down, Failed, Fine, Pending, Refused, Unexpected, Waiting};
-    let rank = |exit: Exit| {
-        [Down, Failed, Refused, Degraded, Unexpected, Waiting, Pending, Fine].iter().position(|one| *one == exit)
-    };
-    let (mut documents, mut pages, mut exits) = (Map::new(), Vec::new(), Vec::new());
-    for master in masters {
-        let (document, exit) =
-            cluster::status(master).unwrap_or_else(|error| (json!({ "error": format!("{error:#}") }), Unexpected));
-        match page(&document) {
-            _ if json => {}
-            Ok(page) => {
-                if masters.len() > 1 {
-                    sayln!("{}  {:<5}  {}", master.name, version(&document), page.lines().next().unwrap_or_default());
-                }
-                pages.push((rank(exit), page));
-            }
-            Err(error) => warnln!("{error:#}"),
-        }
-        documents.insert(master.name.to_string(), document);
-        exits.push(exit);
-    }
+pub(super) fn status(masters: &[Connection], json: bool) -> Exit {
+    let reports: Vec<_> = masters.iter().map(Connection::status).collect();
+    let Overview { lines, errors, page, exit } = overview(masters, &reports);
     if json {
-        out::json(&documents);
-    } else if let Some((_, page)) = pages.into_iter().min_by_key(|(rank, _)| *rank) {
-        say!("{}{}", if masters.len() > 1 { "\n" } else { "" }, super::wrap::fitted(page));
+        let document = |report: remote::Result<Report>| match report {
+            Ok(report) => report.document,
+            Err(error) => json!({ "error": error.to_string() }),
+        };
+        let names = masters.iter().map(|master| master.name.to_string());
+        out::json(&names.zip(reports.into_iter().map(document)).collect::<Map<_, _>>());
+        return exit;
     }
-    Ok(exits.into_iter().min_by_key(|exit| rank(*exit)).unwrap_or(Unexpected))
+    errors.iter().for_each(|error| warnln!("{error}"));
+    if masters.len() > 1 && !lines.is_empty() {
+        sayln!("{}\n", lines.join("\n"));
+    }
+    say!("{page}");
+    exit
 }
 
-/// Returns the version of quorate on a master. Releases before 0.4.0 do not report theirs.
-fn version(document: &Value) -> String {
-    foreign::line(document["version"].as_str().unwrap_or("<0.4"))
+/// Redraws the overview until a signal ends it. Into a pipe, it prints the masters' lines when one changes.
+pub(super) fn watch(masters: &[Connection]) -> Exit {
+    // One after the other first, because ssh may ask questions. A failure shows in the overview.
+    masters.iter().for_each(|master| drop(master.log_in()));
+    let (is_drawn, is_read) = (super::colour::drawable(&io::stdout()), Cell::new(true));
+    let ask = |_| {
+        let Overview { lines, errors, page, .. } = overview(masters, &together(masters, Connection::status));
+        let screen = [lines, errors].concat().join("\n") + "\n\n" + if is_drawn { page.as_str() } else { "" };
+        if is_read.get() { Poll::Pending(screen, Exit::Fine) } else { Poll::Ready(Exit::Fine) }
+    };
+    let draw = |screen: &str| {
+        let (clear, now) = (if is_drawn { "\x1b[H\x1b[2J" } else { "" }, super::status::now());
+        let mut out = io::stdout().lock();
+        is_read.set(write!(out, "{clear}{now:.0}\n{}", out::shown(screen)).and_then(|()| out.flush()).is_ok());
+    };
+    poll(Duration::MAX, PAUSE, draw, ask)
 }
 
 /// Renders a master's document by that master's own clock.
-fn page(document: &Value) -> Result<String> {
-    if let Some(error) = document["error"].as_str() {
-        return Err(anyhow!("{error}"));
-    }
-    let status: Status =
-        serde_json::from_value(document.clone()).context("cannot read a master's status; upgrade quorate here")?;
-    let age = jiff::SignedDuration::from_secs(document["ageSeconds"].as_i64().unwrap_or_default());
+fn page(report: &Report) -> Result<String> {
+    let status: Status = serde_json::from_value(report.document.clone())
+        .context("cannot read a master's status; upgrade quorate here")?;
+    let age = jiff::SignedDuration::from_secs(report.summary.age_seconds.unwrap_or_default());
     Ok(human::render(&status, status.at.checked_add(age)?, super::status::paint()))
 }
 
-/// Runs `command` on one master after the other, and waits until each is back.
-#[expect(clippy::disallowed_methods, reason = "a face: it waits by the real clock")]
-pub(super) fn reboot(masters: &[Connection], command: &[&str], wait: Duration) -> Result<Exit> {
-    let boot =
-        |master: &Connection| cluster::output(master, master.run(&["cat", "/proc/sys/kernel/random/boot_id"], &[])?);
-    let boots = masters.iter().map(boot).collect::<Result<Vec<_>>>().context("no master was rebooted")?;
-    for (master, before) in masters.iter().zip(boots) {
-        sayln!("{}  rebooting", master.name);
-        let limit = match master.show(command) {
-            Ok(reply) if reply.code != 0 && reply.errors.is_empty() => return Ok(Exit::from_code(reply.code)),
-            Ok(reply) => cluster::output(master, reply).map(|_| BACK_WITHIN)?,
+/// Reboots one master after the other, as [`Connection::reboot`] does, and waits until each is back.
+pub(super) fn reboot(masters: &[Connection], politely: Option<(Duration, &str)>) -> Result<Exit> {
+    let boots: remote::Result<Vec<_>> = masters.iter().map(Connection::boot_id).collect();
+    for (master, before) in masters.iter().zip(boots.context("no master was rebooted")?) {
+        let name = &master.name;
+        sayln!("{name}  rebooting");
+        let limit = match master.reboot(politely) {
             // The shutdown may end the connection before the exit code arrives.
-            Err(error) => {
+            Err(remote::Error::Unreachable(error)) => {
                 warnln!("quorate: lost the connection to {error}");
-                BACK_WITHIN.saturating_add(wait)
+                BACK_WITHIN.saturating_add(politely.unwrap_or_default().0)
             }
+            ended => ended.map(|()| BACK_WITHIN)?,
         };
-        // A master in maintenance never converges, so its etcd member decides.
-        let votes = || {
-            cluster::status(master)
-                .is_ok_and(|(status, _)| status["etcd"]["state"] == "quorate" && status["phase"] != "converging")
-        };
-        let start = Instant::now();
-        while !(boot(master).is_ok_and(|now| now != before) && votes()) {
-            if start.elapsed() > limit {
-                return Err(anyhow!("{} has not come back; look at its console", master.name)).context(Exit::Waiting);
-            }
-            std::thread::sleep(PAUSE);
-        }
-        sayln!("{}  is back after {} s", master.name, start.elapsed().as_secs());
+        let is_back =
+            || master.boot_id().is_ok_and(|now| now != before) && master.status().is_ok_and(|it| it.summary.is_back());
+        let ask = |elapsed| if is_back() { Poll::Ready(Some(elapsed)) } else { Poll::Pending(String::new(), None) };
+        let late = || format!("{name} has not come back; look at its console");
+        let took = poll(limit, PAUSE, |_| {}, ask).with_context(late).context(Exit::Waiting)?;
+        sayln!("{name}  is back after {} s", took.as_secs());
     }
     Ok(Exit::Fine)
 }
@@ -141,7 +166,7 @@ pub(super) fn reboot(masters: &[Connection], command: &[&str], wait: Duration) -
 /// Saves the support bundle of each master that answers.
 pub(super) fn report(masters: &[Connection], output: Option<&Path>) -> Exit {
     let save = |master: &Connection| -> Result<()> {
-        let archive = cluster::output(master, master.run(&["quorate", "report", "--output", "-"], &[])?)?;
+        let archive = master.report()?;
         let path =
             output.map_or_else(|| super::bundle::file_name(master.name.as_str(), super::status::now()), Path::to_owned);
         if path == Path::new("-") {

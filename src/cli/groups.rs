@@ -11,7 +11,8 @@ const REFERENCE: &str = "Reference";
 fn group(verb: &str) -> &'static str {
     match verb {
         "status" | "reboot" | "report" | "backup" | "import" | "migrate" | "preflight" => BOTH,
-        "enrol" | "plan" | "collect" | "reconcile" | "turn" | "maintenance" | "etcd" | "image" => MASTER,
+        "plan" | "turn" | "maintenance" | "etcd" => BOTH,
+        "enrol" | "collect" | "reconcile" | "image" => MASTER,
         "schema" | "tolerance" | "help" | "completions" | "man" => REFERENCE,
         _ => WORKSTATION,
     }

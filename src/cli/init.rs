@@ -107,16 +107,14 @@ fn starter(
     let mut text = format!(
         "\
 # The manifest of one cluster. {first}:
-#   quorate pki init          # makes the cluster CA and pins it here
-#   quorate check manifest.yaml
-#   quorate sign manifest.yaml --key ~/.ssh/id_ed25519
+#   quorate apply --key ~/.ssh/id_ed25519
 # docs/reference/manifest.md has every field; 'quorate schema' feeds editors.
 apiVersion: quorate/v1
 kind: ClusterManifest
 metadata:
   name: {name}
   clusterId: {cluster_id}   # drawn for this cluster; never use it for another
-  generation: 1             # raise it with every change
+  generation: 1             # 'quorate apply' raises it with every change
   issuedAt: {issued_at}
 spec:
   environment: {environment}
@@ -128,7 +126,7 @@ spec:
     let vrrp = "  vrrp:\n    advertiseInterval: 100ms   # the VIP moves within about three of these\n";
     if let Some(site) = site {
         return format!(
-            "{text}{site}{pin}{vrrp}  etcd:   # 'quorate next' writes the cluster's id here\n    phase: genesis\n    {HEARTBEAT}\n"
+            "{text}{site}{pin}{vrrp}  etcd:   # 'quorate apply' writes the cluster's id here\n    phase: genesis\n    {HEARTBEAT}\n"
         );
     }
     text.push_str(
@@ -150,7 +148,7 @@ spec:
         "  health:                      # a master whose own API server fails gives way to a healthy one
     - {API_PROBE}
   etcd:
-    phase: genesis             # once the cluster has formed, 'quorate next' writes its id here
+    phase: genesis             # once the cluster has formed, 'quorate apply' writes its id here
     {HEARTBEAT}
 "
     )

@@ -21,12 +21,14 @@ pub struct MaintenanceArgs {
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
     root: PathBuf,
+    #[command(flatten)]
+    on: super::on::On,
 }
 
 /// The acts of this verb.
 #[derive(Debug, clap::Subcommand)]
 enum Act {
-    /// Take the reboot lock and hand over the VIP and etcd leadership, until 'end'
+    /// Take the reboot lock and move API clients, the VIP and etcd leadership away, until 'end'
     Begin {
         /// Longest time to wait for the reboot lock: 0s, 90s, 30m
         #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
@@ -47,6 +49,9 @@ const RUN_UNIT: &str = "quorate-reconcile.service";
 /// # Errors
 /// This host is no master, or the note cannot be kept.
 pub fn run(args: &MaintenanceArgs) -> Result<Exit> {
+    if let Some(exit) = args.on.forward(super::on::no_input)? {
+        return Ok(exit);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     let paths = Paths::below(&args.root);
     runtime.block_on(async {

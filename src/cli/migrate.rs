@@ -11,13 +11,12 @@ use crate::migration::run::Run;
 use crate::migration::{Consent, Error, Progress};
 use crate::paths::Paths;
 use crate::reconcile::observe;
-use crate::remote::ssh::Connection;
+use crate::remote::{self, ssh::Connection};
 use crate::systemd::bus::Bus;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::sayln;
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 /// Arguments of `quorate migrate`.
 #[derive(Debug, clap::Args)]
@@ -81,39 +80,37 @@ pub fn run(args: &MigrateArgs) -> Result<Exit> {
 fn masters(args: &MigrateArgs) -> Result<Vec<Connection>> {
     let manifest = cluster::manifest(&args.manifest)?.1;
     cluster::named(&manifest, &args.without)?;
-    let left: Vec<_> =
-        manifest.masters.iter().filter(|it| !args.without.contains(&it.name)).map(|it| args.login.to(it)).collect();
+    let left: Vec<_> = manifest
+        .masters
+        .iter()
+        .filter(|it| !args.without.contains(&it.name))
+        .map(|it| args.login.login().to(it))
+        .collect();
     (!left.is_empty()).then_some(left).context("--without leaves no master").context(Exit::Usage)
 }
 
-fn unreachable(master: &Connection, error: impl std::fmt::Display) -> anyhow::Error {
-    anyhow!("{error}; then run this command again. If it is lost for good, add '--without {}'", master.name)
+fn with_remedy(master: &Connection, error: remote::Error) -> anyhow::Error {
+    match error {
+        remote::Error::Unreachable(error) => {
+            anyhow!("{error}; then run this command again. If it is lost for good, add '--without {}'", master.name)
+        }
+        error => error.into(),
+    }
 }
 
 /// Reads the progress of each master.
 fn progress(args: &MigrateArgs) -> Result<Vec<(NodeName, Progress)>> {
-    let read = |master: Connection| {
-        let command = ["sh", "-c", r#"[ ! -e "$0" ] || cat "$0""#, "/var/lib/quorate-migration/progress.json"];
-        let text = cluster::output(&master, master.run(&command, &[]).map_err(|error| unreachable(&master, error))?)?;
-        let progress = if text.is_empty() { Ok(Progress::default()) } else { serde_json::from_slice(&text) };
-        Ok((master.name.clone(), progress.with_context(|| format!("cannot read {} on {}", command[3], master.name))?))
-    };
+    let read =
+        |master: Connection| Ok((master.name.clone(), master.migration().map_err(|it| with_remedy(&master, it))?));
     masters(args)?.into_iter().map(read).collect()
 }
 
-#[tokio::main(flavor = "current_thread")]
-async fn migrate(args: &MigrateArgs) -> Result<Exit> {
-    let (start, mut said) = (Instant::now(), String::new());
-    while let Err(error) = if args.all { on_all(args) } else { here(args).await } {
-        if Exit::of(&error) != Exit::Waiting || start.elapsed() >= args.wait {
-            return Err(error);
-        }
-        if said != format!("{error:#}") {
-            said = format!("{error:#}");
-            sayln!("{said}");
-        }
-        sleep(Duration::from_secs(1)).await;
-    }
+fn consent(args: &MigrateArgs) -> Consent {
+    Consent { without: args.without.iter().cloned().collect(), accepted: args.accept.iter().cloned().collect() }
+}
+
+fn migrate(args: &MigrateArgs) -> Result<Exit> {
+    cluster::patiently(args.wait, || if args.all { on_all(args) } else { here(args) })?;
     let without: String = args.without.iter().map(|name| format!(" --without {name}")).collect();
     match (args.all && !args.dry_run, args.back) {
         (true, false) => {
@@ -127,22 +124,17 @@ async fn migrate(args: &MigrateArgs) -> Result<Exit> {
 
 /// Lets each master go as far as it can.
 fn on_all(args: &MigrateArgs) -> Result<()> {
-    let flags = [args.back.then_some("--back"), args.dry_run.then_some("--dry-run")];
-    let mut command: Vec<_> =
-        ["quorate", "migrate", "--wait=0s"].into_iter().chain(flags.into_iter().flatten()).collect();
-    command.extend(args.without.iter().flat_map(|name| ["--without", name.as_str()]));
-    command.extend(args.accept.iter().flat_map(|loss| ["--accept", loss]));
     let mut waits = Ok(());
     for master in masters(args)? {
-        let reply = master.show(&command).map_err(|error| unreachable(&master, error))?;
-        match cluster::output(&master, reply) {
+        match master.migrate(args.back, args.dry_run, &consent(args)).map_err(|error| with_remedy(&master, error)) {
             Err(error) if Exit::of(&error) == Exit::Waiting => waits = Err(error),
-            ended => drop(ended?),
+            ended => ended?,
         }
     }
     waits
 }
 
+#[tokio::main(flavor = "current_thread")]
 async fn here(args: &MigrateArgs) -> Result<()> {
     let paths = Paths::default();
     let no_master = "this host is not a master with a manifest in force; on the workstation, add '--all'";
@@ -155,8 +147,7 @@ async fn here(args: &MigrateArgs) -> Result<()> {
     }
     let _lock = lock.context(Exit::Failed)?;
     let direction = if args.back { Direction::Back } else { Direction::Forward };
-    let consent =
-        Consent { without: args.without.iter().cloned().collect(), accepted: args.accept.iter().cloned().collect() };
+    let consent = consent(args);
     let run = Run::open(&paths, desired.manifest(), &member, direction, &consent).await.map_err(classed)?;
     let mut tell = |line: &str| sayln!("{name}  {line}");
     run.check()

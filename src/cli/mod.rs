@@ -24,11 +24,13 @@ mod confirm;
 #[cfg(target_os = "linux")]
 mod console;
 pub mod diff;
+mod draft;
 #[cfg(target_os = "linux")]
 pub mod enrol;
 #[cfg(target_os = "linux")]
 pub mod etcd;
 mod exit;
+mod fetch;
 #[cfg(target_os = "linux")]
 mod forward;
 mod groups;
@@ -50,6 +52,8 @@ mod migrate;
 #[cfg(target_os = "linux")]
 mod narrate;
 mod next;
+#[cfg(target_os = "linux")]
+mod on;
 pub mod pki;
 #[cfg(target_os = "linux")]
 pub mod plan;
@@ -61,6 +65,7 @@ pub mod reboot;
 mod receive;
 #[cfg(target_os = "linux")]
 pub mod reconcile;
+mod recover;
 mod report;
 mod retired;
 pub mod schema;
@@ -106,6 +111,12 @@ pub struct Cli {
 pub enum Verb {
     /// Print the manifest of a new cluster
     Init(init::InitArgs),
+    /// Make the cluster match the manifest: with --key, plan, issue, sign, deliver and wait
+    Apply(apply::ApplyArgs),
+    /// Replace the manifest file by the one in force
+    Fetch(fetch::FetchArgs),
+    /// After a lost quorum, ask the survivors and draft the recovery in the manifest
+    Recover(recover::RecoverArgs),
     /// Print the manifest of an existing cluster, or of its keepalived.conf; changes nothing
     Import(import::ImportArgs),
     #[cfg(target_os = "linux")]
@@ -122,8 +133,6 @@ pub enum Verb {
     Seed(seed::SeedArgs),
     /// Turn the manifest into the next generation, with the id of the running etcd cluster
     Next(next::NextArgs),
-    /// Deliver a signed manifest to all masters over SSH, and wait until they have converged
-    Apply(apply::ApplyArgs),
     #[cfg(target_os = "linux")]
     /// Take a delivery of 'quorate apply' from standard input
     #[command(hide = true)]
@@ -162,7 +171,7 @@ pub enum Verb {
     /// Show the reboot lock and whether this master may reboot, or release a stuck lock
     Turn(turn::TurnArgs),
     #[cfg(target_os = "linux")]
-    /// Reboot this master as soon as the cluster can spare it
+    /// Reboot this master as soon as the cluster can spare it, after evicting its pods
     Reboot(reboot::RebootArgs),
     #[cfg(target_os = "linux")]
     /// Keep the VIP and etcd's leadership away from this master during maintenance
@@ -253,6 +262,8 @@ impl Cli {
             Verb::Seed(args) => seed::run(&args),
             Verb::Next(args) => next::run(&args),
             Verb::Apply(args) => apply::run(&args),
+            Verb::Fetch(args) => fetch::run(&args),
+            Verb::Recover(args) => recover::run(&args),
             #[cfg(target_os = "linux")]
             Verb::Receive(args) => receive::run(&args),
             #[cfg(target_os = "linux")]

@@ -1,15 +1,13 @@
 //! `quorate next`: turns the manifest file into the generation after the one in force.
 
-use super::Exit;
-use super::cluster::{self, LoginArgs};
-use crate::manifest::Manifest;
-use crate::manifest::host::joined;
-use crate::manifest::next::{revoking, successor};
-use crate::{durable, foreign};
-use anyhow::{Context, Result, anyhow};
-use jiff::Timestamp;
+use super::cluster::LoginArgs;
+use super::draft::{Draft, refuse_outdated};
+use super::{Exit, retired};
+use crate::foreign;
+use crate::remote::cluster::Cluster;
+use crate::remote::ssh::Login;
+use anyhow::{Context, Result};
 use quorate_base::{sayln, warnln};
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate next`.
@@ -21,6 +19,9 @@ pub struct NextArgs {
     /// Directory of the cluster CA; its certificates that no member uses any longer are revoked
     #[arg(long, value_name = "DIR", default_value = "pki")]
     dir: PathBuf,
+    /// Go on although the file lacks changes that the cluster has, and so undo them
+    #[arg(long)]
+    overwrite: bool,
     #[command(flatten)]
     login: LoginArgs,
 }
@@ -28,60 +29,34 @@ pub struct NextArgs {
 /// Raises the generation, sets the date, and writes the id of the etcd cluster once it has formed.
 ///
 /// # Errors
-/// No master answers, or the masters run different etcd clusters; the file is unchanged then.
+/// No master answers, or the file is behind the cluster; it is unchanged then.
 pub fn run(args: &NextArgs) -> Result<Exit> {
-    let (text, manifest) = cluster::manifest(&args.manifest)?;
     let file = foreign::path(&args.manifest);
-    write(&args.manifest, &text, &manifest, &args.dir, &args.login)?;
+    write(Draft::read(&args.manifest)?, &args.dir, &args.login.login(), args.overwrite)?;
     sayln!("make your changes, then run 'quorate sign {file} --key KEY' and 'quorate apply {file}'");
     Ok(Exit::Fine)
 }
 
-/// Writes `text` to `path` as the generation after the one that the masters of `manifest` run.
-pub(super) fn write(path: &Path, text: &str, manifest: &Manifest, pki: &Path, login: &LoginArgs) -> Result<()> {
-    let file = foreign::path(path);
-    let (mut in_force, mut ids) = (Vec::new(), BTreeSet::new());
-    for master in manifest.masters.iter().map(|master| login.to(master)) {
-        match cluster::in_force(&master).and_then(|found| Ok((found, cluster::status(&master)?.0))) {
-            Ok((Some(found), status)) if found.cluster_id == manifest.cluster_id => {
-                in_force.push(found);
-                ids.extend(status["etcd"]["clusterId"].as_str().and_then(|id| u64::from_str_radix(id, 16).ok()));
-            }
-            Ok(_) => warnln!("quorate: {} has no manifest of this cluster in force", master.name),
-            Err(error) => warnln!("quorate: {error:#}"),
+/// Saves `draft` as the generation after the one that its masters run.
+pub(super) fn write(mut draft: Draft, pki: &Path, login: &Login, overwrites: bool) -> Result<()> {
+    let (file, cluster) = (foreign::path(&draft.path), Cluster::observe(login, &draft.manifest, &[]));
+    for host in &cluster.hosts {
+        match &host.answer {
+            Ok(answer) if answer.in_force.is_some() => {}
+            Ok(_) => warnln!("quorate: {} has no manifest of this cluster in force", host.master.name),
+            Err(why) => warnln!("quorate: {why}"),
         }
     }
-    let by_hand = format!("'{file}' is unchanged: raise metadata.generation by hand");
-    let newest = in_force.iter().max_by_key(|found| found.generation);
-    let newest = newest.with_context(|| format!("no master of this cluster answers; {by_hand}"))?;
-    if ids.len() > 1 {
-        let split = anyhow!("the masters run different etcd clusters; see 'quorate status --all'");
-        return Err(split).context(Exit::Refused);
+    let (_, newest) = cluster.newest().with_context(|| {
+        format!("no master of this cluster answers; '{file}' is unchanged: raise metadata.generation by hand")
+    })?;
+    if !overwrites {
+        refuse_outdated(&draft.path, &draft.manifest, &cluster)?;
     }
-    #[expect(clippy::disallowed_methods, reason = "a face: the generation is issued now")]
-    let now = Timestamp::from_second(Timestamp::now().as_second())?;
-    let next = successor(text, newest, ids.first().copied(), now)
-        .with_context(|| format!("it would not be valid with today's date (see 'expiresAt'); {by_hand}"))?;
-    let mut retired = super::retired::find(pki, manifest, newest, login);
-    let serials: Vec<_> = retired.iter().map(|it| it.serial.clone()).collect();
-    let next = revoking(&next, &serials).unwrap_or_else(|| {
-        warnln!(
-            "quorate: add the retired certificates to 'spec.pki.revoked' by hand: \"{}\"",
-            joined(&serials, "\", \"")
-        );
-        retired.clear();
-        next
-    });
-    let path = path.canonicalize()?;
-    let permissions = path.metadata()?.permissions();
-    durable::replace(&path, next.as_bytes(), 0o600, None)?;
-    std::fs::set_permissions(&path, permissions)?;
-    sayln!("{file} follows generation {}:", newest.generation);
-    for line in next.lines().filter(|line| !text.lines().any(|old| old == *line)) {
-        sayln!("  {}", line.split(" #").next().unwrap_or_default().trim());
-    }
-    for certificate in retired {
-        sayln!("it revokes a retired certificate of {}: {}", certificate.master, certificate.serial);
-    }
-    Ok(())
+    draft.raise(&cluster)?;
+    let retired = retired::find(pki, &draft.manifest, &newest.manifest, login);
+    retired::revoke(&mut draft, &retired)?;
+    sayln!("{file} follows generation {}:", newest.manifest.generation);
+    draft.print_edits();
+    draft.save()
 }

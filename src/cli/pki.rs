@@ -3,6 +3,7 @@
 mod bundle;
 pub(super) mod passphrase;
 mod pin;
+mod replace;
 mod serving;
 mod sign;
 
@@ -10,17 +11,22 @@ use super::{Exit, report};
 use crate::clock::now;
 use crate::foreign;
 use crate::ident::{Digest, NodeName};
+use crate::manifest::authority::CaCertificate;
 use crate::manifest::{Manifest, Master};
 use crate::pki::bundle::fingerprint;
 use crate::pki::ca_directory::{CaDirectory, Signs};
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, CA_WARNING_DAYS, Lifetime, Profile};
+use crate::yaml::read::Scalar;
 use anyhow::{Context, Result};
 use pin::Pinning;
 use quorate_base::{sayln, warnln};
 use serde_json::json;
 use serving::Serving;
 use std::path::{Path, PathBuf};
+
+const OWN_DIRECTORY: &str = "name the cluster's own directory with --dir, or if that is lost, run 'quorate pki replace' \
+                             (see 'quorate help trust')";
 
 /// Arguments of `quorate pki`.
 #[derive(Debug, clap::Args)]
@@ -37,6 +43,8 @@ enum PkiVerb {
     Issue(IssueArgs),
     /// Sign the requests of masters that made their own keys ('quorate enrol' prints them there)
     Sign(sign::SignArgs),
+    /// Edit the manifest for the next of the three generations that replace the cluster CA, also a lost one
+    Replace(replace::ReplaceArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -80,30 +88,41 @@ struct IssueArgs {
 /// When the directory or the manifest cannot be used.
 pub fn run(args: &PkiArgs) -> Result<Exit> {
     match &args.verb {
-        PkiVerb::Init(args) => init(args),
+        PkiVerb::Init(args) => init(&args.dir, &args.manifest, args.passphrase).map(|()| Exit::Fine),
         PkiVerb::Issue(args) => issue(args),
         PkiVerb::Sign(args) => sign::run(args),
+        PkiVerb::Replace(args) => replace::run(args),
     }
 }
 
-fn init(args: &InitArgs) -> Result<Exit> {
-    let mut ca_directory = CaDirectory::at(&args.dir);
-    if args.passphrase {
+/// Creates the CA of a new cluster in `dir`, and pins it in `manifest`.
+pub(super) fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<()> {
+    let fingerprint = create(dir, has_passphrase)?.fingerprint();
+    let file = foreign::path(manifest);
+    match pin::into_file(manifest, &fingerprint)? {
+        Pinning::Done => sayln!("pinned it in {file} (spec.pki.ca)"),
+        Pinning::No(why) => {
+            sayln!("pin it in the manifest:  spec: {{ pki: {{ ca: \"sha256:{fingerprint}\" }} }}  ({file}: {why})");
+            if manifest.exists() {
+                sayln!(
+                    "if that cluster runs, a new pin stops its etcd: run 'quorate pki replace' ('quorate help trust')"
+                );
+            }
+        }
+    }
+    Ok(())
+}
+
+fn create(dir: &Path, has_passphrase: bool) -> Result<CaCertificate> {
+    let mut ca_directory = CaDirectory::at(dir);
+    if has_passphrase {
         ca_directory = ca_directory.with_passphrase(passphrase::chosen()?);
     }
     let authority = Authority::create(&profile::authority(now()))?;
     ca_directory.keep_authority(Signs::Cluster, &authority).context(Exit::Usage)?;
-    let fingerprint = fingerprint(authority.certificate())?;
     sayln!("made the cluster CA {}", foreign::path(&ca_directory.ca()));
-    let manifest = foreign::path(&args.manifest);
-    match pin::into_file(&args.manifest, &fingerprint)? {
-        Pinning::Done => sayln!("pinned it in {manifest} (spec.pki.ca)"),
-        Pinning::No(why) => {
-            sayln!("pin it in the manifest:  spec: {{ pki: {{ ca: \"sha256:{fingerprint}\" }} }}  ({manifest}: {why})");
-        }
-    }
     let key = foreign::path(&ca_directory.key(Signs::Cluster));
-    if args.passphrase {
+    if has_passphrase {
         sayln!(
             "anyone with {key} and its passphrase can impersonate a master; without the passphrase you cannot issue \
              certificates"
@@ -111,7 +130,7 @@ fn init(args: &InitArgs) -> Result<Exit> {
     } else {
         sayln!("anyone who reads {key} can impersonate a master: keep it off the masters");
     }
-    Ok(Exit::Fine)
+    CaCertificate::from_text(authority.certificate()).map_err(anyhow::Error::msg)
 }
 
 /// The CA directory, opened for one manifest.
@@ -128,6 +147,11 @@ impl Desk {
     /// Opens the directory of the cluster that `manifest` is of.
     fn open(place: &Path, manifest: &Manifest, days: Option<u16>) -> Result<Self> {
         let ca_directory = passphrase::opened(CaDirectory::at(place))?;
+        if manifest.ca.is_some() && !ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
+            let place = foreign::path(place);
+            let why = anyhow::anyhow!("the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
+            return Err(why).context(Exit::Usage);
+        }
         let authority = ca_directory.authority(Signs::Cluster).context(Exit::Usage)?;
         let ca = fingerprint(authority.certificate())?;
         let ends = authority.validity()?.not_after;
@@ -138,7 +162,7 @@ impl Desk {
         }
         if let Some(pinned) = manifest.ca.filter(|pinned| *pinned != ca) {
             return Err(anyhow::anyhow!(
-                "the manifest pins the CA sha256:{pinned}, '{}' is sha256:{ca}: use the cluster's own directory",
+                "the manifest pins the CA sha256:{pinned}, '{}' is sha256:{ca}; {OWN_DIRECTORY}",
                 ca_directory.ca().display()
             ))
             .context(Exit::Refused);
@@ -156,6 +180,25 @@ impl Desk {
     fn node(&self, manifest: &Manifest, master: &Master) -> Profile {
         self.lifetime.given_to(profile::node(manifest, master, now()), now())
     }
+
+    /// Issues what is due, and says why.
+    fn issue(&self, manifest: &Manifest, master: &Master, is_forced: bool) -> Result<Option<String>> {
+        match self.ca_directory.enrolled(&master.name)? {
+            Some(certificates) => sign::renew(self, manifest, master, certificates, is_forced),
+            None => bundle::issue(self, manifest, master, is_forced),
+        }
+    }
+}
+
+/// Issues what is due to the masters in `names`.
+pub(super) fn issue_to(dir: &Path, manifest: &Manifest, names: &[NodeName], days: Option<u16>) -> Result<()> {
+    let desk = Desk::open(dir, manifest, days)?;
+    for master in super::cluster::named(manifest, names)? {
+        if let Some(why) = desk.issue(manifest, master, false)? {
+            sayln!("issued  {}  ({why})", master.name);
+        }
+    }
+    sign::share(&desk, manifest).map(drop)
 }
 
 fn issue(args: &IssueArgs) -> Result<Exit> {
@@ -176,12 +219,8 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
     }
     let (mut rows, mut bundles) = (Vec::new(), 0);
     for master in &manifest.masters {
-        let enrolled = desk.ca_directory.enrolled(&master.name)?;
-        let is_enrolled = enrolled.is_some();
-        let why = match enrolled {
-            Some(certificates) => sign::renew(&desk, &manifest, master, certificates, args.renew)?,
-            None => bundle::issue(&desk, &manifest, master, args.renew || args.anew.contains(&master.name))?,
-        };
+        let is_enrolled = desk.ca_directory.enrolled(&master.name)?.is_some();
+        let why = desk.issue(&manifest, master, args.renew || args.anew.contains(&master.name))?;
         let path = desk.ca_directory.bundle(&master.name);
         let word = if why.is_some() { "issued" } else { "kept" };
         if !args.json {

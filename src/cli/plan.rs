@@ -41,6 +41,8 @@ pub struct PlanArgs {
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
     root: PathBuf,
+    #[command(flatten)]
+    on: super::on::On,
 }
 
 /// Runs the verb.
@@ -48,6 +50,9 @@ pub struct PlanArgs {
 /// # Errors
 /// When the image does not say whom to trust, this host's store cannot be read, or a recording comes out otherwise.
 pub fn run(args: &PlanArgs) -> Result<Exit> {
+    if let Some(exit) = args.on.forward(super::on::no_input)? {
+        return Ok(exit);
+    }
     if let Some(recording) = &args.replay {
         return replay(recording);
     }

@@ -6,7 +6,7 @@ use crate::ident::NodeName;
 use crate::manifest::Manifest;
 use crate::network;
 use crate::preflight::{self, Problem, render};
-use crate::remote::ssh::Connection;
+use crate::remote::ssh::{Connection, together};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::sayln;
 use std::path::{Path, PathBuf};
@@ -55,25 +55,11 @@ pub(super) fn on_all(file: &Path, skip: &[NodeName], login: &LoginArgs) -> Resul
     let (text, manifest) = cluster::manifest(file)?;
     cluster::named(&manifest, skip)?;
     let masters: Vec<_> =
-        manifest.masters.iter().filter(|it| !skip.contains(&it.name)).map(|it| login.to(it)).collect();
+        manifest.masters.iter().filter(|it| !skip.contains(&it.name)).map(|it| login.login().to(it)).collect();
     // One after the other first, because ssh may ask questions.
-    masters.iter().try_for_each(|master| master.run(&["true"], &[]).map(drop))?;
-    let mut command = vec!["quorate", "preflight", "--raw", "-"];
-    command.extend(skip.iter().flat_map(|name| ["--skip", name.as_str()]));
-    let test = |master: &Connection| -> Result<Vec<Problem>> {
-        let reply = master.run(&command, text.as_bytes())?;
-        if reply.errors.contains("unrecognized subcommand") {
-            return Err(anyhow!("quorate on {} is too old for the preflight; upgrade it", master.name));
-        }
-        Ok(serde_json::from_slice(&cluster::output(master, reply)?)?)
-    };
-    let problems = std::thread::scope(|scope| {
-        let threads: Vec<_> = masters.iter().map(|master| scope.spawn(|| test(master))).collect();
-        threads
-            .into_iter()
-            .map(|thread| thread.join().map_err(|_| anyhow!("the test crashed"))?)
-            .collect::<Result<Vec<_>>>()
-    })?;
+    masters.iter().try_for_each(Connection::log_in)?;
+    let problems = together(&masters, |master| master.preflight(&text, skip));
+    let problems = problems.into_iter().collect::<Result<Vec<_>, _>>()?;
     verdict(&manifest, &problems.concat())
 }
 

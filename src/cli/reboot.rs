@@ -41,10 +41,7 @@ const EXIT_CODES: &str =
 /// This host is no master, or systemd refuses; then the turn is given back.
 pub fn run(args: &RebootArgs) -> Result<Exit> {
     if let Some(masters) = args.targets.masters()? {
-        let (wait, reason) = (format!("--wait={}s", args.wait.as_secs()), format!("--reason={}", args.reason));
-        let command: &[&str] =
-            if args.force { &["quorate", "reboot", "--force"] } else { &["quorate", "reboot", &wait, &reason] };
-        return super::forward::reboot(&masters, command, args.wait);
+        return super::forward::reboot(&masters, (!args.force).then_some((args.wait, args.reason.as_str())));
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     runtime.block_on(async {

@@ -44,30 +44,36 @@ pub fn run(args: &SeedArgs) -> Result<Exit> {
     let mut seeds = Vec::new();
     for master in cluster::named(&signed.manifest, &args.master)? {
         let name = &master.name;
-        let mut files = Vec::new();
-        if !args.no_bundle {
-            let missing =
-                || anyhow!("'{}' has no bundle for {name}; run 'quorate pki issue'", foreign::path(&args.dir));
-            files.push((
-                DROPPED_BUNDLE,
-                signed.bundle(&args.dir, master, Stale::Refuse)?.ok_or_else(missing).context(Exit::Usage)?,
-            ));
-        }
-        files.extend([("manifest.yaml.sig", signed.signature.clone()), ("manifest.yaml", signed.text.clone())]);
-        let (kind, bytes) =
-            if args.cloud_init { ("user-data", user_data(&files).into()) } else { ("iso", iso(&files)?) };
-        seeds.push((name, args.output.join(format!("{name}.{kind}")), bytes));
+        let missing = || anyhow!("'{}' has no bundle for {name}; run 'quorate pki issue'", foreign::path(&args.dir));
+        let bundle = || signed.bundle(&args.dir, master, Stale::Refuse)?.ok_or_else(missing).context(Exit::Usage);
+        seeds.push((name, if args.no_bundle { None } else { Some(bundle()?) }));
     }
-    std::fs::create_dir_all(&args.output)
-        .with_context(|| format!("cannot create '{}'", foreign::path(&args.output)))?;
+    write(&signed, &seeds, &args.output, args.cloud_init).map(|()| Exit::Fine)
+}
+
+/// Writes a seed into `output` for each of these masters, with its bundle if it has one.
+pub(super) fn write(
+    signed: &Signed,
+    masters: &[(&NodeName, Option<String>)],
+    output: &Path,
+    is_cloud_init: bool,
+) -> Result<()> {
+    let mut seeds = Vec::new();
+    for (name, bundle) in masters {
+        let mut files: Vec<_> = bundle.iter().map(|bundle| (DROPPED_BUNDLE, bundle.clone())).collect();
+        files.extend([("manifest.yaml.sig", signed.signature.clone()), ("manifest.yaml", signed.text.clone())]);
+        let (kind, bytes) = if is_cloud_init { ("user-data", user_data(&files).into()) } else { ("iso", iso(&files)?) };
+        seeds.push((name, output.join(format!("{name}.{kind}")), bytes));
+    }
+    std::fs::create_dir_all(output).with_context(|| format!("cannot create '{}'", foreign::path(output)))?;
     for (name, path, bytes) in seeds {
         durable::replace(&path, &bytes, 0o600, None)?;
         sayln!("{name}  {}  generation {}", foreign::path(&path), signed.manifest.generation);
     }
-    if !args.no_bundle {
+    if masters.iter().any(|(_, bundle)| bundle.is_some()) {
         sayln!("each seed holds its master's private key: give it to that master only");
     }
-    Ok(Exit::Fine)
+    Ok(())
 }
 
 fn user_data(files: &[(&str, String)]) -> String {

@@ -3,11 +3,13 @@
 //! A manifest that a host would refuse is not signed: the refusal belongs here, where the manifest can still be
 //! repaired.
 
+use super::draft::Draft;
+use super::signed::{Signed, covers, signature_of};
 use super::{Exit, report};
 use crate::durable;
 use crate::foreign;
 use crate::ident::Digest;
-use crate::manifest::dates;
+use crate::manifest::{Manifest, dates};
 use crate::trust::clock::Clock;
 use crate::trust::envelope::Envelope;
 use crate::trust::rotation::{self, RotationError};
@@ -23,19 +25,19 @@ use std::path::{Path, PathBuf};
 pub struct SignArgs {
     /// The manifest; '-' reads standard input and writes the signature to standard output
     #[arg(value_name = "FILE", default_value = "manifest.yaml")]
-    pub(super) file: PathBuf,
+    file: PathBuf,
     /// OpenSSH private key (Ed25519, ECDSA P-256 or RSA), or the '.pub' of a key that ssh-agent holds
     #[arg(long, value_name = "KEY")]
-    pub(super) key: PathBuf,
+    key: PathBuf,
     /// FILE is a trust file ('kind: TrustRoot'), which both the current and the new keys must sign
     #[arg(long)]
-    pub(super) trust_file: bool,
+    trust_file: bool,
     /// Add a signature beside those of others
     #[arg(long)]
-    pub(super) append: bool,
+    append: bool,
     /// Print JSON
     #[arg(long)]
-    pub(super) json: bool,
+    json: bool,
 }
 
 /// Checks the manifest and writes its signature file.
@@ -65,17 +67,7 @@ pub fn run(args: &SignArgs) -> Result<Exit> {
     };
     super::signed::refuse_placeholders(&parsed)?;
     let manifest = &parsed.manifest;
-    #[expect(clippy::disallowed_methods, reason = "the workstation judges whether a host would accept it now")]
-    let clock = Clock { now: jiff::Timestamp::now(), trusted: true };
-    let objections = dates::objections_of_time(manifest, &clock);
-    if !objections.is_empty() {
-        let why = anyhow!(
-            "'{}' is not signed, because no host would accept it: {}",
-            foreign::path(&args.file),
-            objections.join("; ")
-        );
-        return Err(why).context(Exit::Refused);
-    }
+    refuse_dates(&args.file, manifest)?;
     let findings = parsed.remarks().to_json();
     let what = json!({ "generation": manifest.generation, "digest": manifest.digest, "findings": findings });
     if !args.json {
@@ -84,13 +76,34 @@ pub fn run(args: &SignArgs) -> Result<Exit> {
     sign(args, &bytes, MANIFEST_NAMESPACE, &format!("generation {}", manifest.generation), what)
 }
 
+fn refuse_dates(file: &Path, manifest: &Manifest) -> Result<()> {
+    let objections = dates::objections_of_time(manifest, &Clock { now: crate::clock::now(), trusted: true });
+    if objections.is_empty() {
+        return Ok(());
+    }
+    let (file, objections) = (foreign::path(file), objections.join("; "));
+    Err(anyhow!("'{file}' is not signed, because no host would accept it: {objections}")).context(Exit::Refused)
+}
+
+/// Signs a draft in memory, beside the signatures of others over the same bytes.
+pub(super) fn draft(draft: &Draft, key: &Path) -> Result<Signed> {
+    refuse_dates(&draft.path, &draft.manifest)?;
+    let (bytes, path) = (draft.text.as_bytes(), signature_path(&draft.path));
+    let envelope = envelope(key, MANIFEST_NAMESPACE, bytes)?;
+    let is_signed = covers(&signature_of(&draft.path)?, &draft.text);
+    let signature = beside(&path, bytes, &envelope, is_signed).context(Exit::Usage)? + &envelope.to_text()?;
+    sayln!("signed generation {} with {}", draft.manifest.generation, envelope.fingerprint());
+    Ok(Signed { manifest: draft.manifest.clone(), text: draft.text.clone(), signature })
+}
+
+fn envelope(path: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope> {
+    let signed = key(path)?.sign(namespace, bytes);
+    signed.with_context(|| format!("cannot sign with '{}'", path.display())).context(Exit::Usage)
+}
+
 /// Signs bytes that were checked, and reports.
 fn sign(args: &SignArgs, bytes: &[u8], namespace: &str, which: &str, mut what: serde_json::Value) -> Result<Exit> {
-    let mut key = key(&args.key)?;
-    let envelope = key
-        .sign(namespace, bytes)
-        .with_context(|| format!("cannot sign with '{}'", args.key.display()))
-        .context(Exit::Usage)?;
+    let envelope = envelope(&args.key, namespace, bytes)?;
     if args.file == Path::new("-") {
         // As 'ssh-keygen -Y sign' does with what it reads from standard input.
         say!("{}", envelope.to_text()?);

@@ -6,8 +6,10 @@ use crate::manifest::parse::{PLACEHOLDER, Parsed, parse};
 use crate::manifest::{Manifest, Master, signature_file};
 use crate::pki::ca_directory::CaDirectory;
 use crate::pki::fit::{self, Unfit};
+use crate::remote::cluster::Cluster;
+use crate::remote::requests::InForce;
 use crate::trust::envelope::Envelope;
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use quorate_base::warnln;
 use std::path::Path;
 
@@ -34,23 +36,48 @@ pub(super) fn refuse_placeholders(parsed: &Parsed) -> Result<()> {
     }
 }
 
+/// Prints the warnings about a manifest that is about to be delivered, and refuses placeholders.
+pub(super) fn review(file: &Path, text: &str) -> Result<()> {
+    if let Ok(parsed) = parse(&foreign::path(file), text.as_bytes()) {
+        refuse_placeholders(&parsed)?;
+        report::print(&parsed.remarks());
+    }
+    Ok(())
+}
+
+/// Returns the text of the signature file beside `file`; empty if there is none.
+pub(super) fn signature_of(file: &Path) -> Result<String> {
+    let beside = signature_file(file);
+    let signature = if beside.exists() { report::read(&beside)? } else { Vec::new() };
+    Ok(String::from_utf8_lossy(&signature).into_owned())
+}
+
+/// Returns whether one of the signatures is over `text`. Only a master knows whether the signer is trusted.
+pub(super) fn covers(signature: &str, text: &str) -> bool {
+    Envelope::read_all(signature).is_ok_and(|all| all.iter().any(|one| one.covers(text.as_bytes())))
+}
+
 impl Signed {
-    /// Reads `file` and the signature beside it. Only a master knows whether the signer is trusted.
+    /// Reads `file` and the signature beside it.
     pub(super) fn read(file: &Path) -> Result<Self> {
         let (text, manifest) = cluster::manifest(file)?;
-        if let Ok(parsed) = parse(&foreign::path(file), text.as_bytes()) {
-            refuse_placeholders(&parsed)?;
-            report::print(&parsed.remarks());
-        }
-        let beside = signature_file(file);
-        let signature = if beside.exists() { report::read(&beside)? } else { Vec::new() };
-        let signature = String::from_utf8_lossy(&signature).into_owned();
-        if !Envelope::read_all(&signature).is_ok_and(|all| all.iter().any(|one| one.covers(text.as_bytes()))) {
+        review(file, &text)?;
+        let signature = signature_of(file)?;
+        if !covers(&signature, &text) {
             let file = foreign::path(file);
             let unsigned = anyhow!("'{file}' is not signed as it is now; run 'quorate sign {file} --key KEY'");
             return Err(unsigned).context(Exit::NotTrusted);
         }
         Ok(Self { manifest, text, signature })
+    }
+
+    /// Reads the cluster's manifest and its signatures from a master that has it.
+    pub(super) fn in_force(cluster: &Cluster) -> Result<Self> {
+        let (host, InForce { manifest, text }) =
+            cluster.newest().context("no master has a manifest of this cluster")?;
+        let (name, signature) = (&host.master.name, host.connection.signature()?);
+        ensure!(covers(&signature, text), "the manifest and signature on {name} do not match; repeat this command");
+        Ok(Self { manifest: manifest.clone(), text: text.clone(), signature })
     }
 
     /// Returns the node bundle of `master`, if the CA directory has one.
@@ -63,8 +90,12 @@ impl Signed {
         #[expect(clippy::disallowed_methods, reason = "a face: the bundle has to be valid now")]
         let now = jiff::Timestamp::now();
         if let Err(unfit) = fit::judge(&bytes, &self.manifest, master, now) {
-            let error =
-                anyhow!("'{}' does not fit {}: {unfit}; run 'quorate pki issue'", foreign::path(&path), master.name);
+            let (path, name) = (foreign::path(&path), &master.name);
+            let remedy = match CaDirectory::at(directory).fingerprint(self.manifest.ca)? == self.manifest.ca {
+                false if self.manifest.ca.is_some() => "name the directory of the pinned CA with --dir",
+                _ => "run 'quorate pki issue'",
+            };
+            let error = anyhow!("'{path}' does not fit {name}: {unfit}; {remedy}");
             match unfit {
                 Unfit::Stale(_) if stale == Stale::Warn => warnln!("quorate: {error}"),
                 _ => return Err(error).context(Exit::Refused),

@@ -46,11 +46,11 @@ pub struct StatusArgs {
     /// Print JSON; see 'quorate schema status'
     #[arg(long, conflicts_with_all = ["watch", "html"])]
     json: bool,
-    /// Redraw every second and list the changes
-    #[arg(long, conflicts_with_all = ["html", "remote"])]
+    /// Redraw every second and list the changes; from the workstation, redraw every few seconds
+    #[arg(long, conflicts_with = "html")]
     watch: bool,
     /// With --watch, also show what identifies this host: MAC addresses, UUID, key fingerprints
-    #[arg(long, requires = "watch")]
+    #[arg(long, requires = "watch", conflicts_with = "remote")]
     console: bool,
     /// Write a self-contained HTML page for an incident report
     #[arg(long, value_name = "FILE", conflicts_with = "remote")]
@@ -71,11 +71,14 @@ const EXIT_CODES: &str = "Exit codes: 0 fine, 4 converging, 75 waiting, 9 degrad
 /// No document, one that cannot be read, or a page that cannot be written.
 pub fn run(args: &StatusArgs) -> Result<Exit> {
     if let Some(masters) = args.targets.masters()? {
-        return super::forward::status(&masters, args.json).inspect(|exit| {
-            if *exit == Exit::Fine && !args.json {
-                args.targets.remind_of_retired();
-            }
-        });
+        if args.watch {
+            return Ok(super::forward::watch(&masters));
+        }
+        let exit = super::forward::status(&masters, args.json);
+        if exit == Exit::Fine && !args.json {
+            args.targets.remind_of_retired();
+        }
+        return Ok(exit);
     }
     let paths = Paths::below(&args.root);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;

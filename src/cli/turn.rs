@@ -29,6 +29,8 @@ pub struct TurnArgs {
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
     root: PathBuf,
+    #[command(flatten)]
+    on: super::on::On,
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 this master may go now (or holds the reboot lock), 75 not now, 3 never, \
@@ -62,6 +64,9 @@ enum Act {
 /// # Errors
 /// This host is no master, or etcd does not answer.
 pub fn run(args: &TurnArgs) -> Result<Exit> {
+    if let Some(exit) = args.on.forward(super::on::no_input)? {
+        return Ok(exit);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     let paths = Paths::below(&args.root);
     runtime.block_on(async {

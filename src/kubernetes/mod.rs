@@ -160,6 +160,8 @@ pub enum Step {
     Restore(Keys),
     /// Join the running cluster.
     Join(Keys),
+    /// Archive and delete the Node of a former master.
+    RemoveNode(NodeName),
     /// Let ordinary pods run on this master, or keep them off.
     Schedule(bool),
     /// Apply the objects in this YAML text.

@@ -80,6 +80,14 @@ pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
     Ok(Up { first, start, joiners: new().filter(|master| master.name != first.name).collect() })
 }
 
+/// Returns the Node that the former master `name` has left behind. A renamed master that kept its host name leaves none:
+/// that Node is the only one at a master's address.
+pub fn left_behind<'a>(name: &str, nodes: &'a [Node], masters: &[std::net::IpAddr]) -> Option<&'a Node> {
+    let node = nodes.iter().find(|node| node.is_master && node.name == name)?;
+    let is_taken_over = |address| nodes.iter().any(|other| other.name != name && other.addresses.contains(address));
+    node.addresses.iter().all(|address| !masters.contains(address) || is_taken_over(address)).then_some(node)
+}
+
 /// Orders the members for `work`: an interrupted one, which holds the lock, then unhealthy ones, and the VIP's holder last.
 ///
 /// # Errors

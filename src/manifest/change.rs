@@ -233,7 +233,7 @@ fn certificates(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         effects.add(
             Part::Pki,
             format!("'{name}' needs a certificate for its address"),
-            "issue it with 'quorate pki issue' and drop it on that host",
+            "'quorate apply --key' or 'quorate pki issue' issues it",
             None,
         );
     }
@@ -241,7 +241,7 @@ fn certificates(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         effects.add(
             Part::Pki,
             "the certificates name the old virtual IP".into(),
-            "issue new bundles with 'quorate pki issue' and drop them on every master",
+            "'quorate apply --key' or 'quorate pki issue' issues new ones",
             Some("clients that check names refuse the masters at the new virtual IP until then"),
         );
         let is_issued_here = after.api.as_ref().is_some_and(|api| api.serving.is_some());

@@ -1,9 +1,10 @@
 //! Rewrites a manifest's text as the next generation, and keeps its comments and layout.
 
+use super::authority::CaCertificate;
 use super::parse::parse;
 use super::serial::CertificateSerial;
 use super::{EtcdPhase, Manifest};
-use crate::ident::Generation;
+use crate::ident::{Digest, Generation};
 use crate::yaml::{self, Node, Place, Value};
 use jiff::Timestamp;
 
@@ -33,8 +34,7 @@ pub fn successor(text: &str, in_force: &Manifest, formed: Option<u64>, now: Time
         }
         _ => {}
     }
-    let after = parse("", text.as_bytes()).ok()?.manifest;
-    (Manifest { digest: wanted.digest, ..after } == wanted).then_some(text)
+    checked(text, &wanted)
 }
 
 /// Returns `text` with `serials` at the head of `spec.pki.revoked`. None when the result would differ in anything else.
@@ -42,15 +42,60 @@ pub fn revoking(text: &str, serials: &[CertificateSerial]) -> Option<String> {
     if serials.is_empty() {
         return Some(text.into());
     }
-    let (root, mut wanted) = (yaml::document(text).ok()?, parse("", text.as_bytes()).ok()?.manifest);
+    let mut wanted = parse("", text.as_bytes()).ok()?.manifest;
     wanted.settings.revoked.splice(..0, serials.iter().cloned());
     let quoted: Vec<_> = serials.iter().map(|serial| format!("\"{serial}\"")).collect();
-    let (list, value) = (quoted.join(", "), |path: &[&str]| entry(&root, path).map(|(_, value)| value));
-    let (parent, items) = match (value(&["spec", "pki", "revoked"]), value(&["spec", "pki"])) {
-        (Some(revoked), _) => (revoked, quoted),
-        (None, Some(pki)) => (pki, vec![format!("revoked: [{list}]")]),
-        (None, None) => (value(&["spec"])?, vec![format!("pki: {{ revoked: [{list}] }}")]),
-    };
+    let text = inserted(text, &["spec", "pki", "revoked"], &quoted)
+        .or_else(|| in_pki(text, &format!("revoked: [{}]", quoted.join(", "))))?;
+    checked(text, &wanted)
+}
+
+/// Returns `text` with `entry` in place of `phase`, `formed` or `recovery`. None when the result would not be valid.
+pub fn with_phase(text: &str, entry: &str) -> Option<String> {
+    let before = parse("", text.as_bytes()).ok()?.manifest;
+    let mut text = text.to_owned();
+    let old = ["phase", "formed", "recovery"].iter().find_map(|key| place(&text, &["spec", "etcd", key]))?;
+    text.replace_range(old, entry);
+    let Manifest { etcd, follows, .. } = parse("", text.as_bytes()).ok()?.manifest;
+    checked(text, &Manifest { etcd, follows, ..before })
+}
+
+/// Returns `text` with `ca` in `spec.pki.ca` and `trust` in `spec.pki.trust`. None when it would differ in anything else.
+pub fn with_authorities(text: &str, ca: Digest, trust: &[CaCertificate]) -> Option<String> {
+    let before = parse("", text.as_bytes()).ok()?.manifest;
+    let (mut text, pin) = (text.to_owned(), format!("ca: \"sha256:{ca}\""));
+    match place(&text, &["spec", "pki", "ca"]) {
+        Some(old) => text.replace_range(old, &pin),
+        None => text = in_pki(&text, &pin)?,
+    }
+    if trust.is_empty() {
+        let root = yaml::document(&text).ok()?;
+        let Value::Mapping(entries) = &entry(&root, &["spec", "pki"])?.1.value else { return None };
+        let start = entry(&root, &["spec", "pki", "trust"])?.0.place.start;
+        let next = entries.iter().map(|(key, _)| key.place.start).find(|at| *at > start)?;
+        text.replace_range(start..next, "");
+    } else if before.trust.is_empty() {
+        let texts: Vec<_> = trust.iter().map(CaCertificate::pem).collect();
+        text = in_pki(&text, &format!("trust: {}", serde_json::to_string(&texts).ok()?))?;
+    }
+    checked(text, &Manifest { ca: Some(ca), trust: trust.to_vec(), ..before })
+}
+
+fn checked(text: String, wanted: &Manifest) -> Option<String> {
+    let after = parse("", text.as_bytes()).ok()?.manifest;
+    (Manifest { digest: wanted.digest, ..after } == *wanted).then_some(text)
+}
+
+/// Returns `text` with `entry` at the head of `spec.pki`.
+fn in_pki(text: &str, entry: &str) -> Option<String> {
+    inserted(text, &["spec", "pki"], &[entry.into()])
+        .or_else(|| inserted(text, &["spec"], &[format!("pki: {{ {entry} }}")]))
+}
+
+/// Returns `text` with `items` at the head of the list or mapping at `path`.
+fn inserted(text: &str, path: &[&str], items: &[String]) -> Option<String> {
+    let root = yaml::document(text).ok()?;
+    let (_, parent) = entry(&root, path)?;
     let first = match &parent.value {
         Value::Sequence(items) => items.first(),
         Value::Mapping(entries) => entries.first().map(|(key, _)| key),
@@ -61,9 +106,7 @@ pub fn revoking(text: &str, serials: &[CertificateSerial]) -> Option<String> {
     // In block style, each item repeats the line break and indentation of the first.
     let is_flow = text.get(parent.place.start..at).is_some_and(|opening| opening.starts_with(['[', '{']));
     let separator = if is_flow { ", " } else { &head[head[..head.rfind('\n')?].trim_end_matches('\r').len()..] };
-    let text = [head, &items.join(separator), first.map_or("", |_| separator), tail].concat();
-    let after = parse("", text.as_bytes()).ok()?.manifest;
-    (Manifest { digest: wanted.digest, ..after } == wanted).then_some(text)
+    Some([head, &items.join(separator), first.map_or("", |_| separator), tail].concat())
 }
 
 /// Returns `text` without the lines of `spec.migration`. None when the result would differ in anything else.
@@ -150,6 +193,24 @@ mod tests {
                 assert_eq!(parse("", revoked.as_bytes()).unwrap().manifest.settings.revoked[..2], serials);
                 assert_eq!(revoked.matches('#').count(), text.matches('#').count());
             }
+        }
+    }
+
+    #[test]
+    fn a_ca_is_replaced_in_every_style_of_yaml() {
+        use crate::pki::{issue::Authority, profile};
+        use crate::yaml::read::Scalar;
+        let create = |()| Authority::create(&profile::authority("2026-12-01T00:00:00Z".parse().unwrap())).unwrap();
+        let both = [(); 2].map(create).map(|ca| CaCertificate::from_text(ca.certificate()).unwrap());
+        let [old, new] = both.each_ref().map(CaCertificate::fingerprint);
+        for pki in ["", "  pki: { ca: CA } # kept", "  pki:\n    # kept\n    revoked: [AB]\n    ca: CA"] {
+            let pki = format!("\nspec:\n{}", pki.replace("CA", &format!("\"sha256:{old}\"")));
+            let text = include_str!("../../spec/examples/servers.yaml").replace("\nspec:", &pki);
+            let stages = [(old, &both[..]), (new, &both), (new, &[])];
+            let last =
+                stages.iter().fold(text.clone(), |text, (ca, trust)| with_authorities(&text, *ca, trust).expect(&text));
+            assert!(last.contains(&new.to_string()) && !last.contains("trust"), "{last}");
+            assert_eq!(last.matches('#').count(), text.matches('#').count());
         }
     }
 

@@ -21,7 +21,7 @@ use super::issue::{Authority, IssueError};
 use super::keys::{Keys, PublicKey};
 use super::locked::{self, LockError};
 use crate::durable::{self, DurableError};
-use crate::ident::NodeName;
+use crate::ident::{Digest, NodeName};
 use std::fmt;
 use std::fs;
 use std::io::ErrorKind;
@@ -137,6 +137,33 @@ impl CaDirectory {
     /// Returns where the certificate of the cluster CA lies.
     pub fn ca(&self) -> PathBuf {
         self.certificate(Signs::Cluster)
+    }
+
+    /// Returns the fingerprint of the cluster CA without opening its key; none if either file is missing. Of a chain,
+    /// that is the certificate that is `pinned`, or else the first.
+    ///
+    /// # Errors
+    /// When a file is there and cannot be read.
+    pub fn fingerprint(&self, pinned: Option<Digest>) -> Result<Option<Digest>, WorkshopError> {
+        let text = self.read(&self.ca())?.filter(|_| self.key(Signs::Cluster).exists()).unwrap_or_default();
+        let blocks = pem::parse_many(text.as_bytes()).unwrap_or_default();
+        let chain: Vec<_> = blocks.iter().map(|block| Digest::of(block.contents())).collect();
+        Ok(pinned.filter(|pinned| chain.contains(pinned)).or(chain.first().copied()))
+    }
+
+    /// Moves the cluster CA's files into a folder named after it, and returns that.
+    ///
+    /// # Errors
+    /// When the directory cannot be written.
+    pub fn archive_authority(&self, ca: Digest) -> Result<PathBuf, WorkshopError> {
+        let folder = self.place.join(format!("replaced-{}", ca.short()));
+        durable::directory(&folder, 0o700)?;
+        for file in [self.key(Signs::Cluster), self.ca()].into_iter().filter(|file| file.exists()) {
+            let to = folder.join(file.file_name().unwrap_or_default());
+            fs::rename(&file, to).map_err(durable::failed("archive", &file))?;
+        }
+        durable::sync_directory(&folder)?;
+        Ok(folder)
     }
 
     /// Returns where the certificate of a CA lies.

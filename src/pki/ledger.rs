@@ -1,12 +1,14 @@
 //! The CA directory's record of every certificate that opens etcd. Nothing is ever removed from it.
 
-use super::bundle::{Validity, issuer_of, parsed, signs_others};
+use super::bundle::{Validity, issuer_of, parsed, serves_both_ways, signs_others};
 use super::ca_directory::{CaDirectory, WorkshopError};
 use super::keys::PublicKey;
 use crate::durable;
 use crate::ident::NodeName;
+use crate::manifest::authority::CaCertificate;
 use crate::manifest::serial::CertificateSerial;
 use crate::manifest::{Identity, Master};
+use crate::yaml::read::Scalar;
 use jiff::Timestamp;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -46,6 +48,16 @@ impl Issued {
         };
         pem::parse_many(text).unwrap_or_default().iter().filter_map(read).collect()
     }
+}
+
+/// Returns the CA that signed the first master's certificate among the PEM blocks of `text`, which include that CA.
+pub fn issuer(text: &str) -> Option<CaCertificate> {
+    let blocks = pem::parse_many(text).ok()?;
+    let is_node =
+        |block: &&pem::Pem| parsed(block.contents()).is_ok_and(|it| !signs_others(&it) && serves_both_ways(&it));
+    let node = blocks.iter().find(is_node)?;
+    let mut authorities = blocks.iter().filter_map(|block| CaCertificate::from_text(&pem::encode(block)).ok());
+    authorities.find(|ca| issuer_of(node.contents(), std::iter::once(ca.pem())).is_some())
 }
 
 impl CaDirectory {

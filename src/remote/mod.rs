@@ -1,12 +1,46 @@
-//! Managing masters from the workstation, over the user's own `ssh`.
+//! The workstation's client of the cluster, over the user's own `ssh`.
+//!
+//! [`cluster`] observes and [`plan`] decides. Every command that a master runs is spelled in `requests`.
 
+pub mod cluster;
 mod failure;
+pub mod plan;
+pub mod poll;
 pub mod progress;
+pub mod requests;
 pub mod ssh;
+pub mod status;
 
 use crate::ident::NodeName;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+
+/// The reason why a request has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The command did not run to its end.
+    #[error(transparent)]
+    Unreachable(#[from] ssh::Unreachable),
+    /// The command failed.
+    #[error("{master}: {cause}")]
+    Failed {
+        /// The master's name and address.
+        master: String,
+        /// The command's exit code.
+        code: i32,
+        /// Its error message.
+        cause: String,
+    },
+    /// The master's release lacks the command.
+    #[error("quorate on {0} is too old for this command; upgrade it")]
+    TooOld(NodeName),
+    /// The answer has an unknown form.
+    #[error("cannot read the answer of {0} ({1}); use its version of quorate here")]
+    Unreadable(NodeName, String),
+}
+
+/// A result with this module's error.
+pub type Result<T = ()> = std::result::Result<T, Error>;
 
 /// The input of `quorate receive`. Both sides ignore fields that they do not know.
 #[derive(Debug, Clone, Serialize, Deserialize)]

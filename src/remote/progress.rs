@@ -1,8 +1,8 @@
 //! Judges from a master's status document how far it has come with a manifest.
 
+use super::status::Summary;
 use crate::manifest::Manifest;
 use jiff::Timestamp;
-use serde_json::Value;
 
 /// The progress of one master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,42 +18,53 @@ pub enum Progress {
 }
 
 /// Returns the progress and a line about it. A document from before `delivered` has not seen the node bundle.
-pub fn progress(status: &Value, manifest: &Manifest, delivered: Timestamp) -> (Progress, String) {
-    let text = |pointer: &str| status.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> (Progress, String) {
     let digest = manifest.digest.to_string();
-    let finding = || match status.pointer("/findings/0").filter(|finding| finding["verdict"] != "fine") {
-        Some(_) => format!("{} ({})", text("/findings/0/what"), text("/findings/0/why")),
-        None => text("/phase").to_owned(),
-    };
-    if text("/manifest/digest") != digest || !text("/at").parse().is_ok_and(|at: Timestamp| at >= delivered) {
+    if status.at < Some(delivered) {
         return (Progress::Pending, "delivered".into());
     }
-    let has_settings = manifest.host.is_some() || status.get("hostSettings").is_some();
-    if has_settings && text("/hostSettings/digest") != digest {
+    if !runs(status, manifest) {
+        return match (&status.manifest, status.refusal("manifest.yaml", delivered)) {
+            (Some(other), _) if other.generation >= manifest.generation => {
+                (Progress::Stuck, format!("it runs generation {} of another delivery", other.generation))
+            }
+            (_, Some(why)) => (Progress::Stuck, format!("it refuses the manifest: {why}")),
+            _ => (Progress::Pending, "delivered".into()),
+        };
+    }
+    let has_settings = manifest.host.is_some() || status.host_settings.is_some();
+    let settings = status.host_settings.clone().unwrap_or_default();
+    if has_settings && settings.digest != Some(digest) {
         return (Progress::Pending, "applying spec.host".into());
     }
-    let mut blocked = status["blocked"].as_array().into_iter().flatten();
+    let first = status.findings.first();
+    let finding = match first.filter(|finding| finding.verdict != "fine") {
+        Some(finding) => format!("{} ({})", finding.what, finding.why.as_deref().unwrap_or_default()),
+        None => status.phase.clone(),
+    };
+    let remedy = first.and_then(|finding| finding.remedy.as_deref()).unwrap_or_default();
     let awaits_migrate = manifest.migration.is_some()
-        && blocked.all(|it| it["hold"] == "waiting" && (it["part"] == "vrrp" || it["part"] == "etcd"));
-    let why = text("/hostSettings/why");
-    match (text("/hostSettings/state"), text("/phase")) {
+        && status.blocked.iter().all(|it| it.hold == "waiting" && (it.part == "vrrp" || it.part == "etcd"));
+    let why = settings.why.unwrap_or_default();
+    match (settings.state.as_str(), status.phase.as_str()) {
         ("pending", _) => (Progress::Pending, format!("network change: {why}")),
         ("reverted", _) => (Progress::Reverted, format!("network change reverted: {why}")),
         ("failed", _) => (Progress::Stuck, format!("spec.host is not applied: {why}")),
         (_, "converged") => (Progress::Converged, "converged".into()),
         (_, "waiting") if awaits_migrate => (Progress::Converged, "ready for 'quorate migrate'".into()),
-        (_, "refused" | "failed") => (Progress::Stuck, format!("{}; {}", finding(), text("/findings/0/remedy"))),
-        _ => (Progress::Pending, finding()),
+        (_, "refused" | "failed") => (Progress::Stuck, format!("{finding}; {remedy}")),
+        _ => (Progress::Pending, finding),
     }
 }
 
 /// Returns whether a master runs `manifest`, and sees exactly its masters as voters. A leaving master votes for a while.
-pub fn has_only_listed_members(status: &Value, manifest: &Manifest) -> bool {
-    let masters = status["masters"].as_array().into_iter().flatten();
-    let voters = masters.filter(|master| master["member"] == "voter" || master["member"] == "leader").count();
-    status["manifest"]["digest"] == manifest.digest.to_string()
-        && voters == manifest.masters.len()
-        && status["etcd"]["voters"] == voters
+pub fn has_only_listed_members(status: &Summary, manifest: &Manifest) -> bool {
+    let voters = status.masters.iter().filter(|master| master.member == "voter" || master.member == "leader").count();
+    runs(status, manifest) && voters == manifest.masters.len() && status.etcd.voters == Some(voters)
+}
+
+fn runs(status: &Summary, manifest: &Manifest) -> bool {
+    status.manifest.as_ref().is_some_and(|accepted| accepted.digest == manifest.digest.to_string())
 }
 
 #[cfg(test)]
@@ -81,6 +92,7 @@ mod tests {
             let mut status =
                 json!({ "at": at, "phase": "converged", "manifest": { "digest": digest }, "hostSettings": settings });
             *status.pointer_mut(pointer).unwrap() = value.into();
+            let status = serde_json::from_value(status).unwrap();
             assert_eq!(progress(&status, &manifest, at.parse().unwrap()).0, expected, "{pointer}: {value}");
         }
     }

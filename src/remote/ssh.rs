@@ -4,6 +4,7 @@
 use super::failure;
 use crate::foreign;
 use crate::ident::NodeName;
+use crate::manifest::Master;
 use std::io::{self, Read, Write};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -26,6 +27,13 @@ pub struct Login {
     pub user: String,
     /// A configuration file in place of the user's.
     pub config: Option<PathBuf>,
+}
+
+impl Login {
+    /// Returns the connection to `master`.
+    pub fn to(&self, master: &Master) -> Connection {
+        Connection { login: self.clone(), name: master.name.clone(), address: master.address, known_as: None }
+    }
 }
 
 /// One master, as ssh reaches it.
@@ -66,7 +74,7 @@ impl Connection {
     ///
     /// # Errors
     /// ssh failed; the text has the remedy.
-    pub fn run(&self, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
+    pub(super) fn run(&self, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
         let reply = self.finish(exchange(self.command(MARK_BOTH, words).stdout(Stdio::piped()), input))?;
         match marked(&reply.output) {
             Some(output) => Ok(Reply { output: output.to_vec(), ..reply }),
@@ -78,8 +86,8 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Connection::run`].
-    pub fn show(&self, words: &[&str]) -> Result<Reply, Unreachable> {
-        self.finish(exchange(&mut self.command(MARK_ERRORS, words), &[]))
+    pub(super) fn show(&self, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
+        self.finish(exchange(&mut self.command(MARK_ERRORS, words), input))
     }
 
     #[expect(clippy::disallowed_methods, reason = "the user's ssh brings their keys, agent and jump hosts")]
@@ -113,6 +121,14 @@ impl Connection {
     fn unreachable(&self, cause: String) -> Unreachable {
         Unreachable { name: self.name.clone(), address: self.address, cause }
     }
+}
+
+/// Asks all `masters` at once.
+pub fn together<M: Sync, T: Send>(masters: &[M], ask: impl Fn(&M) -> T + Sync) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = masters.iter().map(|master| scope.spawn(|| ask(master))).collect();
+        threads.into_iter().map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    })
 }
 
 fn exchange(ssh: &mut Command, input: &[u8]) -> io::Result<Reply> {

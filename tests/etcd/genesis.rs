@@ -62,7 +62,7 @@ fn three_masters_form_one_cluster_and_then_have_nothing_to_do() {
             let summary = hosts[0].summary().await;
             println!("{}", serde_json::to_string_pretty(&summary).unwrap());
             assert_eq!(summary.members.len(), 3);
-            assert!(summary.advice[0].remedy.starts_with("run 'quorate next' on the workstation"));
+            assert!(summary.advice[0].remedy.starts_with("run 'quorate apply --key KEY' on the workstation"));
         })
         .await;
     });

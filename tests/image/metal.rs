@@ -65,7 +65,7 @@ pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Res
     let mut desk = site.workstation()?;
     desk.run(&blocks(PAGE, "2.")?[0].replace(KUBERNETES, ""))?;
     desk.edit("heartbeat: 25ms", "heartbeat: 100ms")?;
-    desk.run(&format!("{SLOW_VRRP}; {SIGN}; quorate seed"))?;
+    desk.expect(&format!("{SLOW_VRRP}; {}", blocks(PAGE, "2.")?[1]), 75, "seeds/m1.iso")?;
     install(site)?;
     for peer in &mut site.peers {
         desk.attach(peer, &format!("seeds/{}.iso", peer.name))?;
@@ -81,7 +81,7 @@ pub fn getting_started_works_on_a_virtual_server(site: &mut Site) -> anyhow::Res
     desk.await_output(&format!("{SSH} timedatectl show"), "NTPSynchronized=yes", 120)?;
     desk.expect(&format!("{SSH} hostname"), 0, "m1")?;
     desk.expect("ssh -oPubkeyAuthentication=no root@10.20.0.11 true", 255, "denied (publickey)")?;
-    let status = desk.run(&blocks(PAGE, "5.")?[0])?;
+    let status = desk.run("quorate status --all")?;
     ensure!(status.contains(HEALTHY) && !status.contains("note etcd"), "{status}");
     println!("{status}");
     site.screenshot("status")?;

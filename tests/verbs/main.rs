@@ -8,6 +8,7 @@
 #![allow(clippy::disallowed_methods, reason = "the program under test has to be started")]
 
 mod action;
+mod apply;
 mod cni_plugins;
 mod desk;
 mod enrol;

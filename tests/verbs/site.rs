@@ -36,7 +36,7 @@ impl Site {
 
     /// Runs a script that has to succeed, and returns all that it prints.
     pub(super) fn run(&self, script: &str) -> String {
-        let script = format!("exec 2>&1; PATH=$PWD:${{0%/*}}:$PATH; {script}");
+        let script = format!("exec 2>&1; export SITE=$PWD; PATH=$PWD:${{0%/*}}:$PATH; {script}");
         let output = Command::new("sh")
             .args(["-ec", &script, env!("CARGO_BIN_EXE_quorate")])
             .current_dir(&self.0)

@@ -335,7 +335,7 @@ codes! {
             "The cluster has just formed, and its bootstrap record is not in etcd yet."
             "Wait for another master to write it."
         ClusterNotSealed "cluster-not-sealed" "The manifest does not name the id of the running etcd cluster."
-            "Run 'quorate next' on the workstation, then sign and apply."
+            "Run 'quorate apply --key KEY' on the workstation."
         TooSlowForEtcd "too-slow-for-etcd" "The disk or the network is too slow to start a new member."
             "Use a faster disk, or raise 'spec.etcd.heartbeat' and 'spec.etcd.election' for a slow network."
         DiskSlow "disk-slow" "A slow sync or compaction holds up API requests, and can cause leader elections."

@@ -3,6 +3,7 @@
 use crate::backup::CLEANUP_REMEDY;
 use crate::backup::take::{Looked, Taker};
 use crate::cli::Exit;
+use crate::cli::on::{On, no_input};
 use crate::manifest::intake::in_force_or_first;
 use crate::out;
 use crate::paths::Paths;
@@ -17,9 +18,14 @@ pub struct TakeArgs {
     /// Take one only if it is due on this master, as the timer does
     #[arg(long)]
     due: bool,
+    #[command(flatten)]
+    on: On,
 }
 
 pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
+    if let Some(exit) = args.on.forward(no_input)? {
+        return Ok(exit);
+    }
     let paths = Paths::below(root);
     let manifest = in_force_or_first(&paths).context(Exit::Failed)?.map(|in_force| in_force.manifest);
     let Some((manifest, backup)) =

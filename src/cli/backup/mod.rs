@@ -28,7 +28,7 @@ const EXIT_CODES: &str = "Exit codes: 0 done, or nothing to do; 3 the backup fai
 /// The things that can be done with backups.
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// On a master: take a backup and test it by a restore
+    /// On a master, or with --on: take a backup and test it by a restore
     Take(host::TakeArgs),
     /// List the backups in a store
     List(desk::StoreArgs),

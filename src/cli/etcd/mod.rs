@@ -34,6 +34,8 @@ pub struct EtcdArgs {
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
     root: PathBuf,
+    #[command(flatten)]
+    on: super::on::On,
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 fine, 9 a member is missing, full or holds other data, 10 no quorum, 75 try again later, 8 this \
@@ -73,6 +75,13 @@ enum Verb {
 /// # Errors
 /// This master's own member does not answer, or a file cannot be written.
 pub fn run(args: &EtcdArgs) -> Result<Exit> {
+    let input = || match args.verb {
+        Verb::DisableAuth => Ok(format!("{}\n", *disable_auth::password()?).into()),
+        _ => super::on::no_input(),
+    };
+    if let Some(exit) = args.on.forward(input)? {
+        return Ok(exit);
+    }
     let paths = Paths::below(&args.root);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     runtime.block_on(async {

@@ -107,6 +107,7 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         Step::Validate => local.validate()?,
         Step::Schedule(is_schedulable) => local.schedule(is_schedulable)?,
         Step::Apply(objects) => local.apply(&objects)?,
+        Step::RemoveNode(name) => local.remove_node(&name)?,
         Step::Ready => local.check_ready()?,
         Step::SpreadDns => local.spread_dns()?,
         // A step outlives its SSH connection, and may have ended since the survey.

@@ -8,7 +8,8 @@ use crate::ident::NodeName;
 use crate::kubernetes::settings::Settings;
 use crate::kubernetes::{Request, Step, Survey};
 use crate::manifest::Manifest;
-use anyhow::{Context, Result, anyhow};
+use crate::remote::ssh::{Connection, Login};
+use anyhow::{Context, Result};
 use quorate_base::{sayln, warnln};
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
@@ -31,8 +32,10 @@ pub(super) struct CommonArgs {
 }
 
 /// The masters of a manifest.
-pub(super) struct Masters<'a> {
-    args: &'a CommonArgs,
+pub(super) struct Masters {
+    login: Login,
+    wait: Duration,
+    is_dry_run: bool,
     pub(super) manifest: Manifest,
     pub(super) settings: Settings,
 }
@@ -43,8 +46,19 @@ pub(super) fn read(file: &Path) -> Result<Vec<u8>> {
     bytes.with_context(|| format!("cannot read '{}'", foreign::path(file))).context(Exit::Usage)
 }
 
-impl<'a> Masters<'a> {
-    pub(super) fn open(args: &'a CommonArgs, config: Option<&Path>) -> Result<Self> {
+impl Masters {
+    /// Returns the masters with the settings that they have stored.
+    pub(super) fn of(manifest: &Manifest, login: &Login, wait: Duration) -> Self {
+        Self {
+            login: login.clone(),
+            wait,
+            is_dry_run: false,
+            manifest: manifest.clone(),
+            settings: Settings::default(),
+        }
+    }
+
+    pub(super) fn open(args: &CommonArgs, config: Option<&Path>) -> Result<Self> {
         let (_, manifest) = cluster::manifest(&args.manifest)?;
         let (generated, mut settings) = (super::generated(&manifest)?, Settings::default());
         if let Some(file) = config {
@@ -53,49 +67,27 @@ impl<'a> Masters<'a> {
             settings = Settings::read(&text.with_context(named).context(Exit::Usage)?).with_context(named)?;
             settings.check(&generated).with_context(named)?;
         }
-        Ok(Self { args, manifest, settings })
+        Ok(Self { login: args.login.login(), wait: args.wait, is_dry_run: args.dry_run, manifest, settings })
     }
 
     pub(super) fn survey(&self) -> Result<Vec<Survey>> {
         self.manifest.masters.iter().map(|master| self.ask(&master.name, Step::Survey)).collect()
     }
 
-    pub(super) fn run(&self, name: &NodeName, words: &[&str], input: &[u8]) -> Result<Vec<u8>> {
-        let master = self.args.login.to(self.manifest.master(name).context("a master gave another name")?);
-        let mut reply = master.run(words, input)?;
-        if Exit::from_code(reply.code) == Exit::Usage {
-            reply.errors += "; install this version of quorate there";
-        } else if reply.errors.is_empty() && reply.code != 0 {
-            reply.errors = format!("exit code {} {}", reply.code, foreign::bytes(&reply.output));
-        }
-        cluster::output(&master, reply)
+    pub(super) fn to(&self, name: &NodeName) -> Result<Connection> {
+        Ok(self.login.to(self.manifest.master(name).context("a master gave another name")?))
     }
 
     /// Sends one request, and repeats it while the master says that it waits.
     pub(super) fn ask<T: DeserializeOwned>(&self, name: &NodeName, step: Step) -> Result<T> {
         let (cluster, settings) = (self.manifest.cluster_id.clone(), self.settings.clone());
-        let request = serde_json::to_vec(&Request { cluster, master: name.clone(), settings, step })?;
-        let (start, mut said) = (now(), String::new());
-        let is_patient = || now().duration_since(start).unsigned_abs() < self.args.wait;
-        loop {
-            match self.run(name, &["quorate", "kubernetes", "step"], &request) {
-                Err(error) if Exit::of(&error) == Exit::Waiting && is_patient() => {
-                    if std::mem::replace(&mut said, format!("{error:#}")) != said {
-                        sayln!("{said}");
-                    }
-                    std::thread::sleep(Duration::from_secs(3));
-                }
-                answer => {
-                    return serde_json::from_slice(&answer?)
-                        .map_err(|_| anyhow!("cannot read the answer of {name}; use its version of quorate here"));
-                }
-            }
-        }
+        let (master, request) = (self.to(name)?, Request { cluster, master: name.clone(), settings, step });
+        cluster::patiently(self.wait, || Ok(master.kubernetes(&request)?))
     }
 
     /// Announces a change on a master and makes it, unless this is a dry run.
     pub(super) fn change(&self, name: &NodeName, what: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
-        if self.args.dry_run {
+        if self.is_dry_run {
             sayln!("{name}  would {what}");
             return Ok(());
         }

@@ -1,5 +1,6 @@
 //! `quorate kubernetes …`: sets up, renews and upgrades kubeadm's control plane from the workstation.
 
+mod follow;
 #[cfg(target_os = "linux")]
 mod host;
 mod kubeconfig;
@@ -7,6 +8,8 @@ mod masters;
 mod renew;
 mod up;
 mod upgrade;
+
+pub(super) use follow::{join, remove_nodes, restart};
 
 use super::Exit;
 use crate::kubernetes::Error;
@@ -60,20 +63,23 @@ pub fn run(args: &KubernetesArgs) -> Result<Exit> {
         #[cfg(target_os = "linux")]
         Verb::Tend => host::tend(),
     };
-    done.map(|()| Exit::Fine).map_err(|error| match error.downcast_ref() {
+    done.map(|()| Exit::Fine).map_err(classed)
+}
+
+fn classed(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref() {
         Some(Error::Refused(_)) => error.context(Exit::Refused),
         Some(Error::Failed(_)) => error.context(Exit::Failed),
         Some(Error::Waiting(_)) => error.context(Exit::Waiting),
         None => error,
-    })
+    }
 }
 
 /// Returns the settings that follow from the manifest.
 fn generated(manifest: &Manifest) -> Result<Settings, Error> {
     if manifest.api.is_none() {
         return Err(Error::Refused(
-            "the manifest has no 'spec.api'; add 'api: { renew: true }', then run 'quorate pki issue', sign and apply"
-                .into(),
+            "the manifest has no 'spec.api'; add 'api: { renew: true }', then run 'quorate apply --key KEY'".into(),
         ));
     }
     Settings::read(&super::kubeadm::configuration(manifest, None))

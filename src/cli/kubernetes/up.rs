@@ -53,9 +53,7 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
         (None, _) if args.config.is_some() => sayln!("the cluster exists, so '--config' changes no running master"),
         (None, _) => {}
     }
-    for name in plan.joiners.iter().map(|master| &master.name) {
-        masters.change(name, "run kubeadm join", || masters.ask(name, Step::Join(masters.ask(first, Step::Keys)?)))?;
-    }
+    join_all(&masters, &plan)?;
     for member in surveys.iter().filter(|master| master.is_member()) {
         let name = &member.name;
         match &member.unhealthy {
@@ -79,6 +77,14 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
     }
     if !args.common.dry_run {
         advise(&masters.manifest, &masters.ask::<Vec<Node>>(first, Step::Nodes)?);
+    }
+    Ok(())
+}
+
+pub(super) fn join_all(masters: &Masters, plan: &plan::Up<'_>) -> Result<()> {
+    for name in plan.joiners.iter().map(|master| &master.name) {
+        let join = || masters.ask(name, Step::Join(masters.ask(&plan.first.name, Step::Keys)?));
+        masters.change(name, "run kubeadm join", join)?;
     }
     Ok(())
 }

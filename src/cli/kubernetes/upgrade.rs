@@ -3,7 +3,7 @@
 use super::masters::{CommonArgs, Masters, read};
 use crate::ident::NodeName;
 use crate::kubernetes::version::Version;
-use crate::kubernetes::{Node, Step, Survey, UPLOADED_KUBEADM, Upgrade, Work, plan};
+use crate::kubernetes::{Node, Step, Survey, Upgrade, Work, plan};
 use anyhow::Result;
 use quorate_base::sayln;
 use std::path::PathBuf;
@@ -24,10 +24,6 @@ pub(super) struct UpgradeArgs {
     common: CommonArgs,
 }
 
-/// Syncs each block, so that etcd's log does not wait behind the whole file.
-const UPLOAD: &str =
-    r#"dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && chmod 700 "$0.new" && mv "$0.new" "$0""#;
-
 pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
     let (masters, to) = (Masters::open(&args.common, args.config.as_deref())?, args.to);
     let kubeadm = args.kubeadm.as_deref().map(read).transpose()?;
@@ -36,9 +32,11 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
     let nodes: Vec<Node> = masters.ask(&members[members.len() - 1].name, Step::Nodes)?;
     let left = plan::upgrade(&surveys, &nodes, to)?;
     let upgrade = Upgrade { to, is_first: false, is_uploaded: kubeadm.is_some() };
-    let upload = |name| match &kubeadm {
-        Some(program) => masters.run(name, &["sh", "-c", UPLOAD, UPLOADED_KUBEADM], program).map(drop),
-        None => Ok(()),
+    let upload = |name| -> Result<()> {
+        match &kubeadm {
+            Some(program) => Ok(masters.to(name)?.upload_kubeadm(program)?),
+            None => Ok(()),
+        }
     };
     // An interrupted master is finished alone: kubeadm's checks on the others fail while it is not Ready.
     let mut is_first = left.len() == surveys.len();
@@ -62,16 +60,14 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
     Ok(())
 }
 
-fn back_up(masters: &Masters<'_>, name: &NodeName) -> Result<()> {
+fn back_up(masters: &Masters, name: &NodeName) -> Result<()> {
     let file = format!("/var/lib/quorate/before-upgrade-{}.db", crate::clock::now().strftime("%Y%m%dT%H%M%SZ"));
     if masters.manifest.backup.is_none() {
-        let snapshot = || masters.run(name, &["quorate", "etcd", "snapshot", &file], &[]).map(drop);
+        let snapshot = || Ok(masters.to(name)?.snapshot(&file)?);
         return masters.change(name, &format!("save a snapshot of etcd as {file}"), snapshot);
     }
     masters.change(name, "take a backup", || {
-        // It also succeeds where the manifest in force asks for no backups.
-        let answer = masters.run(name, &["quorate", "backup", "take", "--json"], &[])?;
-        let is_taken = serde_json::from_slice(&answer).is_ok_and(|it: serde_json::Value| it["taken"].is_object());
+        let is_taken = masters.to(name)?.take_backup()?;
         anyhow::ensure!(is_taken, "{name} took no backup; 'quorate backup take' there says why");
         Ok(())
     })

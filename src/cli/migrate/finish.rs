@@ -1,9 +1,9 @@
 //! `quorate migrate --finish`: writes, signs and applies the generation that ends a migration.
 
 use super::{MigrateArgs, progress};
-use crate::cli::apply::{self, ApplyArgs};
-use crate::cli::sign::{self, SignArgs};
-use crate::cli::{Exit, cluster, next, preflight};
+use crate::cli::apply::Change;
+use crate::cli::draft::Draft;
+use crate::cli::{Exit, next, preflight};
 use crate::foreign;
 use crate::manifest::host::joined;
 use crate::manifest::next::without_migration;
@@ -18,36 +18,24 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
         return Err(anyhow!("{name}: {progress}; run this command without '--finish' and '--key' first"))
             .context(Exit::Refused);
     }
-    let ((text, manifest), file) = (cluster::manifest(&args.manifest)?, foreign::path(&args.manifest));
-    if manifest.migration.is_some() {
+    let (mut draft, file) = (Draft::read(&args.manifest)?, foreign::path(&args.manifest));
+    if draft.manifest.migration.is_some() {
         // From here on, masters that do not hear each other would both hold the VIP.
         preflight::on_all(&args.manifest, &args.without, &args.login)?;
-        let text = without_migration(&text).with_context(|| {
+        let text = without_migration(&draft.text).with_context(|| {
             format!("cannot edit '{file}'; run 'quorate next', remove 'spec.migration', and run this command again")
         })?;
-        next::write(&args.manifest, &text, &manifest, "pki".as_ref(), &args.login)?;
+        draft.set(text)?;
+        next::write(draft, "pki".as_ref(), &args.login.login(), false)?;
     }
-    let Some(key) = args.key.clone() else {
+    let Some(key) = &args.key else {
         let skip: String = args.without.iter().map(|name| format!(" --skip {name}")).collect();
         sayln!("To finish, run 'quorate sign {file} --key KEY' and 'quorate apply {file}{skip}'.");
         return Ok(Exit::Fine);
     };
-    let signed =
-        sign::run(&SignArgs { file: args.manifest.clone(), key, trust_file: false, append: false, json: false })?;
-    if signed != Exit::Fine {
-        return Ok(signed);
-    }
     // No member restarts beside a lost one, so the masters converge only after its replacement.
-    let (skip, login) = (args.without.clone(), args.login.clone());
-    let wait = if skip.is_empty() { args.wait } else { Duration::ZERO };
-    match apply::run(&ApplyArgs {
-        manifest: args.manifest.clone(),
-        dry_run: false,
-        skip,
-        wait,
-        dir: "pki".into(),
-        login,
-    }) {
+    let wait = if args.without.is_empty() { args.wait } else { Duration::ZERO };
+    match Change::confirmed(args.manifest.clone(), args.login.login(), args.without.clone(), wait).make(key) {
         Err(error) if Exit::of(&error) == Exit::Waiting && !args.without.is_empty() => {
             sayln!(
                 "Now replace {} (docs/masters.md). etcd trusts the old CA until then.",
@@ -55,6 +43,6 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
             );
             Ok(Exit::Fine)
         }
-        applied => applied,
+        applied => applied.map(|()| Exit::Fine),
     }
 }

@@ -44,7 +44,7 @@ pub fn may_reset(desired: &Desired, seen: &Observed) -> Result<(), String> {
         _ => return Ok(()),
     };
     Err(format!(
-        "etcd cluster {cluster:016x} has formed; seal it ('quorate next') and change one master per generation, or see \
+        "etcd cluster {cluster:016x} has formed; seal it ('quorate apply --key KEY') and change one master per generation, or see \
          'quorate help recovery' if it has lost its quorum"
     ))
 }

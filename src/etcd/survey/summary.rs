@@ -202,7 +202,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
             code: Code::ClusterNotSealed,
             what: "the cluster is formed, and the manifest does not say so yet".into(),
             remedy: format!(
-                "run 'quorate next' on the workstation, then sign and apply. It writes 'formed: {{ clusterId: \
+                "run 'quorate apply --key KEY' on the workstation. It writes 'formed: {{ clusterId: \
                  \"{cluster:016x}\" }}', so that this cluster is never formed again"
             ),
         });
@@ -214,7 +214,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
             code: Code::ClusterNotSealed,
             what: "the recovery is done".into(),
             remedy: format!(
-                "run 'quorate next' on the workstation, then sign and apply. It writes 'formed: {{ clusterId: \
+                "run 'quorate apply --key KEY' on the workstation. It writes 'formed: {{ clusterId: \
                  \"{:016x}\", follows: \"{:016x}\" }}' in place of 'recovery'",
                 view.cluster, order.lost
             ),

@@ -30,8 +30,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         effects.add(
             Part::Pki,
             format!("new certificates have to come from the CA {}", after.ca.map(|ca| ca.short()).unwrap_or_default()),
-            "issue new bundles of that CA with 'quorate pki issue' and drop them on every master; each takes its own into \
-             use once all others accept it",
+            "'quorate apply --key' or 'quorate pki issue' issues them; each master uses its own once all others accept it",
             None,
         );
     } else if before.ca != after.ca {
@@ -43,7 +42,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
             Part::Pki,
             what,
             "issue new bundles with 'quorate pki issue' and drop them on every master",
-            Some("masters with certificates of different CAs do not talk to each other"),
+            Some("masters with certificates of different CAs do not talk to each other, so etcd loses its quorum; 'quorate pki replace' keeps it"),
         );
     }
 }

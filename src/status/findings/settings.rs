@@ -20,7 +20,7 @@ pub(super) fn settings(status: &Status) -> Option<Finding> {
             Code::NetworkChangeReverted,
             Verdict::Degraded,
             "the network change was reverted",
-            "correct spec.host.network or the switch, then run 'quorate next', sign and apply: each generation is tried once",
+            "correct spec.host.network or the switch, then run 'quorate next' and 'quorate apply --key KEY': each generation is tried once",
         ),
         State::Failed => (
             Code::HostSettingsFailed,

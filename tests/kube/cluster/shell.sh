@@ -45,6 +45,7 @@ is_lock_free() { says 'no master holds the reboot lock' on 1 quorate turn; }
 write_seeds() {
     rm -rf manifest.yaml* pki seeds
     EDIT=${1:-} bash -ec "$(block getting-started 2. 1 | sed "s/--ntp [^ ]*//; s/>manifest.yaml/| sed \"\$EDIT\" &/")" >/dev/null
+    fails 75 'with the seeds above' manual getting-started 2. 2
 }
 
 # import NUMBER [VERSION]: gives a node the images of that release, by default its kubeadm's.
@@ -70,11 +71,11 @@ together() {
 form() {
     together import 1 2 3
     manual getting-started 4. 1 >/dev/null
-    says '3 of 3 voters healthy' manual getting-started 5. 1
+    says '3 of 3 voters healthy' quorate status --all
     cp "$("$kit/../addons/build")/kube-flannel.yml" "$kit/kubeadm.yaml" .
 }
 
-start_kubernetes() { bash -ec "$(block getting-started 6. 1 | sed 's/kubernetes up/& --config kubeadm.yaml/')"; }
+start_kubernetes() { bash -ec "$(block getting-started 5. 1 | sed 's/kubernetes up/& --config kubeadm.yaml/')"; }
 
 join_worker() {
     import $worker

@@ -75,6 +75,18 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
     })
 }
 
+pub fn two_commands_replace_a_dead_master_of_a_whole_cluster(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        let site = Whole::new(lab, desk, NEW)?;
+        site.set_up(lab, desk)?;
+        lab.masters[2].wipe()?;
+        lab.masters[2] = lab.new_master(4)?;
+        steps(desk, &["list_m4"])?;
+        site.boot(lab, desk, NEW)?;
+        steps(desk, &["join_m4", "reach_service"])
+    })
+}
+
 pub fn kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry(lab: &mut Lab) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
         let site = Whole::new(lab, desk, NEW)?;

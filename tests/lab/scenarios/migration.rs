@@ -217,7 +217,7 @@ pub fn new_masters_start_from_a_plain_snapshot(lab: &mut Lab) -> Result<()> {
         .replace("TIME", desk.run("date -u -d 1hour +%FT%TZ")?.trim())
         .replace("SHA256", &digest[..64]);
     desk.edit("phase: genesis", &order)?;
-    desk.run(&format!("{SIGN}\n{}\nquorate next; {SIGN}; quorate apply", page("Start from", 1)?))?;
+    desk.expect(&page("Start from", 1)?, 0, "will seal the etcd cluster")?;
     lab.await_converged()?;
     ensure!(lab.masters[2].etcdctl(&["get", "key"])?.contains("kept"));
     chrony_follows_the_manifest(lab, &desk)

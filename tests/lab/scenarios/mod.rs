@@ -39,6 +39,7 @@ mod trial;
 mod turn;
 mod varlink;
 mod vip;
+mod workstation;
 
 use super::harness::Lab;
 use super::harness::runner::{Named, scenarios};
@@ -57,6 +58,9 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::a_wrong_seed_is_named_and_the_right_one_still_works,
     servers::apply_is_all_or_nothing_and_an_absent_master_catches_up_from_its_peers,
     servers::the_manual_works_with_ipv6_alone,
+    workstation::of_two_administrators_one_wins_and_the_other_fetches,
+    workstation::a_lost_folder_gets_a_new_ca_under_writes,
+    workstation::a_lost_quorum_is_recovered_from_the_draft,
     servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,
     servers::a_new_network_is_kept_and_an_interrupted_trial_is_not,
     servers::a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall,
@@ -82,6 +86,7 @@ pub const MIGRATION: &[Named<Lab>] = scenarios![
 pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot,
     lifecycle::kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut,
+    lifecycle::two_commands_replace_a_dead_master_of_a_whole_cluster,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
 
@@ -105,7 +110,7 @@ pub const CORE: &[Named<Lab>] = scenarios![
     renewal::a_service_of_the_site_renews_the_certificates_of_all_masters,
     enrol::three_masters_enrol_with_keys_of_their_own_and_form_the_cluster,
     enrol::a_disk_in_another_machine_has_no_key_and_asks_for_another_one,
-    servers::the_manual_forms_a_cluster_and_replaces_a_dead_master,
+    workstation::the_manual_forms_a_cluster_and_replaces_a_dead_master,
     converge::a_drop_brings_one_vip_and_three_healthy_voters,
     converge::masters_that_wait_say_for_whom_and_the_last_one_completes_the_cluster,
     converge::the_vrrp_daemon_runs_in_real_time_with_locked_memory_and_a_fence,

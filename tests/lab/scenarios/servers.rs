@@ -11,11 +11,16 @@ use std::time::Duration;
 
 pub(super) const HEALTHY: &str = "3 of 3 voters healthy";
 
-/// Returns the commands that write the seeds. The lab's tree has no timesyncd.
-pub fn seeds() -> anyhow::Result<String> {
+/// Returns the command that writes the manifest of Getting started. The lab's tree has no timesyncd.
+pub(super) fn init() -> anyhow::Result<String> {
     Ok(blocks("getting-started.md", "2.")?[0]
         .replace("--dns 10.20.0.1 --ntp ntp.example.net", "")
         .replace(KUBERNETES, ""))
+}
+
+/// Returns the commands that write the seeds, as separate steps, which earlier releases have too.
+pub fn seeds() -> anyhow::Result<String> {
+    Ok(format!("{}\nquorate pki init; quorate pki issue manifest.yaml; {SIGN}; quorate seed manifest.yaml", init()?))
 }
 
 /// Runs `scenario` with the seeds of Getting started attached to blank masters, and leaves blank masters behind.
@@ -45,52 +50,16 @@ pub(super) fn form(lab: &mut Lab, desk: &Workstation) -> anyhow::Result<()> {
 }
 
 pub fn seal(desk: &Workstation) -> anyhow::Result<()> {
-    desk.expect(&blocks("getting-started.md", "4.")?[0], 0, "is in force on 3 of 3 masters")?;
-    desk.expect(&blocks("getting-started.md", "5.")?[0], 0, HEALTHY)
+    desk.expect("quorate apply", 0, "is in force on 3 of 3 masters")?;
+    desk.expect(&format!("quorate next; {SIGN}; quorate apply; quorate status --all"), 0, HEALTHY)
 }
 
 pub(super) fn until(what: &str, mut holds: impl FnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     wait::until(what, Duration::from_secs(150), |_, _| {}, || holds()?.then_some(()).context("not yet")).map(drop)
 }
 
-fn generation(master: &Master) -> anyhow::Result<u64> {
+pub(super) fn generation(master: &Master) -> anyhow::Result<u64> {
     Ok(master.status()?.manifest.context("no manifest")?.generation.0)
-}
-
-pub fn the_manual_forms_a_cluster_and_replaces_a_dead_master(lab: &mut Lab) -> anyhow::Result<()> {
-    seeded(lab, |lab, desk| {
-        form(lab, desk)?;
-        lab.masters[0].etcdctl(&["put", "witness", "kept"])?;
-        lab.masters[2].wipe()?;
-        let steps = blocks("masters.md", "Replace a master")?;
-        desk.run(&steps[0])?;
-        desk.edit(desk.run("grep 'name: \"m3\"' manifest.yaml")?.trim(), &steps[1])?;
-        desk.run(&steps[2])?;
-        lab.masters[2] = lab.new_master(4)?;
-        desk.attach(&mut lab.masters[2], "seeds/m4.iso")?;
-        lab.boot_all()?;
-        desk.accept_host_key(lab.masters[2].address, 90)?;
-        desk.expect(&steps[3], 0, HEALTHY)?;
-        ensure!(lab.masters[2].etcdctl(&["get", "witness"])?.contains("kept"));
-        let writes = |lab: &Lab| -> anyhow::Result<usize> {
-            let mut accepted = 0;
-            for [certificate, key] in [["node.pem"; 2], ["apiserver-etcd-client.crt", "apiserver-etcd-client.key"]] {
-                for Master { address, .. } in &lab.masters {
-                    let answer = desk.run(&format!(
-                        "tar -C pki/nodes/m3 -c . | ssh root@10.20.0.11 'cd /var/tmp; tar -x; etcdctl --cert {certificate} --key {key} \
-                         --cacert /run/quorate/etcd/ca.crt --endpoints https://{address}:2379 put by m3 || echo refused'"
-                    ))?;
-                    accepted += usize::from(answer.lines().any(|line| line == "OK"));
-                }
-            }
-            Ok(accepted)
-        };
-        ensure!(writes(lab)? == 6, "m3's certificates do not work even before their revocation");
-        desk.expect("quorate status --all", 0, "retired certificates of m3")?;
-        desk.expect(&steps[4], 0, "it revokes a retired certificate of m3")?;
-        ensure!(writes(lab)? == 0, "etcd accepts a certificate of the replaced master");
-        lab.await_converged()
-    })
 }
 
 pub fn an_orphaned_mutex_delays_a_network_change_only_by_its_lease(lab: &mut Lab) -> anyhow::Result<()> {

@@ -75,7 +75,7 @@ fn resumed(lab: &mut Lab, auth: &str, command: &str) -> Result<(Workstation, Str
     install_released(lab, &mut desk)?;
     on_all(lab, "install /usr/bin/etcd /opt/etcd; systemctl restart etcd")?;
     let ids = shell(&lab.masters[0], MEMBER_IDS)?;
-    desk.run(&format!("{}\n{}", page("Migrate", 0)?, page("Migrate", 1)?))?;
+    desk.run(&format!("{}\nquorate pki issue; {SIGN}; quorate apply", page("Migrate", 0)?))?;
     desk.use_program(&lab.current().program);
     under_writes(&desk, ["etcd", "443"], "  resumed", || {
         kill_at(lab, "", "move the data", 2)?;

@@ -1,0 +1,177 @@
+//! `quorate apply --key`: shows the plan, has its risks confirmed, and carries out its steps.
+
+use super::delivery::{Targets, guard_ca};
+use super::{Change, folder, show_effects};
+use crate::cli::draft::{Draft, refuse_outdated};
+use crate::cli::signed::{Signed, Stale, review};
+use crate::cli::{Exit, cluster, kubernetes, pki, retired, seed, sign};
+use crate::durable;
+use crate::ident::NodeName;
+use crate::manifest::host::joined;
+use crate::manifest::{EtcdPhase, signature_file};
+use crate::remote::cluster::Cluster;
+use crate::remote::plan::{Obstacle, Step, plan};
+use anyhow::{Context, Result, anyhow};
+use quorate_base::{out, sayln, warnln};
+use std::io::{self, IsTerminal};
+use std::path::Path;
+
+impl Change {
+    /// Makes the whole change. The manifest file is written only once the masters would accept it.
+    pub(in crate::cli) fn make(&self, key: &Path) -> Result<()> {
+        let mut draft = Draft::read(&self.file)?;
+        review(&draft.path, &draft.text)?;
+        let cluster = self.observe(&draft.manifest)?;
+        if !self.accepts.ca_outage {
+            // Before any certificate of the other CA is issued.
+            guard_ca(self, &draft.manifest, None, &cluster)?;
+        }
+        let steps = plan(&folder::observe(self, &draft, &cluster)?, &cluster).map_err(|obstacle| match obstacle {
+            Obstacle::Down(..) => anyhow!(obstacle),
+            Obstacle::NoCa(_) => anyhow!(obstacle).context(Exit::Refused),
+        })?;
+        if steps.contains(&Step::Raise) {
+            draft.raise(&cluster)?;
+        }
+        let kept = steps.contains(&Step::Keep).then(|| Signed::in_force(&cluster)).transpose()?;
+        let has_risk = show_effects(kept.as_ref().map_or(&draft.manifest, |kept| &kept.manifest), &cluster);
+        sayln!("steps:");
+        steps.iter().for_each(|step| sayln!("  - {step}"));
+        sayln!("");
+        if self.is_dry_run {
+            sayln!("nothing was changed");
+            return Ok(());
+        }
+        if has_risk && kept.is_none() && !self.accepts.risks {
+            confirm()?;
+        }
+        let mut run = Run { change: self, key, cluster, draft, signed: kept };
+        steps.iter().try_for_each(|step| run.take(step))
+    }
+}
+
+fn confirm() -> Result<()> {
+    if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
+        return Err(anyhow!("the change has the risks shown above; add --yes to accept them")).context(Exit::Refused);
+    }
+    out::warn(format_args!("Accept the risks above? [y/N] "));
+    let answer = io::stdin().lines().next().transpose()?.unwrap_or_default();
+    let is_yes = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    is_yes.then_some(()).context("nothing was changed").context(Exit::Refused)
+}
+
+/// The state between the steps.
+struct Run<'a> {
+    change: &'a Change,
+    key: &'a Path,
+    cluster: Cluster,
+    draft: Draft,
+    signed: Option<Signed>,
+}
+
+impl Run<'_> {
+    fn take(&mut self, step: &Step) -> Result<()> {
+        let (change, manifest) = (self.change, self.draft.manifest.clone());
+        match step {
+            // The plan is shown with their result.
+            Step::Raise | Step::Keep => {}
+            Step::CreateCa => {
+                pki::init(&change.pki, &change.file, false)?;
+                self.draft = Draft::read(&change.file)?;
+            }
+            Step::Issue(names) => pki::issue_to(&change.pki, &manifest, names, change.days)?,
+            Step::Sign => self.signed = Some(sign::draft(&self.draft, self.key)?),
+            Step::Trust => {
+                save(&mut self.draft, signed(self.signed.as_ref())?)?;
+                change.trust.iter().try_for_each(|trust| trust.deliver(&self.cluster, change.wait))?;
+            }
+            Step::Seed(names) => self.seed(names)?,
+            Step::Deliver => self.deliver()?,
+            Step::Seal => self.seal()?,
+            Step::Join(_) => kubernetes::join(&manifest, &change.login, change.wait)?,
+            Step::RemoveNodes(names) => kubernetes::remove_nodes(&manifest, &change.login, change.wait, names)?,
+            Step::Revoke => self.revoke()?,
+        }
+        Ok(())
+    }
+
+    fn deliver(&mut self) -> Result<()> {
+        let signed = signed(self.signed.as_ref())?;
+        Targets::new(self.change, &self.cluster, signed)?.deliver(|| save(&mut self.draft, signed))
+    }
+
+    fn seed(&mut self, names: &[NodeName]) -> Result<()> {
+        let signed = signed(self.signed.as_ref())?;
+        Targets::new(self.change, &self.cluster, signed)?.check()?;
+        save(&mut self.draft, signed)?;
+        let mut seeds = Vec::new();
+        for host in self.cluster.hosts.iter().filter(|host| names.contains(&host.master.name)) {
+            host.answer.as_ref().err().iter().for_each(|why| warnln!("no answer yet from {why}"));
+            seeds.push((&host.master.name, signed.bundle(&self.change.pki, &host.master, Stale::Refuse)?));
+        }
+        seed::write(signed, &seeds, "seeds".as_ref(), false)?;
+        let names = joined(names, ", ");
+        Err(anyhow!("boot {names} with the seeds above, then repeat this command")).context(Exit::Waiting)
+    }
+
+    fn seal(&mut self) -> Result<()> {
+        let phase = self.draft.manifest.etcd.clone();
+        if matches!(phase, EtcdPhase::Formed { .. }) {
+            return Ok(());
+        }
+        self.raise()?;
+        if self.draft.manifest.etcd == phase {
+            return Err(anyhow!("no master reports the new etcd cluster; repeat this command")).context(Exit::Waiting);
+        }
+        self.sign_and_deliver("seal the etcd cluster")?;
+        if matches!(phase, EtcdPhase::Recovery(_)) {
+            sayln!(
+                "Restart the API servers, controller managers and schedulers: their caches describe the lost cluster."
+            );
+            sayln!("Then repeat this command, which joins new masters to Kubernetes and revokes retired certificates.");
+        }
+        Ok(())
+    }
+
+    fn revoke(&mut self) -> Result<()> {
+        let (change, manifest) = (self.change, &signed(self.signed.as_ref())?.manifest);
+        let retired =
+            cluster::patiently(change.wait, || retired::look(&change.pki, manifest, manifest, &change.login))?;
+        if retired.is_empty() {
+            return Ok(());
+        }
+        self.raise()?;
+        if retired::revoke(&mut self.draft, &retired)? {
+            self.sign_and_deliver("revoke them")?;
+        }
+        Ok(())
+    }
+
+    /// Begins a further generation, unless another administrator has applied one meanwhile.
+    fn raise(&mut self) -> Result<()> {
+        let change = self.change;
+        self.cluster = Cluster::observe(&change.login, &self.draft.manifest, &change.skip);
+        refuse_outdated(&change.file, &self.draft.manifest, &self.cluster)?;
+        Obstacle::first_down(&self.cluster)?;
+        self.draft.raise(&self.cluster)
+    }
+
+    fn sign_and_deliver(&mut self, purpose: &str) -> Result<()> {
+        sayln!("\ngeneration {} will {purpose}", self.draft.manifest.generation);
+        self.take(&Step::Sign)?;
+        self.deliver()
+    }
+}
+
+fn signed(signed: Option<&Signed>) -> Result<&Signed> {
+    signed.context("the plan has no signed manifest")
+}
+
+/// Writes the draft and its signatures, unless the plan keeps another text in force.
+fn save(draft: &mut Draft, signed: &Signed) -> Result<()> {
+    if draft.text == signed.text {
+        draft.save()?;
+        durable::replace(&signature_file(&draft.path), signed.signature.as_bytes(), 0o644, None)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,73 @@
+//! `quorate fetch`: replaces the manifest file by the one in force.
+
+use super::cluster::{self, LoginArgs};
+use super::signed::Signed;
+use super::{Exit, diff, report};
+use crate::manifest::{Manifest, change, signature_file};
+use crate::remote::cluster::Cluster;
+use crate::remote::ssh::Connection;
+use crate::trust::envelope::Envelope;
+use crate::{durable, foreign};
+use anyhow::{Context, Result};
+use quorate_base::{sayln, warnln};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+/// Arguments of `quorate fetch`.
+#[derive(Debug, clap::Args)]
+pub struct FetchArgs {
+    /// The file to write; if it differs, it is kept under another name
+    #[arg(value_name = "MANIFEST", default_value = "manifest.yaml")]
+    manifest: PathBuf,
+    /// The address of a master, if the file is missing or lists none that answers
+    #[arg(long, value_name = "ADDRESS")]
+    from: Option<IpAddr>,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+/// Runs the verb.
+///
+/// # Errors
+/// No master answers; the file is unchanged then.
+pub fn run(args: &FetchArgs) -> Result<Exit> {
+    let file = foreign::path(&args.manifest);
+    let cluster = Cluster::observe(&args.login.login(), &listing(args)?, &[]);
+    cluster.hosts.iter().filter_map(|host| host.answer.as_ref().err()).for_each(|why| warnln!("quorate: {why}"));
+    let Signed { manifest, text, signature } = Signed::in_force(&cluster)?;
+    // A symbolic link stays one.
+    let path = args.manifest.canonicalize().unwrap_or_else(|_| args.manifest.clone());
+    let earlier = path.try_exists()?.then(|| report::read(&path)).transpose()?;
+    if let Some(earlier) = earlier.as_ref().filter(|earlier| *earlier != text.as_bytes()) {
+        if let Ok(Ok(before)) = report::in_force(&path) {
+            diff::print(&before.manifest, &manifest, &change::effects(&before.manifest, &manifest));
+        }
+        sayln!("\nyour file is kept as '{}'", foreign::path(&archive(&args.manifest, earlier)?));
+    }
+    let permissions = path.metadata().map(|found| found.permissions()).ok();
+    durable::replace(&path, text.as_bytes(), 0o600, None)?;
+    permissions.into_iter().try_for_each(|permissions| std::fs::set_permissions(&path, permissions))?;
+    durable::replace(&signature_file(&args.manifest), signature.as_bytes(), 0o644, None)?;
+    let signers: Vec<_> = Envelope::read_all(&signature)?.iter().map(Envelope::fingerprint).collect();
+    sayln!("'{file}' is generation {}, signed by {}", manifest.generation, signers.join(", "));
+    Ok(Exit::Fine)
+}
+
+/// Returns a manifest that lists the masters to ask.
+fn listing(args: &FetchArgs) -> Result<Manifest> {
+    let Some(address) = args.from else {
+        let missing = || format!("there is no '{}'; add '--from ADDRESS'", foreign::path(&args.manifest));
+        args.manifest.exists().then_some(()).with_context(missing).context(Exit::Usage)?;
+        return Ok(cluster::manifest(&args.manifest)?.1);
+    };
+    let name = "master".parse().map_err(anyhow::Error::msg)?;
+    let found = Connection { login: args.login.login(), name, address, known_as: None }.in_force()?;
+    Ok(found.with_context(|| format!("{address} has no manifest in force; name another master"))?.manifest)
+}
+
+fn archive(file: &Path, bytes: &[u8]) -> Result<PathBuf> {
+    let mut name = file.as_os_str().to_owned();
+    name.push(format!(".before-{}", crate::clock::now().strftime("%Y%m%dT%H%M%S%.3fZ")));
+    durable::replace(name.as_ref(), bytes, 0o600, None)?;
+    Ok(name.into())
+}

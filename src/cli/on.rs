@@ -1,0 +1,72 @@
+//! `--on NAME` for the verbs that run unchanged on one master.
+
+use super::Exit;
+use super::cluster::{self, LoginArgs};
+use crate::ident::NodeName;
+use crate::out;
+use anyhow::Result;
+use quorate_base::warnln;
+use std::path::PathBuf;
+
+/// The options that stay on the workstation. Each takes a value.
+const OWN: [&str; 4] = ["--on", "--manifest", "--user", "--ssh-config"];
+
+/// The master on which a verb runs, in place of this host.
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = "From the workstation")]
+pub(super) struct On {
+    /// Run on this master, over SSH; other file names are then the master's
+    #[arg(long, value_name = "NAME", global = true)]
+    on: Option<NodeName>,
+    /// The manifest that lists the masters
+    #[arg(long, value_name = "FILE", default_value = "manifest.yaml", global = true)]
+    manifest: PathBuf,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+impl On {
+    /// Runs this command line on the named master, with `input`. Returns none if it is to run here.
+    pub(super) fn forward(&self, input: impl FnOnce() -> Result<Vec<u8>>) -> Result<Option<Exit>> {
+        let Some(name) = &self.on else { return Ok(None) };
+        let (_, manifest) = cluster::manifest(&self.manifest)?;
+        let master = self.login.login().to(cluster::named(&manifest, std::slice::from_ref(name))?[0]);
+        let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+        let reply = master.forward(&without_own(words), &input()?)?;
+        out::raw(&reply.output);
+        if !reply.errors.is_empty() {
+            warnln!("{name}: {}", reply.errors);
+        }
+        Ok(Some(Exit::from_code(reply.code)))
+    }
+}
+
+/// The input of a verb that reads none.
+pub(super) fn no_input() -> Result<Vec<u8>> {
+    Ok(Vec::new())
+}
+
+fn without_own(mut words: impl Iterator<Item = String>) -> Vec<String> {
+    let mut kept = Vec::new();
+    while let Some(word) = words.next() {
+        match word.split_once('=') {
+            _ if word == "--" => kept.extend([word].into_iter().chain(words.by_ref())),
+            Some((option, _)) if OWN.contains(&option) => {}
+            None if OWN.contains(&word.as_str()) => drop(words.next()),
+            _ => kept.push(word),
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_workstations_options_are_removed() {
+        let words =
+            "maintenance --on m1 begin --user=ops --reason=--on --wait 0s -- --on x".split(' ').map(String::from);
+        assert_eq!(without_own(words).join(" "), "maintenance begin --reason=--on --wait 0s -- --on x");
+    }
+}

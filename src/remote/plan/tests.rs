@@ -1,0 +1,187 @@
+use super::Step::*;
+use super::ca::{Stage, costs_quorum, stage};
+use super::*;
+use crate::manifest::authority::CaCertificate;
+use crate::manifest::parse::parse;
+use crate::pki::issue::Authority;
+use crate::pki::profile;
+use crate::remote::cluster::Answer;
+use crate::remote::requests::{InForce, Reached};
+use crate::remote::ssh::Login;
+use crate::yaml::read::Scalar;
+use serde_json::{Value, json};
+
+const NOW: &str = "2026-12-01T00:00:00Z";
+const FORMED: (&str, &str) = ("phase: genesis", "formed: { clusterId: \"00000000000000ab\" }");
+const SECOND: (&str, &str) = ("generation: 1", "generation: 2");
+const LATER: (&str, &str) = ("2026-11-22T20", "2026-11-23T20");
+const RENAMED: (&str, &str) = ("name: prod", "name: other");
+const REPLACED: [(&str, &str); 4] = [FORMED, ("m3", "m4"), ("10.20.0.13", "10.20.0.14"), ("00:03", "00:04")];
+
+fn manifest(edits: &[(&str, &str)]) -> Manifest {
+    let text =
+        include_str!("../../../spec/examples/servers.yaml").replace("\nspec:", "\nspec:\n  api: { renew: true }");
+    let text = edits.iter().fold(text, |text, (from, to)| {
+        assert!(text.contains(from), "{from}");
+        text.replace(from, to)
+    });
+    parse("", text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}")).manifest
+}
+
+fn names(list: &str) -> Vec<NodeName> {
+    list.split_whitespace().map(|name| name.parse().unwrap()).collect()
+}
+
+fn healthy() -> Value {
+    json!({ "version": "0.4.0", "phase": "converged", "etcd": { "clusterId": "00000000000000ab" } })
+}
+
+/// Returns the masters of `file`, each with its manifest in force, or without an answer.
+fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) -> Cluster {
+    let login = Login { user: "root".into(), config: None };
+    let host = |(master, found): (&Master, Option<&Manifest>)| {
+        let answer = found.map(|manifest| Answer {
+            in_force: Some(InForce { manifest: manifest.clone(), text: String::new() }),
+            status: Some(serde_json::from_value(status.clone()).unwrap()),
+            certificates: String::new(),
+        });
+        Host { master: master.clone(), connection: login.to(master), moved: None, answer: answer.ok_or("off".into()) }
+    };
+    Cluster { hosts: file.masters.iter().zip(in_force).map(host).collect() }
+}
+
+fn folder(manifest: &Manifest) -> Folder<'_> {
+    let (signature, ca) = (Signature::Outdated, Some(Digest::of(b"ca")));
+    Folder { manifest, signature, ca, unfit: Vec::new(), superseded: BTreeSet::new(), has_new_trust: false }
+}
+
+#[test]
+fn a_new_cluster_gets_seeds_and_then_its_seal() {
+    let (file, all) = (manifest(&[]), names("m1 m2 m3"));
+    let empty = Folder { signature: Signature::Missing, ca: None, unfit: all.clone(), ..folder(&file) };
+    let off = cluster(&file, [None; 3], &healthy());
+    assert_eq!(plan(&empty, &off), Ok(vec![CreateCa, Issue(all.clone()), Sign, Seed(all.clone())]));
+    assert_eq!(plan(&folder(&file), &off), Ok(vec![Raise, Sign, Seed(all)]), "a correction after the first seeds");
+    let booted = cluster(&file, [Some(&file); 3], &healthy());
+    assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Seal]));
+    assert_eq!(plan(&empty, &booted), Ok(vec![Keep, Deliver, Seal]), "a running cluster gets no second CA");
+}
+
+#[test]
+fn only_a_change_is_signed_and_an_interrupted_one_goes_on() {
+    let (before, edited) = (manifest(&[FORMED]), manifest(&[FORMED, RENAMED]));
+    let (commented, next) = (manifest(&[FORMED, ("\nspec:", "\n# note\nspec:")]), manifest(&[FORMED, RENAMED, SECOND]));
+    let rival = manifest(&[FORMED, SECOND, LATER]);
+    for (file, signature, in_force, expected) in [
+        (&before, Signature::Current, [&before; 3], vec![Keep, Deliver]),
+        (&commented, Signature::Outdated, [&before; 3], vec![Keep, Deliver]),
+        (&edited, Signature::Outdated, [&before; 3], vec![Raise, Sign, Deliver]),
+        (&next, Signature::Current, [&before; 3], vec![Sign, Deliver]),
+        (&next, Signature::Current, [&next, &before, &before], vec![Keep, Deliver]),
+        (&next, Signature::Current, [&next, &next, &rival], vec![Raise, Sign, Deliver]),
+    ] {
+        let cluster = cluster(file, in_force.map(Some), &healthy());
+        assert_eq!(plan(&Folder { signature, ..folder(file) }, &cluster), Ok(expected));
+    }
+    let one_down = cluster(&edited, [Some(&before), None, Some(&before)], &healthy());
+    assert!(plan(&folder(&edited), &one_down).unwrap_err().to_string().contains("--skip m2"));
+}
+
+#[test]
+fn a_replacement_gets_a_seed_and_then_joins() {
+    let (before, file, m4) = (manifest(&[FORMED]), manifest(&REPLACED), names("m4"));
+    let mut status = healthy();
+    status["kubernetes"] = json!({});
+    let absent = cluster(&file, [Some(&before), Some(&before), None], &status);
+    let lacking = Folder { unfit: m4.clone(), ..folder(&file) };
+    assert_eq!(plan(&lacking, &absent), Ok(vec![Raise, Issue(m4.clone()), Sign, Seed(m4.clone())]));
+    let lost = Folder { ca: None, unfit: names("m1 m2 m4"), ..folder(&file) };
+    assert_eq!(plan(&lost, &absent), Err(Obstacle::NoCa(m4.clone())));
+
+    let file = manifest(&[&REPLACED[..], &[SECOND]].concat());
+    let mut booted = cluster(&file, [Some(&before), Some(&before), Some(&file)], &status);
+    booted.hosts[2].answer.as_mut().unwrap().status.as_mut().unwrap().kubernetes = None;
+    assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Join(m4), RemoveNodes(names("m3")), Revoke]));
+    booted.hosts.remove(0);
+    assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver]), "m1 is skipped");
+}
+
+#[test]
+fn a_renumbered_master_is_not_removed_and_a_replaced_one_is() {
+    assert_eq!(removed(&manifest(&[]), &manifest(&[("10.20.0.13", "10.20.0.23")])).count(), 0);
+    assert_eq!(removed(&manifest(&[]), &manifest(&REPLACED)).count(), 1);
+}
+
+#[test]
+fn a_file_of_another_origin_is_behind_unless_it_says_the_same() {
+    let in_force = manifest(&[SECOND, LATER]);
+    let (third, latest) = (("generation: 1", "generation: 3"), ("2026-11-22T20", "2026-11-24T20"));
+    for (edits, expected) in [
+        (&[RENAMED][..], true),
+        (&[], false),
+        (&[RENAMED, SECOND, LATER], false),
+        (&[RENAMED, SECOND, latest], true),
+        (&[RENAMED, third], true),
+        (&[RENAMED, third, LATER], false),
+        (&[RENAMED, third, latest], false),
+    ] {
+        assert_eq!(is_behind(&manifest(edits), &in_force, NOW.parse().unwrap()), expected, "{edits:?}");
+    }
+}
+
+#[test]
+fn the_ca_changes_only_beside_the_one_in_use() {
+    let (now, plain) = (NOW.parse().unwrap(), manifest(&[FORMED]));
+    let authorities = [(); 2].map(|()| Authority::create(&profile::authority(now)).unwrap());
+    let [old, new] = authorities.each_ref().map(|it| CaCertificate::from_text(it.certificate()).unwrap());
+    let with = |ca: &CaCertificate, is_rotating: bool| {
+        let trust = if is_rotating { vec![old.clone(), new.clone()] } else { Vec::new() };
+        Manifest { ca: Some(ca.fingerprint()), trust, ..plain.clone() }
+    };
+    let using = |in_force: &Manifest, issuers: [usize; 3]| {
+        let mut cluster = cluster(&plain, [Some(in_force); 3], &healthy());
+        for (host, at) in cluster.hosts.iter_mut().zip(issuers) {
+            let bundle = authorities[at].issue(&profile::node(&plain, &host.master, now)).unwrap();
+            host.answer.as_mut().unwrap().certificates = [old.pem(), new.pem(), bundle.certificate()].concat();
+        }
+        cluster
+    };
+    let own = Some(new.fingerprint());
+    for (file, offered, issuers, expected) in [
+        (with(&new, false), None, [0; 3], true),
+        (plain.clone(), own, [0; 3], true),
+        (plain.clone(), None, [0; 3], false),
+        (with(&new, true), None, [0; 3], false),
+        (with(&new, false), None, [1, 1, 0], false),
+        (with(&new, false), None, [1, 0, 0], true),
+    ] {
+        assert_eq!(costs_quorum(&file, offered, &using(&plain, issuers)), expected, "{issuers:?}");
+    }
+    for (file, issuers, expected) in [
+        (with(&old, false), [0; 3], Some(Stage::TrustBoth(old.clone()))),
+        (with(&old, true), [0; 3], Some(Stage::Pin(new.fingerprint()))),
+        (with(&new, true), [0; 3], None),
+        (with(&new, true), [1, 1, 0], None),
+        (with(&new, true), [1; 3], Some(Stage::DropOld)),
+    ] {
+        assert_eq!(stage(&file, own, &using(&file, issuers)).ok(), expected, "{issuers:?}");
+    }
+    assert!(stage(&with(&old, true), own, &using(&with(&old, false), [0; 3])).is_err(), "it is not applied yet");
+}
+
+#[test]
+fn a_recovery_starts_from_the_newest_survivor_of_a_minority() {
+    let mut five = manifest(&[FORMED]);
+    five.masters.extend_from_within(..2);
+    let choose = |status: &Value, members: &[(u64, u64)]| {
+        let reached = members.iter().map(|&(cluster, applied)| Reached { cluster, applied });
+        let members: Vec<_> = names("m1 m2 m3").into_iter().zip(reached).collect();
+        recovery::choose(&five, &cluster(&five, [Some(&five); 3], status), &members)
+            .map(|(id, from)| format!("{id:x} {from}"))
+    };
+    let down = json!({ "etcd": { "state": "noQuorum" } });
+    assert_eq!(choose(&down, &[(0xab, 5), (0xab, 7), (0xcd, 9)]).unwrap(), "ab m2");
+    assert!(choose(&healthy(), &[(0xab, 5)]).unwrap_err().contains("has a quorum"));
+    assert!(choose(&down, &[(0xab, 5); 3]).unwrap_err().contains("majority"));
+    assert!(choose(&down, &[(0xcd, 5)]).unwrap_err().contains("restore a backup"));
+}

@@ -1,0 +1,262 @@
+//! The requests that a master answers, one method each. Files are read and written with the shell where that reaches
+//! masters of more releases.
+
+use super::ssh::{Connection, Reply};
+use super::status::Report;
+use super::{Delivery, Error, Receipt, Result};
+use crate::foreign;
+use crate::kubernetes::{Request, UPLOADED_KUBEADM};
+use crate::manifest::parse::parse_in_force;
+use crate::manifest::{DROPPED_BUNDLE, Manifest};
+use jiff::Timestamp;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::time::Duration;
+
+const IN_FORCE: &str = "/var/lib/quorate/manifests/current/manifest.yaml";
+const DROP: &str = "/run/quorate/drop";
+const CLAIM_FILE: &str = "/run/quorate-delivery";
+
+const READ: &str = r#"[ ! -e "$0" ] || cat "$0""#;
+const WRITE: &str = r#"umask 077 && cat >"$0.new" && mv "$0.new" "$0" && date -u '+"%FT%T.%NZ"'"#;
+/// Syncs each block, so that etcd's log does not wait behind the whole file.
+const UPLOAD: &str =
+    r#"dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && chmod 700 "$0.new" && mv "$0.new" "$0""#;
+/// Prints the certificates with which a master, its member and its API server open etcd, and their CAs.
+const INSTALLED: &str = "for file in /var/lib/quorate/pki/*.crt /run/quorate/etcd/node.crt /run/quorate/apiserver/*.crt \
+                         /etc/kubernetes/pki/apiserver-etcd-client.crt; do [ ! -e $file ] || cat $file; done";
+/// Takes a generation, a digest and seconds. Prints the seconds that are left of a claim in its way, or null.
+const CLAIM: &str = r#"exec 9>>"$0"; flock 9
+    read -r now _ </proc/uptime; now=${now%.*}
+    read -r end generation digest <"$0" || end=0
+    if [ "$end" -gt "$now" ] && [ "$generation" -ge "$1" ] && [ "$digest" != "$2" ]; then echo $((end - now)); exit; fi
+    echo "$((now + $3)) $1 $2" >"$0"; echo null"#;
+
+/// The manifest in force on a master.
+#[derive(Debug, Clone)]
+pub struct InForce {
+    /// The manifest.
+    pub manifest: Manifest,
+    /// Its text.
+    pub text: String,
+}
+
+/// The position of a master's etcd member when it last had a quorum.
+#[derive(Debug, Clone, Copy, Deserialize)]
+pub struct Reached {
+    /// The etcd cluster.
+    pub cluster: u64,
+    /// The index of the last entry that it applied.
+    pub applied: u64,
+}
+
+impl Connection {
+    /// Logs in and does nothing, so that ssh asks its questions now.
+    pub fn log_in(&self) -> Result {
+        self.output(&["true"], &[]).map(drop)
+    }
+
+    /// Returns the manifest in force.
+    pub fn in_force(&self) -> Result<Option<InForce>> {
+        let Some(text) = self.read(IN_FORCE)? else { return Ok(None) };
+        let parsed = parse_in_force(self.name.as_str(), text.as_bytes()).map_err(|why| self.unreadable(why))?;
+        Ok(Some(InForce { manifest: parsed.manifest, text }))
+    }
+
+    /// Returns the signatures of the manifest in force.
+    pub fn signature(&self) -> Result<String> {
+        Ok(self.read(&format!("{IN_FORCE}.sig"))?.unwrap_or_default())
+    }
+
+    /// Returns the status.
+    pub fn status(&self) -> Result<Report> {
+        let reply = self.run(&["quorate", "status", "--json"], &[])?;
+        let Ok(document) = foreign::json::<serde_json::Value>(&reply.output) else {
+            return Err(self.failed(1, format!("it has no status: {}", reply.errors)));
+        };
+        let summary = serde_json::from_value(document.clone()).map_err(|why| self.unreadable(why))?;
+        Ok(Report { document, summary, code: reply.code })
+    }
+
+    /// Returns the installed certificates and their CAs, in PEM.
+    pub fn certificates(&self) -> Result<String> {
+        Ok(String::from_utf8_lossy(&self.output(&["sh", "-ec", INSTALLED], &[])?).into_owned())
+    }
+
+    /// Returns the position of the etcd member; none if the host has never been one.
+    pub fn reached(&self) -> Result<Option<Reached>> {
+        self.read_json("/var/lib/quorate/etcd/reached.json")
+    }
+
+    /// Keeps other workstations from delivering a rival of `manifest` for `time`, or with zero, ends that. Returns the
+    /// seconds that are left of another workstation's claim, if one is in the way.
+    pub fn claim(&self, manifest: &Manifest, time: Duration) -> Result<Option<u64>> {
+        let [generation, digest, seconds] =
+            [manifest.generation.to_string(), manifest.digest.to_string(), time.as_secs().to_string()];
+        self.answer(&["sh", "-ec", CLAIM, CLAIM_FILE, &generation, &digest, &seconds], &[])
+    }
+
+    /// Asks whether the master would accept `delivery`. It gets no private key, having yet to prove who it is.
+    pub fn check(&self, delivery: &Delivery) -> Result {
+        let input = self.json(&Delivery { bundle: None, ..delivery.clone() })?;
+        match self.answer::<Receipt>(&["quorate", "receive", "--check"], &input) {
+            // Releases before 0.3 judge a manifest only once it is dropped.
+            Err(Error::TooOld(_)) if self.status()?.summary.host.as_deref() == Some(self.name.as_str()) => Ok(()),
+            checked => checked.map(drop),
+        }
+    }
+
+    /// Delivers a manifest that has passed [`Connection::check`], and returns the master's time.
+    pub fn deliver(&self, delivery: &Delivery) -> Result<Timestamp> {
+        match self.answer::<Receipt>(&["quorate", "receive"], &self.json(delivery)?) {
+            Err(Error::TooOld(_)) => {
+                delivery.bundle.iter().try_for_each(|bundle| self.drop_file(DROPPED_BUNDLE, bundle).map(drop))?;
+                self.drop_signed("manifest.yaml", &delivery.manifest, &delivery.signature)
+            }
+            delivered => Ok(delivered?.at),
+        }
+    }
+
+    /// Puts a file and its signatures into the drop directory, and returns the master's time.
+    pub fn drop_signed(&self, name: &str, text: &str, signature: &str) -> Result<Timestamp> {
+        self.drop_file(&format!("{name}.sig"), signature)?;
+        self.drop_file(name, text)
+    }
+
+    /// Undoes [`Connection::drop_signed`].
+    pub fn withdraw(&self, name: &str) -> Result {
+        self.output(&["rm", "-f", &format!("{DROP}/{name}"), &format!("{DROP}/{name}.sig")], &[]).map(drop)
+    }
+
+    /// Returns the accepted trust file of this version.
+    pub fn trust_file(&self, version: u64) -> Result<Option<String>> {
+        self.read(&format!("/var/lib/quorate/trust/{version}.yaml"))
+    }
+
+    /// Runs reconcile now, ahead of its timer.
+    pub fn reconcile(&self) -> Result {
+        self.output(&["timeout", "30", "systemctl", "start", "quorate-reconcile"], &[]).map(drop)
+    }
+
+    /// Returns the id of the current boot.
+    pub fn boot_id(&self) -> Result<Vec<u8>> {
+        self.output(&["cat", "/proc/sys/kernel/random/boot_id"], &[])
+    }
+
+    /// Reboots the master: at once, or within a time and with a reason under the lock.
+    pub fn reboot(&self, politely: Option<(Duration, &str)>) -> Result {
+        let flags = match politely {
+            Some((wait, reason)) => vec![format!("--wait={}s", wait.as_secs()), format!("--reason={reason}")],
+            None => vec!["--force".into()],
+        };
+        self.succeeded(self.show(&command(&["reboot"], &flags), &[])?).map(drop)
+    }
+
+    /// Returns the support bundle.
+    pub fn report(&self) -> Result<Vec<u8>> {
+        self.output(&["quorate", "report", "--output", "-"], &[])
+    }
+
+    /// Runs the user's own `arguments`. Output streams, except for JSON, which must not mix with a login script's text.
+    pub fn forward(&self, arguments: &[String], input: &[u8]) -> Result<Reply> {
+        let (words, is_json) = (command(&[], arguments), arguments.iter().any(|word| word == "--json"));
+        Ok(if is_json { self.run(&words, input)? } else { self.show(&words, input)? })
+    }
+
+    /// Carries out one step of `quorate kubernetes`.
+    pub fn kubernetes<T: DeserializeOwned>(&self, request: &Request) -> Result<T> {
+        match self.answer(&["quorate", "kubernetes", "step"], &self.json(request)?) {
+            Err(Error::Failed { code: 2, cause, .. }) => {
+                Err(self.failed(2, cause + "; install this version of quorate there"))
+            }
+            answer => answer,
+        }
+    }
+
+    /// Stores the kubeadm that an upgrade brings along.
+    pub fn upload_kubeadm(&self, program: &[u8]) -> Result {
+        self.output(&["sh", "-c", UPLOAD, UPLOADED_KUBEADM], program).map(drop)
+    }
+
+    /// Saves a snapshot of etcd as `file` on the master.
+    pub fn snapshot(&self, file: &str) -> Result {
+        self.output(&["quorate", "etcd", "snapshot", file], &[]).map(drop)
+    }
+
+    /// Takes a backup. Returns false if the master took none, as where the manifest in force asks for none.
+    pub fn take_backup(&self) -> Result<bool> {
+        let answer = self.output(&["quorate", "backup", "take", "--json"], &[])?;
+        Ok(serde_json::from_slice(&answer).is_ok_and(|it: serde_json::Value| it["taken"].is_object()))
+    }
+
+    /// Tests the traffic to the other masters of the manifest `text`.
+    #[cfg(target_os = "linux")]
+    pub fn preflight(&self, text: &str, skip: &[crate::ident::NodeName]) -> Result<Vec<crate::preflight::Problem>> {
+        let flags: Vec<_> = skip.iter().map(|name| format!("--skip={name}")).collect();
+        self.answer(&command(&["preflight", "--raw", "-"], &flags), text.as_bytes())
+    }
+
+    /// Returns the progress of the migration.
+    #[cfg(target_os = "linux")]
+    pub fn migration(&self) -> Result<crate::migration::Progress> {
+        Ok(self.read_json("/var/lib/quorate-migration/progress.json")?.unwrap_or_default())
+    }
+
+    /// Migrates as far as the master can without waiting.
+    #[cfg(target_os = "linux")]
+    pub fn migrate(&self, is_back: bool, is_dry_run: bool, consent: &crate::migration::Consent) -> Result {
+        let switches = [is_back.then(|| "--back".into()), is_dry_run.then(|| "--dry-run".into())];
+        let mut flags: Vec<String> = switches.into_iter().flatten().collect();
+        flags.extend(consent.without.iter().map(|name| format!("--without={name}")));
+        flags.extend(consent.accepted.iter().map(|loss| format!("--accept={loss}")));
+        self.succeeded(self.show(&command(&["migrate", "--wait=0s"], &flags), &[])?).map(drop)
+    }
+
+    fn drop_file(&self, name: &str, text: &str) -> Result<Timestamp> {
+        self.answer(&["sh", "-c", WRITE, &format!("{DROP}/{name}")], text.as_bytes())
+    }
+
+    fn read(&self, path: &str) -> Result<Option<String>> {
+        let text = String::from_utf8(self.output(&["sh", "-c", READ, path], &[])?);
+        Ok(Some(text.map_err(|why| self.unreadable(format!("{path}: {why}")))?).filter(|text| !text.is_empty()))
+    }
+
+    fn read_json<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>> {
+        let parse = |text: String| serde_json::from_str(&text).map_err(|why| self.unreadable(format!("{path}: {why}")));
+        self.read(path)?.map(parse).transpose()
+    }
+
+    /// The error leaves out the answer, which may hold keys.
+    fn answer<T: DeserializeOwned>(&self, words: &[&str], input: &[u8]) -> Result<T> {
+        serde_json::from_slice(&self.output(words, input)?).map_err(|_| self.unreadable("unknown JSON"))
+    }
+
+    fn output(&self, words: &[&str], input: &[u8]) -> Result<Vec<u8>> {
+        self.succeeded(self.run(words, input)?)
+    }
+
+    fn succeeded(&self, Reply { code, output, errors }: Reply) -> Result<Vec<u8>> {
+        match errors.trim_start_matches("quorate: ") {
+            _ if code == 0 => Ok(output),
+            cause if cause.contains("unrecognized subcommand") => Err(Error::TooOld(self.name.clone())),
+            "" => Err(self.failed(code, format!("exit code {code} {}", foreign::bytes(&output)))),
+            cause => Err(self.failed(code, cause.into())),
+        }
+    }
+
+    fn json(&self, request: &impl serde::Serialize) -> Result<Vec<u8>> {
+        serde_json::to_vec(request).map_err(|why| self.failed(1, format!("cannot write the request: {why}")))
+    }
+
+    fn failed(&self, code: i32, cause: String) -> Error {
+        Error::Failed { master: format!("{} ({})", self.name, self.address), code, cause }
+    }
+
+    fn unreadable(&self, why: impl ToString) -> Error {
+        Error::Unreadable(self.name.clone(), why.to_string())
+    }
+}
+
+fn command<'a>(verb: &[&'a str], flags: &'a [String]) -> Vec<&'a str> {
+    ["quorate"].into_iter().chain(verb.iter().copied()).chain(flags.iter().map(String::as_str)).collect()
+}

@@ -1,0 +1,116 @@
+//! The part of a master's status document that the workstation decides by. Every field is optional, because the master
+//! may run any release.
+
+use crate::ident::Generation;
+use jiff::Timestamp;
+use serde::Deserialize;
+use serde_json::Value;
+
+/// A master's answer to `quorate status --json`.
+#[derive(Debug)]
+pub struct Report {
+    /// The whole document, for display.
+    pub document: Value,
+    /// The fields that decisions read.
+    pub summary: Summary,
+    /// The exit code, which is the verdict.
+    pub code: i32,
+}
+
+/// The fields of `spec/status.schema.json` that decisions read.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Summary {
+    /// The master's version; none before 0.4.0.
+    pub version: Option<String>,
+    /// The age of the document by the master's clock.
+    pub age_seconds: Option<i64>,
+    pub(super) at: Option<Timestamp>,
+    pub(super) host: Option<String>,
+    pub(super) phase: String,
+    pub(super) manifest: Option<Accepted>,
+    pub(super) host_settings: Option<HostSettings>,
+    pub(super) etcd: Etcd,
+    pub(super) masters: Vec<Member>,
+    pub(super) findings: Vec<Finding>,
+    pub(super) blocked: Vec<Blocked>,
+    pub(super) refused_drops: Vec<RefusedDrop>,
+    pub(super) kubernetes: Option<ControlPlane>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Accepted {
+    pub generation: Generation,
+    pub digest: String,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct HostSettings {
+    pub digest: Option<String>,
+    pub state: String,
+    pub why: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Etcd {
+    pub state: String,
+    pub cluster_id: Option<String>,
+    pub voters: Option<usize>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Member {
+    pub member: Value,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Finding {
+    pub verdict: String,
+    pub what: String,
+    pub why: Option<String>,
+    pub remedy: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Blocked {
+    pub hold: Value,
+    pub part: Value,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct RefusedDrop {
+    pub origin: String,
+    pub why: String,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct ControlPlane {
+    pub unfinished: Vec<String>,
+}
+
+impl Summary {
+    /// Returns the id of the etcd cluster, while it has a quorum.
+    pub fn etcd_id(&self) -> Option<u64> {
+        u64::from_str_radix(self.etcd.cluster_id.as_ref()?, 16).ok()
+    }
+
+    /// Returns whether the master has a quorum and no step under way. One in maintenance never converges.
+    pub fn is_back(&self) -> bool {
+        self.etcd.state == "quorate" && self.phase != "converging"
+    }
+
+    /// Returns why the master refuses `file`, which was put into its drop directory at `delivered`.
+    pub fn refusal(&self, file: &str, delivered: Timestamp) -> Option<&str> {
+        let origin = format!("/run/quorate/drop/{file}");
+        let refused = self.refused_drops.iter().find(|drop| drop.origin == origin)?;
+        (self.at >= Some(delivered)).then_some(refused.why.as_str())
+    }
+}
