@@ -40,7 +40,8 @@ pub fn run(args: &FetchArgs) -> Result<Exit> {
     let earlier = path.try_exists()?.then(|| report::read(&path)).transpose()?;
     if let Some(earlier) = earlier.as_ref().filter(|earlier| *earlier != text.as_bytes()) {
         if let Ok(Ok(before)) = report::in_force(&path) {
-            diff::print(&before.manifest, &manifest, &change::effects(&before.manifest, &manifest));
+            sayln!("Compared with the manifest in force, your file would have done this:");
+            diff::print_effects(&change::effects(&manifest, &before.manifest));
         }
         sayln!("\nyour file is kept as '{}'", foreign::path(&archive(&args.manifest, earlier)?));
     }

@@ -102,12 +102,12 @@ pub(super) fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<
     match pin::into_file(manifest, &fingerprint)? {
         Pinning::Done => sayln!("pinned it in {file} (spec.pki.ca)"),
         Pinning::No(why) => {
-            sayln!("pin it in the manifest:  spec: {{ pki: {{ ca: \"sha256:{fingerprint}\" }} }}  ({file}: {why})");
             if manifest.exists() {
                 sayln!(
-                    "if that cluster runs, a new pin stops its etcd: run 'quorate pki replace' ('quorate help trust')"
+                    "if the cluster runs, a new pin stops its etcd: instead, run 'quorate pki replace' ('quorate help trust')"
                 );
             }
+            sayln!("pin it in the manifest:  spec: {{ pki: {{ ca: \"sha256:{fingerprint}\" }} }}  ({file}: {why})");
         }
     }
     Ok(())

@@ -5,12 +5,12 @@ use super::{Change, folder, show_effects};
 use crate::cli::draft::{Draft, refuse_outdated};
 use crate::cli::signed::{Signed, Stale, review};
 use crate::cli::{Exit, cluster, kubernetes, pki, retired, seed, sign};
-use crate::durable;
 use crate::ident::NodeName;
 use crate::manifest::host::joined;
 use crate::manifest::{EtcdPhase, signature_file};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::{Obstacle, Step, plan};
+use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{out, sayln, warnln};
 use std::io::{self, IsTerminal};
@@ -20,16 +20,26 @@ impl Change {
     /// Makes the whole change. The manifest file is written only once the masters would accept it.
     pub(in crate::cli) fn make(&self, key: &Path) -> Result<()> {
         let mut draft = Draft::read(&self.file)?;
-        review(&draft.path, &draft.text)?;
         let cluster = self.observe(&draft.manifest)?;
         if !self.accepts.ca_outage {
             // Before any certificate of the other CA is issued.
             guard_ca(self, &draft.manifest, None, &cluster)?;
         }
-        let steps = plan(&folder::observe(self, &draft, &cluster)?, &cluster).map_err(|obstacle| match obstacle {
+        let folder = folder::observe(self, &draft, &cluster)?;
+        let steps = plan(&folder, &cluster).map_err(|obstacle| match obstacle {
             Obstacle::Down(..) => anyhow!(obstacle),
             Obstacle::NoCa(_) => anyhow!(obstacle).context(Exit::Refused),
         })?;
+        // A new cluster's manifest is reviewed once it has its CA.
+        if !steps.contains(&Step::CreateCa) {
+            review(&draft.path, &draft.text)?;
+            if folder.ca.is_none() {
+                let pki = foreign::path(&self.pki);
+                warnln!(
+                    "warning: '{pki}' has no CA, so nothing is issued or revoked; if it is lost, see 'quorate help trust'"
+                );
+            }
+        }
         if steps.contains(&Step::Raise) {
             draft.raise(&cluster)?;
         }
@@ -78,6 +88,7 @@ impl Run<'_> {
             Step::CreateCa => {
                 pki::init(&change.pki, &change.file, false)?;
                 self.draft = Draft::read(&change.file)?;
+                review(&self.draft.path, &self.draft.text)?;
             }
             Step::Issue(names) => pki::issue_to(&change.pki, &manifest, names, change.days)?,
             Step::Sign => self.signed = Some(sign::draft(&self.draft, self.key)?),
