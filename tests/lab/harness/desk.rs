@@ -55,7 +55,7 @@ impl Desk {
             must(&mut make)?;
         }
         let public = fs::read_to_string(desk.directory.join("admin.pub"))?;
-        fs::write(desk.trust(), format!("admin@lab namespaces=\"quorate-manifest\" {public}"))?;
+        fs::write(desk.trust(), format!("admin@lab namespaces=\"quorate-manifest,quorate-trust\" {public}"))?;
         Ok(desk)
     }
 
