@@ -41,7 +41,7 @@ impl On {
     }
 }
 
-/// The input of a verb that reads none.
+/// Returns the input of a verb that reads none.
 pub(super) fn no_input() -> Result<Vec<u8>> {
     Ok(Vec::new())
 }

@@ -1,4 +1,4 @@
-//! What the workstation observes of the masters.
+//! The state of the masters, as the workstation observes it.
 
 use super::requests::InForce;
 use super::ssh::{Connection, Login};

@@ -226,7 +226,7 @@ impl Connection {
         self.read(path)?.map(parse).transpose()
     }
 
-    /// The error leaves out the answer, which may hold keys.
+    /// Returns the parsed output. An error leaves that out, because it may hold keys.
     fn answer<T: DeserializeOwned>(&self, words: &[&str], input: &[u8]) -> Result<T> {
         serde_json::from_slice(&self.output(words, input)?).map_err(|_| self.unreadable("unknown JSON"))
     }
