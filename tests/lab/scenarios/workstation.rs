@@ -74,6 +74,17 @@ pub fn of_two_administrators_one_wins_and_the_other_fetches(lab: &mut Lab) -> Re
         desk.expect(&format!("cd {loser}; {APPLY}"), 3, &format!("is called '{loser}' instead of '{winner}'"))?;
         desk.run(&format!("cd {loser}; quorate fetch; cmp manifest.yaml ../{winner}/manifest.yaml; quorate apply"))?;
 
+        desk.expect("quorate maintenance begin --on m2 --reason 'a disk'", 0, "a disk")?;
+        desk.expect("quorate turn --on m1", 75, "m2 holds the reboot lock")?;
+        // The lab's processes start with SIGTERM blocked.
+        desk.expect("timeout --foreground -s KILL 15 quorate status --watch --all || true", 0, "m3  ")?;
+        desk.run("quorate maintenance --on m2 end")?;
+        desk.expect("quorate etcd members --json --on m3", 0, "\"quorum\": true")?;
+        desk.expect("quorate backup take --on m1", 0, "no manifest with 'backup'")?;
+        desk.await_output("quorate plan --on m2", "generation 3", 90)?;
+        lab.await_converged()?;
+
+        // Last, because the masters then refuse the seeds that are still attached.
         desk.run(
             "quorate fetch; ssh-keygen -q -t ed25519 -N '' -f new
              printf 'kind: TrustRoot\\nversion: 2\\nsigners: |\\n  new %s\\n' \"$(cat new.pub)\" >trust.yaml
@@ -81,16 +92,7 @@ pub fn of_two_administrators_one_wins_and_the_other_fetches(lab: &mut Lab) -> Re
         )?;
         desk.expect("quorate apply --trust trust.yaml --key new", 5, "m1 refuses the trust file")?;
         desk.run("quorate sign trust.yaml --trust-file --key ~/.ssh/id_ed25519 --append")?;
-        desk.expect("quorate apply --trust trust.yaml --key new", 0, "m3  accepted version 2")?;
-
-        desk.expect("quorate maintenance begin --on m2 --reason 'a disk'", 0, "a disk")?;
-        desk.expect("quorate turn --on m1", 75, "m2 holds the reboot lock")?;
-        desk.expect("timeout 15 quorate status --watch --all", 124, "m3  ")?;
-        desk.run("quorate maintenance --on m2 end")?;
-        desk.expect("quorate etcd members --json --on m3", 0, "\"quorum\": true")?;
-        desk.expect("quorate backup take --on m1", 0, "no manifest with 'backup'")?;
-        desk.await_output("quorate plan --on m2", "generation 4", 90)?;
-        lab.await_converged()
+        desk.expect("quorate apply --trust trust.yaml --key new", 0, "m3  accepted version 2")
     })
 }
 
