@@ -77,7 +77,7 @@ pub fn of_two_administrators_one_wins_and_the_other_fetches(lab: &mut Lab) -> Re
         desk.expect("quorate maintenance begin --on m2 --reason 'a disk'", 0, "a disk")?;
         desk.expect("quorate turn --on m1", 75, "m2 holds the reboot lock")?;
         // The lab's processes start with SIGTERM blocked.
-        desk.expect("timeout --foreground -s KILL 15 quorate status --watch --all || true", 0, "m3  ")?;
+        desk.expect("timeout --foreground -s KILL 15 quorate status --watch --all", 137, "m3  ")?;
         desk.run("quorate maintenance --on m2 end")?;
         desk.expect("quorate etcd members --json --on m3", 0, "\"quorum\": true")?;
         desk.expect("quorate backup take --on m1", 0, "no manifest with 'backup'")?;
