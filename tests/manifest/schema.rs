@@ -27,9 +27,10 @@ const TEXT: [&str; 12] = [
 ];
 
 /// Rules that look at more than one value, or at what a value means.
-const BETWEEN: [&str; 44] = [
+const BETWEEN: [&str; 45] = [
     "address-in-cluster-range",
     "advertise-interval",
+    "api-service-family",
     "api-services",
     "backup-every",
     "backup-recipients",
