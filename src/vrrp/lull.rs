@@ -59,6 +59,8 @@ fn phase(known: Option<&(Traffic, Phase)>, traffic: &Traffic, now: Duration) -> 
     let writes = traffic.written != before.written;
     match *phase {
         _ if is_asked && (!writes || is_unanswered) => Phase::Waiting,
+        // The kernel's timers are too coarse to order the two, so the write may belong to the earlier request.
+        Phase::Waiting | Phase::Answering(_) if is_asked => Phase::Waiting,
         Phase::Idle if !is_asked => Phase::Idle,
         Phase::Waiting if !writes => Phase::Waiting,
         Phase::Answering(last) if !writes && !traffic.has_unsent && now >= last + ANSWER_ENDED => Phase::Idle,
@@ -72,14 +74,15 @@ mod tests {
     use super::*;
 
     /// Returns the chosen millisecond. Each connection is a text with a character for each millisecond, which repeats:
-    /// `?` a request arrives, `w` a window update arrives, `!` the server writes.
+    /// `?` a request arrives, `w` a window update arrives, `!` the server writes, `*` it writes and a request arrives.
     fn moment(connections: &[&str]) -> u64 {
         let mut lull = Lull::default();
         let at = |ms: u64| {
             let connection = |(port, text): (u16, &&str)| {
                 let events: Vec<char> = text.chars().cycle().take(usize::try_from(ms).unwrap() + 1).collect();
-                let count = |kind| events.iter().filter(|event| **event == kind).count() as u64;
-                let ago = |kind| events.iter().rev().position(|event| *event == kind).map_or(9000, |ms| ms as u64);
+                let is = |event: char, kind| event == kind || (event == '*' && kind != 'w');
+                let count = |kind| events.iter().filter(|event| is(**event, kind)).count() as u64;
+                let ago = |kind| events.iter().rev().position(|event| is(*event, kind)).map_or(9000, |ms| ms as u64);
                 let traffic = Traffic {
                     received: count('?') * 100 + count('w') * WINDOW_UPDATE,
                     written: count('!'),
@@ -103,6 +106,8 @@ mod tests {
         assert_eq!(moment(&["?.......!..........."]), 13, "a request from before the search");
         assert_eq!(moment(&["..?...!.............", "!.w."]), 11, "a watch does not count");
         assert_eq!(moment(&[&long("..?...!"), &long(".....?..............!")]), 25, "the later of two answers");
+        assert_eq!(moment(&[&long("..?...*.............!")]), 25, "a request that arrives with an answer");
+        assert_eq!(moment(&[&long("..?..!*.............!")]), 25, "or with its second part");
     }
 
     #[test]
