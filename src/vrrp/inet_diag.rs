@@ -20,13 +20,18 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
-/// SOCK_DIAG_BY_FAMILY, SOCK_DESTROY (linux/sock_diag.h).
-const LIST: u16 = 20;
+/// TCPDIAG_GETSOCK (linux/inet_diag.h). Each list walks the kernel's whole hash table of connections, and this request
+/// covers both families in one walk, unlike SOCK_DIAG_BY_FAMILY.
+const LIST: u16 = 18;
+/// SOCK_DESTROY (linux/sock_diag.h).
 const DESTROY: u16 = 21;
-/// `inet_diag_req_v2`, and the `inet_diag_sockid` in it and in an answer.
-const REQUEST: usize = 56;
+/// `inet_diag_req`, which lists, and the `inet_diag_sockid` in it and in an answer.
+const LIST_REQUEST: usize = 60;
+const LIST_ID: std::ops::Range<usize> = 4..52;
+const LIST_STATES: std::ops::Range<usize> = 52..56;
+/// `inet_diag_req_v2`, which destroys, and the `inet_diag_sockid` in it.
+const DESTROY_REQUEST: usize = 56;
 const ID: std::ops::Range<usize> = 8..56;
-const FOUND_ID: std::ops::Range<usize> = 4..52;
 /// The state of a connection that both ends have, in which a client may wait in silence (linux/tcp_states.h).
 const ESTABLISHED: u32 = 1 << 1;
 const LISTEN: u32 = 1 << 10;
@@ -89,7 +94,6 @@ impl Connection {
 }
 
 const AF_INET: u8 = 2;
-const AF_INET6: u8 = 10;
 
 impl Diag {
     /// Opens it.
@@ -144,7 +148,7 @@ impl Diag {
         if !self.every(LISTEN)?.iter().any(|listener| listener.client().service == port) {
             return Ok(Vec::new());
         }
-        let found = self.dump(|family| Message::Measure { family, port })?.into_iter();
+        let found = self.dump(Message::Measure { port })?.into_iter();
         Ok(found.map(|(connection, _)| connection).filter(|connection| wanted(&connection.client())).collect())
     }
 
@@ -153,7 +157,7 @@ impl Diag {
     /// # Errors
     /// When the kernel refuses or does not answer.
     pub fn traffic(&mut self, port: Option<u16>) -> Result<Vec<(Client, Traffic)>, NetlinkError> {
-        let found = self.dump(|family| Message::Measure { family, port: port.unwrap_or(0) })?.into_iter();
+        let found = self.dump(Message::Measure { port: port.unwrap_or(0) })?.into_iter();
         Ok(found.filter_map(|(connection, traffic)| Some((connection.client(), traffic?))).collect())
     }
 
@@ -162,20 +166,17 @@ impl Diag {
     }
 
     fn every(&mut self, states: u32) -> Result<Vec<Connection>, NetlinkError> {
-        let found = self.dump(|family| Message::List { family, states })?;
+        let found = self.dump(Message::List { states })?;
         Ok(found.into_iter().map(|(connection, _)| connection).collect())
     }
 
-    fn dump(&mut self, request: impl Fn(u8) -> Message) -> Result<Vec<(Connection, Option<Traffic>)>, NetlinkError> {
-        let mut found = Vec::new();
-        for list in [AF_INET, AF_INET6].map(request) {
-            let answer = exchange(&self.socket, &mut self.sequence, "list connections", list, NLM_F_DUMP)?;
-            found.extend(answer.into_iter().filter_map(|message| match message {
-                Message::Found(connection, traffic) => Some((connection, traffic)),
-                _ => None,
-            }));
-        }
-        Ok(found)
+    fn dump(&mut self, request: Message) -> Result<Vec<(Connection, Option<Traffic>)>, NetlinkError> {
+        let answer = exchange(&self.socket, &mut self.sequence, "list connections", request, NLM_F_DUMP)?;
+        let found = answer.into_iter().filter_map(|message| match message {
+            Message::Found(connection, traffic) => Some((connection, traffic)),
+            _ => None,
+        });
+        Ok(found.collect())
     }
 
     /// Ends connections: the other end gets a reset, the program here an error. Returns how many; one that ended by
@@ -239,46 +240,49 @@ fn destroy(connection: Connection, sequence: u32) -> Vec<u8> {
 /// A request, or the part of an answer that counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Message {
-    /// Every connection of a family in one of these states.
+    /// Every connection in one of these states.
     List {
-        family: u8,
         states: u32,
     },
-    /// Every established connection of a family with its traffic; port 0 stands for any.
+    /// Every established connection with its traffic; port 0 stands for any.
     Measure {
-        family: u8,
         port: u16,
     },
     Destroy(Connection),
     Found(Connection, Option<Traffic>),
 }
 
+impl Message {
+    fn lists(&self) -> bool {
+        matches!(self, Message::List { .. } | Message::Measure { .. })
+    }
+}
+
 impl NetlinkSerializable for Message {
     fn message_type(&self) -> u16 {
-        if matches!(self, Message::Destroy(_)) { DESTROY } else { LIST }
+        if self.lists() { LIST } else { DESTROY }
     }
 
     fn buffer_len(&self) -> usize {
-        REQUEST
+        if self.lists() { LIST_REQUEST } else { DESTROY_REQUEST }
     }
 
     fn serialize(&self, buffer: &mut [u8]) {
         buffer.fill(0);
-        let (family, states) = match self {
-            Message::List { family, states } => (*family, *states),
-            Message::Measure { family, port } => {
-                buffer[2] = 1 << (traffic::INFO - 1);
-                buffer[ID][..2].copy_from_slice(&port.to_be_bytes());
-                (*family, ESTABLISHED)
+        match self {
+            Message::List { states } => buffer[LIST_STATES].copy_from_slice(&states.to_ne_bytes()),
+            Message::Measure { port } => {
+                buffer[3] = 1 << (traffic::INFO - 1);
+                buffer[LIST_ID][..2].copy_from_slice(&port.to_be_bytes());
+                buffer[LIST_STATES].copy_from_slice(&ESTABLISHED.to_ne_bytes());
             }
             Message::Destroy(connection) | Message::Found(connection, _) => {
+                [buffer[0], buffer[1]] = [connection.family, TCP];
+                buffer[4..8].copy_from_slice(&CONNECTED.to_ne_bytes());
                 // With its cookie: else the kernel would take the listener, where the connection is gone.
                 buffer[ID].copy_from_slice(&connection.id);
-                (connection.family, CONNECTED)
             }
-        };
-        [buffer[0], buffer[1]] = [family, TCP];
-        buffer[4..8].copy_from_slice(&states.to_ne_bytes());
+        }
     }
 }
 
@@ -289,7 +293,7 @@ impl NetlinkDeserializable for Message {
     type Error = DecodeError;
 
     fn deserialize(_: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
-        let id = payload.get(FOUND_ID).and_then(|id| id.try_into().ok());
+        let id = payload.get(LIST_ID).and_then(|id| id.try_into().ok());
         let (Some(family), Some(id)) = (payload.first(), id) else {
             return Err(format!("a connection in {} octets", payload.len()).into());
         };
@@ -303,6 +307,8 @@ mod tests {
     use std::io::{ErrorKind, Read, Write};
     use std::net::{Ipv4Addr, TcpListener, TcpStream};
 
+    const AF_INET6: u8 = 10;
+
     #[test]
     fn requests_have_the_form_of_the_kernel() {
         let bytes = |message: &Message| {
@@ -310,10 +316,8 @@ mod tests {
             message.serialize(&mut bytes);
             bytes
         };
-        let list = bytes(&Message::List { family: AF_INET6, states: CONNECTED });
-        assert_eq!(list[..4], [10, 6, 0, 0]);
-        assert_eq!(list[4..8], 0x1b3e_u32.to_ne_bytes());
-        assert!(list[8..].iter().all(|octet| *octet == 0));
+        let list = bytes(&Message::List { states: CONNECTED });
+        assert_eq!(list, [&[0; 52][..], &0x1b3e_u32.to_ne_bytes(), &[0; 4]].concat());
         let id: [u8; 48] = std::array::from_fn(|at| u8::try_from(at).unwrap());
         let one = Connection { family: AF_INET, id };
         assert_eq!(bytes(&Message::Destroy(one))[8..], id);
@@ -347,6 +351,23 @@ mod tests {
         let (_, traffic) = found.iter().find(|(it, _)| it.port == client.local_addr().unwrap().port()).unwrap();
         assert_eq!((traffic.received, traffic.written, traffic.has_unread), (3, 7, true));
         assert!(traffic.sent_ago >= traffic.received_ago + Duration::from_millis(80), "{traffic:?}");
+    }
+
+    #[test]
+    fn one_list_has_the_sockets_of_both_families_and_only_those_at_its_port() {
+        let here = Ipv4Addr::new(127, 77, 1, 4);
+        let served = [IpAddr::from(here), here.to_ipv6_mapped().into()].map(|address| {
+            let listener = TcpListener::bind((address, 0)).unwrap();
+            let port = listener.local_addr().unwrap().port();
+            (port, TcpStream::connect((here, port)).unwrap(), listener.accept().unwrap())
+        });
+        let mut diag = Diag::open().unwrap();
+        let families: BTreeSet<u8> = diag.at(&[here.into()].into()).unwrap().iter().map(|it| it.family).collect();
+        assert_eq!(families, [AF_INET, AF_INET6].into());
+        for (port, ..) in &served {
+            let found = diag.traffic(Some(*port)).unwrap();
+            assert!(!found.is_empty() && found.iter().all(|(client, _)| client.service == *port), "{found:?}");
+        }
     }
 
     #[test]

@@ -95,12 +95,13 @@ fn status(
     while !line.contains(&b'\n') && line.len() < STATUS_LINE {
         // A server that drips an octet at a time has only this long for all of them.
         left()?;
-        let mut octet = [0; 1];
-        if stream.read(&mut octet)? == 0 {
-            break;
+        let mut piece = [0; STATUS_LINE];
+        match stream.read(&mut piece[line.len()..])? {
+            0 => break,
+            octets => line.extend(&piece[line.len()..][..octets]),
         }
-        line.extend(octet);
     }
+    line.truncate(line.iter().position(|octet| *octet == b'\n').map_or(STATUS_LINE, |end| end + 1));
     // HTTP/1.1 200 OK
     let code = line.split(|octet| *octet == b' ').nth(1).and_then(|code| std::str::from_utf8(code).ok());
     match code.and_then(|code| code.trim().parse::<u16>().ok()) {
@@ -184,6 +185,7 @@ mod tests {
     #[test]
     fn only_a_2xx_answer_passes() {
         assert_eq!(http(b"HTTP/1.1 200 OK\r\n\r\n"), Attempt::Passed);
+        assert_eq!(http(b"HTTP/1.1 200\r\nServer: terse\r\n\r\n"), Attempt::Passed);
         assert_eq!(http(b"HTTP/1.0 204 No Content\r\n\r\n"), Attempt::Passed);
         assert_eq!(http(b"HTTP/1.1 503 Service Unavailable\r\n\r\n"), Attempt::Failed("it answers 503".into()));
         assert_eq!(http(b"HTTP/1.1 301 Elsewhere\r\n\r\n"), Attempt::Failed("it answers 301".into()));
