@@ -2,11 +2,14 @@
 //! release copies and expires them with it.
 
 use super::sealed::{self, Key};
+use crate::etcd::client::{ClientError, Endpoint};
 use crate::ident::ClusterId;
 use crate::kubernetes::master::keys::{Scope, collect};
+use crate::kubernetes::{Keys, encryption};
 use crate::paths::Paths;
 use age::x25519::Identity;
 use base64ct::{Base64, Encoding};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use zeroize::Zeroizing;
 
@@ -51,4 +54,27 @@ pub fn newest(records: &[super::Record]) -> Option<&super::Record> {
 /// It is damaged, or `key` does not open it.
 pub fn open(text: &str, key: &Key) -> io::Result<Zeroizing<Vec<u8>>> {
     key.decrypt(&Base64::decode_vec(text).map_err(|error| io::Error::other(error.to_string()))?)
+}
+
+/// Returns the name of a key that Secrets in the restored `copy` need and that the `sealed` keys lack. Only kubeadm's
+/// clusters count: quorate does not know where any other keeps its keys.
+///
+/// # Errors
+/// The copy does not answer.
+pub(super) async fn missing_key(
+    copy: &Endpoint,
+    sealed: Option<&str>,
+    own: &Key,
+) -> Result<Option<String>, ClientError> {
+    let keys = sealed.and_then(|text| serde_json::from_slice::<Keys>(&open(text, own).ok()?).ok());
+    let prefix = keys.as_ref().and_then(|keys| keys.settings.etcd_prefix()).unwrap_or("registry").trim_matches('/');
+    if copy.keys(format!("/{prefix}/configmaps/kube-system/kubeadm-config").as_bytes(), 0).await?.count == 0 {
+        return Ok(None);
+    }
+    let mut needed = BTreeSet::new();
+    copy.visit_values(format!("/{prefix}/secrets/").as_bytes(), |value| needed.extend(encryption::key_of(value)))
+        .await?;
+    let has =
+        |name: &String| keys.iter().flat_map(|keys| keys.files.values()).any(|file| encryption::has_key(file, name));
+    Ok(needed.iter().find(|name| !has(name)).map(|name| crate::foreign::line(name)))
 }

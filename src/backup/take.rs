@@ -74,6 +74,11 @@ pub enum TakeError {
         /// The room it takes, in MiB.
         needed_mib: u64,
     },
+    /// The backup lacks the key of its Secrets.
+    #[error(
+        "the backup does not count: its Secrets need the encryption key '{0}', which this master could not add to it"
+    )]
+    Keyless(String),
     /// The restored backup is not what the cluster holds.
     #[error("the backup '{object}' is not proven: {why}")]
     Unproven {
@@ -90,6 +95,11 @@ impl TakeError {
         match self {
             TakeError::Store(store) => store.remedy(),
             TakeError::Paused(_) => "'quorate backup take' tries now and prints the cause".into(),
+            TakeError::Keyless(_) => {
+                "run 'quorate backup take' here, which names any file that it cannot read; if this \
+                                      master has no control plane, run 'quorate kubernetes up' on the workstation"
+                    .into()
+            }
             TakeError::Room { path, .. } => format!("free room at '{}'", path.display()),
             TakeError::Unproven { object, .. } => {
                 format!(
@@ -324,7 +334,9 @@ impl Taker<'_> {
         let (copy, restored) = scratch.restore(&tools, read_back.digest).await?;
         let before = taken.revisions.0.min(restored.revision);
         let held = scratch::held(&copy, before, taken.held.hash.is_some()).await.map_err(ScratchError::from)?;
-        proof::judge(taken, &restored, &held, now()).map_err(unproven)
+        let proven = proof::judge(taken, &restored, &held, now()).map_err(unproven)?;
+        let missing = super::kubernetes::missing_key(&copy, record.kubernetes_keys.as_deref(), key).await;
+        missing.map_err(ScratchError::from)?.map_or(Ok(proven), |key| Err(TakeError::Keyless(key)))
     }
 
     fn record(&self, inspector: &Inspector, found: &Look) -> Record {

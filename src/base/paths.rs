@@ -177,6 +177,8 @@ paths! {
     kubernetes_work: "var/lib/quorate/kubernetes",
     /// The user's kubeadm settings, and a copy of the cluster's.
     kubeadm_settings: "var/lib/quorate/kubernetes/settings.json",
+    /// The static pods as `configure` has written them, until the cluster has stored their settings.
+    kubernetes_ahead: "var/lib/quorate/kubernetes/ahead.json",
     /// Present from an image roll's drain until the node is back.
     kubernetes_roll: "var/lib/quorate/kubernetes/roll.json",
     /// The nodes that this master has seen Ready, and whether each still is.

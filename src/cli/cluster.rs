@@ -25,7 +25,7 @@ pub(super) struct LoginArgs {
 
 impl LoginArgs {
     pub(super) fn login(&self) -> Login {
-        Login { user: self.user.clone(), config: self.ssh_config.clone() }
+        Login { user: self.user.clone(), config: self.ssh_config.clone(), moves: Default::default() }
     }
 }
 

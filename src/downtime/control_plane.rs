@@ -14,8 +14,10 @@ use tokio::time::{Instant, sleep};
 const RENEWAL: &str = "certificate renewal";
 const SERVICE: &str = "restart of the API server for 'spec.api.service'";
 const UPGRADE: &str = "Kubernetes upgrade; if interrupted, repeat 'quorate kubernetes upgrade'";
+pub(super) const NO_RELIEF: &str =
+    "no other master has a ready API server and can take the VIP; see 'quorate status --all'";
 /// Long enough for the other masters, whose certificates are due at the same time.
-const TIMER_PATIENCE: Duration = Duration::from_secs(300);
+pub(super) const TIMER_PATIENCE: Duration = Duration::from_secs(300);
 /// Long enough for one other master. The workstation's steps wait meanwhile.
 const SERVICE_PATIENCE: Duration = Duration::from_secs(60);
 /// The longest wait for reconcile to release the lock.
@@ -71,9 +73,7 @@ impl<H: Host> Absence<H> {
         {
             return Ok(has_relief);
         }
-        Err(Error::Waiting(
-            "no other master has a ready API server and can take the VIP; see 'quorate status --all'".into(),
-        ))
+        Err(Error::Waiting(NO_RELIEF.into()))
     }
 
     async fn run_renewal(&self, kubeadm: &impl Kubeadm, runs: Option<H::Lock>, has_relief: bool) -> Result {
@@ -147,14 +147,14 @@ impl<H: Host> Absence<H> {
         Ok(self.is_drained(Owner::KubernetesUpgrade) && self.holds(Owner::KubernetesUpgrade).await?)
     }
 
-    async fn lock(&self, owner: Owner, reason: &str, patience: Duration) -> Result<H::Lock> {
+    pub(super) async fn lock(&self, owner: Owner, reason: &str, patience: Duration) -> Result<H::Lock> {
         match self.ask(owner, reason, patience, &mut |_| {}).await? {
             Asked::Taken(_, runs) => Ok(runs),
             Asked::Ruled(ruling) => Err(AbsenceError::from(ruling).into()),
         }
     }
 
-    fn is_alone(&self) -> bool {
+    pub(super) fn is_alone(&self) -> bool {
         self.desired.members.len() == 1
     }
 
@@ -162,12 +162,12 @@ impl<H: Host> Absence<H> {
         self.host.in_maintenance().is_some_and(|note| note.owner() == owner)
     }
 
-    fn undrain(&self, owner: Owner) -> Result {
+    pub(super) fn undrain(&self, owner: Owner) -> Result {
         if self.is_drained(owner) { Ok(self.host.end_maintenance()?) } else { Ok(()) }
     }
 
     /// Has reconcile start the VRRP daemon and release the lock. Returns whether it did so in time.
-    async fn await_release(&self, owner: Owner) -> bool {
+    pub(super) async fn await_release(&self, owner: Owner) -> bool {
         let until = Instant::now() + RELEASED_WITHIN;
         while Instant::now() < until {
             self.host.queue_run().await;

@@ -2,6 +2,7 @@
 
 pub mod api_server;
 mod cluster;
+mod configuration;
 pub mod control_plane;
 pub mod cycle;
 pub mod facts;

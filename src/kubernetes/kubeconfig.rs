@@ -5,44 +5,118 @@ use super::{Error, Result, document, items, yaml};
 use base64ct::{Base64, Encoding};
 use serde_json::{Value, json};
 
-/// Returns `existing` with the cluster and user of `issued` as the current context `name`.
+/// The extension of a cluster's entry that records the server which quorate wrote. Any other server is the user's.
+const WRITTEN: &str = "quorate";
+
+/// The reason why an entry keeps its server.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Kept {
+    /// The user may have chosen this one.
+    Own(String),
+    /// This one stays because the new one fails.
+    Working(String),
+}
+
+fn named<'a>(config: &'a Value, list: &str, name: &str) -> Option<&'a Value> {
+    items(&config[list]).find(|entry| entry["name"] == name)
+}
+
+/// Returns whether `existing` has the cluster of `issued` under this name. A cluster is known by its CA.
 ///
 /// # Errors
-/// `existing` is no kubeconfig, or another cluster has one of the names. A cluster is known by its CA.
-pub fn merged(existing: &str, issued: &str, name: &str) -> Result<String> {
-    let (mut config, issued, user) = (document(existing)?, document(issued)?, format!("{name}-admin"));
+/// It is no kubeconfig, or another cluster has one of the names. Names count across all files of `KUBECONFIG`, so an
+/// entry that another file `has_cluster` for is ours.
+pub fn has(existing: &str, issued: &str, name: &str, has_cluster: bool) -> Result<bool> {
+    let (config, issued, user) = (document(existing)?, document(issued)?, format!("{name}-admin"));
     let is_list = |key: &&str| config[*key].is_array() || config[*key].is_null();
     let is_config = config["kind"] == "Config" || config["clusters"].is_array() || config.is_null();
     if !is_config || !["clusters", "users", "contexts"].iter().all(is_list) {
         return Err(Error::Refused("it is not a kubeconfig; name another file with '--output FILE'".into()));
     }
     let ca = |cluster: &Value| cluster["cluster"]["certificate-authority-data"].clone();
-    let named = |list: &str, name: &str| items(&config[list]).find(|entry| entry["name"] == name);
-    let is_taken = match named("clusters", name) {
+    let cluster = named(&config, "clusters", name);
+    let is_taken = match cluster {
         Some(cluster) => ca(cluster) != ca(&issued["clusters"][0]),
-        None => named("users", &user).is_some(),
+        None => named(&config, "users", &user).is_some() && !has_cluster,
     };
     let mut uses = items(&config["contexts"]).filter(|it| it["name"] == name || it["context"]["user"] == user);
     if is_taken || uses.any(|it| it["context"]["cluster"] != name) {
         return Err(Error::Refused(format!("another cluster has the name '{name}'; choose one with '--name NAME'")));
     }
-    drop(uses);
-    merge(&mut config, &json!({ "apiVersion": "v1", "kind": "Config", "current-context": name }));
-    for (list, entry) in [
-        ("clusters", json!({ "name": name, "cluster": issued["clusters"][0]["cluster"] })),
-        ("users", json!({ "name": user, "user": issued["users"][0]["user"] })),
-        ("contexts", json!({ "name": name, "context": { "cluster": name, "user": user } })),
-    ] {
-        match config[list].as_array_mut().and_then(|all| all.iter_mut().find(|old| old["name"] == entry["name"])) {
-            Some(old) => merge(old, &entry),
-            None => merge(&mut config[list], &json!([entry])),
+    Ok(cluster.is_some())
+}
+
+/// Returns `existing` with the cluster and user of `issued` as the current context `name`. An entry's server changes
+/// only if quorate wrote it and the new one `works`.
+///
+/// # Errors
+/// A text is no YAML.
+pub fn merged(
+    existing: &str,
+    issued: &str,
+    name: &str,
+    works: impl FnOnce() -> bool,
+) -> Result<(String, Option<Kept>)> {
+    let (mut config, issued, user) = (document(existing)?, document(issued)?, format!("{name}-admin"));
+    let mut cluster = issued["clusters"][0]["cluster"].clone();
+    let old = named(&config, "clusters", name).map(|entry| entry["cluster"].clone()).unwrap_or_default();
+    let written = named(&old, "extensions", WRITTEN).map(|it| &it["extension"]["server"]);
+    let kept = old["server"].as_str().filter(|server| cluster["server"] != *server).and_then(|server| {
+        match written.is_some_and(|it| it == server) {
+            true => (!works()).then(|| Kept::Working(server.into())),
+            false => Some(Kept::Own(server.into())),
         }
+    });
+    let mut extensions: Vec<_> = items(&old["extensions"]).cloned().collect();
+    if kept.is_some() {
+        cluster["server"] = old["server"].clone();
+    } else {
+        extensions.retain(|it| it["name"] != WRITTEN);
+        extensions.push(json!({ "name": WRITTEN, "extension": { "server": cluster["server"] } }));
     }
-    yaml(&config)
+    merge(&mut config, &json!({ "apiVersion": "v1", "kind": "Config", "current-context": name }));
+    entry(&mut config, "clusters", json!({ "name": name, "cluster": cluster }))["cluster"]["extensions"] =
+        json!(extensions);
+    let credentials = entry(&mut config, "users", json!({ "name": user, "user": issued["users"][0]["user"] }));
+    // kubectl refuses a file beside the data.
+    if let Some(fields) = credentials["user"].as_object_mut() {
+        fields.retain(|key, _| key != "client-certificate" && key != "client-key");
+    }
+    entry(&mut config, "contexts", json!({ "name": name, "context": { "cluster": name, "user": user } }));
+    Ok((yaml(&config)?, kept))
+}
+
+/// Lays `new` on the entry of its name, or adds it. Returns that entry.
+fn entry<'a>(config: &'a mut Value, list: &str, new: Value) -> &'a mut Value {
+    let found = items(&config[list]).position(|old| old["name"] == new["name"]);
+    let at = found.unwrap_or(items(&config[list]).count());
+    if found.is_none() {
+        merge(&mut config[list], &json!([new]));
+    }
+    merge(&mut config[list][at], &new);
+    &mut config[list][at]
+}
+
+/// Returns a kubeconfig's current context, if it sets one.
+pub fn current_context(text: &str) -> Option<String> {
+    document(text).ok()?["current-context"].as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+}
+
+/// Returns the server in a kubeconfig of kubeadm's.
+pub fn server(text: &str) -> Option<String> {
+    document(text).ok()?["clusters"][0]["cluster"]["server"].as_str().map(crate::foreign::line)
 }
 
 /// Returns the PEM certificate that a kubeconfig of kubeadm's contains.
 pub fn certificate(text: &str) -> Option<String> {
-    let config = document(text).ok()?;
-    String::from_utf8(Base64::decode_vec(config["users"][0]["user"]["client-certificate-data"].as_str()?).ok()?).ok()
+    decoded(text, "/users/0/user/client-certificate-data")
+}
+
+/// Returns its CA's certificate.
+pub fn authority(text: &str) -> Option<String> {
+    decoded(text, "/clusters/0/cluster/certificate-authority-data")
+}
+
+fn decoded(text: &str, field: &str) -> Option<String> {
+    String::from_utf8(Base64::decode_vec(document(text).ok()?.pointer(field)?.as_str()?).ok()?).ok()
 }

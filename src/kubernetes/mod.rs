@@ -3,11 +3,19 @@
 //! The workstation collects a [`Survey`] from each master, decides in [`plan`], and sends one [`Request`] at a time over
 //! SSH. `master` carries it out with kubeadm and kubectl.
 
+pub mod change;
+pub mod drift;
+pub mod encryption;
+pub mod endpoint;
 pub mod eviction;
+pub mod hardening;
+pub mod input;
 pub mod kubeconfig;
 #[cfg(target_os = "linux")]
 pub mod master;
+mod older;
 pub mod plan;
+pub mod pod;
 pub mod presence;
 pub mod service;
 pub mod settings;
@@ -16,6 +24,7 @@ pub mod version;
 pub mod workloads;
 
 use crate::ident::{ClusterId, Digest, NodeName};
+use change::{Change, Files, Reach};
 use serde::{Deserialize, Serialize};
 use settings::Settings;
 use std::collections::BTreeMap;
@@ -61,6 +70,8 @@ pub enum Work {
     Renew,
     /// A new version of the control plane.
     Upgrade,
+    /// New settings, names or addresses.
+    Configure,
 }
 
 impl std::fmt::Display for Work {
@@ -154,6 +165,23 @@ pub enum Step {
     Verify,
     /// Have kubeadm check the request's settings.
     Validate,
+    /// Store the user's files on a master that has yet to be set up.
+    Place(Files),
+    /// Answer with the cluster's [`Settings`].
+    Settings,
+    /// Answer with the [`change::Difference`] that this change would make.
+    Compare(Change),
+    /// Make the change, or undo it if it fails.
+    Configure(Change),
+    /// Undo an interrupted change.
+    Undo,
+    /// Store the settings that all masters now run, and answer with the changes to the cluster's records.
+    Publish {
+        /// The extent of the change.
+        reach: Reach,
+        /// True to change nothing.
+        is_dry_run: bool,
+    },
     /// Create the cluster.
     Init,
     /// Start a control plane on a restored etcd.

@@ -4,7 +4,7 @@ use super::version::Version;
 use super::{Error, Node, Result, Survey, Work};
 
 /// The first kubeadm that can run the checks of an upgrade alone.
-const OLDEST: Version = Version { minor: 32, patch: 0 };
+pub const OLDEST: Version = Version { minor: 32, patch: 0 };
 
 fn refuse<T>(why: impl Into<String>) -> Result<T> {
     Err(Error::Refused(why.into()))
@@ -12,7 +12,7 @@ fn refuse<T>(why: impl Into<String>) -> Result<T> {
 
 /// Returns whether a master's set-up has ended, given whether it has static pods.
 pub fn is_member(has_pods: bool, unfinished: &[Work]) -> bool {
-    has_pods && unfinished.iter().all(|work| matches!(work, Work::Renew | Work::Upgrade))
+    has_pods && unfinished.iter().all(|work| matches!(work, Work::Renew | Work::Upgrade | Work::Configure))
 }
 
 impl Survey {
@@ -103,6 +103,23 @@ pub fn order(masters: &[Survey], work: Work) -> Result<Vec<&Survey>> {
     Ok(members)
 }
 
+/// Returns the masters of a `configure`, in order.
+///
+/// # Errors
+/// One of them is in the middle of other work, or older than quorate supports.
+pub fn configure(masters: &[Survey]) -> Result<Vec<&Survey>> {
+    let members = order(masters, Work::Configure)?;
+    for Survey { name, unfinished, control_plane, .. } in members.iter().copied() {
+        if let Some(work) = unfinished.iter().find(|work| **work != Work::Configure) {
+            return refuse(format!("{name} has not finished 'quorate kubernetes {work}'; repeat that first"));
+        }
+        if let Some(version) = control_plane.filter(|version| *version < OLDEST) {
+            return refuse(format!("{name} runs {version}; upgrade it to {OLDEST} or newer with kubeadm first"));
+        }
+    }
+    Ok(members)
+}
+
 /// Returns the masters that an upgrade has yet to do, in order.
 ///
 /// # Errors
@@ -116,6 +133,9 @@ pub fn upgrade<'a>(masters: &'a [Survey], nodes: &[Node], to: Version) -> Result
         let Some(runs) = master.control_plane.filter(|_| master.is_member()) else {
             return refuse(format!("{name} has not joined; run 'quorate kubernetes up' first"));
         };
+        if master.unfinished.contains(&Work::Configure) {
+            return refuse(format!("{name} has an unfinished change; run 'quorate kubernetes configure' first"));
+        }
         if runs > to {
             return refuse(format!("{name} runs {runs}, and Kubernetes cannot be downgraded; name {runs} or newer"));
         }

@@ -1,121 +1,51 @@
 //! kubeadm's configuration: the user's documents, completed by the values that the manifest decides.
 
 use super::version::Version;
-use super::{Error, Result, documents, items};
-use crate::foreign;
-use crate::manifest::parse::API_PORT;
-use crate::manifest::{Manifest, Master};
+use super::{Result, documents, encryption, hardening, items};
+use crate::manifest::{Manifest, Master, api};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::path::Path;
 
 /// The kind of the settings that all masters share.
 pub const CLUSTER: &str = "ClusterConfiguration";
 /// The kind of kubelet's settings.
 pub const KUBELET: &str = "KubeletConfiguration";
-const PROXY: &str = "KubeProxyConfiguration";
-const INIT: &str = "InitConfiguration";
-const JOIN: &str = "JoinConfiguration";
-const UPGRADE: &str = "UpgradeConfiguration";
+/// The kind of kube-proxy's settings.
+pub const PROXY: &str = "KubeProxyConfiguration";
+/// The kind of the first master's own settings.
+pub const INIT: &str = "InitConfiguration";
+pub(super) const JOIN: &str = "JoinConfiguration";
+pub(super) const UPGRADE: &str = "UpgradeConfiguration";
 /// The key of quorate's own choices, which reach joining masters and backups with kubeadm's documents.
 const OWN: &str = "quorate";
-const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
-
-/// Fields that differ between masters, hold secrets, or would move files that quorate reads.
-const RESERVED: [&str; 8] = [
-    "/localAPIEndpoint/advertiseAddress",
-    "/nodeRegistration/name",
-    "/controlPlane",
-    "/discovery",
-    "/certificateKey",
-    "/bootstrapTokens",
-    "/etcd/local",
-    "/dryRun",
-];
-/// Fields that may only repeat the manifest's value, if it has one.
-const DECIDED: [&str; 5] =
-    ["/controlPlaneEndpoint", "/etcd", "/networking/podSubnet", "/networking/serviceSubnet", "/certificatesDir"];
-
-/// The API server's flags that would break a master, each with its harmless values and what to do instead.
-const API_FLAGS: [(&str, &[&str], &str); 5] = [
-    ("advertise-address", &[], "each master advertises its address from the manifest"),
-    ("bind-address", &["0.0.0.0", "::"], "the server has to answer at the VIP and on loopback"),
-    ("secure-port", &[], "write the port into 'spec.api.port' of the manifest"),
-    ("etcd-servers", &[], "each server uses its own master's member"),
-    (
-        "anonymous-auth",
-        &["true"],
-        "the health probes are anonymous, so limit that access with 'authentication-config' (docs/kubernetes.md#which-probe)",
-    ),
-];
+pub(super) const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
+/// The folder of kubeadm's certificates.
+pub const PKI: &str = "/etc/kubernetes/pki";
 
 /// kubeadm's documents by kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings(pub BTreeMap<String, Value>);
 
 impl Settings {
-    /// Reads a file for kubeadm's `--config`.
+    /// Reads documents that quorate has generated. [`super::input`] reads those of users.
     ///
     /// # Errors
-    /// A document is malformed, repeated, or of another kind or version.
+    /// The text is no YAML.
     pub fn read(text: &str) -> Result<Self> {
-        let mut settings = Self::default();
-        for document in documents(text)? {
-            let kind = foreign::line(document["kind"].as_str().unwrap_or_default());
-            let kinds = [CLUSTER, INIT, JOIN, UPGRADE, KUBELET, PROXY];
-            if !kinds.contains(&kind.as_str()) {
-                return Err(Error::Refused(format!("a document has the kind '{kind}'; use {}", kinds.join(", "))));
-            }
-            if kind != KUBELET && kind != PROXY && document["apiVersion"] != API_VERSION {
-                return Err(Error::Refused(format!(
-                    "{kind} needs 'apiVersion: {API_VERSION}'; 'kubeadm config migrate' converts an older file"
-                )));
-            }
-            if settings.0.insert(kind.clone(), document).is_some() {
-                return Err(Error::Refused(format!("{kind} appears twice; merge the two documents")));
-            }
-        }
-        if settings.0.is_empty() {
-            return Err(Error::Refused("it has no YAML document; write kubeadm's settings into it".into()));
-        }
-        Ok(settings)
+        let by_kind = |document: Value| (document["kind"].as_str().unwrap_or_default().to_owned(), document);
+        Ok(Self(documents(text)?.into_iter().map(by_kind).collect()))
     }
 
-    /// Checks the user's settings against those that `quorate kubeadm` has `generated`.
-    ///
-    /// # Errors
-    /// They set a field that quorate decides.
-    pub fn check(&self, generated: &Self) -> Result {
-        let mut own = generated.of(CLUSTER);
-        merge(&mut own, &json!({ "certificatesDir": "/etc/kubernetes/pki" }));
-        for (kind, document) in &self.0 {
-            let differs = |at: &&str| document.pointer(at).zip(own.pointer(at)).is_some_and(|(a, b)| a != b);
-            let reserved = RESERVED.into_iter().find(|at| document.pointer(at).is_some());
-            let node_ip = items(&document["nodeRegistration"]["kubeletExtraArgs"]).any(|it| it["name"] == "node-ip");
-            if let Some(at) = reserved.or(DECIDED.into_iter().find(differs)).or(node_ip.then_some("/node-ip")) {
-                let field = at[1..].replace('/', ".");
-                let instead = match at {
-                    "/controlPlaneEndpoint" => ", and write a DNS name into 'spec.api.endpoint' of the manifest",
-                    "/networking/podSubnet" | "/networking/serviceSubnet" => {
-                        ", or change 'spec.networks' of the manifest"
-                    }
-                    _ => "",
-                };
-                return Err(Error::Refused(format!(
-                    "{kind} sets '{field}', which quorate decides; remove it{instead}"
-                )));
-            }
-        }
-        let is_harmful = |name, harmless: &[&str]| self.api_flag(name).is_some_and(|value| !harmless.contains(&value));
-        match API_FLAGS.into_iter().find(|(name, harmless, _)| is_harmful(name, harmless)) {
-            Some((name, _, why)) => Err(Error::Refused(format!("remove '{name}' from 'apiServer.extraArgs': {why}"))),
-            None => Ok(()),
-        }
-    }
-
-    /// Returns these settings with the documents of `newer` in place of their own.
+    /// Returns these settings with the documents of `newer` in place of their own. quorate's own choices add up.
     pub fn with(mut self, newer: &Self) -> Self {
-        self.0.extend(newer.0.clone());
+        for (kind, document) in &newer.0 {
+            match kind.as_str() {
+                OWN => self.choose(document),
+                _ => drop(self.0.insert(kind.clone(), document.clone())),
+            }
+        }
         self
     }
 
@@ -126,7 +56,68 @@ impl Settings {
 
     /// Records whether masters take ordinary pods.
     pub fn set_schedulable(&mut self, is_schedulable: bool) {
-        merge(self.0.entry(OWN.into()).or_default(), &json!({ "schedulable": is_schedulable }));
+        self.choose(&json!({ "schedulable": is_schedulable }));
+    }
+
+    /// Returns whether the cluster was created with the defaults of `spec.api.hardened`.
+    pub fn is_hardened(&self) -> bool {
+        self.0.get(OWN).is_some_and(|own| own["hardened"] == true)
+    }
+
+    /// Records that the cluster has the defaults of `spec.api.hardened`.
+    pub fn harden(&mut self) {
+        self.choose(&json!({ "hardened": true }));
+    }
+
+    /// Returns the endpoint's DNS name, if that came from the manifest.
+    pub fn endpoint_name(&self) -> Option<&str> {
+        self.0.get(OWN)?["endpoint"].as_str()
+    }
+
+    /// Records the manifest's name for the endpoint.
+    pub fn set_endpoint_name(&mut self, manifest: &Manifest) {
+        self.choose(&json!({ "endpoint": manifest.api.as_ref().and_then(|api| api.endpoint.as_ref()) }));
+    }
+
+    /// Returns the paths of the files that the user has delivered.
+    pub fn files(&self) -> impl Iterator<Item = &str> {
+        self.0.get(OWN).into_iter().flat_map(|own| items(&own["files"])).filter_map(Value::as_str)
+    }
+
+    /// Records more of them, so that joins and backups include them.
+    pub fn add_files(&mut self, files: &super::change::Files) {
+        self.choose(&json!({ "files": files.0.keys().collect::<Vec<_>>() }));
+    }
+
+    fn choose(&mut self, choice: &Value) {
+        merge(self.0.entry(OWN.into()).or_default(), choice);
+    }
+
+    /// Returns the `controlPlaneEndpoint`.
+    pub fn endpoint(&self) -> Option<&str> {
+        self.0.get(CLUSTER)?["controlPlaneEndpoint"].as_str().filter(|endpoint| !endpoint.is_empty())
+    }
+
+    /// Returns the further names of the API servers' certificates.
+    pub fn names(&self) -> Vec<String> {
+        items(&self.of(CLUSTER)["apiServer"]["certSANs"]).filter_map(Value::as_str).map(str::to_owned).collect()
+    }
+
+    /// Gives the API server the encryption configuration that an edit by hand has given it, so that a restore has it.
+    pub fn use_encryption(&mut self, value: &str, on_host: &Path) {
+        if self.api_flag(encryption::FLAG) != Some(value) && self.patches().is_none() {
+            let volume = json!({ "name": "encryption", "hostPath": on_host, "mountPath": value, "readOnly": true });
+            let volumes: Vec<_> = (!Path::new(value).starts_with(PKI)).then_some(volume).into_iter().collect();
+            let flags = [json!({ "name": encryption::FLAG, "value": value })];
+            self.amend(CLUSTER, &json!({ "apiServer": { "extraArgs": flags, "extraVolumes": volumes } }));
+        }
+    }
+
+    /// Lays `over` on the document of this kind.
+    pub fn amend(&mut self, kind: &str, over: &Value) {
+        let mut document = self.of(kind);
+        merge(&mut document, over);
+        self.0.insert(kind.into(), document);
     }
 
     /// Returns the API server's `--etcd-prefix`, if the settings have one.
@@ -135,7 +126,7 @@ impl Settings {
     }
 
     /// Returns the last value of one of the API server's flags. One that is no string is empty.
-    fn api_flag(&self, name: &str) -> Option<&str> {
+    pub fn api_flag(&self, name: &str) -> Option<&str> {
         let flag = items(&self.0.get(CLUSTER)?["apiServer"]["extraArgs"]).filter(|it| it["name"] == name).last()?;
         Some(flag["value"].as_str().unwrap_or_default())
     }
@@ -154,7 +145,8 @@ impl Settings {
         upgrade.to_string()
     }
 
-    fn of(&self, kind: &str) -> Value {
+    /// Returns the document of this kind, or an empty one.
+    pub fn of(&self, kind: &str) -> Value {
         self.0.get(kind).cloned().unwrap_or_else(|| json!({ "apiVersion": API_VERSION, "kind": kind }))
     }
 }
@@ -171,21 +163,47 @@ pub struct Site<'a> {
 }
 
 impl Site<'_> {
-    /// Returns the file for `kubeadm init`. Without a version, kubeadm would ask the internet for one.
-    pub fn init(&self, settings: &Settings, kubeadm: Version, skip: &[&str]) -> String {
+    /// Returns the `ClusterConfiguration`. Without a version, kubeadm would ask the internet for one.
+    pub fn cluster(&self, settings: &Settings, kubeadm: Version) -> Value {
         let mut cluster = json!({ "kubernetesVersion": kubeadm.to_string() });
         merge(&mut cluster, &settings.of(CLUSTER));
         let mut generated = self.generated.of(CLUSTER);
-        if let Some(flags) = generated.pointer_mut("/apiServer/extraArgs").and_then(Value::as_array_mut) {
-            flags.retain(|flag| flag["name"].as_str().and_then(|name| settings.api_flag(name)).is_none());
+        if settings.is_hardened() {
+            merge(&mut generated, &hardening::defaults());
         }
+        // The user's flags, volumes and cluster name replace ours.
+        for at in
+            ["apiServer/extraArgs", "apiServer/extraVolumes", "controllerManager/extraArgs", "scheduler/extraArgs"]
+        {
+            let at = format!("/{at}");
+            if let Some((Value::Array(ours), theirs)) = generated.pointer_mut(&at).zip(cluster.pointer(&at)) {
+                let is_same = |one: &Value, other: &Value| {
+                    one["name"] == other["name"] || one.get("mountPath").is_some_and(|it| *it == other["mountPath"])
+                };
+                ours.retain(|item| !items(theirs).any(|it| is_same(item, it)));
+            }
+        }
+        if let Some(name) = cluster.get("clusterName") {
+            generated["clusterName"] = name.clone();
+        }
+        cluster["etcd"] = Value::Null;
         merge(&mut cluster, &generated);
+        cluster
+    }
+
+    /// Returns the file for `kubeadm init`.
+    pub fn init(&self, settings: &Settings, kubeadm: Version, skip: &[&str]) -> String {
+        self.init_with(&self.cluster(settings, kubeadm), settings, skip)
+    }
+
+    /// Returns the same file with this `ClusterConfiguration`.
+    pub fn init_with(&self, cluster: &Value, settings: &Settings, skip: &[&str]) -> String {
         let mut init = settings.of(INIT);
         merge(&mut init, &self.registration(skip));
         // kubeadm always creates a token. Masters join without it.
         merge(&mut init, &json!({ "localAPIEndpoint": self.endpoint(), "bootstrapTokens": [{ "ttl": "1m" }] }));
         let components = [KUBELET, PROXY].into_iter().filter_map(|kind| settings.0.get(kind));
-        [&init, &cluster].into_iter().chain(components).map(|document| format!("---\n{document}\n")).collect()
+        [&init, cluster].into_iter().chain(components).map(|document| format!("---\n{document}\n")).collect()
     }
 
     /// Returns the file for commands that only sign certificates. They may run with a kubeadm of another version.
@@ -203,7 +221,7 @@ impl Site<'_> {
         }
         merge(&mut join, &settings.of(JOIN));
         merge(&mut join, &self.registration(skip));
-        join["controlPlane"] = json!({ "localAPIEndpoint": self.endpoint() });
+        merge(&mut join, &json!({ "controlPlane": { "localAPIEndpoint": self.endpoint() } }));
         join["discovery"] = json!({ "file": { "kubeConfigPath": kubeconfig } });
         join.to_string()
     }
@@ -214,20 +232,24 @@ impl Site<'_> {
     }
 
     fn port(&self) -> u16 {
-        self.manifest.api.as_ref().map_or(API_PORT, |api| api.port)
+        api::port(self.manifest)
     }
 
     fn endpoint(&self) -> Value {
         json!({ "advertiseAddress": self.me.address, "bindPort": self.port() })
     }
 
-    fn registration(&self, skip: &[&str]) -> Value {
+    /// Returns the value of kubelet's `--node-ip`.
+    pub fn node_ip(&self) -> String {
         let own = self.me.address;
         let network = self.manifest.host.as_ref().and_then(|host| host.networks.get(&self.me.name));
         let mut further = network.into_iter().flat_map(|network| &network.addresses).map(ipnet::IpNet::addr);
         let other = further.find(|address| address.is_ipv4() != own.is_ipv4());
-        let addresses = other.map_or_else(|| own.to_string(), |other| format!("{own},{other}"));
-        let flags = json!([{ "name": "node-ip", "value": addresses }]);
+        other.map_or_else(|| own.to_string(), |other| format!("{own},{other}"))
+    }
+
+    fn registration(&self, skip: &[&str]) -> Value {
+        let flags = json!([{ "name": "node-ip", "value": self.node_ip() }]);
         json!({ "nodeRegistration": { "name": self.me.name, "kubeletExtraArgs": flags }, "skipPhases": skip })
     }
 }
@@ -239,8 +261,8 @@ pub(super) fn merge(base: &mut Value, over: &Value) {
             over.iter().for_each(|(key, value)| merge(base.entry(key).or_insert(Value::Null), value));
         }
         (Value::Array(base), Value::Array(over)) => {
-            base.retain(|item| !over.contains(item));
-            base.extend_from_slice(over);
+            let missing: Vec<_> = over.iter().filter(|item| !base.contains(item)).cloned().collect();
+            base.extend(missing);
         }
         (base, over) => *base = over.clone(),
     }

@@ -36,6 +36,34 @@ pub struct ControlPlane {
     /// The reason why the `kubernetes` Service is not yet as the manifest says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_service: Option<String>,
+    /// Its differences from the manifest and from kubeadm's stored settings.
+    #[serde(default)]
+    pub drift: Vec<Drift>,
+}
+
+/// One difference between this master's control plane and what it should be.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Drift {
+    /// The difference.
+    pub what: String,
+    /// The means that removes it.
+    pub closed_by: ClosedBy,
+    /// True if it breaks this master, or keeps nodes from the API.
+    pub is_harmful: bool,
+}
+
+/// The means that removes a [`Drift`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClosedBy {
+    /// `quorate apply --key`, or `quorate kubernetes configure`.
+    Apply,
+    /// `quorate kubernetes configure`.
+    Configure,
+    /// No command of quorate.
+    #[serde(other)]
+    Hand,
 }
 
 /// The need for a renewal. The days are those of a one-year certificate.

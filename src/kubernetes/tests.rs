@@ -110,24 +110,6 @@ fn settings(kind: &str, fields: &str) -> Result<Settings> {
 }
 
 #[test]
-fn settings_that_contradict_the_manifest_are_refused() {
-    let generated = settings("Cluster", "controlPlaneEndpoint: vip:6443").unwrap();
-    assert_eq!(generated.check(&generated), Ok(()));
-    for (kind, fields, expected) in [
-        ("Cluster", "controlPlaneEndpoint: other:6443", "'controlPlaneEndpoint'"),
-        ("Cluster", "etcd: { local: {} }", "'etcd.local'"),
-        ("Init", "nodeRegistration: { kubeletExtraArgs: [{ name: node-ip }] }", "'node-ip'"),
-        ("Cluster", "apiServer: { extraArgs: [{ name: anonymous-auth, value: 'false' }] }", "'anonymous-auth'"),
-        ("Cluster", "apiServer: { extraArgs: [{ name: advertise-address, value: vip }] }", "'advertise-address'"),
-        ("Clusetr", "", "has the kind"),
-        ("Cluster", "a: b: c", "line 4"),
-    ] {
-        let error = settings(kind, fields).and_then(|given| given.check(&generated)).unwrap_err().to_string();
-        assert!(error.contains(expected), "{error}");
-    }
-}
-
-#[test]
 fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
     let mut manifest =
         crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
@@ -151,7 +133,6 @@ fn the_users_api_flags_replace_the_generated_ones() {
     let flags = |list| settings("Cluster", &format!("apiServer: {{ extraArgs: [{list}] }}")).unwrap();
     let generated = flags("{ name: a, value: ours }, { name: b, value: ours }");
     let given = flags("{ name: a, value: theirs }, { name: bind-address, value: '::' }");
-    assert_eq!(given.check(&generated), Ok(()));
     let text = Site { manifest: &manifest, me: &manifest.masters[0], generated }.init(&given, v(34), &[]);
     let all = documents(&text).unwrap();
     let values: Vec<_> = items(&all[1]["apiServer"]["extraArgs"]).map(|flag| flag["value"].as_str().unwrap()).collect();
@@ -162,7 +143,8 @@ fn the_users_api_flags_replace_the_generated_ones() {
 fn a_kubeconfig_keeps_other_clusters_and_replaces_only_its_own() {
     let add = |existing: &str, ca: &str, key: &str, name| {
         let issued = json!({ "clusters": [{ "cluster": { "certificate-authority-data": ca } }], "users": [{ "user": { "client-key-data": key } }] });
-        kubeconfig::merged(existing, &issued.to_string(), name)
+        kubeconfig::has(existing, &issued.to_string(), name, false)?;
+        kubeconfig::merged(existing, &issued.to_string(), name, || true).map(|(text, _)| text)
     };
     let both = add(&add("", "A", "first", "no").unwrap(), "B", "second", "prod").unwrap();
     assert_eq!(document(&both).unwrap()["clusters"][0]["name"], "no");
@@ -171,6 +153,46 @@ fn a_kubeconfig_keeps_other_clusters_and_replaces_only_its_own() {
     for existing in [both.as_str(), context, "kind: Config\nusers: [{ name: prod-admin }]", "kind: Pod", "- 1"] {
         assert!(add(existing, "C", "third", "prod").is_err(), "{existing}");
     }
+}
+
+#[test]
+fn a_kubeconfig_gets_a_new_server_only_if_quorate_wrote_the_old_one_and_the_new_one_works() {
+    use kubeconfig::Kept;
+    let add = |existing: &str, server: &str, works: bool| {
+        let issued = json!({ "clusters": [{ "cluster": { "server": server } }], "users": [{ "user": {} }] });
+        let (text, kept) = kubeconfig::merged(existing, &issued.to_string(), "prod", || works).unwrap();
+        (kubeconfig::server(&text).unwrap(), kept, text)
+    };
+    let (_, _, first) = add("", "old", false);
+    let (server, kept, still) = add(&first, "new", false);
+    assert_eq!((server.as_str(), kept), ("old", Some(Kept::Working("old".into()))));
+    assert_eq!(add(&still, "new", true).0, "new");
+    let mut tunnel = document(&first).unwrap();
+    tunnel["clusters"][0]["cluster"]["server"] = "tunnel".into();
+    assert_eq!(add(&tunnel.to_string(), "new", true).1, Some(Kept::Own("tunnel".into())));
+}
+
+#[test]
+fn only_a_hardened_cluster_gets_the_defaults_and_the_users_flags_win() {
+    let manifest =
+        crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+    let site = Site { manifest: &manifest, me: &manifest.masters[0], generated: Settings::default() };
+    let mut given = settings("Cluster", "apiServer: { extraArgs: [{ name: audit-log-maxage, value: '7' }] }").unwrap();
+    assert_eq!(items(&site.cluster(&given, v(34))["apiServer"]["extraArgs"]).count(), 1);
+    given.harden();
+    let once = site.cluster(&given, v(34));
+    let fields = pod::fields(&once);
+    assert_eq!(fields["apiServer.extraArgs[audit-log-maxage].value"], "7");
+    assert_eq!(fields["apiServer.extraArgs[encryption-provider-config].value"], hardening::ENCRYPTION);
+    assert_eq!(fields["scheduler.extraArgs[profiling].value"], "false");
+    // The cluster stores the result, and a later file that lacks these flags keeps them.
+    given.0.insert(settings::CLUSTER.into(), once.clone());
+    assert_eq!(site.cluster(&given, v(34)), once);
+    let later = site.cluster(&change::wanted(&given, &settings("Cluster", "").unwrap()), v(34));
+    assert_eq!(
+        pod::differing(&fields, &pod::fields(&later)).collect::<Vec<_>>(),
+        ["apiServer.extraArgs[audit-log-maxage].value"]
+    );
 }
 
 #[cfg(target_os = "linux")]

@@ -95,6 +95,14 @@ fn failure(pod: &Value) -> Option<String> {
     Some(foreign::line(&format!("{reason}, see 'kubectl -n {namespace} {verb} {name}'")))
 }
 
+/// Returns the namespace and name of a DaemonSet's pod on the host's network.
+pub fn node_agent(pod: &Value) -> Option<(&str, &str)> {
+    let metadata = &pod["metadata"];
+    let is_agent =
+        pod["spec"]["hostNetwork"] == true && items(&metadata["ownerReferences"]).any(|it| it["kind"] == "DaemonSet");
+    metadata["namespace"].as_str().zip(metadata["name"].as_str()).filter(|_| is_agent)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,10 +13,28 @@ pub fn default_services(address: IpAddr) -> Cidr {
     }
 }
 
+/// Returns the port of the API servers.
+pub fn port(manifest: &Manifest) -> u16 {
+    manifest.api.as_ref().map_or(super::parse::API_PORT, |api| api.port)
+}
+
+/// Returns the form in which names and addresses are compared.
+pub fn canonical(name: &str) -> String {
+    name.parse::<IpAddr>().map_or_else(|_| name.to_ascii_lowercase(), |address| address.to_string())
+}
+
 /// Returns each address and DNS name by which clients may reach the API servers of `masters`, once and in lower case.
 pub fn names(manifest: &Manifest, masters: &[Master]) -> Vec<String> {
-    let addresses = manifest.vip.addresses.iter().chain(masters.iter().map(|master| &master.address));
-    let mut names: Vec<String> = addresses.map(IpAddr::to_string).collect();
+    let vips = manifest.vip.addresses.iter().map(IpAddr::to_string);
+    let shared = manifest.api.iter().flat_map(|api| api.endpoint.iter().chain(&api.names)).cloned();
+    let mut seen = std::collections::BTreeSet::new();
+    let all = vips.chain(own_names(manifest, masters)).chain(shared);
+    all.map(|name| name.to_ascii_lowercase()).filter(|name| seen.insert(name.clone())).collect()
+}
+
+/// Returns the addresses and names that belong to one of `masters` alone.
+pub fn own_names(manifest: &Manifest, masters: &[Master]) -> Vec<String> {
+    let mut names: Vec<String> = masters.iter().map(|master| master.address.to_string()).collect();
     for master in masters {
         names.push(master.name.to_string());
         let Some(host) = &manifest.host else { continue };
@@ -24,9 +42,15 @@ pub fn names(manifest: &Manifest, masters: &[Master]) -> Vec<String> {
         let further = host.networks.get(&master.name).into_iter().flat_map(|network| &network.addresses);
         names.extend(further.map(|net| net.addr().to_string()));
     }
-    names.extend(manifest.api.iter().flat_map(|api| api.endpoint.iter().chain(&api.names)).cloned());
-    let mut seen = std::collections::BTreeSet::new();
-    names.iter().map(|name| name.to_ascii_lowercase()).filter(|name| seen.insert(name.clone())).collect()
+    names.iter().map(|name| name.to_ascii_lowercase()).collect()
+}
+
+/// Returns whether a running Kubernetes needs other certificates or addresses after this change.
+pub fn moves(before: &Manifest, after: &Manifest) -> bool {
+    let endpoint = |manifest: &Manifest| manifest.api.as_ref().and_then(|api| api.endpoint.clone());
+    let of = |manifest, master| names(manifest, std::slice::from_ref(master));
+    endpoint(before) != endpoint(after)
+        || before.masters.iter().any(|was| after.master(&was.name).is_some_and(|is| of(before, was) != of(after, is)))
 }
 
 /// Returns the VIP that is the only endpoint of the `kubernetes` Service, if the manifest asks for that.

@@ -7,6 +7,7 @@ mod authorities;
 mod backup;
 mod host;
 mod image;
+mod kubernetes;
 mod members;
 mod router;
 mod settings;
@@ -35,7 +36,7 @@ pub fn effects(before: &Manifest, after: &Manifest) -> Vec<Effect> {
     paperwork(before, after, &mut effects);
     certificates(before, after, &mut effects);
     api(before, after, &mut effects);
-    api_names(before, after, &mut effects);
+    kubernetes::effects(before, after, &mut effects);
     migration(before, after, &mut effects);
     host::effects(before, after, &mut effects);
     router::effects(before, after, &mut effects);
@@ -60,23 +61,6 @@ fn migration(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             "quorate manages etcd's members from now on",
             Some("'quorate migrate --back' no longer works"),
         ),
-    }
-}
-
-fn api_names(before: &Manifest, after: &Manifest, effects: &mut Effects) {
-    let [old, new] = [before, after].map(|manifest| manifest.api.clone().unwrap_or_default());
-    let then = match new.serving {
-        Some(_) => "run 'quorate pki issue' before you apply the manifest",
-        None => "'quorate kubeadm' prints it; on a running cluster, make the API servers' certificates again",
-    };
-    if old.endpoint != new.endpoint {
-        let [was, is] = [&old, &new].map(|api| api.endpoint.as_deref().unwrap_or("the VIP"));
-        let risk = "existing kubeconfigs keep the old endpoint";
-        effects.add(Part::Pki, format!("the API's endpoint is {is} instead of {was}"), then, Some(risk));
-    }
-    if old.names != new.names {
-        let (was, is) = (old.names.join(", "), new.names.join(", "));
-        effects.add(Part::Pki, format!("the API's certificate also covers [{is}] instead of [{was}]"), then, None);
     }
 }
 
@@ -242,18 +226,15 @@ fn certificates(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             Part::Pki,
             "the certificates name the old virtual IP".into(),
             "'quorate apply --key' or 'quorate pki issue' issues new ones",
-            Some("clients that check names refuse the masters at the new virtual IP until then"),
+            Some("clients that check names refuse the masters at the new virtual IP until then")
+                .filter(|_| !keeps_vips(before, after)),
         );
-        let is_issued_here = after.api.as_ref().is_some_and(|api| api.serving.is_some());
-        if !is_issued_here && after.vip.addresses.iter().any(|vip| !before.vip.addresses.contains(vip)) {
-            effects.add(
-                Part::Pki,
-                "the API servers' own certificates may lack the new virtual IP".into(),
-                "renew them with it first (kubeadm: 'certSANs', which 'quorate kubeadm' prints), then update each kubeconfig",
-                Some("kubectl and kubelets refuse an API server whose certificate lacks the address that they use"),
-            );
-        }
     }
+}
+
+/// Returns whether every old virtual IP stays.
+fn keeps_vips(before: &Manifest, after: &Manifest) -> bool {
+    before.vip.addresses.iter().all(|vip| after.vip.addresses.contains(vip))
 }
 
 /// Returns masters that both manifests list, as each has them.

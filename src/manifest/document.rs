@@ -239,6 +239,9 @@ object! {
         "serving" serving: bool = default("false: kubeadm's CA, or the site's, signs that"),
         /// True to have each master renew kubeadm's certificates 60 days before they expire, under the reboot lock.
         "renew" renew: bool = default("false: run 'quorate kubernetes renew' each year"),
+        /// True to have 'quorate kubernetes up' create the cluster with encrypted Secrets, an audit log and profiling off.
+        /// It changes no existing cluster.
+        "hardened" hardened: bool = default("false: kubeadm's defaults"),
         /// The endpoints of the 'kubernetes' Service. With `vip`, pods fail over with the VIP, and its holder serves them
         /// all. A change restarts kubeadm's API servers, one at a time.
         "service" service: ApiService = default("masters: each API server lists its own address"),

@@ -23,6 +23,7 @@ pub mod intake;
 pub mod migration;
 pub mod next;
 pub mod parse;
+pub mod ranges;
 pub mod refusal;
 pub mod scalar;
 pub mod schema;
@@ -346,6 +347,8 @@ pub struct Api {
     pub serving: Option<Vec<IpAddr>>,
     /// True when masters renew kubeadm's certificates by themselves.
     pub renew: bool,
+    /// True when a new cluster encrypts Secrets, keeps an audit log and has profiling off.
+    pub hardened: bool,
     /// The endpoints of the `kubernetes` Service.
     pub service: ApiService,
     /// The DNS name of the VIP.

@@ -315,7 +315,8 @@ fn api(written: document::Api, networks: Option<&document::Networks>) -> Option<
     let names = super::host::values(&written.names).into_iter().map(|name| name.0).collect();
     let renew = written.renew.is_some_and(|written| written.value);
     let service = written.service.map(|written| written.value).unwrap_or_default();
-    Some(Api { port, user, serving, renew, service, endpoint, names })
+    let hardened = written.hardened.is_some_and(|written| written.value);
+    Some(Api { port, user, serving, renew, hardened, service, endpoint, names })
 }
 
 /// Returns the probe of an API server where the manifest names it and no probe. Not `/readyz`: that fails as soon as it

@@ -428,6 +428,17 @@ pub(super) fn addresses(names: &SubjectAlternativeName<'_>) -> Vec<IpAddr> {
     names.general_names.iter().filter_map(address).collect()
 }
 
+/// Returns the DNS names and addresses of a certificate, in lower case.
+#[cfg(target_os = "linux")]
+pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+    let Some(extension) = certificate.subject_alternative_name().ok().flatten() else { return Vec::new() };
+    let names = extension.value.general_names.iter().filter_map(|name| match name {
+        GeneralName::DNSName(name) => Some(name.to_ascii_lowercase()),
+        _ => None,
+    });
+    names.chain(addresses(extension.value).iter().map(IpAddr::to_string)).collect()
+}
+
 /// Says whether `address` is among the names of a certificate.
 pub(super) fn covers(certificate: &X509Certificate<'_>, address: IpAddr) -> bool {
     let names = certificate.subject_alternative_name().ok().flatten();

@@ -5,7 +5,7 @@ use quorate_base::tls::{self, Presented, Rule};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection};
 use std::io::{Error, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,17 +27,37 @@ pub fn answers(server: SocketAddr) -> Option<bool> {
     shown(server).map_or_else(|error| (error.kind() == ErrorKind::ConnectionRefused).then_some(false), |_| Some(true))
 }
 
+/// Checks that a server at `host` has a certificate for that name from the CA in the PEM text `ca`.
+///
+/// # Errors
+/// None has, or none answers.
+pub fn verify(host: &str, port: u16, ca: &str) -> Result<(), Error> {
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add_parsable_certificates(
+        pem::parse_many(ca).map_err(Error::other)?.into_iter().map(|it| it.into_contents().into()),
+    );
+    let config = builder()?.with_root_certificates(roots).with_no_client_auth();
+    let name = ServerName::try_from(host.to_owned()).map_err(Error::other)?;
+    let works = (host, port).to_socket_addrs()?.any(|server| shake(server, config.clone(), name.clone()).is_ok());
+    works.then_some(()).ok_or_else(|| Error::other("no server has a valid certificate"))
+}
+
+fn builder() -> Result<rustls::ConfigBuilder<ClientConfig, rustls::WantsVerifier>, Error> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    builder.with_safe_default_protocol_versions().map_err(Error::other)
+}
+
 /// Returns the certificate in DER form; `InvalidData` where the answer is none of TLS.
 fn shown(server: SocketAddr) -> Result<Vec<u8>, Error> {
+    let config = tls::judged_by(builder()?, Whatever).with_no_client_auth();
+    shake(server, config, ServerName::from(IpAddr::V4(Ipv4Addr::LOCALHOST)))
+}
+
+fn shake(server: SocketAddr, config: ClientConfig, name: ServerName<'static>) -> Result<Vec<u8>, Error> {
     let mut stream = TcpStream::connect_timeout(&server, LIMIT)?;
     stream.set_read_timeout(Some(LIMIT))?;
     stream.set_write_timeout(Some(LIMIT))?;
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(Error::other)?;
-    let config = Arc::new(tls::judged_by(builder, Whatever).with_no_client_auth());
-    let name = ServerName::from(IpAddr::V4(Ipv4Addr::LOCALHOST));
-    let mut connection = ClientConnection::new(config, name).map_err(Error::other)?;
+    let mut connection = ClientConnection::new(Arc::new(config), name).map_err(Error::other)?;
     while connection.is_handshaking() {
         connection.complete_io(&mut stream).map_err(|error| {
             match error.get_ref().and_then(|cause| cause.downcast_ref()) {

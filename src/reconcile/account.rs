@@ -72,7 +72,8 @@ impl Account<'_> {
             backup: take::state(self.paths),
         }));
         status.host_settings = crate::host::store::report(self.paths);
-        status.kubernetes = foreign::document(crate::kubernetes::master::observe(self.paths));
+        let place = cluster.and_then(|cluster| Some((cluster.manifest, cluster.me?)));
+        status.kubernetes = foreign::document(crate::kubernetes::master::observe(self.paths, place));
         status.warnings.extend(stalls::recorded(self.paths).advice(status.at).map(Warning::from));
         // A status is a tree of strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(&status).unwrap_or_default();

@@ -217,6 +217,7 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
         Owner::Network => (Code::NetworkTrial, "the end of that trial"),
         Owner::KubernetesRenewal => (Code::InMaintenance, "the end of the renewal"),
         Owner::KubernetesService => (Code::InMaintenance, "the restart of the API server"),
+        Owner::KubernetesConfiguration => (Code::InMaintenance, "the end of the change to the control plane"),
         Owner::KubernetesUpgrade => (Code::InMaintenance, crate::turn::proof::UPGRADE_ENDS),
         Owner::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
         _ => (Code::InMaintenance, "'quorate maintenance end' on this host"),

@@ -5,8 +5,9 @@ pub mod recovery;
 
 use super::cluster::{Cluster, Host};
 use crate::ident::{Digest, NodeName};
+use crate::kubernetes::state::ClosedBy;
 use crate::manifest::host::joined;
-use crate::manifest::{EtcdPhase, Manifest, Master};
+use crate::manifest::{EtcdPhase, Manifest, Master, api};
 use jiff::Timestamp;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -60,12 +61,21 @@ pub enum Step {
     Deliver,
     /// Deliver a generation with the id of the new etcd cluster.
     Seal,
+    /// Give Kubernetes the manifest's names, addresses and endpoint.
+    Configure,
     /// Join these masters to Kubernetes.
     Join(Vec<NodeName>),
     /// Remove the Node objects of these former masters.
     RemoveNodes(Vec<NodeName>),
     /// Deliver a generation that revokes the certificates that no member uses.
     Revoke,
+}
+
+impl Step {
+    /// Returns whether it works on Kubernetes. If such a step fails, the retired certificates are still revoked.
+    pub fn is_kubernetes(&self) -> bool {
+        matches!(self, Step::Configure | Step::Join(_) | Step::RemoveNodes(_))
+    }
 }
 
 impl fmt::Display for Step {
@@ -80,6 +90,7 @@ impl fmt::Display for Step {
             Step::Seed(names) => write!(f, "write a seed for {}", joined(names, ", ")),
             Step::Deliver => f.write_str("deliver the manifest and wait for the masters"),
             Step::Seal => f.write_str("seal the new etcd cluster"),
+            Step::Configure => f.write_str("update Kubernetes' certificates, addresses and endpoint"),
             Step::Join(names) => write!(f, "join {} to Kubernetes", joined(names, ", ")),
             Step::RemoveNodes(names) => write!(f, "remove the Kubernetes node of {}", joined(names, ", ")),
             Step::Revoke => f.write_str("revoke retired certificates in a further generation"),
@@ -220,6 +231,8 @@ fn follow_ups(folder: &Folder<'_>, cluster: &Cluster, issued: &[NodeName]) -> Ve
     let can_go_on = cluster.hosts.len() == file.masters.len() && !matches!(file.etcd, EtcdPhase::Recovery(_));
     let Some(before) = cluster.oldest().filter(|_| can_go_on) else { return steps };
     if cluster.runs_kubeadm() && file.api.is_some() {
+        // A joining master uses the new endpoint.
+        steps.extend(needs_configure(before, file, cluster).then_some(Step::Configure));
         let joiners = cluster.hosts.iter().filter(|host| lacks_control_plane(host));
         let joiners: Vec<_> = joiners.map(|host| host.master.name.clone()).collect();
         steps.extend((!joiners.is_empty()).then_some(Step::Join(joiners)));
@@ -231,6 +244,15 @@ fn follow_ups(folder: &Folder<'_>, cluster: &Cluster, issued: &[NodeName]) -> Ve
     let may_replace_keys = issued.iter().any(|name| before.master(name).is_some());
     steps.extend((drops_master || may_replace_keys || !folder.superseded.is_empty()).then_some(Step::Revoke));
     steps
+}
+
+/// Masters of 0.4.0 neither report drift nor know the step.
+fn needs_configure(before: &Manifest, file: &Manifest, cluster: &Cluster) -> bool {
+    let planes = cluster.hosts.iter().filter_map(|host| host.status()?.kubernetes.as_ref());
+    let drift: Option<Vec<_>> = planes.map(|plane| plane.drift.as_ref()).collect();
+    drift.is_some_and(|all| {
+        api::moves(before, file) || all.into_iter().flatten().any(|it| it.closed_by == ClosedBy::Apply)
+    })
 }
 
 /// Releases before 0.4.0 do not say whether they have a control plane.

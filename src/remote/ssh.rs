@@ -5,6 +5,7 @@ use super::failure;
 use crate::foreign;
 use crate::ident::NodeName;
 use crate::manifest::Master;
+use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -27,12 +28,15 @@ pub struct Login {
     pub user: String,
     /// A configuration file in place of the user's.
     pub config: Option<PathBuf>,
+    /// For each address that a master is moving to, the one under which its host key is known.
+    pub moves: BTreeMap<IpAddr, IpAddr>,
 }
 
 impl Login {
     /// Returns the connection to `master`.
     pub fn to(&self, master: &Master) -> Connection {
-        Connection { login: self.clone(), name: master.name.clone(), address: master.address, known_as: None }
+        let known_as = self.moves.get(&master.address).copied();
+        Connection { login: self.clone(), name: master.name.clone(), address: master.address, known_as }
     }
 }
 
@@ -172,7 +176,7 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "a real shell reads the command, as on a master")]
     fn a_remote_shell_reads_each_word_as_text() {
-        let login = Login { user: "root".into(), config: None };
+        let login = Login { user: "root".into(), config: None, moves: BTreeMap::new() };
         let master = Connection { login, name: "m1".parse().unwrap(), address: [127, 0, 0, 1].into(), known_as: None };
         let text = "it's $(echo x); `echo y` \\ \"*\"\n-o";
         let ssh = master.command(MARK_BOTH, &["printf", "%s", text]);

@@ -94,6 +94,7 @@ pub(super) struct RefusedDrop {
 #[serde(default)]
 pub(super) struct ControlPlane {
     pub unfinished: Vec<String>,
+    pub drift: Option<Vec<crate::kubernetes::state::Drift>>,
 }
 
 impl Summary {

@@ -10,6 +10,8 @@ use crate::etcd::client::notices::NOTICES_KEY;
 use crate::etcd::local::highwater::Mark;
 use crate::etcd::local::highwater::seal::Secret;
 use crate::etcd::survey;
+use crate::kubernetes::change::Edit;
+use crate::kubernetes::pod::API_SERVER;
 use crate::kubernetes::presence::Presence;
 use crate::kubernetes::{Error, Upgrade, Work};
 use crate::migration::plan::Direction;
@@ -180,6 +182,7 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
         Owner::Migration => interrupted::migrate(seat.clone(), Direction::Forward, |_| {}).await.then_some(()),
         Owner::KubernetesRenewal => {
             let _alone = alone.lock().await;
+            absence.undo_unattended(seat).await.ok()?;
             if control_plane::is_renewal_due(seat, seat, true).unwrap() {
                 seat.tell(format_args!("renewal: {:?}", absence.renew_unattended(seat).await));
             }
@@ -205,6 +208,15 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
             seat.tell(format_args!("upgrade: {upgraded:?}"));
             // The workstation repeats a step only while it waits.
             (!matches!(upgraded, Err(Error::Waiting(_)))).then_some(())
+        }
+        Owner::KubernetesConfiguration => {
+            let (_alone, patience) = (alone.lock().await, Duration::from_secs(15));
+            absence.undo_interrupted(seat, patience).await.ok()?;
+            if !seat.with(|it| it.plane.configured) {
+                let edit = Edit { pods: vec![(API_SERVER, serde_json::Value::Null)], ..Edit::default() };
+                seat.tell(format_args!("configure: {:?}", absence.configure(seat, &edit, patience).await));
+            }
+            seat.with(|it| it.plane.configured).then_some(())
         }
         Owner::Other => unreachable!("this release runs no such work"),
     }

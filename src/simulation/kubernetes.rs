@@ -4,6 +4,7 @@ use super::State;
 use super::laws::Law;
 use super::seat::Seat;
 use crate::ident::NodeName;
+use crate::kubernetes::change::Edit;
 use crate::kubernetes::master::Kubeadm;
 use crate::kubernetes::presence::Presence;
 use crate::kubernetes::state::{Certificate, Renewer, Urgency};
@@ -44,6 +45,10 @@ pub(super) struct Plane {
     pub(super) scheduler_fragile: bool,
     pub(super) kubeadm_fails: bool,
     pub(super) drain_fails: bool,
+    /// The new settings are installed.
+    pub(super) configured: bool,
+    /// The API server does not start with them.
+    pub(super) bad_settings: bool,
     /// The node is not Ready on the new image.
     pub(super) bad_image: bool,
 }
@@ -65,7 +70,8 @@ impl State {
 
     fn has_api_server(&self, at: usize) -> bool {
         let plane = &self.machines[at].plane;
-        self.machines[at].on && !plane.restarting && plane.presence() != Presence::Stopped
+        let starts = !(plane.configured && plane.bad_settings);
+        self.machines[at].on && starts && !plane.restarting && plane.presence() != Presence::Stopped
     }
 
     /// Returns whether the Service leads to the API server of `me`, although another master's could serve its pods.
@@ -177,5 +183,25 @@ impl Kubeadm for Seat {
     async fn upgrade(&self, _: Upgrade) -> Result {
         self.run_kubeadm(|plane| plane.upgraded = true).await?;
         self.await_components(&[SCHEDULER]).await
+    }
+
+    fn begin_change(&self, _: &Edit) -> Result {
+        self.begin(Work::Configure)
+    }
+
+    async fn install(&self, _: &Edit) -> Result {
+        self.run_kubeadm(|plane| plane.configured = true).await?;
+        fails_if(self.with(|machine| machine.plane.bad_settings), "kube-apiserver keeps exiting")
+    }
+
+    fn restore(&self) -> Result {
+        self.change(|it| (it.plane.restarting, it.plane.configured) = (it.plane.configured, false));
+        Ok(())
+    }
+
+    async fn await_restored(&self) -> Result {
+        self.world.pause(self.me, 10_000, 60_000).await;
+        self.change(|machine| machine.plane.restarting = false);
+        Ok(())
     }
 }

@@ -13,8 +13,8 @@ use crate::etcd::client::lock::LOCK_S;
 use crate::etcd::cluster::claim::Claimed;
 use crate::kubernetes::presence::Presence;
 use crate::turn::Owner::{
-    self, FleetLock, Image, KubernetesRenewal, KubernetesService, KubernetesUpgrade, Maintenance, Migration, Network,
-    Reboot,
+    self, FleetLock, Image, KubernetesConfiguration, KubernetesRenewal, KubernetesService, KubernetesUpgrade,
+    Maintenance, Migration, Network, Reboot,
 };
 use futures_util::future::join_all;
 use quorate_testkit::chance::Chance;
@@ -205,6 +205,57 @@ fn the_service_is_switched_after_a_power_cut_and_waits_for_a_dead_master() {
     });
 }
 
+fn configured(all: &[Seat]) -> Vec<bool> {
+    all.iter().map(|seat| seat.with(|it| it.plane.configured)).collect()
+}
+
+#[test]
+fn settings_that_break_the_api_server_are_undone_and_good_ones_reach_every_master() {
+    scenario(3, 0, async |all| {
+        all[0].with(|it| it.plane.bad_settings = true);
+        ends(all, 10, async { assert!(!all[0].attempt(KubernetesConfiguration).await) }).await;
+        assert_eq!((attempts(all), configured(all)), (vec![1, 0, 0], vec![false; 3]));
+        all[0].with(|it| it.plane.bad_settings = false);
+        ends(all, 30, everywhere(all, KubernetesConfiguration)).await;
+    });
+}
+
+#[test]
+fn the_timer_undoes_settings_after_a_power_cut_whether_or_not_they_work() {
+    for is_bad in [false, true] {
+        scenario(3, 0, async |all| {
+            all[0].with(|it| it.plane.bad_settings = is_bad);
+            let cut = async {
+                all[0].world.until(0, |it| it.plane.configured).await;
+                all[0].cut_power();
+            };
+            tokio::join!(all[0].attempt(KubernetesConfiguration), cut);
+            life::power_on(&all[0].world, 0);
+            let timer = async {
+                while all[0].with(|it| !it.plane.begun.is_empty()) {
+                    sleep(MINUTE).await;
+                    all[0].attempt(KubernetesRenewal).await;
+                }
+            };
+            ends(all, 15, timer).await;
+            assert_eq!(configured(all), [false; 3]);
+        });
+    }
+}
+
+#[test]
+fn settings_change_beside_a_dead_master_but_never_on_the_last_api_server() {
+    scenario(3, 0, async |all| {
+        all[2].die();
+        sleep(MINUTE).await;
+        ends(&all[..2], 20, all[0].finish(KubernetesConfiguration)).await;
+        all[0].change(|it| it.plane.bad_settings = true);
+        assert!(timeout(MINUTE * 30, all[1].finish(KubernetesConfiguration)).await.is_err());
+        assert_eq!(attempts(all), [1, 0, 0]);
+        all[0].change(|it| it.plane.bad_settings = false);
+    });
+}
+
 #[test]
 fn an_api_server_stays_stopped_in_maintenance_and_returns_after_an_interrupted_trial() {
     scenario(3, 0, async |all| {
@@ -366,8 +417,17 @@ fn a_migration_and_renewals_both_end() {
 
 /// Draws work and faults for ten minutes. An operator looks every twenty, and repairs a dead master after two hours.
 async fn mixed(all: &[Seat], seed: u64) {
-    const KINDS: [Owner; 8] =
-        [Reboot, Image, FleetLock, Maintenance, Network, KubernetesRenewal, KubernetesService, KubernetesUpgrade];
+    const KINDS: [Owner; 9] = [
+        Reboot,
+        Image,
+        FleetLock,
+        Maintenance,
+        Network,
+        KubernetesConfiguration,
+        KubernetesRenewal,
+        KubernetesService,
+        KubernetesUpgrade,
+    ];
     let mut chance = Chance::of(seed, 4);
     let mut pick = |below: usize| usize::try_from(chance.within(0, below as u64)).unwrap();
     let mut draw = |kinds: usize| (MINUTE / 60 * pick(600).try_into().unwrap(), &all[pick(all.len())], pick(kinds));

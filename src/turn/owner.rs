@@ -25,6 +25,8 @@ pub enum Owner {
     KubernetesService,
     /// `quorate kubernetes upgrade`.
     KubernetesUpgrade,
+    /// `quorate kubernetes configure`, or the undoing of an interrupted one.
+    KubernetesConfiguration,
     /// An operation of a later release.
     #[serde(other)]
     Other,
@@ -57,6 +59,8 @@ impl Owner {
             Self::Migration => &[Waiver::PeerReports, Waiver::LateHandover],
             // Neither stops a member, and certificates also expire while a master is dead.
             Self::KubernetesRenewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Health],
+            // It stops no member, and is the cure for an API server at its former address.
+            Self::KubernetesConfiguration => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Health],
             Self::KubernetesUpgrade | Self::KubernetesService => &[Waiver::LateHandover, Waiver::SmallCluster],
             Self::Reboot | Self::Image | Self::FleetLock | Self::Maintenance | Self::Other => &[],
         }
@@ -71,6 +75,7 @@ impl Owner {
             | Self::KubernetesRenewal
             | Self::KubernetesService
             | Self::KubernetesUpgrade
+            | Self::KubernetesConfiguration
             | Self::Other => Purpose::Maintenance,
         }
     }
@@ -87,7 +92,7 @@ impl Owner {
 
     /// Returns whether its lock and note count only while its process runs, since no operator may be watching.
     pub fn ends_with_process(self) -> bool {
-        matches!(self, Self::KubernetesRenewal | Self::KubernetesService)
+        matches!(self, Self::KubernetesRenewal | Self::KubernetesService | Self::KubernetesConfiguration)
     }
 
     /// Returns whether it has to wait for `other` on the same master. An operator may repair a master that a network

@@ -93,6 +93,7 @@ fn away(turn: &Turn, here: &Here) -> Option<String> {
             Owner::Network => "the end of the network trial".into(),
             Owner::KubernetesRenewal => "the end of the renewal".into(),
             Owner::KubernetesService => "the restart of the API server".into(),
+            Owner::KubernetesConfiguration => "the end of the change to the control plane".into(),
             Owner::KubernetesUpgrade => UPGRADE_ENDS.into(),
             owner => format!("'{}' on this host", owner.ended_by().unwrap_or("quorate maintenance end")),
         });

@@ -135,6 +135,12 @@ pub fn document_by(rules: Rules, text: &str) -> Result<Node, Fault> {
         .and_then(|spanned| node(spanned, text, rules))
 }
 
+/// Returns the documents of another program's file, for the places of its keys. A file that cannot be read has none.
+pub fn outline(text: &str) -> Vec<Node> {
+    let trees: Vec<Tree> = serde_saphyr::from_multiple(text).unwrap_or_default();
+    trees.into_iter().filter_map(|tree| node(tree, text, Rules::Stored).ok()).collect()
+}
+
 /// A node with its place and its tag.
 type Tree = Spanned<Tagged<Loose>>;
 

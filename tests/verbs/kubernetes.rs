@@ -1,4 +1,4 @@
-//! The workstation's part of renewals and upgrades, and the keys in a backup.
+//! The workstation's part of changes, renewals and upgrades, and the keys in a backup.
 
 use super::site::Site;
 use quorate::backup::kubernetes::{open, seal};
@@ -35,6 +35,21 @@ fn only_an_upgrade_that_kept_its_lock_and_its_target_goes_without_a_new_backup()
         let (before, _) = said.split_once("upgrade the control plane").unwrap();
         assert_eq!((before.matches("check the upgrade").count(), before.contains("snapshot")), expected, "{said}");
     }
+}
+
+#[test]
+fn configure_changes_no_master_before_all_agree_and_none_after_one_fails() {
+    let site = Site::new();
+    for name in ["m1", "m2", "m3"] {
+        survey(&site, name, &[], &Value::Null);
+        site.write(&format!("{name}/difference.json"), json!({ "names": [], "lines": ["add --v=2"], "lost": [] }));
+    }
+    site.write("m3/difference.json", json!({ "names": ["k8s"], "lines": [], "lost": ["remove --own=1"] }));
+    let said = site.run("! quorate kubernetes configure; quorate kubernetes configure --overwrite --dry-run");
+    assert!(said.contains("remove --own=1 (an edit by hand is lost)") && said.contains("'--overwrite'"), "{said}");
+    site.run("mv m3 off; ! quorate kubernetes configure --overwrite; mv off m3; [ ! -e configured ]");
+    site.run("touch m2/fails; ! quorate kubernetes configure --overwrite");
+    assert_eq!(site.run("xargs <configured"), "m3 m1 m2\n", "certificates come first");
 }
 
 #[test]

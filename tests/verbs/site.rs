@@ -13,7 +13,10 @@ case "${*: -1} $(cat)" in
 *"'status'"*) cat status.json ;;
 *.crt*) cat node.pem ;;
 *'"Survey"'*) cat survey.json ;;
-*'"Nodes"'*) echo [] ;;
+*'"Nodes"'* | *'"Publish"'*) echo [] ;;
+*'"step":"Settings"'*) echo {} ;;
+*'"Compare"'*) cat difference.json ;;
+*'"Configure"'*) echo "${PWD##*/}" >>../configured; [ ! -e fails ] && echo null || exit 8 ;;
 *) echo null ;;
 esac
 printf ==quorate-output==

@@ -10,6 +10,7 @@ use crate::manifest::host::joined;
 use crate::manifest::{EtcdPhase, signature_file};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::{Obstacle, Step, plan};
+use crate::remote::ssh::Login;
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{out, sayln, warnln};
@@ -55,8 +56,20 @@ impl Change {
         if has_risk && kept.is_none() && !self.accepts.risks {
             confirm()?;
         }
-        let mut run = Run { change: self, key, cluster, draft, signed: kept };
-        steps.iter().try_for_each(|step| run.take(step))
+        let moves = cluster.hosts.iter().filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
+        let login = Login { moves: moves.collect(), ..self.login.clone() };
+        let mut run = Run { change: self, login, key, cluster, draft, signed: kept };
+        for (at, step) in steps.iter().enumerate() {
+            let Err(error) = run.take(step) else { continue };
+            if step.is_kubernetes()
+                && steps[at..].contains(&Step::Revoke)
+                && let Err(also) = run.revoke()
+            {
+                warnln!("quorate: {also:#}");
+            }
+            return Err(error);
+        }
+        Ok(())
     }
 }
 
@@ -73,6 +86,8 @@ fn confirm() -> Result<()> {
 /// The state between the steps.
 struct Run<'a> {
     change: &'a Change,
+    /// The login for the steps after delivery, when a renumbered master has its new address.
+    login: Login,
     key: &'a Path,
     cluster: Cluster,
     draft: Draft,
@@ -99,8 +114,9 @@ impl Run<'_> {
             Step::Seed(names) => self.seed(names)?,
             Step::Deliver => self.deliver()?,
             Step::Seal => self.seal()?,
-            Step::Join(_) => kubernetes::join(&manifest, &change.login, change.wait)?,
-            Step::RemoveNodes(names) => kubernetes::remove_nodes(&manifest, &change.login, change.wait, names)?,
+            Step::Configure => kubernetes::readdress(&manifest, &self.login, change.wait)?,
+            Step::Join(_) => kubernetes::join(&manifest, &self.login, change.wait)?,
+            Step::RemoveNodes(names) => kubernetes::remove_nodes(&manifest, &self.login, change.wait, names)?,
             Step::Revoke => self.revoke()?,
         }
         Ok(())
@@ -146,8 +162,7 @@ impl Run<'_> {
 
     fn revoke(&mut self) -> Result<()> {
         let (change, manifest) = (self.change, &signed(self.signed.as_ref())?.manifest);
-        let retired =
-            cluster::patiently(change.wait, || retired::look(&change.pki, manifest, manifest, &change.login))?;
+        let retired = cluster::patiently(change.wait, || retired::look(&change.pki, manifest, manifest, &self.login))?;
         if retired.is_empty() {
             return Ok(());
         }
@@ -161,7 +176,7 @@ impl Run<'_> {
     /// Begins a further generation, unless another administrator has applied one meanwhile.
     fn raise(&mut self) -> Result<()> {
         let change = self.change;
-        self.cluster = Cluster::observe(&change.login, &self.draft.manifest, &change.skip);
+        self.cluster = Cluster::observe(&self.login, &self.draft.manifest, &change.skip);
         refuse_outdated(&change.file, &self.draft.manifest, &self.cluster)?;
         Obstacle::first_down(&self.cluster)?;
         self.draft.raise(&self.cluster)

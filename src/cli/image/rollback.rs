@@ -7,7 +7,8 @@ use crate::code::Code;
 use crate::etcd::change::MEMBER_LIST;
 use crate::etcd::local::storage;
 use crate::foreign;
-use crate::kubernetes::master::api_server;
+use crate::kubernetes::Work;
+use crate::kubernetes::master::{api_server, work};
 use crate::kubernetes::presence::Presence;
 use crate::paths::Paths;
 use crate::pki;
@@ -47,6 +48,13 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
         obstacles.push(
             "- Planned work has stopped the API server, and an earlier version may never start it. Wait for that work, or \
              end it:\n    quorate maintenance end"
+                .into(),
+        );
+    }
+    if work::has_begun(&paths, Work::Configure)? {
+        obstacles.push(
+            "- A change of the control plane has not ended, and an earlier version cannot undo it. Wait for it, or undo \
+             it:\n    systemctl start quorate-kubernetes"
                 .into(),
         );
     }

@@ -157,8 +157,9 @@ impl Site {
         lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
         if self.kubernetes {
             let endpoint = self.api_endpoint.as_ref().map(|name| format!("endpoint: {}", json!(name.0)));
-            let [port, renew, service] = ["port: 6443", "renew: true", "service: vip"].map(|it| Some(it.into()));
-            lines.extend(mapping("api", [port, endpoint, renew, service]));
+            let [port, renew, hardened, service] =
+                ["port: 6443", "renew: true", "hardened: true", "service: vip"].map(|it| Some(it.into()));
+            lines.extend(mapping("api", [port, endpoint, renew, hardened, service]));
             lines.push(format!("health: [{}]", super::API_PROBE));
         }
         lines.extend(mapping("networks", [entry("pods", &self.pods), entry("services", &self.services)]));

@@ -1,8 +1,10 @@
 //! The work on a running Kubernetes that follows from a change of the manifest.
 
+use super::config::FileArgs;
 use super::masters::Masters;
-use super::{classed, up};
+use super::{classed, configure, up};
 use crate::ident::NodeName;
+use crate::kubernetes::change::Reach;
 use crate::kubernetes::{Node, Step, Survey, Work, plan};
 use crate::manifest::Manifest;
 use crate::remote::ssh::Login;
@@ -23,6 +25,12 @@ pub(in crate::cli) fn join(manifest: &Manifest, login: &Login, wait: Duration) -
         return Ok(());
     }
     up::join_all(&masters, &plan)
+}
+
+/// Gives the running control planes the manifest's names and addresses.
+pub(in crate::cli) fn readdress(manifest: &Manifest, login: &Login, wait: Duration) -> Result<()> {
+    configure::configure(&mut Masters::of(manifest, login, wait), Reach::Addresses, &FileArgs::default(), false)
+        .map_err(classed)
 }
 
 /// Removes the Nodes of these former masters, except those that still run pods.

@@ -2,11 +2,13 @@
 
 use crate::cli::{Exit, status};
 use crate::downtime::control_plane::is_renewal_due;
+use crate::downtime::host::Host as _;
 use crate::etcd::survey::inspect::Inspector;
+use crate::kubernetes::change::{Change, Reach};
 use crate::kubernetes::master::keys::{Scope, collect};
-use crate::kubernetes::master::{Local, nodes, track_nodes};
+use crate::kubernetes::master::{Local, nodes, track_nodes, work};
 use crate::kubernetes::settings::{Settings, Site};
-use crate::kubernetes::{Error, Request, Step};
+use crate::kubernetes::{Error, Request, Step, Work};
 use crate::lock::{self, Lock, LockError};
 use crate::manifest::api::service_vip;
 use crate::manifest::{Manifest, identity, intake};
@@ -51,6 +53,11 @@ pub(super) fn tend() -> Result<()> {
         let _alone = alone(&paths).await?;
         if !local.has_pods() {
             return Ok(());
+        }
+        // Before other work, whose files the undoing would replace.
+        if work::has_begun(&paths, Work::Configure)? {
+            observe::absence(&paths).await?.undo_unattended(&local).await?;
+            sayln!("undid the interrupted 'quorate kubernetes configure'");
         }
         // Before a renewal, which may wait for minutes or fail.
         let switches = local.keep_endpoints();
@@ -105,6 +112,19 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         }
         Step::Verify => local.verify()?,
         Step::Validate => local.validate()?,
+        Step::Place(files) => local.place(&files)?,
+        Step::Settings => return Ok(json!(local.current_settings()?)),
+        Step::Compare(change) => return Ok(json!(local.plan_change(&change)?.difference)),
+        Step::Configure(change) => configure(local, &change).await?,
+        Step::Undo => observe::absence(paths).await?.undo_interrupted(local, STEP_PATIENCE).await?,
+        Step::Publish { reach, is_dry_run } => {
+            let lines = local.publish(reach, is_dry_run)?;
+            if !is_dry_run {
+                // Status shows the result at once.
+                paths.queue_run().await;
+            }
+            return Ok(json!(lines));
+        }
         Step::Schedule(is_schedulable) => local.schedule(is_schedulable)?,
         Step::Apply(objects) => local.apply(&objects)?,
         Step::RemoveNode(name) => local.remove_node(&name)?,
@@ -116,11 +136,29 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         Step::Init => local.init(has_cluster(local).await?)?,
         Step::Restore(keys) => local.restore(&keys)?,
         Step::Join(keys) => local.join(&keys)?,
-        Step::Renew => observe::absence(paths).await?.renew(local, STEP_PATIENCE).await?,
+        Step::Renew => {
+            let absence = observe::absence(paths).await?;
+            absence.undo_interrupted(local, STEP_PATIENCE).await?;
+            absence.renew(local, STEP_PATIENCE).await?;
+        }
         Step::Prepare(upgrade) => local.prepare(upgrade, is_upgrading(paths).await?)?,
         Step::Upgrade(upgrade) => observe::absence(paths).await?.upgrade(local, upgrade, STEP_PATIENCE).await?,
     }
     Ok(Value::Null)
+}
+
+async fn configure(local: &Local<'_>, change: &Change) -> Result<()> {
+    let absence = observe::absence(local.paths).await?;
+    absence.undo_interrupted(local, STEP_PATIENCE).await?;
+    let edit = local.plan_change(change)?;
+    local.check_edit(change, &edit)?;
+    if !edit.is_empty() {
+        absence.configure(local, &edit, STEP_PATIENCE).await?;
+        if change.reach == Reach::Settings {
+            local.note_ahead()?;
+        }
+    }
+    Ok(())
 }
 
 async fn is_upgrading(paths: &Paths) -> Result<bool> {

@@ -2,18 +2,20 @@
 
 use super::masters::{CommonArgs, Masters, read};
 use crate::cli::Exit;
-use crate::kubernetes::{Step, kubeconfig};
+use crate::kubernetes::kubeconfig::{self, Kept};
+use crate::kubernetes::{Step, endpoint};
 use crate::pki::bundle::validity;
+use crate::pki::handshake;
 use crate::{durable, foreign};
 use anyhow::{Context, Result};
-use quorate_base::{sayln, warnln};
-use std::path::PathBuf;
+use quorate_base::{say, sayln, warnln};
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 /// Arguments of `quorate kubernetes kubeconfig`.
 #[derive(Debug, clap::Args)]
 pub(super) struct KubeconfigArgs {
-    /// The file to add the cluster to [default: the first of $KUBECONFIG, or ~/.kube/config]
+    /// The file to add the cluster to, or '-' to print it [default: a file of $KUBECONFIG, or ~/.kube/config]
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
     /// The name of the cluster and context in that file [default: the manifest's name]
@@ -24,28 +26,101 @@ pub(super) struct KubeconfigArgs {
 }
 
 pub(super) fn run(args: &KubeconfigArgs) -> Result<()> {
-    let masters = Masters::open(&args.common, None)?;
-    let listed = || env::split_paths(&env::var_os("KUBECONFIG")?).find(|path| !path.as_os_str().is_empty());
-    let file = args.output.clone().or_else(listed).or_else(|| Some(env::home_dir()?.join(".kube").join("config")));
-    let file = file.context("there is no home directory; add '--output FILE'").context(Exit::Usage)?;
-    // A symbolic link stays one.
-    let (shown, file) = (foreign::path(&file), fs::canonicalize(&file).unwrap_or(file));
+    let masters = Masters::open(&args.common)?;
     let issued = masters.manifest.masters.iter().find_map(|master| {
         masters.ask::<String>(&master.name, Step::Kubeconfig).inspect_err(|error| warnln!("quorate: {error:#}")).ok()
     });
     let issued = issued.context("no master issued a kubeconfig; see 'quorate kubernetes up --dry-run'")?;
     let until = validity(&kubeconfig::certificate(&issued).context("kubeadm issued no certificate")?)?.not_after;
-    let existing = if file.try_exists().unwrap_or(true) { read(&file)? } else { Vec::new() };
-    let existing =
-        String::from_utf8(existing).with_context(|| format!("save '{shown}' as UTF-8")).context(Exit::Usage)?;
     let name = args.name.as_deref().unwrap_or(masters.manifest.name.as_str());
-    let merged = kubeconfig::merged(&existing, &issued, name).with_context(|| format!("'{shown}'"))?;
+    if let Some(stream) = args.output.as_deref().filter(|output| is_stream(output)) {
+        let (text, _) = kubeconfig::merged("", &issued, name, || true)?;
+        match (args.common.dry_run, stream == "-") {
+            (true, _) => warnln!("would print a kubeconfig with the context '{name}'"),
+            (false, true) => say!("{text}"),
+            (false, false) => fs::write(stream, text).map_err(durable::failed("write", stream))?,
+        }
+        return Ok(());
+    }
+    let all = listed(args.output.as_deref())?.into_iter().map(Existing::read).collect::<Result<Vec<_>>>()?;
+    let has = |file: &Existing, elsewhere| kubeconfig::has(&file.text, &issued, name, elsewhere);
+    let owner = all.iter().position(|file| has(file, true) == Ok(true));
+    for file in &all {
+        has(file, owner.is_some()).with_context(|| format!("'{}'", file.shown))?;
+    }
+    let named = args.output.as_ref().and_then(|output| all.iter().position(|file| file.path == resolved(output)));
+    let at = named.or(owner).unwrap_or_default();
+    let (Existing { path, shown, text }, server) = (&all[at], kubeconfig::server(&issued).unwrap_or_default());
+    let (merged, kept) = kubeconfig::merged(text, &issued, name, || works(&server, &issued))?;
+    let switch = format!("to use it, run 'kubectl config set-cluster {name} --server {server}'");
+    match kept {
+        Some(Kept::Own(old)) => {
+            warnln!("note: '{name}' keeps its server {}. The endpoint is {server}; {switch}", foreign::line(&old))
+        }
+        Some(Kept::Working(old)) => {
+            warnln!(
+                "note: '{name}' keeps its server {}, because {server} does not work from here",
+                foreign::line(&old)
+            );
+        }
+        None => {}
+    }
     if args.common.dry_run {
         sayln!("would make '{name}' the current context of '{shown}'");
         return Ok(());
     }
-    fs::create_dir_all(file.with_file_name("")).map_err(durable::failed("create the directory of", &file))?;
-    durable::replace(&file, merged.as_bytes(), 0o600, None)?;
+    fs::create_dir_all(path.with_file_name("")).map_err(durable::failed("create the directory of", path))?;
+    durable::replace(path, merged.as_bytes(), 0o600, None)?;
     sayln!("'{name}' is the current context of '{shown}'; repeat this command before {until}");
+    if all[..at].iter().find_map(|file| kubeconfig::current_context(&file.text)).is_some_and(|other| other != name) {
+        sayln!("An earlier file of KUBECONFIG selects another context; run 'kubectl config use-context {name}'.");
+    }
     Ok(())
+}
+
+/// A kubeconfig that may not exist yet.
+struct Existing {
+    path: PathBuf,
+    shown: String,
+    text: String,
+}
+
+impl Existing {
+    fn read(file: PathBuf) -> Result<Self> {
+        let (shown, path) = (foreign::path(&file), resolved(&file));
+        let bytes = if path.try_exists().unwrap_or(true) { read(&path)? } else { Vec::new() };
+        let text = String::from_utf8(bytes).with_context(|| format!("save '{shown}' as UTF-8")).context(Exit::Usage)?;
+        Ok(Self { path, shown, text })
+    }
+}
+
+/// Follows a symbolic link, so that it stays one.
+fn resolved(file: &Path) -> PathBuf {
+    fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
+}
+
+/// Returns whether `output` is standard output, a pipe or a device. Nothing is read from those.
+fn is_stream(output: &Path) -> bool {
+    output == "-" || fs::metadata(output).is_ok_and(|found| !found.is_file() && !found.is_dir())
+}
+
+/// Returns the files that kubectl reads together with `output`.
+fn listed(output: Option<&Path>) -> Result<Vec<PathBuf>> {
+    let variable = env::var_os("KUBECONFIG").unwrap_or_default();
+    let all: Vec<_> =
+        env::split_paths(&variable).filter(|path| !path.as_os_str().is_empty() && !is_stream(path)).collect();
+    match output {
+        Some(output) if all.iter().all(|file| resolved(file) != resolved(output)) => Ok(vec![output.to_owned()]),
+        None if all.is_empty() => {
+            let home =
+                env::home_dir().context("there is no home directory; add '--output FILE'").context(Exit::Usage)?;
+            Ok(vec![home.join(".kube").join("config")])
+        }
+        _ => Ok(all),
+    }
+}
+
+fn works(server: &str, issued: &str) -> bool {
+    let (host, port) = endpoint::split(server);
+    kubeconfig::authority(issued).is_some_and(|ca| handshake::verify(host, port.unwrap_or(443), &ca).is_ok())
 }

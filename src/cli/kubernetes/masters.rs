@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The options of all four commands.
+/// The options of all commands.
 #[derive(Debug, clap::Args)]
 pub(super) struct CommonArgs {
     /// Print the steps; change nothing
@@ -35,7 +35,7 @@ pub(super) struct CommonArgs {
 pub(super) struct Masters {
     login: Login,
     wait: Duration,
-    is_dry_run: bool,
+    pub(super) is_dry_run: bool,
     pub(super) manifest: Manifest,
     pub(super) settings: Settings,
 }
@@ -58,16 +58,10 @@ impl Masters {
         }
     }
 
-    pub(super) fn open(args: &CommonArgs, config: Option<&Path>) -> Result<Self> {
+    pub(super) fn open(args: &CommonArgs) -> Result<Self> {
         let (_, manifest) = cluster::manifest(&args.manifest)?;
-        let (generated, mut settings) = (super::generated(&manifest)?, Settings::default());
-        if let Some(file) = config {
-            let named = || format!("'{}'", foreign::path(file));
-            let text = String::from_utf8(read(file)?).context("save it as UTF-8");
-            settings = Settings::read(&text.with_context(named).context(Exit::Usage)?).with_context(named)?;
-            settings.check(&generated).with_context(named)?;
-        }
-        Ok(Self { login: args.login.login(), wait: args.wait, is_dry_run: args.dry_run, manifest, settings })
+        super::generated(&manifest)?;
+        Ok(Self { is_dry_run: args.dry_run, ..Self::of(&manifest, &args.login.login(), args.wait) })
     }
 
     pub(super) fn survey(&self) -> Result<Vec<Survey>> {

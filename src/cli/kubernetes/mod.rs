@@ -1,5 +1,7 @@
-//! `quorate kubernetes …`: sets up, renews and upgrades kubeadm's control plane from the workstation.
+//! `quorate kubernetes …`: sets up, changes, renews and upgrades kubeadm's control plane from the workstation.
 
+mod config;
+mod configure;
 mod follow;
 #[cfg(target_os = "linux")]
 mod host;
@@ -9,7 +11,7 @@ mod renew;
 mod up;
 mod upgrade;
 
-pub(super) use follow::{join, remove_nodes, restart};
+pub(super) use follow::{join, readdress, remove_nodes, restart};
 
 use super::Exit;
 use crate::kubernetes::Error;
@@ -34,6 +36,8 @@ enum Verb {
     Up(up::UpArgs),
     /// Add the cluster to your kubeconfig, with a new administrator's certificate
     Kubeconfig(kubeconfig::KubeconfigArgs),
+    /// Change the flags, files, certificate names and addresses of the running control plane, one master at a time
+    Configure(configure::ConfigureArgs),
     /// Renew kubeadm's certificates and restart the control plane, one master at a time
     Renew(renew::RenewArgs),
     /// Upgrade the control plane, one master at a time
@@ -56,6 +60,7 @@ pub fn run(args: &KubernetesArgs) -> Result<Exit> {
     let done = match &args.verb {
         Verb::Up(args) => up::run(args),
         Verb::Kubeconfig(args) => kubeconfig::run(args),
+        Verb::Configure(args) => configure::run(args),
         Verb::Renew(args) => renew::run(args),
         Verb::Upgrade(args) => upgrade::run(args),
         #[cfg(target_os = "linux")]

@@ -19,7 +19,7 @@ pub(super) struct RenewArgs {
 }
 
 pub(super) fn run(args: &RenewArgs) -> Result<()> {
-    let masters = Masters::open(&args.common, None)?;
+    let masters = Masters::open(&args.common)?;
     cluster::named(&masters.manifest, &args.skip)?;
     let (mut surveys, mut missed, mut exit) = (Vec::new(), Vec::new(), Exit::Refused);
     for name in masters.manifest.masters.iter().map(|master| &master.name).filter(|name| !args.skip.contains(name)) {

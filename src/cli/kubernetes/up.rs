@@ -1,5 +1,6 @@
 //! `quorate kubernetes up`.
 
+use super::config::{self, Checker, FileArgs};
 use super::masters::{CommonArgs, Masters, read};
 use crate::cli::Exit;
 use crate::foreign;
@@ -16,6 +17,8 @@ pub(super) struct UpArgs {
     /// Your own kubeadm settings, as for 'kubeadm init --config'; the masters remember them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    #[command(flatten)]
+    files: FileArgs,
     /// Your CNI plugin's YAML: apply it, then wait for Ready masters and CoreDNS; may be repeated
     #[arg(long, value_name = "FILE")]
     cni: Vec<PathBuf>,
@@ -30,10 +33,15 @@ pub(super) struct UpArgs {
 }
 
 pub(super) fn run(args: &UpArgs) -> Result<()> {
-    let mut masters = Masters::open(&args.common, args.config.as_deref())?;
+    let mut masters = Masters::open(&args.common)?;
+    config::load(&mut masters, args.config.as_deref(), Checker::Kubeadm)?;
     let keys = args.keys.as_deref().map(|file| keys(file, &masters.manifest)).transpose()?;
     if let Some(keys) = &keys {
         masters.settings = keys.settings.clone().with(&masters.settings);
+    }
+    let files = args.files.read(&masters.settings)?;
+    if !files.0.is_empty() {
+        masters.settings.add_files(&files);
     }
     let plugin = args.cni.iter().map(|file| objects(file)).collect::<Result<Vec<_>>>()?;
     if masters.manifest.host.as_ref().is_some_and(Host::lacks_dns) {
@@ -42,15 +50,22 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
     let surveys = masters.survey()?;
     let plan = plan::up(&surveys, keys.is_some())?;
     let first = &plan.first.name;
-    if plan.start.is_some() || args.config.is_some() {
+    if plan.start.is_some() {
         masters.ask::<()>(first, Step::Validate)?;
+        if !files.0.is_empty() {
+            masters.change(first, "store your files", || masters.ask(first, Step::Place(files.clone())))?;
+        }
     }
     match (plan.start, keys) {
         (Some(_), Some(keys)) => {
             masters.change(first, "start the restored cluster", || masters.ask(first, Step::Restore(keys)))?;
         }
         (Some(_), None) => masters.change(first, "run kubeadm init", || masters.ask(first, Step::Init))?,
-        (None, _) if args.config.is_some() => sayln!("the cluster exists, so '--config' changes no running master"),
+        (None, _) if args.config.is_some() || !files.0.is_empty() => {
+            sayln!(
+                "the cluster exists, so your settings change no running master; 'quorate kubernetes configure' does"
+            );
+        }
         (None, _) => {}
     }
     join_all(&masters, &plan)?;

@@ -1,5 +1,6 @@
 //! `quorate kubernetes upgrade`.
 
+use super::config::{self, Checker};
 use super::masters::{CommonArgs, Masters, read};
 use crate::ident::NodeName;
 use crate::kubernetes::version::Version;
@@ -25,7 +26,8 @@ pub(super) struct UpgradeArgs {
 }
 
 pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
-    let (masters, to) = (Masters::open(&args.common, args.config.as_deref())?, args.to);
+    let (mut masters, to) = (Masters::open(&args.common)?, args.to);
+    config::load(&mut masters, args.config.as_deref(), Checker::Quorate)?;
     let kubeadm = args.kubeadm.as_deref().map(read).transpose()?;
     let surveys = masters.survey()?;
     let members = plan::order(&surveys, Work::Upgrade)?;

@@ -10,6 +10,7 @@ use crate::etcd::cluster::compare::Hash;
 use crate::foreign;
 use std::time::Duration;
 
+const VALUES_AT_ONCE: i64 = 64;
 /// For hashing a whole database: some seconds for each gibibyte.
 const HASH_DEADLINE: Duration = Duration::from_secs(60);
 /// For writing a database anew; the member answers nothing else meanwhile. 16 GiB at 70 MB/s.
@@ -79,6 +80,28 @@ impl Endpoint {
         let found = self.ask("keys", READ_DEADLINE, read).await?;
         let shown = |pair: &KeyValue| foreign::line(&String::from_utf8_lossy(&pair.key));
         Ok(Keys { count: u64::try_from(found.count).unwrap_or_default(), first: found.kvs.iter().map(shown).collect() })
+    }
+
+    /// Shows `visit` each value below `prefix`, as this member has it.
+    ///
+    /// # Errors
+    /// No answer.
+    pub async fn visit_values(&self, prefix: &[u8], mut visit: impl FnMut(&[u8])) -> Result<(), ClientError> {
+        let (mut read, mut page) = (RangeRequest::below(prefix).locally(), VALUES_AT_ONCE);
+        loop {
+            read.limit = page;
+            let found = match self.ask("values", READ_DEADLINE, read.clone()).await {
+                // The answer may have been too large.
+                Err(_) if page > 1 => {
+                    page /= 2;
+                    continue;
+                }
+                found => found?,
+            };
+            found.kvs.iter().for_each(|pair| visit(&pair.value));
+            let Some(last) = found.kvs.last() else { return Ok(()) };
+            (read.key, page) = ([&last.key[..], &[0]].concat(), (page + 1).min(VALUES_AT_ONCE));
+        }
     }
 
     /// Returns the first key at or after `from`, as this member has it.

@@ -1,10 +1,12 @@
 //! Reads the certificates that kubeadm and kubelet keep on this master.
 
 use super::files;
+use crate::kubernetes::settings::PKI;
 use crate::kubernetes::state::{Certificate, Renewer};
-use crate::kubernetes::{Error, Result, document, kubeconfig};
+use crate::kubernetes::{Error, Result, document, kubeconfig, pod};
 use crate::paths::Paths;
 use crate::pki::bundle;
+use serde_json::Value;
 use std::path::{Path, PathBuf};
 
 pub(super) const KUBELET: &str = "kubelet.conf";
@@ -43,6 +45,15 @@ pub(super) fn node_name(paths: &Paths) -> Result<String> {
         Some(bundle::common_name(&bundle::parsed(&der).ok()?).strip_prefix("system:node:")?.to_owned())
     };
     der(paths, KUBELET)?.and_then(name).ok_or_else(|| Error::Failed("kubelet has no client certificate".into()))
+}
+
+/// Returns the names in the API server's certificate; none if the `server` uses another one than kubeadm's.
+pub(super) fn served_names(paths: &Paths, server: Option<&Value>) -> Result<Option<Vec<String>>> {
+    if server.and_then(|it| pod::flag(it, "tls-cert-file")).is_some_and(|it| it != format!("{PKI}/apiserver.crt")) {
+        return Ok(None);
+    }
+    let Some((path, der)) = der(paths, "apiserver")? else { return Ok(None) };
+    Ok(Some(bundle::alternative_names(&bundle::parsed(&der).map_err(|fault| files::unreadable(&path, fault))?)))
 }
 
 fn file(paths: &Paths, name: &str) -> PathBuf {

@@ -1,12 +1,12 @@
 //! The health of this master's control plane: a quick look for status, and the proof after a change.
 
 use super::kubelet::Kubelet;
-use super::{Local, certificates, files, pods, programs, work};
+use super::{Local, certificates, files, logs, pods, programs, work};
 use crate::foreign;
 use crate::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
 use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Node, Result, items, workloads};
-use crate::manifest::Master;
+use crate::kubernetes::{Error, Node, Result, drift, items, kubeconfig, plan, workloads};
+use crate::manifest::{Manifest, Master};
 use crate::paths::Paths;
 use crate::pki::handshake;
 use crate::turn::Owner;
@@ -14,7 +14,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Looks at the files and ports, without the API. Returns none where kubeadm has set up no control plane.
-pub fn observe(paths: &Paths) -> Option<ControlPlane> {
+pub fn observe(paths: &Paths, place: Option<(&Manifest, &Master)>) -> Option<ControlPlane> {
     if !paths.kubernetes().join("admin.conf").try_exists().unwrap_or(true) || !pods::any(paths) {
         return None;
     }
@@ -47,7 +47,31 @@ pub fn observe(paths: &Paths) -> Option<ControlPlane> {
     let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(crate::clock::now()));
     (seen.failed_renewal, seen.failed_drain) = (recent(Owner::KubernetesRenewal), recent(Owner::Image));
     seen.pending_service = files::read(&paths.kubernetes_service()).unwrap_or_else(|error| Some(error.to_string()));
+    // Without `spec.api` the manifest says nothing of Kubernetes, and a migration has its own checks.
+    if let Some((manifest, me)) = place.filter(|(manifest, _)| manifest.api.is_some() && manifest.migration.is_none()) {
+        match found(paths) {
+            Ok(found) => seen.drift = found.map(|found| drift::find(manifest, me, &found)).unwrap_or_default(),
+            Err(error) if seen.unreadable.contains(&error.to_string()) => {}
+            Err(error) => seen.unreadable.push(error.to_string()),
+        }
+    }
     Some(seen)
+}
+
+/// Reads the files to compare; none while work changes them, or for a release that `configure` does not support.
+fn found(paths: &Paths) -> Result<Option<drift::Found>> {
+    if !work::unfinished(paths)?.is_empty() || pods::oldest(paths).is_ok_and(|it| it < Some(plan::OLDEST)) {
+        return Ok(None);
+    }
+    let pods = pods::all(paths)?;
+    Ok(Some(drift::Found {
+        names: certificates::served_names(paths, pods.get(pods::API_SERVER))?,
+        pods,
+        can_sign: paths.kubernetes().join("pki/ca.key").exists(),
+        server: files::read(&paths.kubernetes().join("admin.conf"))?.as_deref().and_then(kubeconfig::server),
+        stored: super::stored(paths)?,
+        is_ahead: paths.kubernetes_ahead().exists(),
+    }))
 }
 
 /// Returns the record of the nodes. [`track_nodes`] replaces a damaged one.
@@ -65,7 +89,7 @@ pub fn track_nodes(paths: &Paths) -> Result {
     if now == before { Ok(()) } else { files::save(&paths.kubernetes_nodes(), &now) }
 }
 
-fn answers(pod: &Value) -> Option<bool> {
+pub(super) fn answers(pod: &Value) -> Option<bool> {
     handshake::answers(pods::probed(pod)?)
 }
 
@@ -94,7 +118,7 @@ impl Local<'_> {
     /// # Errors
     /// It is not in time.
     pub fn verify(&self) -> Result {
-        programs::wait(|| self.health())
+        programs::wait(|| self.health()).map_err(|error| logs::explain(self.paths, error))
     }
 
     /// Checks that this master's own API server is ready, and that all three pods run as their files say.

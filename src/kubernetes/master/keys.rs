@@ -3,7 +3,7 @@
 use super::{files, pods};
 use crate::ident::ClusterId;
 use crate::kubernetes::settings::Settings;
-use crate::kubernetes::{Error, Keys, Result};
+use crate::kubernetes::{Error, Keys, Result, encryption, pod};
 use crate::paths::Paths;
 use std::path::{Path, PathBuf};
 
@@ -24,21 +24,25 @@ pub enum Scope {
 /// One of them cannot be read.
 pub fn collect(paths: &Paths, cluster: &ClusterId, scope: Scope) -> Result<Option<Keys>> {
     let Some(pod) = pods::read(paths, pods::API_SERVER)? else { return Ok(None) };
-    let settings: Settings = match files::load(&paths.kubeadm_settings()) {
+    let mut settings = match super::stored(paths) {
         Err(_) if scope == Scope::Secrets => Settings::default(),
         loaded => loaded?,
     };
     let mut wanted: Vec<PathBuf> = SHARED.iter().map(|name| Path::new("/etc/kubernetes/pki").join(name)).collect();
     // A site may keep its CAs' keys off the masters.
     wanted.retain(|path| !path.to_string_lossy().ends_with("ca.key") || paths.at(path).try_exists().unwrap_or(true));
-    wanted.extend(pods::host_files(&pod).filter(|(flag, _)| *flag == "--encryption-provider-config").map(|it| it.1));
+    if let Some(path) = pods::encryption_file(&pod) {
+        settings.use_encryption(pod::flag(&pod, encryption::FLAG).unwrap_or_default(), &path);
+        wanted.push(path);
+    }
     let essential = wanted.len();
     let is_shared = |flag: &str| {
         let is_own = flag.starts_with("--tls-") || flag.starts_with("--proxy-client-");
-        let is_input = flag.ends_with("-file") || flag.ends_with("-config");
-        scope == Scope::All && is_input && !is_own
+        scope == Scope::All && pods::is_input(flag) && !is_own
     };
     wanted.extend(pods::host_files(&pod).filter(|(flag, _)| is_shared(flag)).map(|(_, path)| path));
+    let delivered = settings.files().map(PathBuf::from);
+    wanted.extend(delivered.filter(|path| scope == Scope::All && paths.at(path).exists()));
     if let Some(directory) = settings.patches().map(Path::new).filter(|_| scope == Scope::All) {
         wanted.extend(files::list(&paths.at(directory))?.iter().filter_map(|it| Some(directory.join(it.file_name()?))));
     }

@@ -3,6 +3,7 @@
 use super::{Local, certificates, work};
 use crate::clock::now;
 use crate::ident::NodeName;
+use crate::kubernetes::change::Edit;
 use crate::kubernetes::state::Urgency;
 use crate::kubernetes::{Error, Result, Upgrade, Work};
 
@@ -26,6 +27,14 @@ pub(crate) trait Kubeadm {
     async fn switch_service(&self) -> Result;
     /// Replaces the components, and waits for all of them.
     async fn upgrade(&self, upgrade: Upgrade) -> Result;
+    /// Begins [`Work::Configure`] with a record of all that `edit` replaces.
+    fn begin_change(&self, edit: &Edit) -> Result;
+    /// Installs it, and waits for the components.
+    async fn install(&self, edit: &Edit) -> Result;
+    /// Puts the recorded files back.
+    fn restore(&self) -> Result;
+    /// Waits for the components that ran before the change.
+    async fn await_restored(&self) -> Result;
 }
 
 impl Kubeadm for Local<'_> {
@@ -72,5 +81,21 @@ impl Kubeadm for Local<'_> {
 
     async fn upgrade(&self, upgrade: Upgrade) -> Result {
         self.replace_control_plane(upgrade)
+    }
+
+    fn begin_change(&self, edit: &Edit) -> Result {
+        self.save_before(edit)
+    }
+
+    async fn install(&self, edit: &Edit) -> Result {
+        self.install_edit(edit)
+    }
+
+    fn restore(&self) -> Result {
+        self.restore_before()
+    }
+
+    async fn await_restored(&self) -> Result {
+        self.await_before()
     }
 }

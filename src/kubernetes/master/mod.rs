@@ -2,14 +2,18 @@
 
 pub mod api_server;
 pub mod certificates;
+mod configure;
 mod eviction;
 mod files;
 mod health;
+mod install;
 pub mod keys;
 mod kubeadm;
 mod kubelet;
+mod logs;
 mod pods;
 mod programs;
+mod publish;
 mod renew;
 pub mod roll;
 mod service;
@@ -22,7 +26,7 @@ pub use health::{nodes, observe, track_nodes};
 pub(crate) use kubeadm::Kubeadm;
 
 use super::settings::{CLUSTER, KUBELET, Settings, Site};
-use super::{Result, Survey, document, plan};
+use super::{Result, Survey, document, kubeconfig, older, plan};
 use crate::ident::Digest;
 use crate::paths::Paths;
 use std::time::Duration;
@@ -74,11 +78,28 @@ impl Local<'_> {
         Ok(plan::is_member(pods::oldest(self.paths)?.is_some(), &work::unfinished(self.paths)?))
     }
 
-    /// Returns a new kubeconfig for an administrator.
+    /// Returns a new kubeconfig for an administrator. It has the cluster's stored endpoint, since the manifest's may not
+    /// work before `configure`.
     ///
     /// # Errors
     /// kubeadm fails.
     pub fn kubeconfig(&self) -> Result<String> {
+        let (issued, stored) = (self.sign_admin()?, self.stored()?);
+        Ok(match kubeconfig::server(&issued).zip(stored.endpoint().map(super::endpoint::url)) {
+            Some((manifests, clusters)) => issued.replacen(&manifests, &clusters, 1),
+            None => issued,
+        })
+    }
+
+    /// Returns kubeadm's settings as the cluster has them now.
+    ///
+    /// # Errors
+    /// The API does not answer.
+    pub fn current_settings(&self) -> Result<Settings> {
+        self.refresh().and_then(|()| self.stored())
+    }
+
+    fn sign_admin(&self) -> Result<String> {
         self.sign(&["kubeconfig", "user", "--client-name=kubernetes-admin", "--org=kubeadm:cluster-admins"])
     }
 
@@ -87,8 +108,10 @@ impl Local<'_> {
     /// # Errors
     /// The API does not answer.
     pub fn refresh(&self) -> Result {
-        let mut settings = self.settings()?;
-        let maps = programs::get(self.paths, &["configmap", "kubeadm-config", "kubelet-config"])?;
+        let (mut settings, own) = (self.stored()?, self.site.server(self.site.me));
+        // admin.conf may name a VIP that the manifest has replaced.
+        let words = ["configmap", "kubeadm-config", "kubelet-config", "--server", &own];
+        let maps = programs::get(self.paths, &words).or_else(|_| programs::get(self.paths, &words[..3]))?;
         for (at, key, kind) in [(0, CLUSTER, CLUSTER), (1, "kubelet", KUBELET)] {
             if let Some(text) = maps["items"][at]["data"][key].as_str() {
                 settings.0.insert(kind.into(), document(text)?);
@@ -104,7 +127,16 @@ impl Local<'_> {
     }
 
     fn settings(&self) -> Result<Settings> {
-        Ok(files::load::<Settings>(&self.paths.kubeadm_settings())?.with(&self.given))
+        Ok(self.stored()?.with(&self.given))
+    }
+
+    /// Stores the request's documents.
+    fn remember(&self) -> Result {
+        files::save(&self.paths.kubeadm_settings(), &self.settings()?)
+    }
+
+    fn stored(&self) -> Result<Settings> {
+        stored(self.paths)
     }
 
     /// Runs a kubeadm command that signs certificates, with or without a working API.
@@ -116,4 +148,11 @@ impl Local<'_> {
     fn kubeadm(&self, words: &[&str], configuration: &str) -> Result<String> {
         programs::configured(self.paths, "kubeadm", words, configuration)
     }
+}
+
+/// Returns this master's copy of kubeadm's settings. An older kubeadm may have written the cluster's.
+fn stored(paths: &Paths) -> Result<Settings> {
+    let mut settings = files::load(&paths.kubeadm_settings())?;
+    older::convert(&mut settings);
+    Ok(settings)
 }

@@ -1,18 +1,19 @@
 //! The control plane's static pods.
 
 use super::{files, programs};
+use crate::kubernetes::pod::{RESTARTED, SECTIONS};
 use crate::kubernetes::settings::merge;
 use crate::kubernetes::version::Version;
-use crate::kubernetes::{Result, items, yaml};
+use crate::kubernetes::{Result, encryption, items, yaml};
 use crate::paths::Paths;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-pub(super) const API_SERVER: &str = "kube-apiserver";
-pub(super) const ALL: [&str; 3] = [API_SERVER, "kube-controller-manager", "kube-scheduler"];
-/// kubelet replaces a static pod whose file changes. Unlike moving the file away and back, that is one atomic step.
-const RESTARTED: &str = "quorate/restarted-at";
+pub(super) use crate::kubernetes::pod::API_SERVER;
+
+pub(super) const ALL: [&str; 3] = [API_SERVER, SECTIONS[1].0, SECTIONS[2].0];
 
 pub(super) fn file(paths: &Paths, name: &str) -> PathBuf {
     paths.kubernetes().join(format!("manifests/{name}.yaml"))
@@ -24,6 +25,11 @@ pub(super) fn any(paths: &Paths) -> bool {
 
 pub(super) fn read(paths: &Paths, name: &str) -> Result<Option<Value>> {
     files::read_yaml(&file(paths, name))
+}
+
+/// Returns those that exist.
+pub(super) fn all(paths: &Paths) -> Result<BTreeMap<&'static str, Value>> {
+    ALL.into_iter().filter_map(|name| read(paths, name).map(|pod| Some((name, pod?))).transpose()).collect()
 }
 
 pub(super) fn version(pod: &Value) -> Result<Version> {
@@ -42,6 +48,11 @@ pub(super) fn restart(paths: &Paths, name: &str) -> Result {
 pub(super) fn restart_with(paths: &Paths, name: &str, change: impl FnOnce(&mut Value)) -> Result {
     let Some(mut pod) = read(paths, name)? else { return Ok(()) };
     change(&mut pod);
+    write(paths, name, pod)
+}
+
+/// Writes a pod with a new stamp, so that kubelet replaces the one that runs.
+pub(super) fn write(paths: &Paths, name: &str, mut pod: Value) -> Result {
     merge(&mut pod, &json!({ "metadata": { "annotations": { RESTARTED: format!("@{}", crate::clock::now()) } } }));
     files::write(&file(paths, name), &yaml(&pod)?)
 }
@@ -75,4 +86,14 @@ pub(super) fn host_files(pod: &Value) -> impl Iterator<Item = (&str, PathBuf)> {
         let volume = items(&pod["spec"]["volumes"]).find(|volume| volume["name"] == mount["name"])?;
         Some((flag, Path::new(volume["hostPath"]["path"].as_str()?).iter().chain(rest).collect()))
     })
+}
+
+/// Returns whether a flag names a file that its component reads.
+pub(super) fn is_input(flag: &str) -> bool {
+    flag.ends_with("-file") || flag.ends_with("config")
+}
+
+/// Returns the API server's encryption configuration, by its path on the host.
+pub(super) fn encryption_file(server: &Value) -> Option<PathBuf> {
+    host_files(server).filter(|(flag, _)| flag.strip_prefix("--") == Some(encryption::FLAG)).last().map(|it| it.1)
 }

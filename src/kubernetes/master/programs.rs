@@ -7,22 +7,31 @@ use crate::kubernetes::{Error, Result};
 use crate::paths::Paths;
 use serde_json::Value;
 use std::io::Write;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 /// kubeadm prints its warnings first and its error last.
 const ERROR_LINES: usize = 12;
+const NOISE: [&str; 2] = ["--v=5", "Ignored configuration document"];
+
+pub(super) fn run(program: &str, words: &[&str]) -> Result<String> {
+    run_with(program, words, &[])
+}
 
 #[expect(clippy::disallowed_methods, reason = "these programs are Kubernetes' interface")]
-pub(super) fn run(program: &str, words: &[&str]) -> Result<String> {
-    let output = Command::new(program).args(words).env_remove("KUBECONFIG").output().map_err(|error| {
-        Error::Failed(format!("cannot run '{program}': {error}; install it for this master (docs/kubernetes.md)"))
-    })?;
+fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Result<String> {
+    let mut command = Command::new(program);
+    let output =
+        command.args(words).env_remove("KUBECONFIG").envs(variables.iter().copied()).output().map_err(|error| {
+            Error::Failed(format!("cannot run '{program}': {error}; install it for this master (docs/kubernetes.md)"))
+        })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
     let errors = String::from_utf8_lossy(&output.stderr);
-    let lines: Vec<_> = errors.lines().filter(|line| !line.contains("--v=5")).map(foreign::line).collect();
+    let lines: Vec<_> =
+        errors.lines().filter(|line| !NOISE.iter().any(|it| line.contains(it))).map(foreign::line).collect();
     let verbs: Vec<_> = words.iter().copied().take_while(|word| !word.starts_with('-')).collect();
     let said = lines[lines.len().saturating_sub(ERROR_LINES)..].join(" ");
     Err(Error::Failed(format!("'{program} {}' failed ({}): {said}", verbs.join(" "), output.status)))
@@ -39,6 +48,13 @@ pub(super) fn private_file(paths: &Paths, text: &str) -> Result<tempfile::NamedT
 pub(super) fn configured(paths: &Paths, kubeadm: &str, words: &[&str], configuration: &str) -> Result<String> {
     let file = private_file(paths, configuration)?;
     run(kubeadm, &[words, &["--config", &file.path().to_string_lossy()]].concat())
+}
+
+/// Has kubeadm write the static pods into `stage`.
+pub(super) fn stage_pods(paths: &Paths, configuration: &str, stage: &Path) -> Result {
+    let file = private_file(paths, configuration)?;
+    let words = ["init", "phase", "control-plane", "all", "--dry-run", "--config", &file.path().to_string_lossy()];
+    run_with("kubeadm", &words, &[("KUBEADM_INIT_DRYRUN_DIR", stage)]).map(drop)
 }
 
 /// Runs kubectl as the administrator, against the VIP unless `words` name a server.
@@ -76,10 +92,16 @@ pub(super) fn kubelet_version() -> Result<Version> {
 }
 
 /// Repeats `check` until it passes, for as long as kubeadm waits for a component.
+pub(super) fn wait(check: impl FnMut() -> Result) -> Result {
+    wait_unless(check, || None)
+}
+
+/// Does the same, but gives up as soon as `hopeless` has a reason.
 #[expect(clippy::disallowed_methods, reason = "a driver: it waits by the real clock")]
-pub(super) fn wait(mut check: impl FnMut() -> Result) -> Result {
+pub(super) fn wait_unless(mut check: impl FnMut() -> Result, hopeless: impl Fn() -> Option<Error>) -> Result {
     let start = std::time::Instant::now();
     while let Err(error) = check() {
+        hopeless().map_or(Ok(()), Err)?;
         if start.elapsed() > Duration::from_secs(240) {
             let logs = "see 'journalctl -u kubelet' and /var/log/pods on that master";
             return Err(Error::Failed(format!("not healthy after 4 minutes: {error}; {logs}")));

@@ -1,6 +1,6 @@
 //! Renews kubeadm's certificates on this master. It needs no working API.
 
-use super::{Local, certificates, files, pods, programs, work};
+use super::{Local, certificates, files, logs, pods, programs, work};
 use crate::clock::now;
 use crate::kubernetes::{Result, document, yaml};
 
@@ -27,7 +27,7 @@ impl Local<'_> {
 
     /// Waits for these components. The credentials stay until kubelet has used them.
     pub(super) fn verify_renewal(&self, names: &[&str]) -> Result {
-        let verified = programs::wait(|| self.health_of(names));
+        let verified = programs::wait(|| self.health_of(names)).map_err(|error| logs::explain(self.paths, error));
         if self.has_kubelet_certificate() {
             files::remove(&self.paths.kubernetes().join(BOOTSTRAP))?;
         }

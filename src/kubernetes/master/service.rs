@@ -1,9 +1,9 @@
 //! Keeps the `kubernetes` Service as `spec.api.service` says.
 
 use super::{Local, files, pods, programs};
+use crate::kubernetes::Result;
 use crate::kubernetes::service::{self, Change, OWN_SLICE, SERVICE};
 use crate::kubernetes::settings::CLUSTER;
-use crate::kubernetes::{Result, document, yaml};
 use crate::manifest::api::service_vip;
 use serde_json::json;
 use std::net::SocketAddr;
@@ -60,14 +60,9 @@ impl Local<'_> {
     }
 
     fn switch_stored_settings(&self, is_listed: bool) -> Result {
-        let map = programs::json(&self.ask("kube-system", &["get", "configmap", "kubeadm-config", "--output=json"])?)?;
-        let mut cluster = document(map["data"][CLUSTER].as_str().unwrap_or_default())?;
+        let (map, mut cluster) = self.read_map("kube-system", "kubeadm-config", CLUSTER)?;
         service::switch_settings(&mut cluster, is_listed);
-        let read = json!({ "resourceVersion": map["metadata"]["resourceVersion"] });
-        let patch = json!({ "metadata": read, "data": { CLUSTER: yaml(&cluster)? } });
-        let file = programs::private_file(self.paths, &patch.to_string())?;
-        let file = format!("--patch-file={}", file.path().display());
-        self.ask("kube-system", &["patch", "configmap", "kubeadm-config", &file]).map(drop)
+        self.write_map(&map, CLUSTER, &cluster, &json!({}))
     }
 
     fn service_endpoint(&self) -> Option<SocketAddr> {
@@ -75,7 +70,7 @@ impl Local<'_> {
     }
 
     /// Runs kubectl against this master's own server: admin.conf may name a VIP that the manifest has replaced.
-    fn ask(&self, namespace: &str, words: &[&str]) -> Result<String> {
+    pub(super) fn ask(&self, namespace: &str, words: &[&str]) -> Result<String> {
         let server = self.site.server(self.site.me);
         programs::kubectl_unscoped(self.paths, &[words, &["--namespace", namespace, "--server", &server]].concat())
     }

@@ -1,9 +1,13 @@
 //! Gives a blank master its control plane. kubeadm's preflight refuses a half-made one, so it runs only before the
 //! first attempt; the other phases can be repeated.
 
-use super::{Local, files, keys, nodes, programs, work};
-use crate::kubernetes::settings::Settings;
-use crate::kubernetes::{Error, Keys, Result, Work};
+use super::{Local, files, keys, logs, nodes, pods, programs, work};
+use crate::kubernetes::change::{self, Files};
+use crate::kubernetes::settings::{CLUSTER, Settings};
+use crate::kubernetes::{Error, Keys, Result, Work, encryption, hardening};
+use serde_json::Value;
+use std::path::Path;
+use zeroize::Zeroizing;
 
 const NOT_READY: &str = r#"{"status":{"conditions":[{"type":"Ready","status":"Unknown","reason":"Rejoining"}]}}"#;
 
@@ -13,13 +17,19 @@ impl Local<'_> {
     /// # Errors
     /// etcd holds one that this master did not begin, or kubeadm fails.
     pub fn init(&self, etcd_has_cluster: bool) -> Result {
+        let mut settings = self.settings()?;
         if !work::has_begun(self.paths, Work::Init)? {
             if etcd_has_cluster {
                 return Err(Error::Refused("etcd holds a Kubernetes cluster by now".into()));
             }
-            files::save(&self.paths.kubeadm_settings(), &self.given)?;
+            settings = self.given.clone();
+            settings.set_endpoint_name(self.site.manifest);
+            if self.site.manifest.api.as_ref().is_some_and(|api| api.hardened) {
+                settings.harden();
+            }
         }
-        self.start(Work::Init, &[])?;
+        files::save(&self.paths.kubeadm_settings(), &settings)?;
+        self.start(Work::Init, &[], etcd_has_cluster)?;
         // A whole init uploads this master's 'resolvConf', which a worker without systemd-resolved lacks.
         self.upload_kubelet_config(&self.settings()?)?;
         self.finish()
@@ -31,10 +41,11 @@ impl Local<'_> {
     /// kubeadm fails.
     pub fn restore(&self, keys: &Keys) -> Result {
         keys::install(self.paths, keys)?;
-        self.start(Work::Restore, &["upload-config", "bootstrap-token", "addon"])?;
+        self.remember()?;
+        self.start(Work::Restore, &["upload-config", "bootstrap-token", "addon"], true)?;
         // Before 1.34 this phase also notes the runtime's socket on the Node, which an upgrade needs.
         self.refresh()?;
-        self.upload_kubelet_config(&files::load(&self.paths.kubeadm_settings())?)?;
+        self.upload_kubelet_config(&self.stored()?)?;
         self.finish()
     }
 
@@ -44,8 +55,9 @@ impl Local<'_> {
     /// kubeadm fails.
     pub fn join(&self, keys: &Keys) -> Result {
         keys::install(self.paths, keys)?;
+        self.remember()?;
         let (settings, admin) = (self.settings()?, self.paths.kubernetes().join("admin.conf"));
-        files::write(&admin, &self.kubeconfig()?)?;
+        files::write(&admin, &self.sign_admin()?)?;
         let configuration = |skip: &[&str]| self.site.join(&settings, &admin.to_string_lossy(), skip);
         if !work::has_begun(self.paths, Work::Join)? {
             self.kubeadm(&["join", "phase", "preflight"], &configuration(&[]))?;
@@ -57,31 +69,86 @@ impl Local<'_> {
         if nodes(self.paths)?.iter().any(|node| node.name == name && node.addresses.contains(address)) {
             programs::kubectl(self.paths, &["patch", "node", name, "--subresource=status", "--patch", NOT_READY])?;
         }
-        self.kubeadm(&["join"], &configuration(&["preflight"]))?;
+        self.kubeadm(&["join"], &configuration(&["preflight"])).map_err(|error| logs::explain(self.paths, error))?;
         self.finish()
     }
 
-    /// Has kubeadm check the settings for a new cluster. Its `init` only warns of a misspelt field.
+    /// Has kubeadm check the request's settings for each of its uses; `init` only warns of a misspelt field.
     ///
     /// # Errors
     /// They are wrong.
     pub fn validate(&self) -> Result {
-        let whole = self.site.init(&self.settings()?, programs::kubeadm_version("kubeadm")?, &[]);
-        self.kubeadm(&["config", "validate"], &whole).map(drop)
+        let version = programs::kubeadm_version("kubeadm")?;
+        let (init, join) = (self.site.init(&self.given, version, &[]), self.site.join(&self.given, "/dev/null", &[]));
+        self.kubeadm(&["config", "validate"], &format!("{init}---\n{join}\n---\n{}\n", self.given.upgrade(version)))
+            .map(drop)
     }
 
-    fn start(&self, work: Work, skip: &[&str]) -> Result {
+    /// Stores the user's files before the set-up.
+    ///
+    /// # Errors
+    /// This master is set up already, or one would replace the key of a set-up that has begun.
+    pub fn place(&self, given: &Files) -> Result {
+        let encryption = pods::read(self.paths, pods::API_SERVER)?.and_then(|server| pods::encryption_file(&server));
+        for (path, text) in &given.0 {
+            change::check_path(path)?;
+            if self.is_member()? {
+                return Err(Error::Refused("this master is set up; use 'quorate kubernetes configure'".into()));
+            }
+            if let Some(old) = files::read(&self.paths.at(path))?.filter(|_| Some(path) == encryption.as_ref()) {
+                encryption::check_keys_stay(&old, text)?;
+            }
+            files::write(&self.paths.at(path), text)?;
+        }
+        Ok(())
+    }
+
+    /// Writes the files that the defaults of `spec.api.hardened` name. A key is made only while etcd holds no cluster.
+    fn place_defaults(&self, cluster: Value, etcd_has_cluster: bool) -> Result {
+        let settings = Settings([(CLUSTER.into(), cluster)].into());
+        let is_missing = |flag, path: &str| -> Result<bool> {
+            Ok(settings.api_flag(flag) == Some(path) && files::read(&self.paths.at(Path::new(path)))?.is_none())
+        };
+        if is_missing(hardening::POLICY_FLAG, hardening::POLICY)? {
+            files::write(&self.paths.at(Path::new(hardening::POLICY)), hardening::POLICY_TEXT)?;
+        }
+        if is_missing(encryption::FLAG, hardening::ENCRYPTION)? {
+            if etcd_has_cluster {
+                let path = hardening::ENCRYPTION;
+                return Err(Error::Refused(format!(
+                    "{path} is missing, and Secrets may need its key; restore that file"
+                )));
+            }
+            let failed = |error| Error::Failed(format!("cannot make a key: {error}"));
+            let mut key = Zeroizing::new([0; 32]);
+            getrandom::fill(key.as_mut()).map_err(failed)?;
+            let text = Zeroizing::new(hardening::encryption(&key, getrandom::u32().map_err(failed)?));
+            files::write(&self.paths.at(Path::new(hardening::ENCRYPTION)), &text)?;
+        }
+        Ok(())
+    }
+
+    fn start(&self, work: Work, skip: &[&str], etcd_has_cluster: bool) -> Result {
         let (settings, version) = (self.settings()?, programs::kubeadm_version("kubeadm")?);
         let whole = self.site.init(&settings, version, &[]);
         if !work::has_begun(self.paths, work)? {
             self.kubeadm(&["init", "phase", "preflight"], &whole)?;
         }
         work::begin(self.paths, work)?;
-        // The CA has to be on the disk before etcd holds anything that depends on it.
+        if settings.is_hardened() {
+            self.place_defaults(self.site.cluster(&settings, version), etcd_has_cluster)?;
+        }
+        // kubeadm would keep an earlier attempt's certificate, although the names may have been corrected since.
+        let pki = self.paths.kubernetes().join("pki");
+        if pki.join("ca.key").exists() {
+            ["apiserver.crt", "apiserver.key"].iter().try_for_each(|name| files::remove(&pki.join(name)))?;
+        }
+        // The CA and the key have to be on the disk before etcd holds anything that depends on them.
         self.kubeadm(&["init", "phase", "certs", "all"], &whole)?;
         work::sync(self.paths)?;
         let skip = [&["preflight", "show-join-command"], skip].concat();
-        self.kubeadm(&["init", "--skip-token-print"], &self.site.init(&settings, version, &skip)).map(drop)
+        let started = self.kubeadm(&["init", "--skip-token-print"], &self.site.init(&settings, version, &skip));
+        started.map(drop).map_err(|error| logs::explain(self.paths, error))
     }
 
     fn upload_kubelet_config(&self, settings: &Settings) -> Result {

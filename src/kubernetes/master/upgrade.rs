@@ -59,6 +59,7 @@ impl Local<'_> {
             return Err(Error::Failed(format!("kubeadm did not write static pods of {}; {check}", upgrade.to)));
         }
         self.verify()?;
+        self.remember()?;
         self.refresh()?;
         files::remove(Path::new(UPLOADED_KUBEADM))
     }

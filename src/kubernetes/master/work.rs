@@ -13,7 +13,7 @@ use std::path::PathBuf;
 /// The longest that one step takes.
 const STEP: jiff::SignedDuration = jiff::SignedDuration::from_mins(20);
 
-fn record(paths: &Paths, work: Work) -> PathBuf {
+pub(super) fn record(paths: &Paths, work: Work) -> PathBuf {
     paths.kubernetes_work().join(format!("{work}.json"))
 }
 
@@ -31,7 +31,7 @@ pub fn has_begun(paths: &Paths, work: Work) -> Result<bool> {
 }
 
 pub(super) fn unfinished(paths: &Paths) -> Result<Vec<Work>> {
-    let all = [Work::Init, Work::Restore, Work::Join, Work::Renew, Work::Upgrade].into_iter();
+    let all = [Work::Init, Work::Restore, Work::Join, Work::Renew, Work::Upgrade, Work::Configure].into_iter();
     all.filter_map(|work| has_begun(paths, work).map(|begun| begun.then_some(work)).transpose()).collect()
 }
 

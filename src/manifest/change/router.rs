@@ -11,9 +11,12 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
     const DEAF: &str = "until every master has it, those with the old and those with the new do not hear each other: the \
                         virtual IP may be held twice";
     let mut add = |what: String, then: &str, risk: Option<&str>| effects.add(Part::Vrrp, what, then, risk);
-    if before.vip.addresses != after.vip.addresses {
+    let vips = format!("the virtual IP is {} instead of {}", list(&after.vip.addresses), list(&before.vip.addresses));
+    if before.vip.addresses != after.vip.addresses && super::keeps_vips(before, after) {
+        add(vips, "the active master holds all of them", None);
+    } else if before.vip.addresses != after.vip.addresses {
         add(
-            format!("the virtual IP is {} instead of {}", list(&after.vip.addresses), list(&before.vip.addresses)),
+            vips,
             "the active master gives up the old address and takes the new one",
             Some(
                 "clients that use the old address lose the API server; with part of the masters on either, both are held",

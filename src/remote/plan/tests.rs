@@ -38,7 +38,7 @@ fn healthy() -> Value {
 
 /// Returns the masters of `file`, each with its manifest in force, or without an answer.
 fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) -> Cluster {
-    let login = Login { user: "root".into(), config: None };
+    let login = Login { user: "root".into(), config: None, moves: Default::default() };
     let host = |(master, found): (&Master, Option<&Manifest>)| {
         let answer = found.map(|manifest| Answer {
             in_force: Some(InForce { manifest: manifest.clone(), text: String::new() }),
@@ -184,4 +184,22 @@ fn a_recovery_starts_from_the_newest_survivor_of_a_minority() {
     assert!(choose(&healthy(), &[(0xab, 5)]).unwrap_err().contains("has a quorum"));
     assert!(choose(&down, &[(0xab, 5); 3]).unwrap_err().contains("majority"));
     assert!(choose(&down, &[(0xcd, 5)]).unwrap_err().contains("restore a backup"));
+}
+
+#[test]
+fn kubernetes_is_configured_for_a_new_name_and_until_no_master_reports_drift() {
+    let (before, named) = (manifest(&[FORMED]), manifest(&[FORMED, ("renew: true", "names: [k8s.example.net]")]));
+    let drift = |closed_by| json!({ "drift": [{ "what": "", "closedBy": closed_by, "isHarmful": false }] });
+    for (file, plane, expected) in [
+        (&named, json!({ "drift": [] }), true),
+        (&named, json!({}), false),
+        (&before, json!({ "drift": [] }), false),
+        (&before, drift("apply"), true),
+        (&before, drift("configure"), false),
+    ] {
+        let mut status = healthy();
+        status["kubernetes"] = plane;
+        let steps = plan(&folder(file), &cluster(file, [Some(&before); 3], &status)).unwrap();
+        assert_eq!(steps.contains(&Configure), expected, "{status}");
+    }
 }

@@ -2,7 +2,7 @@
 
 use super::{Finding, Verdict};
 use crate::code::Code;
-use crate::kubernetes::state::{Certificate, KUBELET, RUNTIME, Renewer};
+use crate::kubernetes::state::{Certificate, ClosedBy, Drift, KUBELET, RUNTIME, Renewer};
 use crate::status::{Status, elapsed};
 use jiff::Timestamp;
 
@@ -105,10 +105,23 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         }
     }
     for work in seen.unfinished.iter().filter(|work| *work != "renew" || seen.failed_renewal.is_none()) {
-        let verb = if matches!(work.as_str(), "renew" | "upgrade") { work } else { "up" };
+        let verb = if matches!(work.as_str(), "renew" | "upgrade" | "configure") { work } else { "up" };
         let what = format!("'quorate kubernetes {verb}' has not finished on this master");
         let why = format!("its step '{work}' failed or was interrupted");
         add(Code::KubernetesWorkUnfinished, Verdict::Degraded, &what, &why, "repeat that command on the workstation");
+    }
+    for Drift { what: why, closed_by, is_harmful } in &seen.drift {
+        let remedy = match closed_by {
+            ClosedBy::Apply => "run 'quorate kubernetes configure' or 'quorate apply --key KEY' on the workstation",
+            ClosedBy::Configure => {
+                "run 'quorate kubernetes configure' on the workstation, with your '--config' if you have one"
+            }
+            ClosedBy::Hand => {
+                "quorate cannot change that in a running cluster; correct the manifest, or follow Kubernetes' manual"
+            }
+        };
+        let verdict = if *is_harmful { Verdict::Degraded } else { Verdict::Fine };
+        add(Code::KubernetesDrift, verdict, "Kubernetes differs from the manifest or its stored settings", why, remedy);
     }
     if let Some(why) = &seen.pending_service {
         let what = "this master has yet to apply or check 'spec.api.service'";

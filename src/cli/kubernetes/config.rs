@@ -1,0 +1,92 @@
+//! The user's file for kubeadm, and the files that its flags name.
+
+use super::masters::{Masters, read};
+use crate::cli::Exit;
+use crate::foreign;
+use crate::kubernetes::Step;
+use crate::kubernetes::change::{self, Files};
+use crate::kubernetes::input::{Input, Remark, Weight};
+use crate::kubernetes::settings::Settings;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::warnln;
+use std::path::{Path, PathBuf};
+
+/// The option `--file`.
+#[derive(Debug, Default, clap::Args)]
+pub(super) struct FileArgs {
+    /// Copy this file to each master, to the path that a flag gives for its name, or to PATH; may be repeated
+    #[arg(long, value_name = "FILE[=PATH]")]
+    file: Vec<String>,
+}
+
+impl FileArgs {
+    /// Reads the files, and finds their places in `settings`.
+    pub(super) fn read(&self, settings: &Settings) -> Result<Files> {
+        let mut files = Files::default();
+        for word in &self.file {
+            let (local, path) = match word.split_once("=/") {
+                Some((local, path)) => (Path::new(local), Some(PathBuf::from(format!("/{path}")))),
+                None => (Path::new(word), Path::new(word).file_name().and_then(|it| change::named_path(settings, it))),
+            };
+            let (content, shown) = (text(local)?, foreign::path(local));
+            let unnamed =
+                || format!("no flag names a file called like '{shown}'; write '--file {shown}=/etc/kubernetes/…'");
+            let path = path.with_context(unnamed).context(Exit::Usage)?;
+            change::check_path(&path)?;
+            if files.0.insert(path, content).is_some() {
+                return Err(anyhow!("'{shown}' goes to the same path as another file; remove one"))
+                    .context(Exit::Usage);
+            }
+        }
+        Ok(files)
+    }
+}
+
+fn text(file: &Path) -> Result<String> {
+    String::from_utf8(read(file)?)
+        .with_context(|| format!("save '{}' as UTF-8", foreign::path(file)))
+        .context(Exit::Usage)
+}
+
+/// The last program to check a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Checker {
+    /// The installed kubeadm may not know the fields of an upgrade's.
+    Quorate,
+    Kubeadm,
+}
+
+/// Gives `masters` the settings of `file`, and prints every remark on it.
+pub(super) fn load(masters: &mut Masters, file: Option<&Path>, checker: Checker) -> Result<()> {
+    let Some(file) = file else { return Ok(()) };
+    let (shown, generated) = (foreign::path(file), super::generated(&masters.manifest)?);
+    let mut input = Input::read(&text(file)?, &masters.manifest, &generated).with_context(|| format!("'{shown}'"))?;
+    masters.settings = input.settings.clone();
+    let unchecked = if checker == Checker::Kubeadm { validate(masters, &mut input) } else { Ok(()) };
+    input.remarks.sort();
+    for Remark { line, weight, text } in &input.remarks {
+        let line = line.map(|line| format!(":{line}")).unwrap_or_default();
+        warnln!("{shown}{line}: {}: {text}", if *weight == Weight::Note { "note" } else { "error" });
+    }
+    let exit = match input.weight() {
+        Weight::Note => return unchecked,
+        Weight::Invalid => Exit::Failed,
+        Weight::Refused => Exit::Refused,
+    };
+    if let Err(error) = unchecked {
+        warnln!("{shown}: {error:#}");
+    }
+    Err(anyhow!("'{shown}' has the errors above; nothing was changed")).context(exit)
+}
+
+/// Asks the first master's kubeadm until it finds no further unknown field, since it stops at the first bad document.
+fn validate(masters: &mut Masters, input: &mut Input) -> Result<()> {
+    let first = masters.manifest.masters.first().context("the manifest has no masters")?.name.clone();
+    loop {
+        masters.settings = input.settings.clone();
+        match masters.ask(&first, Step::Validate) {
+            Err(error) if input.drop_unknown(&format!("{error:#}")) => {}
+            ended => return ended,
+        }
+    }
+}

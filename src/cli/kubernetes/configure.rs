@@ -1,0 +1,114 @@
+//! `quorate kubernetes configure`.
+
+use super::config::{self, Checker, FileArgs};
+use super::masters::{CommonArgs, Masters};
+use crate::cli::Exit;
+use crate::ident::NodeName;
+use crate::kubernetes::change::{self, Change, Difference, Reach};
+use crate::kubernetes::settings::{INIT, KUBELET, PROXY, Settings};
+use crate::kubernetes::{Node, Step, Survey, Work, plan};
+use crate::manifest::host::joined;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::{sayln, warnln};
+use std::path::PathBuf;
+
+/// Arguments of `quorate kubernetes configure`.
+#[derive(Debug, clap::Args)]
+pub(super) struct ConfigureArgs {
+    /// Your kubeadm settings, with all your flags for the three components [default: the cluster's stored settings]
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    files: FileArgs,
+    /// Go on although edits by hand to the static pods are lost
+    #[arg(long)]
+    overwrite: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) fn run(args: &ConfigureArgs) -> Result<()> {
+    let mut masters = Masters::open(&args.common)?;
+    config::load(&mut masters, args.config.as_deref(), Checker::Kubeadm)?;
+    for (kind, map) in [(KUBELET, "kubelet-config"), (PROXY, "kube-proxy")] {
+        if masters.settings.0.contains_key(kind) {
+            warnln!(
+                "note: 'configure' does not apply {kind}; to change it, edit the ConfigMap {map} as kubeadm describes"
+            );
+        }
+    }
+    if masters.settings.0.values().any(|document| document.get("nodeRegistration").is_some()) {
+        warnln!("note: 'nodeRegistration' applies only to masters that join later");
+    }
+    configure(&mut masters, Reach::Settings, &args.files, args.overwrite)
+}
+
+/// Compares all masters, and only then changes them, one at a time.
+pub(super) fn configure(masters: &mut Masters, reach: Reach, files: &FileArgs, overwrites: bool) -> Result<()> {
+    let surveys = masters.survey()?;
+    let members = plan::configure(&surveys)?;
+    let given = std::mem::take(&mut masters.settings);
+    for Survey { name, .. } in members.iter().copied().filter(|master| master.unfinished.contains(&Work::Configure)) {
+        masters.change(name, "undo the interrupted change", || masters.ask(name, Step::Undo))?;
+    }
+    // The healthy masters come last.
+    let source = &members[members.len() - 1].name;
+    let stored: Settings = masters.ask(source, Step::Settings)?;
+    masters.settings = change::wanted(&stored, &given);
+    let change = Change { reach, files: files.read(&masters.settings)?, overwrites };
+    masters.settings.add_files(&change.files);
+    let compare = |it: &&'_ Survey| masters.ask::<Difference>(&it.name, Step::Compare(change.clone()));
+    let differences = members.iter().map(compare).collect::<Result<Vec<_>>>()?;
+    let all = || members.iter().map(|master| &master.name).zip(&differences);
+    all().for_each(|(name, difference)| show(name, difference));
+    let records: Vec<String> = masters.ask(source, Step::Publish { reach, is_dry_run: true })?;
+    records.iter().for_each(|line| sayln!("cluster  {line}"));
+    if !overwrites && differences.iter().any(|difference| !difference.lost.is_empty()) {
+        let remedy = format!("put them into '--config', or into the 'patches' of its {INIT}, or add '--overwrite'");
+        return Err(anyhow!("edits by hand would be lost; {remedy}")).context(Exit::Refused);
+    }
+    for (name, _) in all().filter(|(_, difference)| !difference.names.is_empty()) {
+        let step = Step::Configure(Change { reach: Reach::Names, ..change.clone() });
+        masters.change(name, "replace the API server's certificate", || masters.ask(name, step))?;
+    }
+    for (name, _) in all().filter(|(_, difference)| !difference.lines.is_empty() || !difference.lost.is_empty()) {
+        masters.change(name, "change the control plane", || masters.ask(name, Step::Configure(change.clone())))?;
+    }
+    if masters.is_dry_run {
+        sayln!("nothing was changed");
+        return Ok(());
+    }
+    for (name, _) in all() {
+        masters.ask::<Vec<String>>(name, Step::Publish { reach, is_dry_run: false })?;
+    }
+    sayln!("Kubernetes follows the manifest{}.", if reach == Reach::Settings { " and its settings" } else { "" });
+    let now: Settings = masters.ask(source, Step::Settings)?;
+    if let Some((old, new)) = stored.endpoint().zip(now.endpoint()).filter(|(old, new)| old != new) {
+        advise(old, new, &masters.ask::<Vec<Node>>(source, Step::Nodes)?);
+    }
+    Ok(())
+}
+
+fn show(name: &NodeName, difference: &Difference) {
+    if !difference.names.is_empty() {
+        sayln!("{name}  certificate: add {}", joined(&difference.names, ", "));
+    }
+    difference.lines.iter().for_each(|line| sayln!("{name}  {line}"));
+    difference.lost.iter().for_each(|line| sayln!("{name}  {line} (an edit by hand is lost)"));
+    if *difference == Difference::default() {
+        sayln!("{name}  needs no change");
+    }
+}
+
+fn advise(old: &str, new: &str, nodes: &[Node]) {
+    sayln!("The endpoint is now {new}. Keep {old} until these have moved too:");
+    let workers: Vec<_> = nodes.iter().filter(|node| !node.is_master).map(|node| &node.name).collect();
+    if !workers.is_empty() {
+        sayln!("  - Each worker ({}), as root:", joined(&workers, ", "));
+        sayln!(
+            "      sed -i 's|server: .*|server: https://{new}|' /etc/kubernetes/kubelet.conf && systemctl restart kubelet"
+        );
+    }
+    sayln!("  - Each administrator: 'quorate kubernetes kubeconfig'.");
+    sayln!("  - Add-ons and scripts that name the old endpoint, such as Cilium's 'k8sServiceHost'.");
+}

@@ -1,0 +1,123 @@
+//! Finds where a master's control plane differs from the manifest and from kubeadm's stored settings.
+
+use super::pod::{self, API_SERVER, SECTIONS};
+use super::service::RECONCILER;
+use super::settings::{CLUSTER, Settings};
+use super::state::{ClosedBy, Drift};
+use super::{encryption, endpoint, items};
+use crate::manifest::host::joined;
+use crate::manifest::{Manifest, Master, api};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The files of one master.
+#[derive(Debug, Default)]
+pub struct Found {
+    /// Its static pods.
+    pub pods: BTreeMap<&'static str, Value>,
+    /// The names in the API server's certificate; none if kubeadm does not issue that.
+    pub names: Option<Vec<String>>,
+    /// True if it has the key of Kubernetes' CA.
+    pub can_sign: bool,
+    /// The server in admin.conf.
+    pub server: Option<String>,
+    /// Its copy of kubeadm's settings.
+    pub stored: Settings,
+    /// True if it runs settings that a `configure` has yet to bring to all masters.
+    pub is_ahead: bool,
+}
+
+/// Returns the names that the certificate of `me` needs and does not have. Other masters' names are of no use to it.
+pub fn lacking(manifest: &Manifest, me: &Master, settings: &Settings, has: &[String]) -> Vec<String> {
+    let (mut needed, others) =
+        (api::names(manifest, std::slice::from_ref(me)), api::own_names(manifest, &manifest.masters));
+    for name in settings.names().iter().map(|name| api::canonical(name)) {
+        needed.extend((!others.contains(&name) && !needed.contains(&name)).then_some(name));
+    }
+    needed.retain(|name| !has.contains(&api::canonical(name)));
+    needed
+}
+
+/// Returns the differences.
+pub fn find(manifest: &Manifest, me: &Master, found: &Found) -> Vec<Drift> {
+    let mut all = Vec::new();
+    let mut add = |closed_by, is_harmful, what: String| all.push(Drift { what, closed_by, is_harmful });
+    let Some(server) = found.pods.get(API_SERVER) else { return Vec::new() };
+    if let Some(old) = pod::address(server).filter(|old| *old != me.address) {
+        let what = format!("the API server advertises {old}, and this master's address is {}", me.address);
+        add(ClosedBy::Apply, true, what);
+    }
+    let names = found.names.as_ref().map(|has| lacking(manifest, me, &found.stored, has)).unwrap_or_default();
+    if !names.is_empty() {
+        let closed_by = if found.can_sign { ClosedBy::Apply } else { ClosedBy::Hand };
+        add(closed_by, false, format!("the API server's certificate lacks {}", joined(&names, ", ")));
+    }
+    if let Some(stored) = found.stored.endpoint() {
+        let wanted = endpoint::wanted(manifest, &found.stored);
+        let own = Some((pod::address(server).unwrap_or(me.address), me.address));
+        if !endpoint::is_same(stored, &wanted) {
+            let is_gone = endpoint::split(stored).0.parse().is_ok_and(|it| !manifest.vip.addresses.contains(&it));
+            add(
+                ClosedBy::Apply,
+                is_gone,
+                format!("kubeadm-config and cluster-info send nodes to {stored}, not {wanted}"),
+            );
+        } else if let Some(url) = found.server.as_ref().filter(|url| endpoint::replacement(url, &wanted, own).is_some())
+        {
+            add(ClosedBy::Apply, false, format!("admin.conf leads to {url}, not {wanted}"));
+        }
+    }
+    if found.is_ahead {
+        add(
+            ClosedBy::Configure,
+            false,
+            "'quorate kubernetes configure' changed this master and has not finished".into(),
+        );
+    } else if found.stored.0.contains_key(CLUSTER) {
+        flags(found).into_iter().for_each(|what| add(ClosedBy::Configure, false, what));
+    }
+    fixed(manifest, server, &found.stored).into_iter().for_each(|what| add(ClosedBy::Hand, false, what));
+    all
+}
+
+/// Compares the stored flags with the pods. Only kubeadm knows which other flags a pod should have.
+fn flags(found: &Found) -> Vec<String> {
+    let (cluster, mut all) = (found.stored.of(CLUSTER), Vec::new());
+    for (name, section) in SECTIONS {
+        let Some(running) = found.pods.get(name) else { continue };
+        let stored =
+            items(&cluster[section]["extraArgs"]).filter_map(|it| it["name"].as_str().zip(it["value"].as_str()));
+        // kubeadm drops unknown authorization modes, and the timer switches the reconciler.
+        let stored = stored.filter(|(flag, _)| ![RECONCILER, "authorization-mode"].contains(flag));
+        let absent: Vec<_> = stored.filter(|flag| !pod::flags(running).any(|it| it == *flag)).map(|it| it.0).collect();
+        if !absent.is_empty() && found.stored.patches().is_none() {
+            all.push(format!("{name} runs without the stored value of --{}", absent.join(", --")));
+        }
+        let encrypts = pod::flag(running, encryption::FLAG).is_some();
+        if encrypts && found.stored.api_flag(encryption::FLAG).is_none() && found.stored.patches().is_none() {
+            all.push(format!(
+                "the stored settings lack --{}, so a new master could not read Secrets",
+                encryption::FLAG
+            ));
+        }
+    }
+    all
+}
+
+/// Finds the manifest's values that apply only to a new cluster.
+fn fixed(manifest: &Manifest, server: &Value, stored: &Settings) -> Vec<String> {
+    let (cluster, mut all) = (stored.of(CLUSTER), Vec::new());
+    for (key, ranges) in [("podSubnet", &manifest.pod_ranges), ("serviceSubnet", &manifest.service_ranges)] {
+        let Some(used) = cluster["networking"][key].as_str().filter(|_| !ranges.is_empty()) else { continue };
+        if used.split(',').any(|net| ranges.iter().all(|range| net.trim().parse() != Ok(range.net()))) {
+            all.push(format!("the cluster's {key} is {used}, which 'spec.networks' does not list"));
+        }
+    }
+    if let Some(port) = pod::flag(server, "secure-port").filter(|port| port.parse() != Ok(api::port(manifest))) {
+        all.push(format!("the API server listens at port {port}, not at 'spec.api.port'"));
+    }
+    if manifest.api.as_ref().is_some_and(|api| api.hardened) && pod::flag(server, encryption::FLAG).is_none() {
+        all.push("Secrets are not encrypted: 'spec.api.hardened' applies only when 'up' creates the cluster".into());
+    }
+    all
+}

@@ -1,0 +1,147 @@
+//! Installs a change's files and restarts what reads them, or puts the earlier files back.
+
+use super::{Local, certificates, files, logs, pods, programs, work};
+use crate::kubernetes::change::Edit;
+use crate::kubernetes::pod::{self, API_SERVER};
+use crate::kubernetes::{Error, Result, Work, items, workloads};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// The state before a change, as the record of its work.
+#[derive(Default, Serialize, Deserialize)]
+struct Before {
+    /// Each file that changes; none for a new one.
+    files: BTreeMap<PathBuf, Option<String>>,
+    restarts_kubelet: bool,
+    /// The components that ran.
+    running: Vec<String>,
+}
+
+impl Local<'_> {
+    /// Makes the files that `edit` replaces durable in the record of the work.
+    pub(super) fn save_before(&self, edit: &Edit) -> Result {
+        let touched =
+            edit.files.0.keys().cloned().chain(edit.pods.iter().map(|(name, _)| pods::file(self.paths, name)));
+        let read = |path: PathBuf| Ok((path.clone(), path.exists().then(|| files::possibly_empty(&path)).transpose()?));
+        let before = Before {
+            files: touched.map(read).collect::<Result<_>>()?,
+            restarts_kubelet: edit.restarts_kubelet,
+            running: self.running_components(false).into_iter().map(str::to_owned).collect(),
+        };
+        files::save(&work::record(self.paths, Work::Configure), &before)
+    }
+
+    /// Installs `edit`, and waits for each restarted component before it restarts the next.
+    pub(super) fn install_edit(&self, edit: &Edit) -> Result {
+        let before: Before = files::load(&work::record(self.paths, Work::Configure))?;
+        edit.files.0.iter().try_for_each(|(path, text)| files::write(path, text))?;
+        if edit.restarts_kubelet {
+            programs::run("systemctl", &["restart", "kubelet"])?;
+        }
+        let mut required: Vec<&str> = before.running.iter().map(String::as_str).collect();
+        let has_server = edit.restarts_api_server() || required.contains(&API_SERVER);
+        for (name, pod) in &edit.pods {
+            let earlier = logs::folders(self.paths, name);
+            pods::write(self.paths, name, pod.clone())?;
+            let names: Vec<_> = has_server.then_some(API_SERVER).into_iter().chain([*name]).collect();
+            let crashes = || logs::crashes(self.paths, name, &earlier);
+            programs::wait_unless(|| self.health_of(&names), crashes)
+                .map_err(|error| logs::explain(self.paths, error))?;
+            required.push(name);
+        }
+        if !edit.pods.is_empty() || edit.restarts_kubelet {
+            programs::wait(|| self.health_of(&required)).map_err(|error| logs::explain(self.paths, error))?;
+        }
+        // The server reads a new certificate without a restart.
+        if let Some(name) = edit.difference.names.iter().find(|name| !name.contains('*')).filter(|_| has_server) {
+            let (server, name) = (self.site.server(self.site.me), format!("--tls-server-name={name}"));
+            programs::wait(|| {
+                programs::kubectl(self.paths, &["get", "--raw=/version", "--server", &server, &name]).map(drop)
+            })?;
+        }
+        if edit.renumbers && has_server { self.restart_node_agents() } else { Ok(()) }
+    }
+
+    /// Records that this master runs settings that the cluster has yet to store.
+    ///
+    /// # Errors
+    /// The record cannot be written.
+    pub fn note_ahead(&self) -> Result {
+        let all = pods::all(self.paths)?;
+        let fields: BTreeMap<_, _> = all.iter().map(|(name, pod)| (name, pod::fields(pod))).collect();
+        files::save(&self.paths.kubernetes_ahead(), &fields)
+    }
+
+    /// Puts the earlier files back, and restarts only what the change has reached.
+    pub(super) fn restore_before(&self) -> Result {
+        let before: Before = files::load(&work::record(self.paths, Work::Configure))?;
+        let is_pod = |path: &PathBuf| path.parent() == pods::file(self.paths, API_SERVER).parent();
+        // A pod that starts reads the other files.
+        for pods in [false, true] {
+            for (path, text) in before.files.iter().filter(|(path, _)| is_pod(path) == pods) {
+                match text {
+                    Some(text) if files::read(path)?.as_ref() != Some(text) => files::write(path, text)?,
+                    Some(_) => {}
+                    None => files::remove(path).and_then(|()| files::sync(path))?,
+                }
+            }
+        }
+        if before.restarts_kubelet {
+            programs::run("systemctl", &["restart", "kubelet"])?;
+        }
+        Ok(())
+    }
+
+    /// Waits for the components that ran before the change.
+    pub(super) fn await_before(&self) -> Result {
+        let before: Before = files::load(&work::record(self.paths, Work::Configure))?;
+        let names: Vec<_> = before.running.iter().map(String::as_str).collect();
+        programs::wait(|| self.health_of(&names)).map_err(|error| logs::explain(self.paths, error))
+    }
+
+    /// Replaces this node's DaemonSet pods on the host's network. A CNI plugin reads the node's address only at its start.
+    fn restart_node_agents(&self) -> Result {
+        let (name, server) = (certificates::node_name(self.paths)?, self.site.server(self.site.me));
+        programs::wait(|| {
+            let node = super::health::node(&programs::get(self.paths, &["node", &name, "--server", &server])?);
+            node.addresses
+                .contains(&self.site.me.address)
+                .then_some(())
+                .ok_or_else(|| Error::Failed("the node lacks its new address".into()))
+        })?;
+        let here = format!("--field-selector=spec.nodeName={name}");
+        let all = programs::get(self.paths, &["pods", "--all-namespaces", &here, "--server", &server])?;
+        for (namespace, name) in items(&all["items"]).filter_map(workloads::node_agent) {
+            self.ask(namespace, &["delete", "pod", name, "--wait=false", "--ignore-not-found"])?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kubernetes::change::Files;
+    use crate::kubernetes::settings::{Settings, Site};
+    use crate::paths::Paths;
+    use std::fs;
+
+    #[test]
+    fn an_undo_restores_changed_emptied_and_empty_files_and_removes_new_ones() {
+        let (root, example) = (tempfile::tempdir().unwrap(), include_bytes!("../../../spec/examples/servers.yaml"));
+        let (paths, manifest) =
+            (Paths::below(root.path()), crate::manifest::parse::parse("", example).unwrap().manifest);
+        let site = Site { manifest: &manifest, me: &manifest.masters[0], generated: Settings::default() };
+        let local = Local { paths: &paths, site, given: Settings::default() };
+        let all = ["changed", "emptied", "empty", "new"].map(|name| paths.kubernetes().join(name));
+        all.iter().zip(["old", "old", ""]).for_each(|(path, text)| files::write(path, text).unwrap());
+        let edit = Edit { files: Files(all.clone().map(|path| (path, "new".into())).into()), ..Edit::default() };
+        local.save_before(&edit).and_then(|()| local.install_edit(&edit)).unwrap();
+        fs::write(&all[1], "").unwrap();
+        assert_eq!(work::has_begun(&paths, Work::Configure), Ok(true));
+        local.restore_before().unwrap();
+        let found = all.map(|path| fs::read_to_string(path).ok());
+        assert_eq!(found.each_ref().map(Option::as_deref), [Some("old"), Some("old"), Some(""), None]);
+    }
+}

@@ -1,0 +1,61 @@
+//! Reads the logs that kubelet keeps of the static pods.
+
+use super::{files, health, pods};
+use crate::foreign;
+use crate::kubernetes::Error;
+use crate::paths::Paths;
+use std::fs::{self, File};
+use std::io::{Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+
+const LINES: usize = 3;
+const TAIL_BYTES: u64 = 8 << 10;
+/// A component that has been restarted this often is not going to start.
+const RESTARTS: u32 = 2;
+
+/// Returns the log folders of each version of a static pod.
+pub(super) fn folders(paths: &Paths, name: &str) -> Vec<PathBuf> {
+    let all = fs::read_dir(paths.at(Path::new("/var/log/pods"))).into_iter().flatten().flatten();
+    let own = all.filter(|entry| entry.file_name().to_string_lossy().starts_with(&format!("kube-system_{name}-")));
+    own.map(|entry| entry.path().join(name)).collect()
+}
+
+/// Returns each log with the restart count that is its name.
+fn logs(folders: impl Iterator<Item = PathBuf>) -> impl Iterator<Item = (u32, PathBuf)> {
+    let all = folders.flat_map(|folder| files::list(&folder).unwrap_or_default());
+    all.filter_map(|path| Some((path.file_name()?.to_str()?.strip_suffix(".log")?.parse().ok()?, path)))
+}
+
+/// Returns the failure of a pod that keeps exiting. Its `earlier` versions do not count.
+pub(super) fn crashes(paths: &Paths, name: &str, earlier: &[PathBuf]) -> Option<Error> {
+    let new = folders(paths, name).into_iter().filter(|folder| !earlier.contains(folder));
+    let is_down = pods::read(paths, name).ok().flatten().is_some_and(|pod| health::answers(&pod) == Some(false));
+    (is_down && logs(new).any(|(count, _)| count >= RESTARTS)).then(|| Error::Failed(format!("{name} keeps exiting")))
+}
+
+/// Adds the last lines of the first component that is down.
+pub(super) fn explain(paths: &Paths, error: Error) -> Error {
+    let is_down =
+        |name: &&str| pods::read(paths, name).ok().flatten().is_some_and(|it| health::answers(&it) == Some(false));
+    match pods::ALL.into_iter().filter(is_down).find_map(|name| Some((name, last_lines(paths, name)?))) {
+        Some((name, lines)) => {
+            Error::Failed(format!("{name} does not start, and its log ends with: {lines} ({error})"))
+        }
+        None => error,
+    }
+}
+
+fn last_lines(paths: &Paths, name: &str) -> Option<String> {
+    let written =
+        logs(folders(paths, name).into_iter()).filter(|(_, log)| fs::metadata(log).is_ok_and(|it| it.len() > 0));
+    let (mut file, mut tail) = (File::open(written.max_by_key(|(_, log)| files::modified(log))?.1).ok()?, Vec::new());
+    file.seek(SeekFrom::Start(file.metadata().ok()?.len().saturating_sub(TAIL_BYTES))).ok()?;
+    file.take(TAIL_BYTES).read_to_end(&mut tail).ok()?;
+    // Each line begins with the runtime's time, stream and tag.
+    let tail = String::from_utf8_lossy(&tail);
+    let lines: Vec<_> =
+        tail.lines().filter_map(|line| line.splitn(4, ' ').nth(3)).filter(|it| !it.trim().is_empty()).collect();
+    let last: Vec<_> =
+        lines[lines.len().saturating_sub(LINES)..].iter().map(|line| foreign::line(line.trim())).collect();
+    Some(last.join(" | "))
+}

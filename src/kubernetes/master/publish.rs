@@ -1,0 +1,90 @@
+//! Updates the cluster's own records of the endpoint and of kubeadm's settings, once all masters run them.
+
+use super::{Local, files, programs};
+use crate::kubernetes::change::Reach;
+use crate::kubernetes::settings::{CLUSTER, merge};
+use crate::kubernetes::{Result, document, endpoint, pod, yaml};
+use crate::manifest::api;
+use serde_json::{Value, json};
+
+const SYSTEM: &str = "kube-system";
+/// Marks the endpoint that quorate has given kube-proxy. In the pods' template it has them replaced, one at a time.
+const ENDPOINT: &str = "quorate/endpoint";
+
+impl Local<'_> {
+    /// Updates the records, and returns the changes in words. kubeadm-config comes last, because status compares that.
+    ///
+    /// # Errors
+    /// This master's API server does not answer, or refuses a change.
+    pub fn publish(&self, reach: Reach, is_dry_run: bool) -> Result<Vec<String>> {
+        let (mut settings, mut lines) = (self.settings()?, Vec::new());
+        let wanted = endpoint::wanted(self.site.manifest, &settings);
+        let mark = json!({ "annotations": { ENDPOINT: wanted } });
+        for (namespace, name, key) in
+            [("kube-public", "cluster-info", "kubeconfig"), (SYSTEM, "kube-proxy", "kubeconfig.conf")]
+        {
+            let (map, mut config) = self.read_map(namespace, name, key)?;
+            let Some(server) = config.pointer_mut("/clusters/0/cluster/server") else { continue };
+            let url = endpoint::replacement(server.as_str().unwrap_or_default(), &wanted, None);
+            if let Some(url) = &url {
+                lines.push(format!("{name}: use {url}"));
+                *server = url.as_str().into();
+            }
+            if url.is_some() && !is_dry_run {
+                self.write_map(&map, key, &config, &mark)?;
+            }
+            let is_marked = url.is_some() || map["metadata"]["annotations"][ENDPOINT] == *wanted;
+            if name == "kube-proxy" && is_marked && !is_dry_run {
+                self.restart_proxy(&mark)?;
+            }
+        }
+        let (map, stored) = self.read_map(SYSTEM, "kubeadm-config", CLUSTER)?;
+        let mut cluster = if reach == Reach::Settings { self.running_cluster(&settings)? } else { stored.clone() };
+        if settings.endpoint().is_none_or(|old| !endpoint::is_same(old, &wanted)) {
+            cluster["controlPlaneEndpoint"] = wanted.into();
+        }
+        merge(&mut cluster, &json!({ "apiServer": { "certSANs": api::names(self.site.manifest, &[]) } }));
+        let (old, new) = (pod::fields(&stored), pod::fields(&cluster));
+        let changed: Vec<_> =
+            pod::differing(&old, &new).map(|path| path.split(['.', '[']).next().unwrap_or(path)).collect();
+        lines.extend(changed.chunk_by(|one, other| one == other).map(|it| format!("kubeadm-config: update {}", it[0])));
+        if !is_dry_run {
+            if old != new {
+                self.write_map(&map, CLUSTER, &cluster, &json!({}))?;
+            }
+            settings.0.insert(CLUSTER.into(), cluster);
+            settings.set_endpoint_name(self.site.manifest);
+            files::save(&self.paths.kubeadm_settings(), &settings)?;
+            if reach == Reach::Settings {
+                files::remove(&self.paths.kubernetes_ahead())?;
+            }
+        }
+        Ok(lines)
+    }
+
+    fn restart_proxy(&self, mark: &Value) -> Result {
+        if !self.ask(SYSTEM, &["get", "daemonset", "kube-proxy", "--ignore-not-found", "--output=name"])?.is_empty() {
+            let patch = json!({ "spec": { "template": { "metadata": mark } } }).to_string();
+            self.ask(SYSTEM, &["patch", "daemonset", "kube-proxy", "--patch", &patch])?;
+        }
+        Ok(())
+    }
+
+    /// Returns a ConfigMap and the YAML document under its `key`; both are null if it does not exist.
+    pub(super) fn read_map(&self, namespace: &str, name: &str, key: &str) -> Result<(Value, Value)> {
+        let map =
+            programs::json(&self.ask(namespace, &["get", "configmap", name, "--ignore-not-found", "--output=json"])?)?;
+        let content = document(map["data"][key].as_str().unwrap_or_default())?;
+        Ok((map, content))
+    }
+
+    /// Replaces that document, unless the ConfigMap has changed since it was read.
+    pub(super) fn write_map(&self, map: &Value, key: &str, content: &Value, metadata: &Value) -> Result {
+        let text = |field: &str| map["metadata"][field].as_str().unwrap_or_default();
+        let mut patch = json!({ "metadata": metadata, "data": { key: yaml(content)? } });
+        patch["metadata"]["resourceVersion"] = text("resourceVersion").into();
+        let file = programs::private_file(self.paths, &patch.to_string())?;
+        let file = format!("--patch-file={}", file.path().display());
+        self.ask(text("namespace"), &["patch", "configmap", text("name"), &file]).map(drop)
+    }
+}
