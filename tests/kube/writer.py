@@ -1,4 +1,4 @@
-"""Create ten ConfigMaps a second at the lab's VIP, with ca.crt and admin.pem of the current directory.
+"""Create ten ConfigMaps a second at the given VIP, with ca.crt and admin.pem of the current directory.
 
 Appends the time and name of each acknowledged write to the file `written`. Each of four connections
 waits for its own answer only.
@@ -7,7 +7,9 @@ waits for its own answer only.
 import http.client
 import itertools
 import json
+import os
 import ssl
+import sys
 import threading
 import time
 
@@ -18,9 +20,9 @@ PAUSE_S = 0.1
 def write(number: int) -> None:
     tls = ssl.create_default_context(cafile="ca.crt")
     tls.load_cert_chain("admin.pem")
-    api = http.client.HTTPSConnection("10.20.0.10", 6443, timeout=5, context=tls)
+    api = http.client.HTTPSConnection(sys.argv[1], 6443, timeout=5, context=tls)
     for count in itertools.count():
-        name = f"w{number}-{count}"
+        name = f"w{os.getpid()}-{number}-{count}"
         body = json.dumps({"metadata": {"name": name}})
         try:
             api.request("POST", "/api/v1/namespaces/default/configmaps", body)

@@ -97,6 +97,20 @@ reach_service() {
         [ "$(sort -u answers | wc -l)" = 4 ]
 }
 
+# Writes the files that writer.py needs.
+export_credentials() {
+    field() { kubectl config view --raw -o "jsonpath={..$1}" | base64 -d; }
+    field certificate-authority-data >ca.crt
+    { field client-certificate-data && field client-key-data; } >admin.pem
+}
+
+check_writes() {
+    cut -d' ' -f2 written | sort >acknowledged
+    [ -s acknowledged ]
+    kubectl get configmaps --no-headers | cut -d' ' -f1 | sort | comm -13 - acknowledged | diff /dev/null -
+    echo "all $(wc -l <acknowledged) acknowledged writes are there"
+}
+
 # report START: prints what the probes have seen since START, in seconds since 1970.
 report() {
     local end=$EPOCHREALTIME

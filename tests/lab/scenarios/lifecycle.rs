@@ -18,6 +18,28 @@ fn steps(desk: &Workstation, steps: &[&str]) -> anyhow::Result<()> {
     whole::steps(desk, "lifecycle", steps)
 }
 
+fn writer(desk: &Workstation, vip: &str) -> anyhow::Result<Daemon> {
+    let script = checkout().join("tests/kube/writer.py");
+    Daemon::start(Command::new("python3").arg(script).arg(vip).current_dir(&desk.folder))
+}
+
+pub fn a_running_control_plane_follows_its_settings_and_the_manifest(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        let site = Whole::new(lab, desk, NEW)?;
+        site.set_up(lab, desk)?;
+        whole::steps(desk, "changes", &["check_hardening"])?;
+        let old_writer = writer(desk, "10.20.0.100")?;
+        whole::steps(desk, "changes", &["add_flag", "misspell_flag", "begin_change"])?;
+        let changing: usize = desk.run("cat changing")?.trim().parse()?;
+        lab.masters[changing - 1].cut_power()?;
+        site.boot(lab, desk, NEW)?;
+        whole::steps(desk, "changes", &["finish_change", "add_name", "add_vip"])?;
+        drop(old_writer);
+        let _writer = writer(desk, "10.20.0.200")?;
+        whole::steps(desk, "changes", &["remove_vip", "renumber"])
+    })
+}
+
 /// It ends with renewals beside a dead master, which would otherwise need a set-up of their own.
 pub fn pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot(lab: &mut Lab) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
@@ -50,8 +72,7 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
         steps(desk, &["write_low_vip"])?;
         site.boot(lab, desk, OLD)?;
         steps(desk, &["form", "up_interrupted", "join_worker", "deploy"])?;
-        let writer = checkout().join("tests/kube/writer.py");
-        let _writer = Daemon::start(Command::new("python3").arg(writer).current_dir(&desk.folder))?;
+        let _writer = writer(desk, "10.20.0.10")?;
         steps(desk, &["check", "await_renewal", "check", "begin_upgrade"])?;
         let upgrading: usize = desk.run("cat upgrading")?.trim().parse()?;
         lab.masters[upgrading - 1].cut_power()?;

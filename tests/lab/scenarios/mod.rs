@@ -86,6 +86,7 @@ pub const MIGRATION: &[Named<Lab>] = scenarios![
 pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot,
     lifecycle::kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut,
+    lifecycle::a_running_control_plane_follows_its_settings_and_the_manifest,
     lifecycle::two_commands_replace_a_dead_master_of_a_whole_cluster,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
