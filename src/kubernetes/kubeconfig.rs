@@ -60,7 +60,7 @@ pub fn merged(
     let (mut config, issued, user) = (document(existing)?, document(issued)?, format!("{name}-admin"));
     let mut cluster = issued["clusters"][0]["cluster"].clone();
     let old = named(&config, "clusters", name).map(|entry| entry["cluster"].clone()).unwrap_or_default();
-    let written = named(&old, "extensions", WRITTEN).map(|it| &it["extension"]["server"]);
+    let written = named(&old, "extensions", WRITTEN).map(|it| &it["extension"]["written"]);
     let kept = old["server"].as_str().filter(|server| cluster["server"] != *server).and_then(|server| {
         match written.is_some_and(|it| it == server) {
             true => (!works()).then(|| Kept::Working(server.into())),
@@ -72,7 +72,7 @@ pub fn merged(
         cluster["server"] = old["server"].clone();
     } else {
         extensions.retain(|it| it["name"] != WRITTEN);
-        extensions.push(json!({ "name": WRITTEN, "extension": { "server": cluster["server"] } }));
+        extensions.push(json!({ "name": WRITTEN, "extension": { "written": cluster["server"] } }));
     }
     merge(&mut config, &json!({ "apiVersion": "v1", "kind": "Config", "current-context": name }));
     entry(&mut config, "clusters", json!({ "name": name, "cluster": cluster }))["cluster"]["extensions"] =

@@ -221,7 +221,7 @@ fn certificates(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             None,
         );
     }
-    if before.vip.addresses != after.vip.addresses {
+    if after.vip.addresses.iter().any(|vip| !before.vip.addresses.contains(vip)) {
         effects.add(
             Part::Pki,
             "the certificates name the old virtual IP".into(),

@@ -35,7 +35,10 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
     let has_settings = manifest.host.is_some() || status.host_settings.is_some();
     let settings = status.host_settings.clone().unwrap_or_default();
     if has_settings && settings.digest != Some(digest) {
-        let cause = settings.why.or_else(|| Some(status.findings.iter().find(|it| it.verdict != "fine")?.what.clone()));
+        let cause = settings
+            .why
+            .filter(|why| !why.is_empty())
+            .or_else(|| Some(status.findings.iter().find(|it| it.verdict != "fine")?.what.clone()));
         return (
             Progress::Pending,
             format!("applying spec.host{}", cause.map(|it| format!(" ({it})")).unwrap_or_default()),

@@ -20,13 +20,16 @@ pub(super) struct FileArgs {
 }
 
 impl FileArgs {
-    /// Reads the files, and finds their places in `settings`.
-    pub(super) fn read(&self, settings: &Settings) -> Result<Files> {
+    /// Reads the files, and finds their places in the first of `settings` that names them.
+    pub(super) fn read(&self, settings: &[&Settings]) -> Result<Files> {
         let mut files = Files::default();
         for word in &self.file {
             let (local, path) = match word.split_once("=/") {
                 Some((local, path)) => (Path::new(local), Some(PathBuf::from(format!("/{path}")))),
-                None => (Path::new(word), Path::new(word).file_name().and_then(|it| change::named_path(settings, it))),
+                None => (
+                    Path::new(word),
+                    settings.iter().find_map(|it| change::named_path(it, Path::new(word).file_name()?)),
+                ),
             };
             let (content, shown) = (text(local)?, foreign::path(local));
             let unnamed =

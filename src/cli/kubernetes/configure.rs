@@ -55,7 +55,7 @@ pub(super) fn configure(masters: &mut Masters, reach: Reach, files: &FileArgs, o
     let source = &members[members.len() - 1].name;
     let stored: Settings = masters.ask(source, Step::Settings)?;
     masters.settings = change::wanted(&stored, &given);
-    let change = Change { reach, files: files.read(&masters.settings)?, overwrites };
+    let change = Change { reach, files: files.read(&[&masters.settings, &stored])?, overwrites };
     masters.settings.add_files(&change.files);
     let compare = |it: &&'_ Survey| masters.ask::<Difference>(&it.name, Step::Compare(change.clone()));
     let differences = members.iter().map(compare).collect::<Result<Vec<_>>>()?;

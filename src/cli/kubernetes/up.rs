@@ -39,7 +39,7 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
     if let Some(keys) = &keys {
         masters.settings = keys.settings.clone().with(&masters.settings);
     }
-    let files = args.files.read(&masters.settings)?;
+    let files = args.files.read(&[&masters.settings])?;
     if !files.0.is_empty() {
         masters.settings.add_files(&files);
     }

@@ -9,6 +9,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 const NO_TOKEN: &str = "is not used: masters join without it, and 'kubeadm token create' makes tokens for workers";
+const ETCD_FILES: &str = "quorate issues the certificates for etcd";
 const UNUSED: [(&str, &str, &str); 5] = [
     (INIT, "bootstrapTokens", NO_TOKEN),
     (JOIN, "discovery", NO_TOKEN),
@@ -102,6 +103,9 @@ fn api_flags(input: &mut Input, port: &str) {
         ("bind-address", &["0.0.0.0", "::"][..], "the server has to answer at the VIP and on loopback"),
         ("secure-port", &[port], "write the port into 'spec.api.port' of the manifest"),
         ("etcd-servers", &["https://127.0.0.1:2379"], "each server uses its own master's member"),
+        ("etcd-cafile", &["/run/quorate/apiserver/ca.crt"], ETCD_FILES),
+        ("etcd-certfile", &["/run/quorate/apiserver/apiserver-etcd-client.crt"], ETCD_FILES),
+        ("etcd-keyfile", &["/run/quorate/apiserver/apiserver-etcd-client.key"], ETCD_FILES),
         ("anonymous-auth", &["true"], "the probes are anonymous, so limit that access with 'authentication-config'"),
     ] {
         let path = format!("apiServer/extraArgs/{name}");

@@ -47,7 +47,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
     }
     for (_, master) in both(before, after).into_iter().filter(|(was, is)| was.address != is.address) {
         let what = format!("kubelet and the API server on '{}' keep the old address at first", master.name);
-        let risk = "that node is cut off until then, and its pods are evicted after five minutes";
+        let risk = "its pods, such as CoreDNS, are unreachable for minutes; run 'kubectl drain' for that node first";
         effects.add(Part::Etcd, what, &format!("{CONFIGURE} moves them"), Some(risk));
     }
     if api::port(before) != api::port(after) {

@@ -84,7 +84,7 @@ join_worker() {
 }
 
 deploy() {
-    sed "s|@VIP@|$(kubectl config view -o 'jsonpath={..server}')|" "$kit/workload.yaml" | kubectl apply -f - >/dev/null
+    sed "s|@VIP@|$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')|" "$kit/workload.yaml" | kubectl apply -f - >/dev/null
     kubectl -n probe rollout status --timeout 10m daemonset/probe >/dev/null
     await reach_service
 }
