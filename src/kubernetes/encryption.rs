@@ -53,7 +53,7 @@ pub fn check_keys_stay(old: &str, new: &str) -> Result {
         if let Some(Key { name, .. }) = before.iter().find(|key| !after.contains(key)) {
             return Err(Error::Refused(format!(
                 "stored {resource} may need the provider '{name}', which the new encryption configuration lacks or \
-                 changes; keep it in the list"
+                 changes; keep it in the list, with the same secret as on the masters"
             )));
         }
     }

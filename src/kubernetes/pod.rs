@@ -97,6 +97,9 @@ pub fn differing<'a>(old: &'a Fields, new: &'a Fields) -> impl Iterator<Item = &
 /// Describes the change of one field.
 pub fn describe(path: &str, old: &Fields, new: &Fields) -> String {
     match (old.get(path), new.get(path)) {
+        (Some(old), Some(new)) if new.starts_with(&format!("{old}, ")) => {
+            format!("add {} to {path}", &new[old.len() + 2..])
+        }
         (Some(old), Some(new)) => format!("change {path} from {old} to {new}"),
         (Some(old), None) => format!("remove {path}={old}"),
         (None, new) => format!("add {path}={}", new.map_or("", String::as_str)),

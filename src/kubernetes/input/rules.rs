@@ -146,7 +146,9 @@ fn networks(input: &mut Input, manifest: &Manifest, generated: &Settings) {
             let problem = match (parse(value), &ours) {
                 (None, _) => "is no address range; write one like 10.244.0.0/16".to_owned(),
                 (Some(nets), Some(ours)) if BTreeSet::from_iter(&nets) == BTreeSet::from_iter(ours) => continue,
-                (Some(_), Some(_)) => "contradicts the manifest; remove it, or change 'spec.networks'".to_owned(),
+                (Some(_), Some(_)) => {
+                    "contradicts the manifest; remove it. 'spec.networks' sets the ranges of a new cluster".to_owned()
+                }
                 (Some(nets), None) => match ranges::covered(manifest, &nets) {
                     Some(address) => {
                         format!("contains {address} of the manifest; choose a range that nothing else uses")

@@ -45,6 +45,7 @@ impl Local<'_> {
         }
         for name in pods::ALL {
             let pod = after.remove(name).filter(|pod| restarts.contains(&name) || Some(pod) != before.get(name));
+            edit.difference.lines.extend(pod.is_some().then(|| format!("{name}: restart")));
             edit.pods.extend(pod.map(|pod| (name, pod)));
         }
         Ok(edit)

@@ -1,6 +1,7 @@
 //! Updates the cluster's own records of the endpoint and of kubeadm's settings, once all masters run them.
 
 use super::{Local, files, programs};
+use crate::foreign;
 use crate::kubernetes::change::Reach;
 use crate::kubernetes::settings::{CLUSTER, merge};
 use crate::kubernetes::{Result, document, endpoint, pod, yaml};
@@ -45,9 +46,8 @@ impl Local<'_> {
         }
         merge(&mut cluster, &json!({ "apiServer": { "certSANs": api::names(self.site.manifest, &[]) } }));
         let (old, new) = (pod::fields(&stored), pod::fields(&cluster));
-        let changed: Vec<_> =
-            pod::differing(&old, &new).map(|path| path.split(['.', '[']).next().unwrap_or(path)).collect();
-        lines.extend(changed.chunk_by(|one, other| one == other).map(|it| format!("kubeadm-config: update {}", it[0])));
+        let describe = |path| foreign::line(&format!("kubeadm-config: {}", pod::describe(path, &old, &new)));
+        lines.extend(pod::differing(&old, &new).map(describe));
         if !is_dry_run {
             if old != new {
                 self.write_map(&map, CLUSTER, &cluster, &json!({}))?;
