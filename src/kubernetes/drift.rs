@@ -9,12 +9,15 @@ use crate::manifest::host::joined;
 use crate::manifest::{Manifest, Master, api};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 /// The files of one master.
 #[derive(Debug, Default)]
 pub struct Found {
     /// Its static pods.
     pub pods: BTreeMap<&'static str, Value>,
+    /// The addresses of its links.
+    pub addresses: Vec<IpAddr>,
     /// The names in the API server's certificate; none if kubeadm does not issue that.
     pub names: Option<Vec<String>>,
     /// True if it has the key of Kubernetes' CA.
@@ -38,13 +41,21 @@ pub fn lacking(manifest: &Manifest, me: &Master, settings: &Settings, has: &[Str
     needed
 }
 
+/// Returns the address that the API `server` advertises, and the one that it should. Another address `of_host` stays, as
+/// where etcd has a network of its own.
+pub fn addresses(manifest: &Manifest, me: &Master, server: Option<&Value>, of_host: &[IpAddr]) -> (IpAddr, IpAddr) {
+    let old = server.and_then(pod::address).unwrap_or(me.address);
+    (old, if of_host.contains(&old) && !manifest.vip.addresses.contains(&old) { old } else { me.address })
+}
+
 /// Returns the differences.
 pub fn find(manifest: &Manifest, me: &Master, found: &Found) -> Vec<Drift> {
     let mut all = Vec::new();
     let mut add = |closed_by, is_harmful, what: String| all.push(Drift { what, closed_by, is_harmful });
     let Some(server) = found.pods.get(API_SERVER) else { return Vec::new() };
-    if let Some(old) = pod::address(server).filter(|old| *old != me.address) {
-        let what = format!("the API server advertises {old}, and this master's address is {}", me.address);
+    let own @ (old, new) = addresses(manifest, me, Some(server), &found.addresses);
+    if old != new {
+        let what = format!("the API server advertises {old}, and this master's address is {new}");
         add(ClosedBy::Apply, true, what);
     }
     let names = found.names.as_ref().map(|has| lacking(manifest, me, &found.stored, has)).unwrap_or_default();
@@ -54,7 +65,6 @@ pub fn find(manifest: &Manifest, me: &Master, found: &Found) -> Vec<Drift> {
     }
     if let Some(stored) = found.stored.endpoint() {
         let wanted = endpoint::wanted(manifest, &found.stored);
-        let own = Some((pod::address(server).unwrap_or(me.address), me.address));
         if !endpoint::is_same(stored, &wanted) {
             let is_gone = endpoint::split(stored).0.parse().is_ok_and(|it| !manifest.vip.addresses.contains(&it));
             add(
@@ -62,7 +72,8 @@ pub fn find(manifest: &Manifest, me: &Master, found: &Found) -> Vec<Drift> {
                 is_gone,
                 format!("kubeadm-config and cluster-info send nodes to {stored}, not {wanted}"),
             );
-        } else if let Some(url) = found.server.as_ref().filter(|url| endpoint::replacement(url, &wanted, own).is_some())
+        } else if let Some(url) =
+            found.server.as_ref().filter(|url| endpoint::replacement(url, &wanted, Some(own)).is_some())
         {
             add(ClosedBy::Apply, false, format!("admin.conf leads to {url}, not {wanted}"));
         }

@@ -95,13 +95,18 @@ fn drift_names_each_difference_and_the_command_that_closes_it() {
     let found = || drift::Found {
         pods: [(pod::API_SERVER, server("--advertise-address=10.20.0.11 --v=2"))].into(),
         names: Some(["10.20.0.100", "10.20.0.11", "m1", "k8s"].map(Into::into).into()),
+        addresses: Vec::new(),
         can_sign: true,
         server: Some("https://10.20.0.100:6443".into()),
         stored: stored(json!({ "controlPlaneEndpoint": "10.20.0.100:6443", "apiServer": server_section })),
         is_ahead: false,
     };
     type Case = (fn(&mut Manifest, &mut drift::Found), &'static [(ClosedBy, bool)]);
-    let cases: [Case; 8] = [
+    let cases: [Case; 9] = [
+        (
+            |it, found| (it.masters[0].address, found.addresses) = ([10, 9, 0, 1].into(), vec![[10, 20, 0, 11].into()]),
+            &[(ClosedBy::Apply, false)],
+        ),
         (|_, _| {}, &[]),
         (|it, _| it.masters[0].address = [10, 20, 0, 21].into(), &[(ClosedBy::Apply, true), (ClosedBy::Apply, false)]),
         (

@@ -107,13 +107,15 @@ impl Local<'_> {
 
     /// Moves the pods, kubelet and the kubeconfigs to the manifest's addresses. Returns the pods with a new kubeconfig.
     fn plan_addresses(&self, pods: &mut Pods, edit: &mut Edit) -> Result<Vec<&'static str>> {
-        let (new, mut restarts) = (self.site.me.address, Vec::new());
-        let old = pods.get(API_SERVER).and_then(pod::address).unwrap_or(new);
+        let own = drift::addresses(self.site.manifest, self.site.me, pods.get(API_SERVER), &pods::host_addresses());
+        let ((old, new), mut restarts) = (own, Vec::new());
         if old != new {
             pods.values_mut().for_each(|pod| pod::readdress(pod, old, new));
             edit.difference.lines.push(format!("{API_SERVER}: advertise {new} instead of {old}"));
         }
-        if let Some(flags) = change::with_node_ip(&kubelet::Kubelet::read(self.paths)?.flags, &self.site.node_ip()) {
+        if old != new
+            && let Some(flags) = change::with_node_ip(&kubelet::Kubelet::read(self.paths)?.flags, &self.site.node_ip())
+        {
             edit.difference.lines.push(format!("kubelet: use --node-ip={}", self.site.node_ip()));
             edit.files.0.insert(kubelet::flags_file(self.paths), flags);
             (edit.restarts_kubelet, edit.renumbers) = (true, true);
@@ -124,7 +126,7 @@ impl Local<'_> {
             let Some(mut config) = files::read_yaml(&path)? else { continue };
             let Some(server) = config.pointer_mut("/clusters/0/cluster/server") else { continue };
             let was = crate::foreign::line(server.as_str().unwrap_or_default());
-            let Some(url) = endpoint::replacement(&was, &wanted, Some((old, new))) else { continue };
+            let Some(url) = endpoint::replacement(&was, &wanted, Some(own)) else { continue };
             edit.difference.lines.push(format!("{name}: use {url} instead of {was}"));
             *server = url.into();
             edit.files.0.insert(path, yaml(&config)?);

@@ -67,6 +67,7 @@ fn found(paths: &Paths) -> Result<Option<drift::Found>> {
     Ok(Some(drift::Found {
         names: certificates::served_names(paths, pods.get(pods::API_SERVER))?,
         pods,
+        addresses: pods::host_addresses(),
         can_sign: paths.kubernetes().join("pki/ca.key").exists(),
         server: files::read(&paths.kubernetes().join("admin.conf"))?.as_deref().and_then(kubeconfig::server),
         stored: super::stored(paths)?,

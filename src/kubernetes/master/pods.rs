@@ -8,7 +8,7 @@ use crate::kubernetes::{Result, encryption, items, yaml};
 use crate::paths::Paths;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 pub(super) use crate::kubernetes::pod::API_SERVER;
@@ -96,4 +96,11 @@ pub(super) fn is_input(flag: &str) -> bool {
 /// Returns the API server's encryption configuration, by its path on the host.
 pub(super) fn encryption_file(server: &Value) -> Option<PathBuf> {
     host_files(server).filter(|(flag, _)| flag.strip_prefix("--") == Some(encryption::FLAG)).last().map(|it| it.1)
+}
+
+/// Returns the addresses of this host's links.
+pub(super) fn host_addresses() -> Vec<IpAddr> {
+    let all = nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|link| link.address);
+    all.filter_map(|it| it.as_sockaddr_in().map(|v4| v4.ip().into()).or(it.as_sockaddr_in6().map(|v6| v6.ip().into())))
+        .collect()
 }
