@@ -177,7 +177,8 @@ pub fn the_layout_of_nodelet_is_left_alone_then_migrated_with_a_kill_at_every_st
     on_all(lab, "systemctl start etcd")?;
 
     desk.run(page("Migrate", 0)?.lines().next().unwrap_or_default())?;
-    desk.expect(&page("Migrate", 1)?, 3, "the cluster runs etcd 3.4")?;
+    // The change from the first manifest has risks, and no terminal is there to confirm them.
+    desk.expect(&page("Migrate", 1)?.replace("apply", "apply --yes"), 3, "the cluster runs etcd 3.4")?;
     on_all(lab, "install /usr/libexec/quorate/etcd /opt/etcd; systemctl restart etcd")?;
     shell(third, "systemctl stop etcd")?;
     desk.expect(&page("Migrate", 2)?, 3, "m3 is unhealthy")?;
