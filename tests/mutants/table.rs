@@ -69,8 +69,8 @@ pub const MUTANTS: &[Mutant] = &[
     etcd(
         "progress: a dead master prevents renewal",
         "src/turn/owner.rs",
-        "Waiver::SmallCluster, Waiver::Health",
-        "Waiver::SmallCluster, Waiver::Convergence",
+        "Renewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Health",
+        "Renewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Convergence",
         "progress::renewal_goes_on",
     ),
     etcd(
