@@ -33,7 +33,8 @@ fn held(host: &Host) -> usize {
 fn holding_and_moving_the_vip_commit_no_transaction() {
     on_wires(|| {
         let mut lab = Lab::new(2);
-        lab.start(&json!({ "addresses": [VIP, VIP6] }));
+        // The default interval. After a stall of half the lease, a transaction is the daemon's intended fallback.
+        lab.start(&json!({ "addresses": [VIP, VIP6], "advertIntervalCs": 100 }));
         let first = lab.settled();
         let (active, backup) = (&lab.hosts[first], &lab.hosts[1 - first]);
         until_true("the lease", || held(active) == 7);
