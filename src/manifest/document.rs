@@ -53,7 +53,7 @@ object! {
         /// can be.
         "issuedAt" issued_at: jiff::Timestamp = required("hosts with a wrong clock use it as the earliest possible time"),
         /// From then on it is not accepted as new input. A manifest in force stays in force.
-        "expiresAt" expires_at: jiff::Timestamp = default("it never expires"),
+        "expiresAt" expires_at: jiff::Timestamp = default("it never expires") like "2036-11-22T20:00:00Z",
         /// The least version of the image that may take it up, compared with IMAGE_VERSION of os-release(5).
         "minImageVersion" min_image_version: ImageVersion = default("any image"),
         /// SHA-256 of the manifest of the generation before; a host that has that generation checks it.
@@ -77,7 +77,7 @@ object! {
         /// The virtual router.
         "vrrp" vrrp: Vrrp = default("the defaults of its fields"),
         /// Probes of this master's own services; a failing one lowers its claim to the VIP.
-        "health" health: Vec<Written<Probe>> = default("no probes: a master that runs is healthy"),
+        "health" health: Vec<Written<Probe>> = default("with 'api', the API server's /livez; otherwise none"),
         /// Further virtual routers, such as one for ingress. Each moves by its own probes.
         "routers" routers: Vec<Written<Router>> = default("none"),
         /// The software that runs the cluster of 'etcd.formed' so far. 'quorate migrate' takes over from it.
@@ -95,7 +95,7 @@ object! {
         "backup" backup: Backup = default("no backups: the only snapshots are on the masters' own disks"),
         /// The certificates of the masters.
         "pki" pki: Pki = default("each host keeps to the CA of its first bundle"),
-        /// Address ranges of the cluster that the VIP and the masters must stay out of.
+        /// The cluster's address ranges. kubeadm gets them, and the VIP and the masters must stay outside them.
         "networks" networks: Networks = default("not checked"),
         /// Risks that the signer takes knowingly.
         "acknowledge" acknowledge: Acknowledge = default("none"),
@@ -140,7 +140,7 @@ impl Spec {
 object! {
     /// One master host.
     Master, "a master" {
-        /// Name of the node and of its etcd member: an RFC 1123 label.
+        /// Name of the node and of its etcd member: a host name of up to 63 characters, which may have dots.
         "name" name: NodeName = required("etcd and people know it by this name"),
         /// The address at which the other masters reach it; the host of its etcd URLs.
         "address" address: IpAddr = required("the other masters reach it there"),
@@ -181,7 +181,7 @@ object! {
     /// The virtual router (RFC 9568).
     Vrrp, "'vrrp'" {
         /// Identifies the virtual router on its link, 1 to 255.
-        "routerId" router_id: Bounded<RouterIdBounds> = default("1 to 255, derived from 'clusterId'"),
+        "routerId" router_id: Bounded<RouterIdBounds> = default("derived from 'clusterId'; a further router must set it"),
         /// Time between two advertisements, 10ms to 40950ms in steps of 10ms.
         "advertiseInterval" advertise_interval: Milliseconds = default("1s"),
         /// The transport of advertisements: multicast, or unicast where the network carries no multicast.
@@ -189,7 +189,7 @@ object! {
         /// True when a preferred master that comes back takes the VIP from a working one.
         "preempt" preempt: bool = default("false"),
         /// With 'preempt': how long it has to have been back before it does, at most 10min.
-        "preemptDelay" preempt_delay: Milliseconds = default("at once"),
+        "preemptDelay" preempt_delay: Milliseconds = default("at once") like "30s",
         /// The version of VRRP: v3, or v2 while masters are migrated from something that speaks nothing else.
         "version" version: VrrpVersion = default("v3"),
         /// The coverage of the checksum in v3 over IPv4: pseudo-header while masters are migrated from keepalived or
@@ -228,14 +228,13 @@ object! {
         /// where 'health' is not written.
         "port" port: Bounded<PortBounds> = default("6443"),
         /// A DNS name that resolves to the VIP. kubeadm writes it into kubeconfigs, and certificates cover it.
-        "endpoint" endpoint: HostName = default("the first VIP"),
+        "endpoint" endpoint: HostName = default("the first VIP") like "k8s.example.net",
         /// Further DNS names and addresses for the API server's certificate.
         "names" names: Vec<Written<super::host::scalar::Server>> = default("none"),
-        /// The user that it runs as: owner of what it shows to etcd, in /run/quorate/apiserver.
+        /// The API server's user. It owns the client certificate for etcd in /run/quorate/apiserver.
         "user" user: UserName = default("root"),
-        /// With it 'quorate pki issue' also makes what it shows to its clients: a certificate with the VIP, this
-        /// master, `kubernetes.default.svc` and the first address of each of 'networks.services' in its names, by a CA
-        /// of its own.
+        /// True to have quorate issue the API server's serving certificate, from a separate CA. It names the VIP, the
+        /// master, `kubernetes.default.svc` and the first address of each range in 'networks.services'.
         "serving" serving: bool = default("false: kubeadm's CA, or the site's, signs that"),
         /// True to have each master renew kubeadm's certificates 60 days before they expire, under the reboot lock.
         "renew" renew: bool = default("false: run 'quorate kubernetes renew' each year"),
@@ -263,22 +262,22 @@ object! {
         /// Time between two heartbeats of the leader, 10ms to 10s: about the longest round trip between two masters.
         "heartbeat" heartbeat: Milliseconds = default("100ms"),
         /// The time that a member hears no heartbeat before it stands for election: at least 5 heartbeats, at most 50s.
-        "election" election: Milliseconds = default("10 heartbeats, at most 50s"),
+        "election" election: Milliseconds = default("10 heartbeats, at most 50s") like "1s",
         /// Log entries between two snapshots on disk, 1000 to 1000000: fewer need less memory and start faster, more
         /// let a member that was away longer catch up without receiving the whole database.
         "snapshotCount" snapshot_count: Bounded<SnapshotCountBounds> = default("10000"),
         /// The history that etcd keeps when it compacts by itself, 5min to 168h; `off` where an API server does.
         "autoCompaction" auto_compaction: Keeping = default("off"),
         /// The largest request, 1536KiB to 10MiB.
-        "maxRequestBytes" max_request_bytes: Size = default("1536KiB"),
-        /// From how much free space in its database on a member is defragmented: both have to be reached.
+        "maxRequestBytes" max_request_bytes: Size = default("1536KiB") like "2MiB",
+        /// A member is defragmented when the free space in its database reaches both of these limits.
         "defragment" defragment: Defragment = default("the defaults of its fields"),
         /// Serves etcd's metrics and health at each master's address too, on port 2381, over HTTP without authentication.
         "metrics" metrics: bool = default("false: on loopback only"),
         /// Keeps the database in memory on each master that has at least 4GiB more than the quota.
         "lockMemory" lock_memory: bool = default("true"),
-        /// Only masters, and whom it names, reach etcd's ports on each master (2379, 2380, 2382).
-        "firewall" firewall: Firewall = default("whoever reaches a master reaches them, and has to show a certificate"),
+        /// Restricts etcd's ports (2379, 2380, 2382) to the masters and the listed networks.
+        "firewall" firewall: Firewall = default("the ports are open, and clients need a certificate"),
     }
 }
 
@@ -298,7 +297,7 @@ object! {
         /// The free share of the database file, 10% to 90%.
         "freeShare" free_share: Percent = default("45%"),
         /// The free part of it, 16MiB to 16GiB.
-        "freeSize" free_size: Size = default("100MiB"),
+        "freeSize" free_size: Size = default("100MiB") like "100MiB",
     }
 }
 
@@ -309,7 +308,7 @@ object! {
         "clusterId" cluster_id: HexId = required("it is what tells this cluster from one formed by mistake"),
         /// The etcd cluster that it followed in a recovery: a host that was away meanwhile accepts the new id by this
         /// alone.
-        "follows" follows: HexId = default("its id never changed"),
+        "follows" follows: HexId = default("its id never changed") like "5e1f0c7a9b3d2468",
     }
 }
 
@@ -326,11 +325,12 @@ object! {
         /// The backup that is restored, dropped on 'from' beside the manifest as 'backup.db', where no master has data
         /// left.
         "backup" backup: DroppedBackup = default("the data that 'from' has, or 'snapshot'"),
-        /// The master whose recovery of the same cluster an earlier generation asked for and this one ends, whatever
-        /// came of it: what it restored is put aside.
-        "insteadOf" instead_of: NodeName = default("no earlier generation asked for a recovery of this cluster from another master"),
+        /// The 'from' of an earlier recovery of the same cluster, which this one cancels. Any data that it restored is
+        /// archived.
+        "insteadOf" instead_of: NodeName = default("there was no earlier recovery") like "m2",
         /// From then on it is not begun any more; at most a day after 'issuedAt'.
-        "expiresAt" expires_at: jiff::Timestamp = required("an old manifest must not be able to start a recovery"),
+        "expiresAt" expires_at: jiff::Timestamp = required("an old manifest must not be able to start a recovery")
+            like "2026-11-23T06:00:00Z",
     }
 }
 
@@ -340,8 +340,8 @@ object! {
         /// Its IMAGE_VERSION, in quotes. A master that runs another one restarts for it, in its turn, once this version
         /// is in its other slot.
         "version" version: ImageVersion = required("it names the image to update to"),
-        /// The directory on each master, or the place on an HTTPS server, from which each master brings that version
-        /// into its other slot: its files, and their list 'IMAGE_VERSION.SHA256SUMS'.
+        /// An HTTPS URL, or a directory on each master, with the image's files and their list
+        /// 'IMAGE_VERSION.SHA256SUMS'. Each master installs them into its other slot.
         "source" source: ImagePlace = default("'systemd-sysupdate update' on each master brings it there"),
         /// SHA-256 of that list, as 'sha256sum' prints it. The signature vouches for the list, and the list for each
         /// file.
@@ -371,7 +371,7 @@ object! {
         /// The time at which it begins, in UTC.
         "from" from: TimeOfDay = required("it says when the window begins"),
         /// The time for which a master may still go, 10min to 1440min.
-        "for" length: Milliseconds = required("it says when the window ends"),
+        "for" length: Milliseconds = required("it says when the window ends") like "180min",
     }
 }
 
@@ -396,7 +396,7 @@ object! {
     Renewal, "'renewal'" {
         /// The address at which it signs for the CA that 'pki.ca' names.
         "url" url: ServiceUrl = required("it says which service renews them"),
-        /// The address at which it signs what API servers show to their clients, with 'api.serving'.
+        /// The URL at which it renews the API servers' serving certificates. It needs 'api.serving'.
         "servingUrl" serving_url: ServiceUrl = default("'quorate pki issue' renews that"),
         /// The certificate of the CA that vouches for the service, PEM.
         "ca" ca: CaBundle = default("the CA of the masters' own certificates"),

@@ -19,6 +19,8 @@ pub struct Key {
     pub doc: &'static str,
     /// The schema of its value.
     pub schema: fn() -> Json,
+    /// Its own example, where that of its type would not fit.
+    pub example: Option<&'static str>,
 }
 
 /// The presence of a key.
@@ -145,6 +147,7 @@ pub(crate) fn object_schema(doc: &str, keys: &[Key]) -> Json {
                 kinds.push(json!("null"));
                 *kind = json!(kinds);
             }
+            map.extend(key.example.map(|example| ("examples".into(), json!([example]))));
             map.insert("description".into(), json!(format!("{}{default}", key.doc.trim())));
         }
         properties.insert(key.name.into(), schema);
@@ -162,12 +165,16 @@ pub(crate) fn object_schema(doc: &str, keys: &[Key]) -> Json {
 
 /// Declares an object of a document: a struct with one `Option<Written<_>>` per key, how it is read, and its schema.
 ///
-/// Each key is written `"key" field: Type = required("why")` or `= default("what holds")`.
+/// Each key is written `"key" field: Type = required("why")` or `= default("what holds")`, optionally followed by
+/// `like "example"`.
 macro_rules! object {
     (
         $(#[doc = $doc:literal])+
         $name:ident, $what:literal {
-            $($(#[doc = $field_doc:literal])+ $key:literal $field:ident: $type:ty = $presence:ident($($reason:literal),+),)+
+            $(
+                $(#[doc = $field_doc:literal])+
+                $key:literal $field:ident: $type:ty = $presence:ident($($reason:literal),+) $(like $example:literal)?,
+            )+
         }
     ) => {
         $(#[doc = $doc])+
@@ -184,6 +191,7 @@ macro_rules! object {
                     presence: $crate::yaml::object::object!(@$presence $($reason),+),
                     doc: concat!($($field_doc),+),
                     schema: <$type as $crate::yaml::read::Read>::schema,
+                    example: $crate::yaml::object::object!(@example $($example)?),
                 },)+
             ];
         }
@@ -199,6 +207,8 @@ macro_rules! object {
             }
         }
     };
+    (@example) => { None };
+    (@example $example:literal) => { Some($example) };
     (@required $why:literal) => { $crate::yaml::object::Presence::Required($why, None) };
     (@required $why:literal, $write:literal) => { $crate::yaml::object::Presence::Required($why, Some($write)) };
     (@default $what:literal) => { $crate::yaml::object::Presence::Default($what) };

@@ -7,6 +7,7 @@
 mod annotations;
 mod bad_input;
 mod diff;
+mod examples;
 mod host;
 mod killed;
 mod login;

@@ -61,9 +61,9 @@ object! {
     /// A static route.
     Route, "a route" {
         /// The destination network.
-        "to" to: Cidr = required("a route needs a destination"),
+        "to" to: Cidr = required("a route needs a destination") like "10.50.0.0/16",
         /// The router.
-        "via" via: IpAddr = required("a route needs a router"),
+        "via" via: IpAddr = required("a route needs a router") like "10.20.0.1",
     }
 }
 
@@ -71,7 +71,7 @@ object! {
     /// A further link.
     Link, "a link" {
         /// The name by which each master's 'host.links' refers to it.
-        "name" name: NodeName = required("the masters' addresses refer to it"),
+        "name" name: NodeName = required("the masters' addresses refer to it") like "storage",
         /// Its network ports, by name or MAC address. Several need 'bond'.
         "ports" ports: Vec<Written<Port>> = default("the port or bond of the main link"),
         /// Bonds its ports: active-backup or 802.3ad.
@@ -87,7 +87,7 @@ object! {
     /// One master's part of a further link.
     MasterLink, "a link" {
         /// The name of an entry of 'host.network.links'.
-        "name" name: NodeName = required("it says which link gets the addresses"),
+        "name" name: NodeName = required("it says which link gets the addresses") like "storage",
         /// This master's addresses there, with their prefix length.
         "addresses" addresses: Vec<Written<Cidr>> = required("each master needs its own address on the link"),
         /// The network ports of this master.

@@ -8,13 +8,14 @@ object! {
     /// The software that runs the cluster so far. Each is a systemd service or the path of a static pod.
     Migration, "'migration'" {
         /// The service or static pod of etcd.
-        "etcd" etcd: Service = required("it has to stop before quorate's etcd starts"),
+        "etcd" etcd: Service = required("it has to stop before quorate's etcd starts") like "etcd.service",
         /// The service or static pod that holds the VIP, such as keepalived or kube-vip.
         "vip" vip: Service = default("nothing holds the VIP yet"),
         /// True when that software takes part in quorate's virtual routers: keepalived without AH.
         "sharedVip" shared_vip: bool = default("false: the VIP changes hands in one switch"),
         /// The static pod of the API server.
-        "apiServer" api_server: Service = default("no API server runs on the masters"),
+        "apiServer" api_server: Service = default("no API server runs on the masters")
+            like "/etc/kubernetes/manifests/kube-apiserver.yaml",
         /// True when kubeadm's stored configuration is changed to external etcd.
         "kubeadm" kubeadm: bool = default("false"),
         /// The CAs of that etcd. They are trusted until 'migration' is removed.
