@@ -7,6 +7,7 @@ use super::host::Host;
 use crate::downtime::AbsenceError;
 use crate::kubernetes::change::Edit;
 use crate::kubernetes::master::Kubeadm;
+use crate::kubernetes::state::Urgency;
 use crate::kubernetes::{Error, Result, Work};
 use crate::turn::Owner;
 use std::time::Duration;
@@ -36,16 +37,24 @@ impl<H: Host> Absence<H> {
         if kubeadm.is_ready(&self.desired.me) {
             return self.relieved(kubeadm, true, patience, async || undo(kubeadm).await).await;
         }
+        self.undo_unlocked(kubeadm).await
+    }
+
+    async fn undo_unlocked(&self, kubeadm: &impl Kubeadm) -> Result {
         let _working = self.host.begin_work().await.map_err(AbsenceError::from)?;
         undo(kubeadm).await.and(self.undrain(OWNER))
     }
 
-    /// Does the same for the timer, which pauses after a failure.
+    /// Does the same for the timer, which pauses after a failure. A renewal waits for this, so shortly before expiry
+    /// it does without the lock, as the renewal does.
     pub(crate) async fn undo_unattended(&self, kubeadm: &impl Kubeadm) -> Result {
         if self.host.failure(OWNER).is_some_and(|failure| failure.paused_until(self.host.now()).is_some()) {
             return Err(Error::Waiting("the last attempt to undo an interrupted change failed".into()));
         }
         match self.undo_interrupted(kubeadm, TIMER_PATIENCE).await {
+            Err(Error::Waiting(_)) if kubeadm.urgency() >= Urgency::Critical => {
+                self.host.record(OWNER, self.undo_unlocked(kubeadm).await)
+            }
             waiting @ Err(Error::Waiting(_)) => waiting,
             outcome => self.host.record(OWNER, outcome),
         }

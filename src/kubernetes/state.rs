@@ -30,6 +30,9 @@ pub struct ControlPlane {
     /// A recent failure of the certificates' renewal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_renewal: Option<Failure>,
+    /// A recent failure to undo an interrupted change of the control plane.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_undo: Option<Failure>,
     /// A recent failure to drain the node and reboot for an image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_drain: Option<Failure>,

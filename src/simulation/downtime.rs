@@ -182,7 +182,7 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
         Owner::Migration => interrupted::migrate(seat.clone(), Direction::Forward, |_| {}).await.then_some(()),
         Owner::KubernetesRenewal => {
             let _alone = alone.lock().await;
-            absence.undo_unattended(seat).await.ok()?;
+            absence.undo_unattended(seat).await.inspect_err(|_| seat.judge_expiry()).ok()?;
             if control_plane::is_renewal_due(seat, seat, true).unwrap() {
                 seat.tell(format_args!("renewal: {:?}", absence.renew_unattended(seat).await));
             }

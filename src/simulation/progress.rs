@@ -323,6 +323,17 @@ fn no_certificate_expires_under_an_unreadable_claim() {
 }
 
 #[test]
+fn no_certificate_expires_behind_an_interrupted_change_that_gets_no_lock() {
+    scenario(3, 0, async |all| {
+        all[0].with(|it| it.plane.begun.extend([crate::kubernetes::Work::Configure]));
+        all[0].put("/quorate/care", Some(Value { text: "{".into(), lease: None }));
+        within(all, (LIFETIME / 2).as_mins().try_into().unwrap(), everywhere(all, KubernetesRenewal)).await;
+        assert!(all[0].with(|it| it.plane.begun.is_empty()));
+        all[0].put("/quorate/care", None);
+    });
+}
+
+#[test]
 fn a_renewal_keeps_the_last_vrrp_daemon_running() {
     scenario(3, 0, async |all| {
         join_all(all[..2].iter().map(Seat::break_vrrp)).await;

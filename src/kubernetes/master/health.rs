@@ -5,7 +5,7 @@ use super::{Local, certificates, files, logs, pods, programs, work};
 use crate::foreign;
 use crate::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
 use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Node, Result, drift, items, kubeconfig, plan, workloads};
+use crate::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, plan, workloads};
 use crate::manifest::{Manifest, Master};
 use crate::paths::Paths;
 use crate::pki::handshake;
@@ -46,6 +46,8 @@ pub fn observe(paths: &Paths, place: Option<(&Manifest, &Master)>) -> Option<Con
     }
     let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(crate::clock::now()));
     (seen.failed_renewal, seen.failed_drain) = (recent(Owner::KubernetesRenewal), recent(Owner::Image));
+    let is_unfinished = seen.unfinished.contains(&Work::Configure.to_string());
+    seen.failed_undo = recent(Owner::KubernetesConfiguration).filter(|_| is_unfinished);
     seen.pending_service = files::read(&paths.kubernetes_service()).unwrap_or_else(|error| Some(error.to_string()));
     // Without `spec.api` the manifest says nothing of Kubernetes, and a migration has its own checks.
     if let Some((manifest, me)) = place.filter(|(manifest, _)| manifest.api.is_some() && manifest.migration.is_none()) {
