@@ -10,6 +10,8 @@ use crate::foreign;
 use crate::kubernetes::Work;
 use crate::kubernetes::master::{api_server, work};
 use crate::kubernetes::presence::Presence;
+use crate::manifest::api::service_vip;
+use crate::manifest::intake;
 use crate::paths::Paths;
 use crate::pki;
 use crate::plan::{Blocked, Part};
@@ -44,20 +46,7 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
             "- It looks for etcd's data in /var/lib/etcd. Move it there:\n    quorate etcd move-data --back".into(),
         ];
     }
-    if api_server::presence(&paths) == Presence::Stopped {
-        obstacles.push(
-            "- Planned work has stopped the API server, and an earlier version may never start it. Wait for that work, or \
-             end it:\n    quorate maintenance end"
-                .into(),
-        );
-    }
-    if work::has_begun(&paths, Work::Configure)? {
-        obstacles.push(
-            "- A change of the control plane has not ended, and an earlier version cannot undo it. Wait for it, or undo \
-             it:\n    systemctl start quorate-kubernetes"
-                .into(),
-        );
-    }
+    obstacles.extend(unfinished(&paths)?);
     if obstacles.is_empty() {
         sayln!("'{shown}' reads what this master has stored: the rollback can go ahead");
         if paths.kubernetes().join("admin.conf").exists() {
@@ -75,6 +64,35 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
     }
     sayln!("do not roll back to '{shown}' yet:\n{}\nThen run this check again.", obstacles.join("\n"));
     Ok(Exit::Refused)
+}
+
+/// Returns the work on Kubernetes that an earlier version could not carry on, with the steps that end it.
+fn unfinished(paths: &Paths) -> Result<Vec<String>> {
+    let wants_vip = intake::in_force(paths)?.is_some_and(|it| service_vip(it.manifest.get()).is_some());
+    let all = [
+        (
+            api_server::presence(paths) == Presence::Stopped,
+            "- Planned work has stopped the API server, and an earlier version may never start it. Wait for that work, or \
+             end it:\n    quorate maintenance end",
+        ),
+        (
+            !wants_vip && api_server::is_switched(paths),
+            "- The API server does not list itself in the 'kubernetes' Service, and an earlier version never switches that \
+             back. With 'spec.api' in the manifest, wait until this master has done it, or start it now:\n    \
+             systemctl start quorate-kubernetes",
+        ),
+        (
+            work::has_begun(paths, Work::Configure)?,
+            "- A change of the control plane has not ended, and an earlier version cannot undo it. Wait for it, or undo \
+             it:\n    systemctl start quorate-kubernetes",
+        ),
+        (
+            paths.kubernetes_ahead().try_exists()?,
+            "- A change of the control plane has reached this master but not kubeadm's stored settings, and an earlier \
+             version cannot finish it. Repeat 'quorate kubernetes configure' on the workstation.",
+        ),
+    ];
+    Ok(all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect())
 }
 
 /// Returns what stops the earlier version and not this one, with the steps that remove it.
@@ -141,6 +159,25 @@ mod tests {
             (&no_key, None, "no key"),
         ] {
             assert!(obstacles(&fine, theirs, sealed).concat().contains(words), "{words}");
+        }
+    }
+
+    #[test]
+    fn unfinished_work_on_kubernetes_is_an_obstacle() {
+        let pod = "/etc/kubernetes/manifests/kube-apiserver.yaml";
+        for (file, content, words) in [
+            (pod, "spec: { containers: [{ command: [kube-apiserver] }] }", None),
+            (pod, "spec: { containers: [{ command: [--endpoint-reconciler-type=none] }] }", Some("never switches")),
+            ("/var/lib/quorate/kubernetes/configure.json", "{}", Some("cannot undo it")),
+            ("/var/lib/quorate/kubernetes/ahead.json", "{}", Some("cannot finish it")),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            let paths = Paths::below(root.path());
+            let file = paths.at(Path::new(file));
+            std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+            std::fs::write(&file, content).unwrap();
+            let said = unfinished(&paths).unwrap().concat();
+            assert!(words.map_or(said.is_empty(), |words| said.contains(words)), "{content}: {said}");
         }
     }
 

@@ -1,9 +1,9 @@
 //! The API server's static pod, as planned work stops and starts it.
 
 use super::kubelet::Kubelet;
-use super::{files, pods};
-use crate::kubernetes::Result;
+use super::{files, pods, programs};
 use crate::kubernetes::presence::{self, Presence};
+use crate::kubernetes::{Result, service};
 use crate::paths::Paths;
 use crate::pki::handshake;
 use std::net::{IpAddr, SocketAddr};
@@ -11,6 +11,14 @@ use std::net::{IpAddr, SocketAddr};
 /// Returns its part for pods. Status reports a file that cannot be read.
 pub fn presence(paths: &Paths) -> Presence {
     pods::read(paths, pods::API_SERVER).ok().flatten().as_ref().map(Presence::of).unwrap_or_default()
+}
+
+/// Returns whether `spec.api.service` has taken it out of the Service. A site may have set the same flag itself, which
+/// only the API can tell.
+pub fn is_switched(paths: &Paths) -> bool {
+    let words = ["get", "endpointslice", service::OWN_SLICE, "--namespace=default", "--ignore-not-found"];
+    pods::read(paths, pods::API_SERVER).ok().flatten().is_some_and(|pod| !service::is_listed(&pod))
+        && !programs::kubectl_unscoped(paths, &words).is_ok_and(|found| found.trim().is_empty())
 }
 
 /// Has kubelet stop it. Returns false if kubelet is down.
