@@ -63,6 +63,11 @@ if [ -d /run/systemd/system ]; then
 fi
 
 %preun master
+# A downgrade has replaced the files by now. Releases before 0.4.0 lack this timer, and systemd marks one that vanishes
+# as failed. Its file is removed only after this script.
+if [ "$1" -gt 0 ] && [ -d /run/systemd/system ] && ! quorate kubernetes --help >/dev/null 2>&1; then
+    systemctl stop quorate-kubernetes.timer || :
+fi
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then
     systemctl disable --now --quiet quorate.target || :
     systemctl stop 'quorate-*.timer' 'quorate-*.path' 'quorate-*.socket' || :
