@@ -23,8 +23,7 @@ use std::time::Duration;
 pub const SCHEMA: &str = "quorate/backup/v1";
 
 /// The remedy for [`State::cleanup_error`].
-pub const CLEANUP_REMEDY: &str =
-    "let the masters delete in the store (docs/backup.md); if it is append-only, remove old backups there yourself";
+pub const CLEANUP_REMEDY: &str = "let the masters delete in the store (in S3, s3:DeleteObject); if it is append-only, remove old backups there yourself";
 
 /// The file beside each backup that says what it is. It holds no secret in the clear.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

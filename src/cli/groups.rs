@@ -7,6 +7,12 @@ const WORKSTATION: &str = "On the workstation";
 const BOTH: &str = "On the workstation or a master";
 const MASTER: &str = "On a master";
 const REFERENCE: &str = "Reference";
+const EXAMPLE: &str = "
+A new cluster ('quorate help genesis'):
+  quorate init --help                    # write manifest.yaml with it
+  quorate apply --key ~/.ssh/id_ed25519  # again after each edit
+  quorate kubernetes up
+";
 
 fn group(verb: &str) -> &'static str {
     match verb {
@@ -30,5 +36,5 @@ pub(super) fn command() -> Command {
             page += &format!("\n{heading}:\n{rows}");
         }
     }
-    command.help_template(page + "\nOptions:\n{options}")
+    command.help_template(page + EXAMPLE + "\nOptions:\n{options}")
 }

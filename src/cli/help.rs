@@ -193,6 +193,9 @@ mod tests {
                     continue;
                 }
                 let text = std::fs::read_to_string(&path).unwrap();
+                let cites = |line: &&str| line.contains(concat!("docs", "/")) && !line.contains("include_str!");
+                let cited = text.lines().filter(|line| !line.trim_start().starts_with("//")).find(cites);
+                assert_eq!(cited, None, "{}: a master has no copy of the manual", path.display());
                 for pointer in text.split("'quorate help ").skip(1) {
                     let name: String = pointer.chars().take_while(char::is_ascii_lowercase).collect();
                     let known = name.is_empty() || TOPICS.iter().any(|topic| topic.name == name);

@@ -108,7 +108,7 @@ fn starter(
         "\
 # The manifest of one cluster. {first}:
 #   quorate apply --key ~/.ssh/id_ed25519
-# docs/reference/manifest.md has every field; 'quorate schema' feeds editors.
+# 'quorate schema' describes every field, for people and for editors.
 apiVersion: quorate/v1
 kind: ClusterManifest
 metadata:

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// Arguments of `quorate migrate`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Exit codes: 0 done, 3 refused, 8 a step failed, 75 --wait is over. Running it again resumes.")]
+#[command(after_help = include_str!("migrate/steps.txt"))]
 pub struct MigrateArgs {
     /// Check the cluster and list the steps; change nothing
     #[arg(long)]

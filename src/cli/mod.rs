@@ -92,7 +92,8 @@ use crate::out;
 use clap::{FromArgMatches, Parser, Subcommand};
 use std::time::Duration;
 
-/// Manages the VIP and etcd of BareOS masters from one signed manifest, and refuses changes that could cost the quorum.
+/// Sets up and maintains Kubernetes masters (VIP, etcd and control plane) from one signed manifest, and refuses changes
+/// that could cost the quorum.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate",
@@ -153,7 +154,7 @@ pub enum Verb {
     Enrol(enrol::EnrolArgs),
     /// Print a kubeadm configuration for the VIP and etcd
     Kubeadm(kubeadm::KubeadmArgs),
-    /// Set up, renew and upgrade Kubernetes' control plane with kubeadm
+    /// Set up, configure, renew and upgrade Kubernetes' control plane with kubeadm
     Kubernetes(kubernetes::KubernetesArgs),
     #[cfg(target_os = "linux")]
     /// Print what reconcile would do on this host, what is blocked, and why; changes nothing
@@ -186,7 +187,7 @@ pub enum Verb {
     /// Download and install the manifest's image, or check a rollback
     Image(image::ImageArgs),
     #[cfg(target_os = "linux")]
-    /// Create a support bundle: one archive about this host, without secrets
+    /// Create a support bundle: one archive about this host, with what looks like a secret redacted
     Report(bundle::ReportArgs),
     /// Check a manifest and sign it, as 'ssh-keygen -Y sign -n quorate-manifest' does
     Sign(sign::SignArgs),

@@ -42,7 +42,10 @@ pub async fn end() -> Option<String> {
     }
     Some(match has_ended(server).await {
         true => "the API server has ended before etcd".into(),
-        false => format!("the API server has not ended within {} s (docs/failover.md#pods)", ENDS_WITHIN.as_secs()),
+        false => format!(
+            "the API server has not ended within {} s; see its --shutdown-delay-duration",
+            ENDS_WITHIN.as_secs()
+        ),
     })
 }
 

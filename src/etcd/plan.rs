@@ -534,7 +534,7 @@ fn other_cluster(seen: &Observed, named: u64, why: String) -> Blocked {
 
 /// The remedy for an etcd that quorate did not start.
 pub const MIGRATE: &str =
-    "leave it as it is; 'quorate import' and docs/migration.md move an existing cluster onto quorate";
+    "leave it as it is; 'quorate import' and 'quorate migrate' move an existing cluster onto quorate";
 const OWN_DISK: &str = "put this master's own disk back";
 const GONE: &str = "the cluster no longer lists this member";
 const START: &str = "etcd is not started";

@@ -42,7 +42,7 @@ pub fn manifest(draft: &Draft, name: &ClusterName, cluster_id: &str, issued_at: 
         }
     }
     format!(
-        "# Written by 'quorate import'. docs/migration.md has the next steps.
+        "# Written by 'quorate import'. 'quorate migrate --help' has the next steps.
 apiVersion: quorate/v1
 kind: ClusterManifest
 metadata:

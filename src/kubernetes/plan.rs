@@ -49,7 +49,9 @@ pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
     let start = match (masters.iter().any(|master| master.etcd_has_cluster), has_keys) {
         _ if first.is_member() => None,
         (true, true) => Some(Work::Restore),
-        (false, true) => return refuse("etcd holds no Kubernetes cluster; restore etcd first (docs/backup.md)"),
+        (false, true) => {
+            return refuse("etcd holds no Kubernetes cluster; restore etcd first ('quorate help recovery')");
+        }
         (true, false) if !first.unfinished.contains(&Work::Init) => {
             return refuse(
                 "etcd holds a Kubernetes cluster, but no master has kubeadm's control plane; to restore it, add \
@@ -62,7 +64,7 @@ pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
         let (one, other) = (&first.name, &other.name);
         return refuse(format!(
             "{one} and {other} differ in /etc/kubernetes/pki/ca.crt; save /etc/kubernetes of both, then start the one that \
-             belongs to another cluster afresh (docs/kubernetes.md#start-a-master-afresh)"
+             belongs to another cluster afresh ('quorate help recovery')"
         ));
     }
     let version = first.control_plane.filter(|_| start.is_none()).unwrap_or(first.kubeadm);

@@ -24,8 +24,7 @@ pub fn matched(desired: &Desired, lost: &BTreeSet<NodeName>, view: View) -> Resu
         )));
     }
     if desired.members.len() < 3 {
-        let why =
-            "etcd has fewer than three members and would lose its quorum; start from a snapshot (docs/migration.md)";
+        let why = "etcd has fewer than three members and would lose its quorum; start from a snapshot ('quorate migrate --help')";
         return Err(Error::Refused(why.into()));
     }
     let view = renamed(desired, view);
@@ -60,7 +59,7 @@ pub fn without(peers: &[&NodeName], consent: &Consent, stops_member: bool) -> Re
     let (all, left) = (peers.len() + 1, peers.len() + 1 - consent.without.len());
     if left < quorum(all) {
         return Err(Error::Refused(format!(
-            "{left} of {all} members are no quorum; start from a snapshot (docs/migration.md)"
+            "{left} of {all} members are no quorum; start from a snapshot ('quorate migrate --help')"
         )));
     }
     let loss = format!("with {left} of {all} members, the API is down while one restarts; no write is lost");

@@ -69,7 +69,7 @@ pub fn of_etcd(flag: &str, value: &str, own: IpAddr) -> Fate {
             "etcd's --{flag} is not carried over, so revoked certificates of the old CA work until the migration is finished"
         )),
         _ if is_in(RESTRICTING) => Fate::Blocking(format!(
-            "etcd's --{flag} restricts access and is not carried over; docs/migration.md shows how to keep it"
+            "etcd's --{flag} restricts access and is not carried over; 'quorate migrate --help' shows how to keep it"
         )),
         _ if is_in(REPLACED) => Fate::Kept,
         _ => Fate::Reported(format!(

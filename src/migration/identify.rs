@@ -118,7 +118,7 @@ impl Pods {
         match found.as_slice() {
             [one] => Ok(one.clone()),
             [] => Err(Error::Refused(format!(
-                "no unit of its own and no static pod with its flags starts {process}; add '{wrapper}' as docs/migration.md shows"
+                "no unit of its own and no static pod with its flags starts {process}; add '{wrapper}' as 'quorate migrate --help' shows"
             ))),
             [one, other, ..] => Err(Error::Refused(format!(
                 "both '{one}' and '{other}' could have started {process}; move the one that did not out of its directory"

@@ -42,7 +42,7 @@ pub fn serves(etcd: Process, members: &[IpAddr], api: Process) -> Result {
         None => Ok(()),
         Some(other) => Err(Error::Refused(format!(
             "the API server's --etcd-servers names '{}', which is no member of {etcd}; list only its members there, or \
-             start from a snapshot of the other etcd (docs/migration.md)",
+             start from a snapshot of the other etcd ('quorate migrate --help')",
             crate::foreign::line(other)
         ))),
     }
@@ -58,7 +58,7 @@ pub fn discover() -> Result<(Process, OldEtcd)> {
     })?;
     let flags = etcd.flags();
     let unfit = |why: String| {
-        Error::Refused(format!("{etcd} {why}; change that, or start from a snapshot (docs/migration.md)"))
+        Error::Refused(format!("{etcd} {why}; change that, or start from a snapshot ('quorate migrate --help')"))
     };
     if let Some(flag) =
         ["config-file", "wal-dir", "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "force-new-cluster"]

@@ -23,10 +23,12 @@ impl<'a> Run<'a> {
         consent: &'a Consent,
     ) -> Result<Self> {
         let from = manifest.migration.as_ref().ok_or_else(|| {
-            Error::Refused("the manifest in force has no 'spec.migration'; see docs/migration.md".into())
+            Error::Refused(
+                "the manifest in force has no 'spec.migration'; 'quorate import' writes a manifest with it".into(),
+            )
         })?;
         let material = etcd::observe::read_material(paths)
-            .map_err(|why| Error::Refused(format!("{why}; run 'quorate pki issue' and 'quorate apply'")))?;
+            .map_err(|why| Error::Refused(format!("{why}; run 'quorate apply --key KEY'")))?;
         let old = match (store::progress(paths)?.touched(), store::load(paths, OLD_ETCD)?) {
             (Some(_), Some(old)) => old,
             _ => old_etcd::discover()?.1,

@@ -99,9 +99,7 @@ pub(super) fn lacks_vip(pem: &[u8], vips: &[IpAddr]) -> Option<Advice> {
     Some(Advice {
         code: Code::CertificateLacksVip,
         what: format!("this master's certificate lacks the VIP {vip}, so etcd's clients refuse it under that address"),
-        remedy:
-            "run 'quorate pki issue' and 'quorate apply' on the workstation; check the API server's certificate too"
-                .into(),
+        remedy: "run 'quorate apply --key KEY' on the workstation; check the API server's certificate too".into(),
     })
 }
 

@@ -113,9 +113,10 @@ impl BucketError {
     pub fn remedy(&self) -> String {
         match &self.fault {
             Fault::Key(_) | Fault::Denied { .. } => {
-                "drop an 's3.credentials' whose profile [default] has a key with the policy of docs/backup.md, or pass it \
+                "drop an 's3.credentials' whose profile [default] has a key that may use s3:ListBucket, \
+                 s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload, or pass it \
                  as the system credential 'quorate.s3'; without [default], the first profile counts"
-.into()
+                    .into()
             }
             Fault::Authority(_) | Fault::Identity(_) => {
                 "write the certificate of the server's CA under 'backup.to.s3.ca'".into()
@@ -128,7 +129,9 @@ impl BucketError {
             Fault::Unreachable(_) | Fault::BrokeOff(_) | Fault::Slow(_) | Fault::Unable(_) | Fault::Missing(_) => {
                 "the backup timer tries again; see the server's log".into()
             }
-            Fault::Refused(_) | Fault::TooLarge(_) | Fault::Other(_) => "compare 'backup.to.s3' with what the server has: bucket, region, endpoint, virtualHost".into(),
+            Fault::Refused(_) | Fault::TooLarge(_) | Fault::Other(_) => {
+                "compare 'backup.to.s3' with what the server has: bucket, region, endpoint, virtualHost".into()
+            }
         }
     }
 }

@@ -176,7 +176,7 @@ async fn has_cluster(local: &Local<'_>) -> Result<bool, Error> {
         }
         anyhow::Ok(count)
     };
-    let remedy = "if 'quorate status' shows an expired certificate, run 'quorate pki issue' and 'quorate apply'";
+    let remedy = "if 'quorate status' shows an expired certificate, run 'quorate apply --key KEY'";
     Ok(count.await.map_err(|error| Error::Waiting(format!("cannot read etcd: {error:#}; {remedy}")))? > 0)
 }
 

@@ -80,7 +80,7 @@ fn advise(nodes: &[Node], to: Version) {
     let older = nodes.iter().filter(|node| node.kubelet < Some(to)).count();
     if older > 0 {
         sayln!("{older} of {} nodes have an older kubelet. Next:", nodes.len());
-        sayln!("  - Masters on the image: roll out an image with {to}; the roll drains them (docs/upgrades.md).");
+        sayln!("  - Masters on the image: build an image with {to} and apply its 'spec.image'; that drains them.");
         sayln!("  - Masters with packages, one at a time: 'kubectl drain NAME --ignore-daemonsets', install the new");
         sayln!("    kubeadm, kubelet and kubectl, 'quorate reboot --on NAME', 'kubectl uncordon NAME'.");
         sayln!("  - Workers: 'kubeadm upgrade node', then drain, install and restart kubelet, and uncordon.");

@@ -38,7 +38,7 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
     match Change::confirmed(args.manifest.clone(), args.login.login(), args.without.clone(), wait).make(key) {
         Err(error) if Exit::of(&error) == Exit::Waiting && !args.without.is_empty() => {
             sayln!(
-                "Now replace {} (docs/masters.md). etcd trusts the old CA until then.",
+                "Now replace {} ('quorate help recovery'). etcd trusts the old CA until then.",
                 joined(&args.without, " and ")
             );
             Ok(Exit::Fine)

@@ -75,7 +75,7 @@ impl Stalls {
             Some(Advice {
                 code: Code::DiskSlow,
                 what: format!("{what}, which holds up API requests; last noticed at {noticed:.0}"),
-                remedy: format!("{remedy} (docs/etcd.md#stalls)"),
+                remedy: remedy.into(),
             })
         })
     }

@@ -24,7 +24,9 @@ fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Resul
     let mut command = Command::new(program);
     let output =
         command.args(words).env_remove("KUBECONFIG").envs(variables.iter().copied()).output().map_err(|error| {
-            Error::Failed(format!("cannot run '{program}': {error}; install it for this master (docs/kubernetes.md)"))
+            Error::Failed(format!(
+                "cannot run '{program}': {error}; install its package, or build the image with KUBERNETES="
+            ))
         })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());

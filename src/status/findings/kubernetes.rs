@@ -52,7 +52,7 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
     }
     for why in &seen.unreadable {
         let remedy = "copy /etc/kubernetes away, then restore that file: another master has the same CAs, and \
-                      /var/lib/quorate/kubernetes has the other files from before each renewal (docs/kubernetes.md#repair-a-master)";
+                      /var/lib/quorate/kubernetes has the other files from before each renewal ('quorate help recovery')";
         add(
             Code::KubernetesFileUnreadable,
             Verdict::Degraded,
@@ -92,6 +92,11 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
             &seen.failed_renewal,
             "the renewal of Kubernetes' certificates failed",
             "fix the cause, then run 'quorate kubernetes renew' on the workstation",
+        ),
+        (
+            &seen.failed_undo,
+            "this master could not undo an interrupted change, and renews no certificates until it has",
+            "fix the cause, then run 'quorate kubernetes configure' on the workstation",
         ),
         (
             &seen.failed_drain,
@@ -136,7 +141,7 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
             "if all masters are lost, etcd's data alone does not bring Kubernetes back",
             match status.backup {
                 Some(_) => "run 'quorate backup take' on this master; it names any file that it cannot read",
-                None => "add 'spec.backup' to the manifest (docs/backup.md)",
+                None => "add 'spec.backup' to the manifest, with a store in 'to' and a public key in 'recipients'",
             },
         );
     }

@@ -316,7 +316,7 @@ impl Loop {
             if !damped && self.routers[at].is_damped() {
                 self.notes.tell(Note::Warning(format!(
                     "virtual router {}: the probes are slow here too, so the VIP stays until {} s after its last \
-                     move; reduce the API's load (docs/haproxy.md)",
+                     move; reduce the API's load, or spread it with a load balancer",
                     self.routers[at].config.vrid,
                     HELD_FOR.as_secs()
                 )));
