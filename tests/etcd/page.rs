@@ -7,8 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Commands of that page for a master, and those that sign: scenarios of the lab run them.
-const ELSEWHERE: [&str; 5] =
-    ["quorate backup take", "quorate pki issue", "quorate seed", "quorate sign", "quorate status"];
+const ELSEWHERE: [&str; 3] = ["quorate apply --key KEY", "quorate backup take", "quorate status"];
 
 /// The things that the words in capital letters stand for.
 pub struct Named<'a> {

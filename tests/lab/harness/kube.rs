@@ -60,7 +60,7 @@ pub fn with_api_at_both(starter: &str) -> String {
     with_api(starter).replace(&format!("addresses: [{VIP}]"), &format!("addresses: [{VIP}, \"{VIP6}\"]"))
 }
 
-/// Returns the unit as docs/kubernetes.md has it, with what a test needs instead of a site's own certificates and
+/// Returns the unit as docs/own-api-server.md has it, with what a test needs instead of a site's own certificates and
 /// rules.
 fn unit(master: &Master) -> String {
     let address = master.address;
