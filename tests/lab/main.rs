@@ -11,7 +11,7 @@ mod upgrade;
 
 use harness::Lab;
 use harness::runner::{Named, scenarios};
-use upgrade::{host, packages};
+use upgrade::{host, kubernetes, packages};
 
 /// Masters that change between a release and this tree: `make test-upgrade`.
 const UPGRADES: &[Named<Lab>] = scenarios![
@@ -32,19 +32,25 @@ const PACKAGE_UPGRADES: &[Named<Lab>] = scenarios![
     packages::a_migration_that_the_third_release_began_is_finished,
 ];
 
+/// Its part on the whole cluster, which runs alone.
+const CLUSTER_UPGRADES: &[Named<Lab>] =
+    scenarios![kubernetes::a_whole_cluster_of_the_last_release_is_freed_upgraded_and_rolled_back,];
+
 fn main() -> anyhow::Result<std::process::ExitCode> {
     let both = [scenarios::CORE, scenarios::OPERATIONS].concat();
     harness::runner::main(match std::env::var("LAB_SUITE").unwrap_or_default().as_str() {
         "migration" => scenarios::MIGRATION,
         "upgrade-packages" => PACKAGE_UPGRADES,
+        "upgrade-kubernetes" => CLUSTER_UPGRADES,
         "lifecycle-packages" => scenarios::LIFECYCLE_WITH_PACKAGES,
         _ if harness::packages::Packaged::asked().is_some() => scenarios::PACKAGES,
         _ if harness::releases::built().is_some() => UPGRADES,
         "servers" => scenarios::SERVERS,
         "lifecycle" => scenarios::LIFECYCLE,
+        "chaos" => scenarios::CHAOS,
         "core" => scenarios::CORE,
         "operations" => scenarios::OPERATIONS,
         "" => &both,
-        other => anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers lifecycle migration"),
+        other => anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers lifecycle chaos migration"),
     })
 }

@@ -2,6 +2,7 @@
 
 mod fixture;
 pub mod host;
+pub mod kubernetes;
 pub mod packages;
 
 use crate::harness::Lab;

@@ -111,6 +111,35 @@ check_writes() {
     echo "all $(wc -l <acknowledged) acknowledged writes are there"
 }
 
+# gap NAME START: prints the longest time since START without an acknowledged write. It must stay below the 15 s of a
+# controller's lease.
+gap() {
+    { cat written && date +%s.%N; } | sort -n | awk -v name="$1" -v last="$2" '$1 > last {
+        if ($1 - last > most) most = $1 - last; over += $1 - last > 0.5; last = $1; count++ }
+        END { printf "%s: longest API gap %.2f s, %d over 0.5 s, %d writes\n", name, most, over, count - 1; exit most >= 15 }'
+}
+
+# shorten NUMBER: makes a renewal due on that master, through a certificate that nothing in the lab uses.
+shorten() {
+    { quorate kubeadm && printf '%s\n' 'certificateValidityPeriod: 10s' 'kubernetesVersion: v1.34.3'; } |
+        on "$1" 'cd /var/tmp && cat >short.yaml && kubeadm certs renew front-proxy-client --config short.yaml' >/dev/null
+}
+is_renewed() {
+    on "$1" 'test ! -e /var/lib/quorate/kubernetes/renew.json && cat /etc/kubernetes/pki/front-proxy-client.crt' | openssl x509 -noout -checkend 86400
+}
+is_in_service() { is_lock_free && on "$1" systemctl is-active quorate-vrrpd; }
+
+# resolve_name NODE: a new pod on that node reaches the Service by its name.
+resolve_name() {
+    local pod=new-$1-$EPOCHSECONDS
+    kubectl run "$pod" --image lab.test/shell:1 --restart Never --overrides \
+        "{\"spec\": {\"nodeName\": \"$1\"}}" --command -- timeout 60 wget -qO- http://web/hostname >/dev/null
+    kubectl wait --for 'jsonpath={.status.phase}=Succeeded' --timeout 3m "pod/$pod" >/dev/null
+    kubectl logs "$pod" | grep -q ^web-
+}
+
+are_nodes_ready() { kubectl get nodes --no-headers | awk '{ print $1, $2 }' | diff - <(masters | sed 's/.*/m& Ready/' && echo w1 Ready); }
+
 # report START: prints what the probes have seen since START, in seconds since 1970.
 report() {
     local end=$EPOCHREALTIME

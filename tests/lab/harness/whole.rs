@@ -4,8 +4,8 @@
 use super::daemon::Daemon;
 use super::master::{Fittings, Master};
 use super::workstation::Workstation;
-use super::{Lab, checkout, must, succeeded, tree};
-use anyhow::Result;
+use super::{Lab, checkout, must, tree};
+use anyhow::{Context as _, Result};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
@@ -46,26 +46,51 @@ pub fn steps(desk: &Workstation, script: &str, steps: &[&str]) -> Result<()> {
     Ok(())
 }
 
+/// Starts a client that writes through `vip`. The step `export_credentials` comes first.
+pub fn writer(desk: &Workstation, vip: &str) -> Result<Daemon> {
+    let script = checkout().join("tests/kube/writer.py");
+    Daemon::start(Command::new("python3").arg(script).arg(vip).current_dir(&desk.folder))
+}
+
 fn programs(version: &str) -> Result<Vec<(PathBuf, &'static str)>> {
     let node = node(version)?;
     let places = ["/usr/bin/kubeadm", "/usr/bin/kubelet", "/usr/bin/kubectl"];
     Ok(places.map(|place| (node.join(place.trim_start_matches("/usr/bin/")), place)).into())
 }
 
+fn lay(work: &Path, role: &str) -> Result<PathBuf> {
+    tree::lay(&printed(&mut script("cluster/prepare"))?, work, role)
+}
+
+fn fit(lab: &Lab, role: &str, tree: &Path) -> Result<()> {
+    must(script("cluster/fit").arg(role).arg(tree).arg(lab.desk.public_key()?)).map(drop)
+}
+
+/// Returns a master's tree, into which `quorate` has installed itself.
+fn image(lab: &Lab, work: &Path, quorate: &Path) -> Result<PathBuf> {
+    let root = lay(work, "master")?;
+    must(Command::new(quorate).arg("install").arg("--root").arg(&root).arg("--trust").arg(lab.desk.trust()))?;
+    fit(lab, "master", &root).map(|()| root)
+}
+
 impl Whole {
     /// Installs the masters' image, and adds a worker with this release to the lab.
     pub fn new(lab: &mut Lab, desk: &Workstation, version: &str) -> Result<Self> {
-        let (bare, work) = (printed(&mut script("cluster/prepare"))?, desk.folder.with_file_name("trees"));
-        let (root, plain) = (tree::lay(&bare, &work, "master")?, tree::lay(&bare, &work, "worker")?);
-        succeeded("quorate install", lab.install(&root, &[])?)?;
-        for (role, tree) in [("master", &root), ("worker", &plain)] {
-            must(script("cluster/fit").arg(role).arg(tree).arg(lab.desk.public_key()?))?;
-        }
+        let work = desk.folder.with_file_name("trees");
+        let (root, plain) = (image(lab, &work, &lab.programs.quorate())?, lay(&work, "worker")?);
+        fit(lab, "worker", &plain)?;
         let mut worker = lab.new_master(9)?;
         worker.name = "w1".into();
         worker.fit(Fittings { root: Some(plain), directories: programs(version)?, ..Fittings::default() });
         lab.workers = vec![worker];
         Ok(Self { root, _dns: Daemon::dnsmasq("--local=/#/")? })
+    }
+
+    /// Makes the masters boot an image with this `quorate` from now on.
+    pub fn install(&mut self, lab: &Lab, desk: &Workstation, quorate: &Path) -> Result<()> {
+        let work = (1..100).map(|number| desk.folder.with_file_name(format!("trees{number}"))).find(|it| !it.exists());
+        self.root = image(lab, &work.context("too many images")?, quorate)?;
+        Ok(())
     }
 
     /// Boots the hosts that are off; the masters with their seeds and this release.

@@ -17,7 +17,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 #[derive(Debug, Clone, Copy)]
-enum Fault {
+pub(super) enum Fault {
     PowerCut,
     Frozen,
     CableCut,
@@ -168,7 +168,7 @@ fn trouble(lab: &mut Lab, seed: u64, lasts: Duration) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Result<()> {
+pub(super) fn strike(lab: &mut Lab, fault: Fault, at: usize, pause: Duration) -> anyhow::Result<()> {
     let systemctl =
         |master: &mut Master, words: &[&str]| unless_down(master, |it| it.ask("systemctl", words).map(drop));
     let kill = |master: &mut Master, unit: &str| systemctl(master, &["kill", "--signal=KILL", unit]).map(drop);
@@ -281,12 +281,12 @@ fn deliver(lab: &mut Lab) -> anyhow::Result<()> {
 }
 
 /// Acts on a master, which an earlier reboot may take down at any moment. Returns false if it did.
-fn unless_down(master: &mut Master, act: impl Fn(&Master) -> anyhow::Result<()>) -> anyhow::Result<bool> {
+pub(super) fn unless_down(master: &mut Master, act: impl Fn(&Master) -> anyhow::Result<()>) -> anyhow::Result<bool> {
     act(master).map(|()| true).or_else(|error| master.await_off(Duration::from_secs(60)).map(|()| false).context(error))
 }
 
 /// Plugs and boots everything.
-fn come_back(lab: &mut Lab) -> anyhow::Result<()> {
+pub(super) fn come_back(lab: &mut Lab) -> anyhow::Result<()> {
     for master in &mut lab.masters {
         if !master.has_gone_down()? {
             unless_down(master, |master| master.set_cable(Cable::Plugged))?;

@@ -5,22 +5,15 @@ use super::migration::admit;
 use super::safety::eventually;
 use super::servers::seeded;
 use super::turn::gone_down;
-use crate::harness::daemon::Daemon;
 use crate::harness::master::Fittings;
-use crate::harness::whole::{self, NEW, OLD, STEPS, Whole};
+use crate::harness::whole::{self, NEW, OLD, STEPS, Whole, writer};
 use crate::harness::workstation::Workstation;
 use crate::harness::{Lab, checkout};
 use anyhow::ensure;
-use std::process::Command;
 use std::time::Duration;
 
 fn steps(desk: &Workstation, steps: &[&str]) -> anyhow::Result<()> {
     whole::steps(desk, "lifecycle", steps)
-}
-
-fn writer(desk: &Workstation, vip: &str) -> anyhow::Result<Daemon> {
-    let script = checkout().join("tests/kube/writer.py");
-    Daemon::start(Command::new("python3").arg(script).arg(vip).current_dir(&desk.folder))
 }
 
 pub fn a_running_control_plane_follows_its_settings_and_the_manifest(lab: &mut Lab) -> anyhow::Result<()> {

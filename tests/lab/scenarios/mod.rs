@@ -22,6 +22,7 @@ mod misconfigured;
 mod moment;
 mod oncall;
 mod packages;
+mod planned_chaos;
 mod progress;
 mod recorded;
 mod recovery;
@@ -91,7 +92,10 @@ pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
 
-/// The same suite's part on Debian.
+/// Random faults during planned work: `make test-chaos`.
+pub const CHAOS: &[Named<Lab>] = scenarios![planned_chaos::planned_work_ends_under_random_faults_on_a_whole_cluster,];
+
+/// The lifecycle suite's part on Debian.
 pub const LIFECYCLE_WITH_PACKAGES: &[Named<Lab>] =
     scenarios![lifecycle::one_master_with_packages_comes_up_and_is_renewed_and_upgraded_after_a_backup,];
 

@@ -24,10 +24,7 @@ pub fn seeds() -> anyhow::Result<String> {
 }
 
 /// Runs `scenario` with the seeds of Getting started attached to blank masters, and leaves blank masters behind.
-pub(super) fn seeded(
-    lab: &mut Lab,
-    scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
+pub fn seeded(lab: &mut Lab, scenario: fn(&mut Lab, &mut Workstation) -> anyhow::Result<()>) -> anyhow::Result<()> {
     lab.wipe_all()?;
     let mut desk = lab.workstation()?;
     desk.run(&seeds()?)?;
