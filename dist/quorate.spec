@@ -45,6 +45,7 @@ rm -r %{buildroot}/usr/lib/extension-release.d
 
 %files master
 /usr/lib/quorate/trust
+/usr/lib/systemd/networkd.conf.d/50-quorate.conf
 /usr/lib/systemd/system/*
 /usr/lib/systemd/system-preset/50-quorate.preset
 /usr/lib/sysusers.d/quorate.conf
