@@ -50,6 +50,21 @@ fn holding_and_moving_the_vip_commit_no_transaction() {
     });
 }
 
+/// `init` writes 100 ms. A stall may cost a transaction there, so this asks for one whole second, over three leases, without any.
+#[test]
+fn the_lease_of_a_new_cluster_is_renewed_without_transactions() {
+    on_wires(|| {
+        let mut lab = Lab::new(1);
+        lab.start(&json!({ "addresses": [VIP, VIP6], "advertIntervalCs": 10 }));
+        let host = &lab.hosts[0];
+        until_true("a second of renewals without a transaction", || {
+            let before = (held(host), generation(host));
+            sleep(Duration::from_secs(1));
+            before.0 == 7 && (held(host), generation(host)) == before
+        });
+    });
+}
+
 #[test]
 fn only_marked_frames_on_loopback_renew_the_lease() {
     on_wires(|| {
