@@ -10,7 +10,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ matrix.target == 'test-lifecycle' && 240 || 90 }}
     strategy:
       fail-fast: false
       matrix:
@@ -19,7 +19,7 @@ jobs:
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test"]' ||
           '["test-etcd", "test-lab-core", "test-lab-operations", "test-servers", "test-migration",
             "test-upgrade", "test-install", "test-metal", "test-boards", "test-kubernetes", "test-lifecycle",
-          "test-image-boot", "test-image-update", "test-image-roll", "dist-test"]') }}
+            "test-chaos", "test-upgrade-kubernetes", "test-image-boot", "test-image-update", "test-image-roll", "dist-test"]') }}
     container:
       image: rust:bookworm
       # The tests make namespaces, loop devices and containers.
