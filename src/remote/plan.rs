@@ -191,6 +191,11 @@ fn is_new(master: &Master, manifest: &Manifest, cluster: &Cluster) -> bool {
     is_forming || cluster.oldest().is_some_and(|before| before.masters.iter().all(|it| it.identity != master.identity))
 }
 
+/// Returns whether seeds with `manifest` may reach only masters that never had generation 1, and so refuse to form etcd.
+pub fn may_skip_first_generation(manifest: &Manifest, cluster: &Cluster) -> bool {
+    manifest.etcd == EtcdPhase::Genesis && manifest.generation.0 > 1 && cluster.newest().is_none()
+}
+
 /// Returns `Raise` or `Keep`, or nothing if the file is delivered as it is.
 fn source(folder: &Folder<'_>, cluster: &Cluster) -> Option<Step> {
     let file = folder.manifest;

@@ -64,6 +64,18 @@ fn a_change_takes_one_command_with_masters_of_every_release() {
 }
 
 #[test]
+fn seeds_that_skip_generation_1_get_a_warning_whose_remedy_works() {
+    let site = Site::new();
+    site.run("rmdir m?; ssh-keygen -q -t ed25519 -N '' -f key");
+    site.fails(75, APPLY, "seeds/m1.iso  generation 1");
+    site.run("sed -i 's/renew: true/renew: false/' manifest.yaml");
+    site.fails(75, APPLY, "set 'generation: 1' in 'manifest.yaml', remove 'manifest.yaml.sig'");
+    site.run("sed -i 's/generation: 2/generation: 1/' manifest.yaml; rm manifest.yaml.sig");
+    let said = site.run(&format!("{APPLY} || test $? = 75"));
+    assert!(said.contains("seeds/m1.iso  generation 1") && !said.contains("earlier seed"), "{said}");
+}
+
+#[test]
 fn nothing_is_signed_without_a_change_or_without_consent_to_its_risk() {
     let site = sealed("5205c58d");
     site.run("echo '# a comment' >>manifest.yaml; quorate apply --key missing");

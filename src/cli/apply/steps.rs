@@ -9,7 +9,7 @@ use crate::ident::NodeName;
 use crate::manifest::host::joined;
 use crate::manifest::{EtcdPhase, signature_file};
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::{Obstacle, Step, plan};
+use crate::remote::plan::{Obstacle, Step, may_skip_first_generation, plan};
 use crate::remote::ssh::Login;
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
@@ -137,6 +137,14 @@ impl Run<'_> {
             seeds.push((&host.master.name, signed.bundle(&self.change.pki, &host.master, Stale::Refuse)?));
         }
         seed::write(signed, &seeds, "seeds".as_ref(), false)?;
+        if may_skip_first_generation(&signed.manifest, &self.cluster) {
+            warnln!(
+                "warning: etcd forms by itself only if a master has had generation 1. If no server has booted with an \
+                 earlier seed, set 'generation: 1' in '{}', remove '{}', and repeat this command before you boot one",
+                foreign::path(&self.draft.path),
+                foreign::path(&signature_file(&self.draft.path))
+            );
+        }
         let names = joined(names, ", ");
         Err(anyhow!("boot {names} with the seeds above, then repeat this command")).context(Exit::Waiting)
     }
