@@ -53,6 +53,7 @@ impl System for Bus {
         match self.end_process(Unit::Vrrpd, RESIGNED_WITHIN).await {
             Ok(true) => "the virtual router has resigned".into(),
             Ok(false) => format!("the virtual router has not resigned within {} s", RESIGNED_WITHIN.as_secs()),
+            Err(_) if self.state(Unit::Vrrpd).await == UnitState::Inactive => "the VRRP daemon is stopped".into(),
             Err(error) => format!("the virtual router does not run here: {error}"),
         }
     }

@@ -65,7 +65,7 @@ impl StepError {
 
     /// Returns the held step in the words of a plan.
     pub fn blocked(step: &Step<Action>, hold: Hold, why: &str) -> Blocked {
-        let until = "that cause ending; the next run tries again";
+        let until = "fix that cause; the next run tries again";
         Blocked { part: step.action.part(), ..Code::StepHeld.blocked(hold, &step.action.to_string(), why, until) }
     }
 }
