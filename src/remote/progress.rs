@@ -32,20 +32,18 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
             _ => (Progress::Pending, "delivered".into()),
         };
     }
+    // A failing probe never delays convergence, and every new master has one until Kubernetes is set up.
+    let first = status.findings.iter().find(|it| it.verdict != "fine" && it.code != "probe-failing");
     let has_settings = manifest.host.is_some() || status.host_settings.is_some();
     let settings = status.host_settings.clone().unwrap_or_default();
     if has_settings && settings.digest != Some(digest) {
-        let cause = settings
-            .why
-            .filter(|why| !why.is_empty())
-            .or_else(|| Some(status.findings.iter().find(|it| it.verdict != "fine")?.what.clone()));
+        let cause = settings.why.filter(|why| !why.is_empty()).or_else(|| Some(first?.what.clone()));
         return (
             Progress::Pending,
             format!("applying spec.host{}", cause.map(|it| format!(" ({it})")).unwrap_or_default()),
         );
     }
-    let first = status.findings.first();
-    let finding = match first.filter(|finding| finding.verdict != "fine") {
+    let finding = match first {
         Some(finding) => format!("{} ({})", finding.what, finding.why.as_deref().unwrap_or_default()),
         None => status.phase.clone(),
     };
@@ -79,6 +77,21 @@ mod tests {
     use super::*;
     use crate::manifest::parse::parse;
     use serde_json::json;
+
+    #[test]
+    fn a_failing_probe_does_not_hide_why_a_master_waits() {
+        let manifest = parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        let (digest, at) = (manifest.digest, "2026-12-01T00:00:00Z");
+        let status = json!({
+            "at": at, "phase": "waiting", "manifest": { "digest": digest }, "hostSettings": { "digest": digest },
+            "findings": [
+                { "code": crate::code::Code::ProbeFailing, "verdict": "degraded", "what": "the probe fails" },
+                { "verdict": "converging", "what": "start etcd", "why": "m1 has not formed a cluster" },
+            ],
+        });
+        let shown = progress(&serde_json::from_value(status).unwrap(), &manifest, at.parse().unwrap());
+        assert_eq!(shown, (Progress::Pending, "start etcd (m1 has not formed a cluster)".into()));
+    }
 
     #[test]
     fn only_a_fresh_document_with_this_digest_and_applied_settings_is_converged() {

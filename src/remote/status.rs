@@ -70,6 +70,7 @@ pub(super) struct Member {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Finding {
+    pub code: Value,
     pub verdict: String,
     pub what: String,
     pub why: Option<String>,
