@@ -65,7 +65,10 @@ impl StepError {
 
     /// Returns the held step in the words of a plan.
     pub fn blocked(step: &Step<Action>, hold: Hold, why: &str) -> Blocked {
-        let until = "fix that cause; the next run tries again";
+        let until = match hold {
+            Hold::Waiting => "the next run tries again",
+            Hold::Refused => "fix that cause; the next run tries again",
+        };
         Blocked { part: step.action.part(), ..Code::StepHeld.blocked(hold, &step.action.to_string(), why, until) }
     }
 }

@@ -207,6 +207,37 @@ pub(super) fn probes(status: &Status, found: &mut Vec<Finding>) {
         part: Some(Part::Vrrp),
         what: format!("the probe of {} fails", probe.target),
         why: probe.why.clone().unwrap_or_else(|| "no reason was recorded".into()),
-        remedy: "fix the service behind this probe; until then another master is preferred for the VIP".into(),
+        remedy: probe_remedy(status, &probe.target).into(),
     }));
+}
+
+fn probe_remedy(status: &Status, target: &str) -> &'static str {
+    let is_api = status.api.as_ref().is_some_and(|api| target.contains(&format!(":{}/", api.port)));
+    if is_api && status.kubernetes.is_none() {
+        "if Kubernetes is not set up on this master, run 'quorate kubernetes up' on the workstation; otherwise fix its \
+         API server"
+    } else {
+        "fix the service behind this probe; until then another master is preferred for the VIP"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pki::serving::Seen;
+    use crate::status::ApiServerStatus;
+
+    #[test]
+    fn only_the_api_probe_of_a_master_without_a_control_plane_suggests_kubernetes_up() {
+        let document = include_str!("../../../tests/status/cases/probe-failing/status.json");
+        let mut status: Status = serde_json::from_str(document).unwrap();
+        for (port, has_control_plane, suggests) in [(6443, false, true), (6443, true, false), (443, false, false)] {
+            let shown = Seen::Unknown { why: "connection refused".into() };
+            status.api = Some(ApiServerStatus { port, signed_here: false, shown, advertised: Vec::new() });
+            status.kubernetes = has_control_plane.then(Default::default);
+            let mut found = Vec::new();
+            probes(&status, &mut found);
+            assert_eq!(found[0].remedy.contains("'quorate kubernetes up'"), suggests, "{port} {has_control_plane}");
+        }
+    }
 }
