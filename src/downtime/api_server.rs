@@ -74,14 +74,14 @@ pub async fn withdraw(paths: &Paths, others: impl Iterator<Item = IpAddr>) -> Re
     if has_ended(server).await { Ok(()) } else { signalled(server.kill()) }
 }
 
-/// Starts the server, and waits a limited time for it to answer at this master's `address`. Its probe judges it after that.
+/// Starts the server, and waits a limited time until it is ready at this master's `address`. Its probe judges it after that.
 ///
 /// # Errors
 /// Its static pod cannot be changed.
 pub async fn restore(paths: &Paths, address: IpAddr) -> Result {
     api_server::start(paths)?;
     let answered = async {
-        while api_server::answers(paths, address) != Some(true) {
+        while !api_server::is_ready(api_server::socket(paths, address)) {
             sleep(ASK_EVERY).await;
         }
     };
