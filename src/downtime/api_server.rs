@@ -52,13 +52,13 @@ pub async fn end() -> Option<String> {
 /// Stops the server until [`restore`], if the Service lists it.
 ///
 /// # Errors
-/// None of the `others` runs a server, its static pod cannot be changed, or its process cannot be ended.
+/// None of the `others` has a ready server, its static pod cannot be changed, or its process cannot be ended.
 pub async fn withdraw(paths: &Paths, others: impl Iterator<Item = IpAddr>) -> Result {
     if api_server::presence(paths) != Presence::Listed {
         return Ok(());
     }
-    if !api_server::has_relief(paths, others) {
-        return Err(Error::Refused("no other master runs one".into()));
+    if !api_server::has_relief(paths, others).await {
+        return Err(Error::Refused("no other master has a ready one".into()));
     }
     let (server, has_kubelet) = (find(), api_server::stop(paths)?);
     let Some(server) = server else { return Ok(()) };
@@ -81,10 +81,70 @@ pub async fn withdraw(paths: &Paths, others: impl Iterator<Item = IpAddr>) -> Re
 pub async fn restore(paths: &Paths, address: IpAddr) -> Result {
     api_server::start(paths)?;
     let answered = async {
-        while !api_server::is_ready(api_server::socket(paths, address)) {
+        while api_server::is_ready(paths, address).await != Some(true) {
             sleep(ASK_EVERY).await;
         }
     };
     let _in_time = timeout(ANSWERS_WITHIN, answered).await;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_testkit::server::{Answer, Server};
+    use std::net::{Ipv4Addr, TcpListener};
+
+    const UP: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
+    const DOWN: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 3));
+
+    /// Starts a server that answers `/readyz` with these codes in turn.
+    fn server(codes: &[u16]) -> Server {
+        let answers = codes.iter().map(|code| Answer::status(&format!("{code} Status"), "")).collect();
+        Server::start(UP, "kubernetes", [("/readyz".into(), Answer::Series(answers))].into())
+    }
+
+    /// Returns a master whose stopped static pod has this port.
+    fn master(port: u16) -> (tempfile::TempDir, Paths) {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::below(root.path());
+        let pod = format!("spec: {{ containers: [{{ livenessProbe: {{ httpGet: {{ port: {port} }} }} }}] }}");
+        let manifests = paths.kubernetes().join("manifests");
+        std::fs::create_dir_all(&manifests).unwrap();
+        std::fs::write(manifests.join("kube-apiserver.yaml"), crate::kubernetes::presence::stop(&pod).unwrap())
+            .unwrap();
+        (root, paths)
+    }
+
+    #[tokio::test]
+    async fn restore_returns_when_the_server_is_ready() {
+        let server = server(&[403, 500, 200]);
+        let (_root, paths) = master(server.address.port());
+        restore(&paths, UP).await.unwrap();
+        assert_eq!((api_server::presence(&paths), server.requests.lock().unwrap().len()), (Presence::Listed, 3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn restore_ends_if_the_server_never_answers() {
+        let silent = TcpListener::bind((UP, 0)).unwrap();
+        let ((_root, paths), start) = (master(silent.local_addr().unwrap().port()), tokio::time::Instant::now());
+        restore(&paths, UP).await.unwrap();
+        assert_eq!(start.elapsed().as_secs(), ANSWERS_WITHIN.as_secs());
+    }
+
+    #[tokio::test]
+    async fn a_server_that_is_down_or_not_ready_is_no_relief() {
+        for (code, relieves) in [(403, false), (500, false), (401, true), (200, true)] {
+            let server = server(&[code]);
+            let (_root, paths) = master(server.address.port());
+            assert_eq!(api_server::has_relief(&paths, [DOWN, UP].into_iter()).await, relieves, "{code}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_server_is_relief() {
+        let silent = TcpListener::bind((UP, 0)).unwrap();
+        let (_root, paths) = master(silent.local_addr().unwrap().port());
+        assert!(api_server::has_relief(&paths, [UP].into_iter()).await);
+    }
 }

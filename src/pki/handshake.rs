@@ -47,10 +47,14 @@ fn builder() -> Result<rustls::ConfigBuilder<ClientConfig, rustls::WantsVerifier
     builder.with_safe_default_protocol_versions().map_err(Error::other)
 }
 
+/// Returns the settings of a client that accepts any certificate.
+pub(crate) fn unverified() -> Result<ClientConfig, Error> {
+    Ok(tls::judged_by(builder()?, Whatever).with_no_client_auth())
+}
+
 /// Returns the certificate in DER form; `InvalidData` where the answer is none of TLS.
 fn shown(server: SocketAddr) -> Result<Vec<u8>, Error> {
-    let config = tls::judged_by(builder()?, Whatever).with_no_client_auth();
-    shake(server, config, ServerName::from(IpAddr::V4(Ipv4Addr::LOCALHOST)))
+    shake(server, unverified()?, ServerName::from(IpAddr::V4(Ipv4Addr::LOCALHOST)))
 }
 
 fn shake(server: SocketAddr, config: ClientConfig, name: ServerName<'static>) -> Result<Vec<u8>, Error> {

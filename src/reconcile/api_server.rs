@@ -13,7 +13,7 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum ApiStep {
-    /// Stop it, if another master runs one.
+    /// Stop it, if another master has a ready one.
     Withdraw,
     /// Start it again.
     Restore,

@@ -71,7 +71,7 @@ async fn may_defragment(inspector: &Inspector) -> Result<Result<(), String>> {
 /// Sends the clients of this master's API server to the others, until the returned run lock is dropped.
 async fn send_clients_away(paths: &Paths) -> Result<Option<Lock>> {
     let Ok(Absence { desired, .. }) = observe::absence(paths).await else { return Ok(None) };
-    if !api_server::has_relief(paths, desired.peers().map(|(_, address)| *address)) {
+    if !api_server::has_relief(paths, desired.peers().map(|(_, address)| *address)).await {
         return Ok(None);
     }
     let runs = paths.lock_runs(RUN_PATIENCE).await.context(Exit::Waiting)?;

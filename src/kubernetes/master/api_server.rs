@@ -6,8 +6,10 @@ use crate::kubernetes::presence::{self, Presence};
 use crate::kubernetes::{Result, service};
 use crate::paths::Paths;
 use crate::pki::handshake;
-use quorate_vrrp::config::Target;
-use quorate_vrrp::health::{Attempt, probe};
+use reqwest::StatusCode;
+use reqwest::redirect::Policy;
+use std::error::Error;
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -48,70 +50,34 @@ fn edit(paths: &Paths, change: fn(&str) -> Result<String>) -> Result {
     files::write(&file, &change(&files::required(&file)?)?)
 }
 
-/// Returns the socket of the API server of the master at `address`.
-pub fn socket(paths: &Paths, address: IpAddr) -> SocketAddr {
+/// Returns whether the server of the master at `address` is ready; none if it is slow or cannot be reached.
+///
+/// A starting server accepts TLS early, and answers 403 until it has loaded its roles (kubernetes/kubernetes#101422).
+/// One that refuses anonymous requests always answers 401, which has to do.
+pub async fn is_ready(paths: &Paths, address: IpAddr) -> Option<bool> {
     let own = pods::read(paths, pods::API_SERVER).ok().flatten().as_ref().and_then(pods::probed);
-    SocketAddr::new(address, own.map_or(crate::manifest::parse::API_PORT, |own| own.port()))
+    let server = SocketAddr::new(address, own.map_or(crate::manifest::parse::API_PORT, |own| own.port()));
+    // The request holds no secret, and the certificate may have expired or name a former address.
+    let client = reqwest::Client::builder().tls_backend_preconfigured(handshake::unverified().ok()?);
+    let client = client.no_proxy().redirect(Policy::none()).timeout(READYZ_LIMIT).build().ok()?;
+    match client.get(format!("https://{server}/readyz")).send().await {
+        Ok(answer) => Some(matches!(answer.status(), StatusCode::OK | StatusCode::UNAUTHORIZED)),
+        Err(error) => is_refused(&error).then_some(false),
+    }
 }
 
-/// Returns whether this master's `own` server is ready. It accepts TLS some seconds earlier.
-///
-/// The handshake has to do for a server that refuses anonymous requests or does not listen on loopback. A 403 does not
-/// count: every server answers that until it has loaded its roles.
-pub fn is_ready(own: SocketAddr) -> bool {
-    let readyz = Target::Https(format!("https://127.0.0.1:{}/readyz", own.port()));
-    handshake::answers(own) == Some(true)
-        && matches!(probe::attempt(&readyz, &[200, 401], READYZ_LIMIT), Attempt::Passed | Attempt::Refused(_))
+fn is_refused(error: &(dyn Error + 'static)) -> bool {
+    error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
+        || error.source().is_some_and(is_refused)
 }
 
 /// Returns whether one of the `others` may serve this master's clients. A slow server counts: that is better for them
 /// than one without its etcd.
-pub fn has_relief(paths: &Paths, mut others: impl Iterator<Item = IpAddr>) -> bool {
-    others.any(|address| handshake::answers(socket(paths, address)) != Some(false))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use rustls::pki_types::PrivateKeyDer;
-    use rustls::{ServerConfig, ServerConnection, StreamOwned};
-    use std::io::{Read, Write};
-    use std::net::TcpListener;
-    use std::sync::Arc;
-
-    /// Starts a TLS server for two connections that answers `/readyz` with `code`.
-    fn server(host: &str, code: u16) -> SocketAddr {
-        let key = rcgen::KeyPair::generate().unwrap();
-        let certificate = rcgen::CertificateParams::default().self_signed(&key).unwrap();
-        let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_no_client_auth()
-            .with_single_cert(vec![certificate.der().clone()], PrivateKeyDer::Pkcs8(key.serialize_der().into()));
-        let (config, listener) = (Arc::new(config.unwrap()), TcpListener::bind((host, 0)).unwrap());
-        let socket = listener.local_addr().unwrap();
-        std::thread::spawn(move || {
-            for stream in listener.incoming().take(2) {
-                let mut stream = StreamOwned::new(ServerConnection::new(config.clone()).unwrap(), stream.unwrap());
-                let mut request = [0; 512];
-                if stream.read(&mut request).is_ok() && request.starts_with(b"GET /readyz ") {
-                    stream.write_all(format!("HTTP/1.1 {code} Status\r\n\r\n").as_bytes()).unwrap();
-                }
-            }
-        });
-        socket
+pub async fn has_relief(paths: &Paths, others: impl Iterator<Item = IpAddr>) -> bool {
+    for address in others {
+        if is_ready(paths, address).await != Some(false) {
+            return true;
+        }
     }
-
-    #[test]
-    fn a_starting_server_is_not_ready_although_it_accepts_tls() {
-        assert_eq!([403, 500, 200].map(|code| is_ready(server("127.0.0.1", code))), [false, false, true]);
-        let closed = TcpListener::bind("127.0.0.3:0").unwrap().local_addr().unwrap();
-        assert!(!is_ready(closed));
-    }
-
-    #[test]
-    fn the_handshake_decides_if_readyz_cannot_be_read() {
-        assert!(is_ready(server("127.0.0.1", 401)));
-        assert!(is_ready(server("127.0.0.2", 500)));
-    }
+    false
 }
