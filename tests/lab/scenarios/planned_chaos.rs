@@ -36,11 +36,12 @@ const TROUBLES: [Trouble; 12] = [
 
 /// The time that the last command has after the last fault.
 const ENDS_WITHIN: Duration = Duration::from_secs(900);
+const DRAINS_WITHIN: Duration = Duration::from_secs(60);
 
 pub fn planned_work_ends_under_random_faults_on_a_whole_cluster(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, desk| {
         let asked = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-        let (seed, minutes) = (asked("CHAOS_SEED").unwrap_or(1), asked("CHAOS_MINUTES").unwrap_or(30));
+        let (seed, minutes) = (asked("CHAOS_SEED").unwrap_or(3), asked("CHAOS_MINUTES").unwrap_or(30));
         let site = Whole::new(lab, desk, NEW)?;
         site.set_up(lab, desk)?;
         whole::steps(desk, "chaos", &["export_credentials"])?;
@@ -59,7 +60,7 @@ fn trouble(lab: &mut Lab, desk: &Workstation, mut chance: Chance, lasts: Duratio
         let trouble = chance.one_of(&TROUBLES).context("there are troubles")?;
         let (drawn, pause) = (usize::try_from(chance.within(0, 3))?, Duration::from_secs(chance.within(2, 20)));
         // Half of them hit the master that does the planned work.
-        let at = if chance.within(0, 2) == 0 { working(lab).unwrap_or(drawn) } else { drawn };
+        let at = if chance.within(0, 2) == 0 { await_working(lab, desk)?.unwrap_or(drawn) } else { drawn };
         note(desk, &format!("fault {trouble:?} at {}, {} s", lab.masters[at].name, pause.as_secs()))?;
         match trouble {
             Trouble::Host(fault) => strike(lab, fault, at, pause)?,
@@ -73,11 +74,11 @@ fn trouble(lab: &mut Lab, desk: &Workstation, mut chance: Chance, lasts: Duratio
         }
         come_back(lab)?;
         let calm = Instant::now() + Duration::from_secs(chance.within(20, 100));
-        boot_until(lab, desk, || Instant::now() > calm)?;
+        boot_until(lab, desk, |_| Instant::now() > calm)?;
     }
     desk.run("touch stop")?;
     let (limit, ended) = (Instant::now() + ENDS_WITHIN, desk.folder.join("ended"));
-    boot_until(lab, desk, || ended.exists() || Instant::now() > limit)?;
+    boot_until(lab, desk, |_| ended.exists() || Instant::now() > limit)?;
     ensure!(ended.exists(), "the planned work does not end");
     Ok(())
 }
@@ -87,13 +88,20 @@ fn working(lab: &Lab) -> Option<usize> {
     lab.masters.iter().position(|master| master.var().join("lib/quorate/maintenance.json").exists())
 }
 
+/// Waits a limited time for that, since a master is drained for only a small part of each command.
+fn await_working(lab: &mut Lab, desk: &Workstation) -> Result<Option<usize>> {
+    let limit = Instant::now() + DRAINS_WITHIN;
+    boot_until(lab, desk, |lab| working(lab).is_some() || Instant::now() > limit)?;
+    Ok(working(lab))
+}
+
 fn note(desk: &Workstation, event: &str) -> Result<()> {
     desk.run(&format!("echo \"$EPOCHREALTIME\" '{event}' >>events")).map(drop)
 }
 
 /// Boots each master that reboots, as its firmware would.
-fn boot_until(lab: &mut Lab, desk: &Workstation, is_over: impl Fn() -> bool) -> Result<()> {
-    while !is_over() {
+fn boot_until(lab: &mut Lab, desk: &Workstation, is_over: impl Fn(&Lab) -> bool) -> Result<()> {
+    while !is_over(lab) {
         for master in &mut lab.masters {
             if master.has_gone_down()? {
                 note(desk, &format!("boot {}", master.name))?;
