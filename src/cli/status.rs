@@ -169,7 +169,8 @@ async fn ask_members(paths: &Paths, status: &Status, reader: &mut Reader) -> Opt
         if !material.issued_to().is_some_and(|own| targets.contains(&own)) {
             return Err("this master's certificate has another name or address than the manifest".into());
         }
-        connections.sample(&targets, &material).await.map_err(|error| error.to_string())
+        let cluster = members::cluster(status, &crate::etcd::marker::store::read(paths));
+        connections.sample(&targets, cluster, &material).await.map_err(|error| error.to_string())
     };
     Some(asked.await)
 }

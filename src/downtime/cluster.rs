@@ -37,6 +37,13 @@ impl<H: Host> Absence<H> {
     pub(crate) async fn endpoint(&self) -> Result<Endpoint, ClientError> {
         let open = async |name, address| {
             let endpoint = Endpoint::open(name, address, &*self.network).await?;
+            if *name != self.desired.me {
+                // A lock in a given-up cluster would exclude no other master.
+                let cluster = endpoint.status().await?.cluster;
+                if !self.desired.may_be(cluster) {
+                    return Err(ClientError::OtherCluster { address: endpoint.address(), cluster });
+                }
+            }
             endpoint.turn().await.map(|_| endpoint)
         };
         let mut found = open(&self.desired.me, self.desired.address).await;

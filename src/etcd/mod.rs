@@ -5,7 +5,7 @@
 //! owns the decisions that etcd leaves open: [`plan`] is the one pure function that takes them, row by row
 //! (spec/etcd.md), [`genesis`] forms a cluster once, by unanimity, [`driver`] executes.
 //!
-//! An existing data directory is started at once, without asking a peer. An empty one is never started `new`
+//! An existing data directory is started without waiting for peers. An empty one is never started `new`
 //! outside genesis. A listed member is never removed for being unreachable. Data directories are archived by
 //! rename, never deleted. Without a quorum read nothing is changed.
 //!
@@ -153,6 +153,11 @@ impl Desired {
             EtcdPhase::Recovery(order) => order.lost != cluster,
             EtcdPhase::Genesis => true,
         }
+    }
+
+    /// Returns whether `formed.follows` gives up `cluster`.
+    pub fn gives_up(&self, cluster: u64) -> bool {
+        self.follows == Some(cluster) && !self.may_be(cluster)
     }
 
     /// Returns the other masters.

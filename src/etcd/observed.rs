@@ -6,7 +6,7 @@ use super::cluster::{Condition, PeerSeen, View};
 use super::local::highwater::seal::Secret;
 use super::local::{Vanished, highwater, wal};
 use super::marker::formers::Formers;
-use super::marker::{Held, Stamp};
+use super::marker::{Held, Marker, Stamp};
 use super::measure::Measured;
 use super::service::material::{Material, STAND_IN};
 use super::service::step::Programs;
@@ -59,9 +59,9 @@ pub struct Observed {
     pub files: BTreeMap<PathBuf, ObservedFile>,
     /// The member on this host.
     pub local: Local,
-    /// The other masters' peer ports; not asked while this host's member reads with quorum.
+    /// The other masters' peer ports; empty while this host's member reads with quorum.
     pub peers: BTreeMap<NodeName, PeerSeen>,
-    /// The member list, if a member gave it behind a quorum read.
+    /// The current cluster's member list, if a member gave it behind a quorum read.
     pub view: Option<View>,
     /// etcd's refusal, if its authentication kept this master from reading the member list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,6 +84,17 @@ pub struct Observed {
 }
 
 impl Observed {
+    /// Returns the etcd cluster of the data that this master serves as a member, if it has any and the id is known.
+    pub fn data_cluster(&self) -> Option<u64> {
+        let (DataDirectory::HasWal, Held::Marker(marker)) = (&self.data, &self.held) else { return None };
+        match (marker, &self.local) {
+            (Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. }, _) => Some(*etcd),
+            (Marker::Executed { .. }, Local::Answers(status)) => Some(status.cluster),
+            (Marker::Executed { .. }, Local::Silent { .. }) => self.past.log.as_ref().map(|log| log.cluster),
+            _ => None,
+        }
+    }
+
     /// Returns the same with a stand-in for each secret. What was compared with a secret is made to compare alike with
     /// its stand-in, so that the same decision follows.
     pub fn without_secrets(&self) -> Self {

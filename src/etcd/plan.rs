@@ -143,7 +143,7 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
     plan
 }
 
-/// Decides the rows with a write-ahead log: it is started at once, without asking a peer, if it is this master's own.
+/// Decides the rows with a write-ahead log: it is started without waiting for peers, if it is this master's own.
 fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Option<&Marker>) -> Plan<Action> {
     let mut plan = Plan::default();
     if let Some(ended) = ended(desired, seen, marker) {
@@ -185,7 +185,7 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
         && own != *cluster_id
     {
         let why = format!("this master's data is of etcd cluster {own:x}, the manifest names {cluster_id:x}");
-        plan.block(other_cluster(seen, *cluster_id, why));
+        plan.block(other_cluster(desired, seen, *cluster_id, why));
         return plan;
     }
     match (unfit(desired, seen), &seen.view) {
@@ -522,14 +522,21 @@ fn or_archive(first: &str) -> String {
     format!("{first}, or run 'quorate etcd archive --yes' here; this master then joins as a new member")
 }
 
-/// Returns the refusal for data of another cluster than `named`. Unless that cluster runs, its id may be mistyped.
-fn other_cluster(seen: &Observed, named: u64, why: String) -> Blocked {
-    let correct =
-        format!("sign a generation with the right id in 'spec.etcd.formed.clusterId' and 'follows: \"{named:016x}\"'");
-    if seen.view.as_ref().is_some_and(|view| view.cluster == named) {
-        return Code::DataOfOtherCluster.refused(START, why, or_archive(&correct));
+/// Returns the refusal for a manifest whose cluster `named` does not answer, while another cluster exists.
+fn other_cluster(desired: &Desired, seen: &Observed, named: u64, why: String) -> Blocked {
+    if let Some(view) = seen.view.as_ref().filter(|view| recovery::current::is_successor(desired, view, named)) {
+        return recovery::current::outdated_manifest(view, named);
     }
-    Code::ClusterIdMismatch.refused(START, why, correct)
+    let remedy = match desired.follows {
+        Some(_) => format!(
+            "connect this master to a quorum of the recovered etcd cluster {named:016x}; if no master has ever had that \
+             id, correct 'spec.etcd.formed.clusterId'"
+        ),
+        None => format!(
+            "sign a generation with the right id in 'spec.etcd.formed.clusterId' and 'follows: \"{named:016x}\"'"
+        ),
+    };
+    Code::ClusterIdMismatch.refused(START, why, remedy)
 }
 
 /// The remedy for an etcd that quorate did not start.

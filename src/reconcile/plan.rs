@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 
 /// Returns what has to be done on this host, and what is not done, from one observation.
 ///
-/// Network and VRRP never wait for etcd, nor etcd for them: the VIP must not depend on the cluster behind it.
+/// Network and VRRP never wait for etcd, nor etcd for them: the VIP must not depend on the cluster behind it. Only the
+/// data of a given-up cluster keeps it away.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
     let plan = super::api_server::add(by_the_manifest(desired, observed), desired, observed);
     let mut plan = super::beside::restrict(plan, desired, observed);
@@ -252,6 +253,13 @@ fn further_routers(desired: &Desired, observed: &Observed) -> (Vec<quorate_vrrp:
 fn vip(desired: &Desired, observed: &Observed) -> Plan<Action> {
     if let Some(maintenance) = &observed.maintenance {
         return kept_away(observed, maintenance);
+    }
+    // The API server here may still pass its probe, and would answer from the given-up cluster's data.
+    if let Some(blocked) = etcd::recovery::current::obstacle(&desired.etcd(), &observed.etcd) {
+        let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &blocked.why)
+            .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
+        plan.block(Blocked { part: Part::Vrrp, what: "this master does not take the VIP".into(), ..blocked });
+        return plan;
     }
     match network::plan::carrier(&desired.network(), &observed.network) {
         Ok(link) => {

@@ -14,6 +14,7 @@
 //! | [`progress`], [`operator`] | work that overlaps or fails for good, and the remedies that end it |
 //! | [`work`], [`interrupted`] | migrations and network trials, and a fault after each of their steps |
 //! | [`recovery`] | a quorum that is lost for good, and what its administrators sign then |
+//! | [`returned`] | lost masters that return with their disks after the recovery |
 //! | [`faults`] | what happens to them; each seed draws which kinds there are |
 //! | [`laws`] | what must never be |
 //! | [`explored`] | few masters, and every order of what happens to them |
@@ -38,6 +39,7 @@ mod node;
 mod operator;
 mod progress;
 mod recovery;
+mod returned;
 mod seat;
 mod shutdown;
 mod story;

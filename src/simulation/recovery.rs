@@ -46,7 +46,7 @@ pub(super) fn lose_quorum(world: &Shared, one: usize, all_but_one: bool, after: 
     });
 }
 
-fn order(world: &Shared, lost: Id, from: usize) {
+pub(super) fn order(world: &Shared, lost: Id, from: usize) {
     let issued = world.now().round(jiff::Unit::Second).unwrap();
     let next = world.with(|state| {
         let (newest, _) = state.newest.clone()?;
@@ -73,7 +73,7 @@ fn hand_in(world: &Shared) {
 }
 
 /// Names the cluster that came out of the recovery, once it has a leader.
-fn seal(world: &Shared, lost: Id) {
+pub(super) fn seal(world: &Shared, lost: Id) {
     let next = world.with(|state| {
         let (newest, _) = state.newest.clone()?;
         let cluster = state.etcd.hosts[state.leader()?].disk.as_ref()?.cluster;

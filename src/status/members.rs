@@ -5,6 +5,7 @@ use super::{Asked, Certificate, EtcdStatus, MasterStatus, Status};
 use crate::etcd::Role;
 use crate::etcd::cluster::condition::Answer;
 use crate::etcd::cluster::sample::Sample;
+use crate::etcd::marker::{Held, Marker};
 use crate::etcd::peer_url;
 use crate::etcd::survey::summary::{MemberSummary, Quorum, Summary};
 use crate::ident::NodeName;
@@ -15,6 +16,15 @@ use std::net::IpAddr;
 /// Returns the name and address of every master.
 pub fn targets(status: &Status) -> Vec<(NodeName, IpAddr)> {
     status.masters.iter().map(|master| (master.name.clone(), master.address)).collect()
+}
+
+/// Returns the etcd cluster whose members count: the one that the last run read, or else the one in the marker.
+pub fn cluster(status: &Status, marker: &Held) -> Option<u64> {
+    match (&status.etcd, marker) {
+        (EtcdStatus::Quorate { cluster_id, .. }, _) => u64::from_str_radix(cluster_id, 16).ok(),
+        (_, Held::Marker(Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. })) => Some(*etcd),
+        _ => None,
+    }
 }
 
 /// Returns whether the last run knew a cluster that this host can ask. If not, the document says why.

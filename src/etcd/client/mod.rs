@@ -78,6 +78,14 @@ pub enum ClientError {
         /// etcd's words.
         message: String,
     },
+    /// The member belongs to another etcd cluster, such as one that a recovery gave up.
+    #[error("{address} runs another etcd cluster, {cluster:x}")]
+    OtherCluster {
+        /// The endpoint.
+        address: SocketAddr,
+        /// Its etcd cluster id.
+        cluster: u64,
+    },
     /// The answer lacks what it must have.
     #[error("{call} at {address} gave an incomplete answer")]
     Incomplete {
@@ -118,6 +126,14 @@ impl Endpoint {
     /// No answer, or an incomplete one.
     pub async fn status(&self) -> Result<LocalStatus, ClientError> {
         self.status_within(READ_DEADLINE).await
+    }
+
+    /// Fails if this member's `status` shows another etcd cluster than `expected`.
+    pub(crate) fn check_cluster(&self, status: &LocalStatus, expected: Option<u64>) -> Result<(), ClientError> {
+        if expected.is_some_and(|expected| expected != status.cluster) {
+            return Err(ClientError::OtherCluster { address: self.address, cluster: status.cluster });
+        }
+        Ok(())
     }
 
     async fn status_within(&self, deadline: Duration) -> Result<LocalStatus, ClientError> {

@@ -37,13 +37,22 @@ impl Connections {
         answers.into_iter().filter_map(|(name, answer)| Some((name, answer.ok()?.status.leader))).collect()
     }
 
-    /// Returns the answer of every member, and the member list if one of them reads with quorum.
+    /// Returns the answer of every member of `cluster`, and the member list if one of them reads with quorum.
     ///
     /// # Errors
     /// etcd's authentication refuses this master.
-    pub async fn sample(&mut self, masters: &[Target], network: &dyn Network) -> Result<Sample, ClientError> {
+    pub async fn sample(
+        &mut self,
+        masters: &[Target],
+        cluster: Option<u64>,
+        network: &dyn Network,
+    ) -> Result<Sample, ClientError> {
         let mut sample = Sample::default();
-        for (name, answer) in self.ask_all(masters, network, with_read).await {
+        let read = async |endpoint: &Endpoint, answer: Answer, deadline| {
+            endpoint.check_cluster(&answer.status, cluster)?;
+            with_read(endpoint, answer, deadline).await
+        };
+        for (name, answer) in self.ask_all(masters, network, read).await {
             match answer {
                 Err(error) if error.is_denial() => return Err(error),
                 answer => sample.answers.insert(name, answer.map_err(|error| error.to_string())),

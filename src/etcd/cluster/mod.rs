@@ -97,6 +97,11 @@ impl View {
     pub fn member(&self, id: u64) -> Option<&Listed> {
         self.members.iter().find(|listed| listed.id == id)
     }
+
+    /// Returns whether this cluster records that one of its recoveries gave up `cluster`.
+    pub fn replaces(&self, cluster: u64) -> bool {
+        self.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&cluster))
+    }
 }
 
 /// The whole cluster in one look with quorum: what the turn is judged by.

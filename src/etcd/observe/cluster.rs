@@ -1,7 +1,8 @@
 //! The part of an observation that asks etcd. Production and the simulator both run it.
 //!
-//! A converged member costs one connection to itself. Only when it does not read with quorum are the other masters
-//! asked, all at once, each with a deadline of about a second, so that dead peers do not add up.
+//! A converged member costs one connection to itself and one request to each peer port, which shows whether a recovery
+//! has replaced its cluster. Peers are asked all at once, each with a deadline of about a second, so that dead peers do
+//! not add up.
 
 use crate::etcd::care::{daily, defragment};
 use crate::etcd::client::network::Network;
@@ -11,6 +12,7 @@ use crate::etcd::cluster::fit::{Fit, fit};
 use crate::etcd::cluster::list::Listed;
 use crate::etcd::cluster::{PeerSeen, View};
 use crate::etcd::plan::needs;
+use crate::etcd::recovery::current;
 use crate::etcd::task::node::Node;
 use crate::etcd::{Desired, Local, Observed, RecoverySeen, Role};
 use crate::ident::NodeName;
@@ -29,7 +31,16 @@ pub(crate) async fn look(
     let denial = Denial::default();
     (seen.local, seen.view) = local(desired, network, &denial).await;
     if needs::others(desired, seen) {
-        (seen.peers, seen.view) = others(desired, network, &denial).await;
+        let views;
+        (seen.peers, views) = others(desired, network, &denial, None).await;
+        seen.view = current::choose(desired, seen.data_cluster(), &views);
+        if seen.view.is_none() {
+            seen.view = former(desired, network).await;
+        }
+    } else if let Some(own) = needs::successor_of(desired, seen) {
+        let (_, views) = others(desired, network, &Denial::default(), Some(own)).await;
+        let views: Vec<_> = seen.view.take().into_iter().chain(views).collect();
+        seen.view = current::choose(desired, Some(own), &views);
     }
     seen.denied = denial.0.into_inner().filter(|_| seen.view.is_none());
     if needs::given_up(desired, &seen.held) {
@@ -92,32 +103,28 @@ async fn local(desired: &Desired, network: &dyn Network, denial: &Denial) -> (Lo
     (Local::Answers(status), view)
 }
 
+/// Returns each peer port's answer, and the views of the peers that read with quorum in any cluster but `except`.
 async fn others(
     desired: &Desired,
     network: &dyn Network,
     denial: &Denial,
-) -> (BTreeMap<NodeName, PeerSeen>, Option<View>) {
+    except: Option<u64>,
+) -> (BTreeMap<NodeName, PeerSeen>, Vec<View>) {
     let asked = desired.peers().map(|(name, address)| async {
         let port = network.members(name, *address).await;
         // Only a cluster that has run can read with quorum; one that is forming would cost the whole deadline.
         let view = match &port {
-            PeerSeen::Members { members, .. } if members.iter().any(Listed::has_run) => {
+            PeerSeen::Members { cluster, members }
+                if Some(*cluster) != except && members.iter().any(Listed::has_run) =>
+            {
                 denial.note(async { Endpoint::open(name, *address, network).await?.view().await }.await).ok()
             }
             _ => None,
         };
-        (name.clone(), port, view)
+        ((name.clone(), port), view)
     });
-    let mut peers = BTreeMap::new();
-    let mut found: Option<View> = None;
-    for (name, port, view) in join_all(asked).await {
-        peers.insert(name, port);
-        found = found.or(view);
-    }
-    if found.is_none() {
-        found = former(desired, network).await;
-    }
-    (peers, found)
+    let (peers, views): (_, Vec<_>) = join_all(asked).await.into_iter().unzip();
+    (peers, views.into_iter().flatten().collect())
 }
 
 /// Asks the masters of earlier generations: they serve as members until others vote in their place.

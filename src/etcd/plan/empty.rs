@@ -66,7 +66,7 @@ pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, mar
             plan
         }
         (_, _, Evidence::Quorum(view)) => beside(desired, seen, material, marker, view),
-        (_, _, Evidence::NoQuorum { cluster }) => wait(
+        (_, _, Evidence::NoQuorum { cluster }) if !desired.gives_up(cluster) => wait(
             Code::NoQuorum,
             format!("etcd cluster {cluster:x} exists and has no quorum, so this master cannot join it"),
             "a majority of its members being up; if their data is lost for good, a signed recovery",
@@ -128,7 +128,7 @@ fn beside(
         && cluster_id != view.cluster
     {
         let why = format!("the masters run etcd cluster {:x}, the manifest names {cluster_id:x}", view.cluster);
-        plan.block(super::other_cluster(seen, cluster_id, why));
+        plan.block(super::other_cluster(desired, seen, cluster_id, why));
         return plan;
     }
     let url = peer_url(desired.address);
@@ -156,7 +156,7 @@ fn beside(
                 "another master writing that record",
             ));
         }
-        Some(entry) if entry.role == Role::Learner && entry.name.is_empty() => match unaware(seen, entry) {
+        Some(entry) if entry.role == Role::Learner && entry.name.is_empty() => match unaware(seen, view, entry) {
             Some(peer) => plan.block(Code::MemberChangeWaits.waiting(
                 START,
                 format!("{peer} does not list this master's learner yet"),
@@ -233,8 +233,14 @@ fn unmeasured(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
 }
 
 /// Returns a peer whose own list does not show `entry` yet (fault 6).
-fn unaware<'a>(seen: &'a Observed, entry: &Listed) -> Option<&'a NodeName> {
+fn unaware<'a>(seen: &'a Observed, view: &View, entry: &Listed) -> Option<&'a NodeName> {
     seen.peers.iter().find_map(|(name, shown)| match shown {
+        // A member of a given-up cluster never lists it, and etcd asks only listed members.
+        PeerSeen::Members { cluster, .. }
+            if *cluster != view.cluster && view.members.iter().all(|listed| listed.name != name.as_str()) =>
+        {
+            None
+        }
         PeerSeen::Members { members, .. } if !members.iter().any(|listed| listed.id == entry.id) => Some(name),
         _ => None,
     })

@@ -9,12 +9,13 @@ use crate::etcd::cluster::View;
 use crate::etcd::cluster::compare::Comparison;
 use crate::etcd::cluster::fit::{Fit, fit, own};
 use crate::etcd::marker::{Held, Marker};
+use crate::etcd::recovery::plan::superseded;
 use crate::etcd::{DataDirectory, Desired, Local, Observed, Role};
 use crate::manifest::EtcdPhase;
 use crate::systemd::UnitState;
 
 /// Returns whether the other masters' ports and lists can change what is done here. Not while this host's member reads
-/// with quorum; and an existing data directory is started without asking a peer, as is a start that all have agreed to.
+/// with quorum; and an existing data directory is started without them, as is a start that all have agreed to.
 pub fn others(desired: &Desired, seen: &Observed) -> bool {
     if seen.view.is_some() {
         return false;
@@ -33,6 +34,13 @@ pub fn others(desired: &Desired, seen: &Observed) -> bool {
         }
         _ => true,
     }
+}
+
+/// Returns the cluster of this master's data, if a peer that runs its successor would change the plan. That is so
+/// even with a quorum, unless the own member's view already ends the membership.
+pub fn successor_of(desired: &Desired, seen: &Observed) -> Option<u64> {
+    let Held::Marker(marker) = &seen.held else { return None };
+    seen.data_cluster().filter(|_| superseded(desired, seen, Some(marker)).is_none())
 }
 
 /// Returns whether the manifest asks for a recovery or one is under way, or this master's data may be that of a cluster

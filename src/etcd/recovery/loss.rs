@@ -3,6 +3,7 @@
 use super::begin::{is_newest, renumbered, running};
 use crate::etcd::EtcdError;
 use crate::etcd::client::Endpoint;
+use crate::etcd::client::record::{self, ChangeRecord};
 use crate::etcd::cluster::{PeerSeen, Recovered};
 use crate::etcd::marker::{Begun, Marker, Stage};
 use crate::etcd::task::Task;
@@ -92,7 +93,16 @@ impl Task<'_> {
     /// Records the recovery, in the cluster first: a run that is killed in between records the same once more.
     pub(crate) async fn record_recovery(&self, etcd: u64, member: u64, begun: &Begun) -> Result<(), EtcdError> {
         let record = async |own: &Endpoint| {
-            let mut given_up = own.view().await?.recovered.map(|recovered| recovered.given_up).unwrap_or_default();
+            let view = own.view().await?;
+            // A returning master compares this generation with its own to tell that it has missed the recovery.
+            own.record_change(&ChangeRecord {
+                generation: self.desired.generation.max(view.generation.unwrap_or(self.desired.generation)),
+                by: self.desired.me.clone(),
+                change: format!("recover etcd cluster {:x}", begun.lost),
+                stage: record::Stage::Done,
+            })
+            .await?;
+            let mut given_up = view.recovered.map(|recovered| recovered.given_up).unwrap_or_default();
             if !given_up.contains(&begun.lost) {
                 given_up.push(begun.lost);
             }

@@ -5,6 +5,7 @@
 //! Nothing here begins without a directive that names the lost cluster, and nothing is deleted.
 
 pub mod begin;
+pub mod current;
 pub mod dropped;
 pub mod loss;
 pub mod plan;

@@ -3,7 +3,7 @@
 //! Pure. It speaks up for a master that has begun a recovery, that a directive names, that has data of a cluster which
 //! is given up, or that has no data while a directive is in force. For all others the ordinary rows hold.
 
-use super::{RECOVER, begin};
+use super::{RECOVER, begin, current};
 use crate::code::Code;
 use crate::etcd::action::aside::{Ended, put_aside};
 use crate::etcd::cluster::{PeerSeen, View};
@@ -31,9 +31,21 @@ pub fn turn(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Turn
         (Some(Marker::Recovering { begun, .. }), _, _) => under_way(desired, seen, marker, begun),
         (Some(Marker::Removed { .. }), DataDirectory::HasWal, _) => Turn::Ordinary,
         (_, DataDirectory::HasWal, phase) => match (given_up(desired, seen, marker), phase) {
-            (Some(ended), _) => Turn::Instead(put_aside(seen, &ended, marker, "a recovery replaced its cluster")),
+            // An unreadable record holds back every plan that archives, so the stop needs a plan of its own.
+            (Some(_), _)
+                if seen.unit == UnitState::Active
+                    && seen.view.as_ref().is_some_and(|view| view.unreadable.is_some()) =>
+            {
+                Turn::Instead(stop(seen, REPLACED))
+            }
+            (Some(ended), _) => Turn::Instead(put_aside(seen, &ended, marker, REPLACED)),
             (None, _) if let Some(ended) = superseded(desired, seen, marker) => {
                 Turn::Instead(put_aside(seen, &ended, marker, SUPERSEDED))
+            }
+            (None, _) if let Some(blocked) = current::obstacle(desired, seen) => {
+                let mut plan = stop(seen, &blocked.why);
+                plan.block(blocked);
+                Turn::Instead(plan)
             }
             (None, EtcdPhase::Recovery(order)) if own_cluster(seen, marker) == Some(order.lost) => {
                 with_data(desired, seen, order, marker)
@@ -203,10 +215,10 @@ fn removed(desired: &Desired, ended: &Ended, why: &str) -> Plan<Action> {
 
 /// Returns this master's membership in a cluster that came out of one recovery, where a signed manifest goes on with
 /// the one that came out of another recovery of the same lost cluster.
-fn superseded(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<Ended> {
+pub(in crate::etcd) fn superseded(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<Ended> {
     let own = own_cluster(seen, marker)?;
     let view = seen.view.as_ref().filter(|view| view.cluster == own)?;
-    let follows = |lost: u64| view.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&lost));
+    let follows = |lost: u64| view.replaces(lost);
     let superseded = match &desired.phase {
         EtcdPhase::Formed { cluster_id } => *cluster_id != own && desired.follows.is_some_and(follows),
         EtcdPhase::Recovery(order) => {
@@ -221,20 +233,19 @@ fn superseded(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Op
 /// Returns this master's membership in a cluster that was given up, as the cluster that followed it records (M9).
 fn given_up(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<Ended> {
     let view = seen.view.as_ref()?;
-    let own = own_cluster(seen, marker).filter(|own| *own != view.cluster)?;
+    let own = own_cluster(seen, marker).or(seen.data_cluster()).filter(|own| *own != view.cluster)?;
     let accepted = match &desired.phase {
         EtcdPhase::Recovery(order) => order.lost != view.cluster,
         EtcdPhase::Formed { cluster_id } => *cluster_id == view.cluster,
         EtcdPhase::Genesis => false,
     };
-    let recorded = view.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&own));
-    (accepted && recorded).then(|| Ended { etcd: own, member: own_member(desired, seen, marker) })
+    (accepted && view.replaces(own)).then(|| Ended { etcd: own, member: own_member(desired, seen, marker) })
 }
 
 /// Returns a master with data of the cluster that the directive gives up.
 fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Option<&Marker>) -> Turn {
     match &seen.view {
-        Some(view) if view.cluster == order.lost => return Turn::Beside(not_lost(order.lost)),
+        Some(view) if view.cluster == order.lost => return Turn::Beside(not_lost(desired, order)),
         Some(view) => return Turn::Beside(unrecorded(view, order)),
         None => {}
     }
@@ -269,10 +280,8 @@ fn without_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Op
         Turn::Instead(plan)
     };
     match &seen.view {
-        Some(view) if view.cluster == order.lost => return only(not_lost(order.lost)),
-        Some(view) if view.recovered.as_ref().is_some_and(|it| it.given_up.contains(&order.lost)) => {
-            return Turn::Ordinary;
-        }
+        Some(view) if view.cluster == order.lost => return only(not_lost(desired, order)),
+        Some(view) if view.replaces(order.lost) => return Turn::Ordinary,
         Some(view) => return only(unrecorded(view, order)),
         None => {}
     }
@@ -336,11 +345,18 @@ fn affirm(order: &Recovery, member: u64) -> Plan<Action> {
     one(Action::Recovery(step), "spec.etcd.recovery names this master")
 }
 
-fn not_lost(lost: u64) -> Blocked {
+/// Only the recovering master knows that no new cluster exists, so only it advises cancelling the recovery.
+fn not_lost(desired: &Desired, Recovery { lost, from, .. }: &Recovery) -> Blocked {
     Code::RecoveryNotNeeded.refused(
         RECOVER,
         format!("etcd cluster {lost:x} reads with quorum: it is not lost"),
-        format!("sign a new generation with 'formed: {{ clusterId: \"{lost:016x}\" }}' in place of 'recovery'"),
+        if *from == desired.me {
+            format!("sign a new generation with 'formed: {{ clusterId: \"{lost:016x}\" }}' in place of 'recovery'")
+        } else {
+            format!(
+                "connect this master to {from}, which may have recovered already, and follow 'quorate status' there"
+            )
+        },
     )
 }
 
@@ -379,6 +395,7 @@ fn one(action: Action, why: impl Into<String>) -> Plan<Action> {
     plan
 }
 
+const REPLACED: &str = "a recovery replaced its cluster";
 const INSTEAD: &str = "the manifest cancels the recovery that began here";
 const SUPERSEDED: &str = "the manifest names the cluster from another recovery";
 

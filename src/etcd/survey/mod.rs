@@ -51,10 +51,13 @@ pub fn unasked(desired: &Desired, seen: &Observed, why: &str) -> Summary {
 }
 
 async fn ask_all(desired: &Desired, seen: &Observed, material: &Material) -> Answers {
-    let asked = desired
-        .members
-        .iter()
-        .map(|(name, address)| async move { (name.clone(), poll::ask_at(name, *address, material).await) });
+    let cluster = seen.view.as_ref().map(|view| view.cluster).or(seen.data_cluster());
+    let asked = desired.members.iter().map(|(name, address)| async move {
+        let answer = poll::ask_at(name, *address, material).await.and_then(|(endpoint, answer)| {
+            endpoint.check_cluster(&answer.status, cluster).map(|()| (endpoint, answer))
+        });
+        (name.clone(), answer)
+    });
     let mut answered = Vec::new();
     let (asked, skew_ms) = tokio::join!(join_all(asked), skew_ms(desired, material));
     let mut answers = Answers { skew_ms, ..Answers::default() };

@@ -161,8 +161,10 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
             (own_cluster(seen), Quorum::Unknown)
         }
         Evidence::Quorum(view) => (Some(view.cluster), Quorum::Held),
+        // Reporting the given-up cluster's quorum as lost would invite a second recovery of it.
+        _ if seen.data_cluster().is_some_and(|own| desired.gives_up(own)) => (None, Quorum::Unknown),
         Evidence::NoQuorum { cluster } if seen.denied.is_some() => (Some(cluster), Quorum::Unknown),
-        Evidence::NoQuorum { cluster } => (Some(cluster), Quorum::Lost),
+        Evidence::NoQuorum { cluster } => (own_cluster(seen).or(Some(cluster)), Quorum::Lost),
         // No peer shows a cluster, and this master has the data of one: it exists. As long as a member knows a leader,
         // etcd is only starting here.
         Evidence::Forming | Evidence::None | Evidence::Unknown if own_cluster(seen).is_some() => {
@@ -208,7 +210,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         });
     }
     if let (EtcdPhase::Recovery(order), Quorum::Held, Some(view)) = (&desired.phase, quorum, &seen.view)
-        && view.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&order.lost))
+        && view.replaces(order.lost)
     {
         advice.push(Advice {
             code: Code::ClusterNotSealed,

@@ -160,6 +160,7 @@ pub const OPERATIONS: &[Named<Lab>] = scenarios![
     kubeadm::kubeadm_makes_three_ready_nodes_that_outlast_reboots_a_power_cut_and_a_reset,
     leave::an_active_master_that_is_named_no_more_gives_the_vip_up_and_leaves,
     recovery::two_destroyed_masters_are_recovered_from_the_third_by_a_signed_directive,
+    recovery::lost_masters_that_return_together_stop_their_cluster_and_join_the_recovered_one,
     backup::three_blank_masters_come_back_from_a_backup_that_the_unit_took,
     backup::masters_back_their_cluster_up_into_a_bucket_by_a_key_that_is_a_system_credential,
     faults::reconcile_killed_again_and_again_converges_in_the_end,

@@ -1,7 +1,8 @@
 //! The rehearsal of the worst day: a majority is destroyed, and one signed directive brings the cluster back.
 
 use crate::harness::Lab;
-use crate::harness::master::DropPlace;
+use crate::harness::master::{DropPlace, Master};
+use crate::harness::network::Cable;
 use crate::harness::wait;
 use anyhow::{Context as _, ensure};
 use jiff::{SignedDuration, Timestamp};
@@ -63,6 +64,56 @@ pub fn two_destroyed_masters_are_recovered_from_the_third_by_a_signed_directive(
     lab.masters[1].must("quorate", &["reconcile"])?;
     lab.await_converged()?;
     ensure!(cluster(lab, 1)? == new, "a replayed directive changed the cluster");
+    Ok(())
+}
+
+pub fn lost_masters_that_return_together_stop_their_cluster_and_join_the_recovered_one(
+    lab: &mut Lab,
+) -> anyhow::Result<()> {
+    let until =
+        |what, check: &dyn Fn() -> anyhow::Result<()>| wait::until(what, JOINED_WITHIN, |_, _| {}, check).map(drop);
+    let status = |master: &Master| anyhow::Ok(String::from_utf8(master.ask("quorate", &["status"])?.stdout)?);
+    lab.form_anew()?;
+    let lost = cluster(lab, 1)?;
+    lab.masters[0].cut_power()?;
+    lab.masters[2].cut_power()?;
+    let expires = Timestamp::now() + SignedDuration::from_hours(1);
+    let order = format!("recovery: {{ lostClusterId: \"{lost}\", from: m2, expiresAt: {expires:.0} }}");
+    lab.desk.revise(&[("generation: 1 ", "generation: 2 "), ("phase: genesis", &order)])?;
+    lab.drop_everywhere()?;
+    until("the recovery", &|| lab.masters[1].etcdctl(&["put", "/witness", "recovered"]).map(drop))?;
+    let new = cluster(lab, 1)?;
+    let sealed = format!("formed: {{ clusterId: \"{new}\", follows: \"{lost}\" }}");
+    lab.desk.revise(&[("generation: 2 ", "generation: 3 "), (&order, &sealed)])?;
+    lab.drop_everywhere()?;
+
+    // Without the survivor and the manifest, nothing tells m1 and m3 of the recovery.
+    lab.masters[1].set_cable(Cable::Cut)?;
+    lab.boot_all()?;
+    until("a quorum in the old cluster", &|| lab.masters[0].etcdctl(&["put", "/witness", "stray"]).map(drop))?;
+    lab.masters[1].set_cable(Cable::Plugged)?;
+    let returned = [&lab.masters[0], &lab.masters[2]];
+    until("the stop of the old cluster", &|| {
+        for master in returned {
+            let shown = status(master)?;
+            ensure!(shown.contains("deliver the current manifest"), "{shown}");
+            for unit in ["quorate-etcd", "quorate-vrrpd"] {
+                ensure!(master.unit(unit, "MainPID")? == "0", "{unit} runs on {}", master.name);
+            }
+        }
+        ensure!(lab.holder()? == 1, "m2 does not hold the VIP");
+        Ok(())
+    })?;
+    println!("{}", status(returned[0])?);
+
+    lab.drop_everywhere()?;
+    lab.await_converged()?;
+    for master in returned {
+        let read = master.etcdctl(&["get", "/witness", "--print-value-only"])?;
+        ensure!(read.trim() == "recovered", "{} reads '{}'", master.name, read.trim());
+        let archive = format!("ls /var/lib/quorate-etcd/archive/{}-*/member/wal", lost.trim_start_matches('0'));
+        master.must("sh", &["-c", &archive])?;
+    }
     Ok(())
 }
 

@@ -15,6 +15,7 @@ use crate::systemd::UnitState;
 use std::collections::BTreeMap;
 
 mod backup;
+mod returned;
 
 /// The cluster that came out of the recovery of `ETCD`.
 const NEW: u64 = 0xf0110;

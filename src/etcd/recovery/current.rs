@@ -1,0 +1,78 @@
+//! Decides which etcd cluster is the current one. Lost masters that return together have a quorum of their own, so a
+//! quorum read alone does not tell. Pure.
+
+use crate::code::Code;
+use crate::etcd::cluster::View;
+use crate::etcd::{Desired, Observed};
+use crate::manifest::EtcdPhase;
+use crate::plan::Blocked;
+
+const STOPPED: &str = "etcd stays stopped";
+
+/// Returns the view of the current cluster, if `views` has one. Of equally good views, the first wins.
+pub fn choose(desired: &Desired, own: Option<u64>, views: &[View]) -> Option<View> {
+    let is_given_up = |view: &View| {
+        desired.gives_up(view.cluster) || views.iter().any(|other| is_successor(desired, other, view.cluster))
+    };
+    // 'follows' names only the last of several lost clusters.
+    let is_unrelated = |view: &View| {
+        desired.phase != EtcdPhase::Genesis
+            && !is_named(desired, view)
+            && own.is_some_and(|own| own != view.cluster && desired.may_be(own) && !is_successor(desired, view, own))
+    };
+    let candidates = views.iter().filter(|view| !is_given_up(view) && !is_unrelated(view));
+    candidates.min_by_key(|view| !is_named(desired, view)).cloned()
+}
+
+/// Returns why this master must not serve its data, if that data belongs to a given-up cluster.
+pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
+    let own = seen.data_cluster()?;
+    match (seen.view.as_ref().filter(|view| view.cluster != own), &desired.phase) {
+        (Some(view), _) if view.replaces(own) && is_named(desired, view) => Some(Code::RecoveryPending.waiting(
+            STOPPED,
+            format!("a recovery has replaced etcd cluster {own:x}"),
+            "this master archiving its data",
+        )),
+        (Some(view), _) if is_successor(desired, view, own) => Some(outdated_manifest(view, own)),
+        (Some(view), EtcdPhase::Formed { cluster_id }) if view.cluster == *cluster_id => {
+            Some(Code::DataOfOtherCluster.refused(
+                STOPPED,
+                format!(
+                    "this master's data is of etcd cluster {own:x}; {} runs {cluster_id:x}, which the manifest names",
+                    view.from
+                ),
+                "run 'quorate etcd archive --yes' here; this master then joins as a new member",
+            ))
+        }
+        (_, EtcdPhase::Formed { cluster_id }) if desired.gives_up(own) => Some(Code::RecoveryPending.waiting(
+            STOPPED,
+            format!("this master's data is of etcd cluster {own:x}, which the manifest gives up"),
+            format!("a connection to a quorum of etcd cluster {cluster_id:016x}, which this master then joins"),
+        )),
+        _ => None,
+    }
+}
+
+/// Returns the refusal of a master that has missed the recovery of `lost`.
+pub fn outdated_manifest(view: &View, lost: u64) -> Blocked {
+    Code::ClusterReplaced.refused(
+        STOPPED,
+        format!("a recovery has replaced etcd cluster {lost:x} with {:x}, which {} runs", view.cluster, view.from),
+        "deliver the current manifest with 'quorate apply --key KEY'; this master then archives any old data and joins",
+    )
+}
+
+/// Returns whether the cluster of `view` has replaced `cluster`. A manifest that is newer than the recovery and keeps
+/// `cluster` has cancelled that recovery.
+pub fn is_successor(desired: &Desired, view: &View, cluster: u64) -> bool {
+    view.replaces(cluster) && (is_named(desired, view) || view.generation > Some(desired.generation))
+}
+
+/// Returns whether the manifest names this cluster, or the recovery that made it.
+fn is_named(desired: &Desired, view: &View) -> bool {
+    match &desired.phase {
+        EtcdPhase::Formed { cluster_id } => *cluster_id == view.cluster,
+        EtcdPhase::Recovery(order) => view.replaces(order.lost),
+        EtcdPhase::Genesis => false,
+    }
+}
