@@ -19,6 +19,20 @@ pub fn may_go(pod: &Value, here: &[&Value], elsewhere: &[&Value]) -> bool {
     !is_leaving(pod) && (is_first || !is_ready(pod) || elsewhere().any(|it| is_ready(it) && !is_leaving(it)))
 }
 
+/// Returns a label selector that covers every replica of `pod`, or none if [`may_go`] needs no replicas. It uses only
+/// labels that the controller sets, since others can differ between replicas. For other controllers it is empty.
+pub fn replica_selector(pod: &Value) -> Option<String> {
+    let same = |key: &str| pod["metadata"]["labels"][key].as_str().map(|value| format!("{key}={value}"));
+    let any = |key: &str| same(key).map(|_| key.to_owned());
+    let selector = match controller(pod)?["kind"].as_str() {
+        Some("ReplicaSet") => same("pod-template-hash"),
+        Some("Job") => same("batch.kubernetes.io/controller-uid"),
+        Some("StatefulSet") => any("statefulset.kubernetes.io/pod-name"),
+        _ => None,
+    };
+    (is_ready(pod) && !is_leaving(pod)).then(|| selector.unwrap_or_default())
+}
+
 fn controller(pod: &Value) -> Option<&Value> {
     items(&pod["metadata"]["ownerReferences"]).find(|owner| owner["controller"] == true)
 }
@@ -51,6 +65,25 @@ mod tests {
         let kinds = ["", "Node", "DaemonSet", "ReplicaSet"].map(|kind| pod(kind, kind, "Running"));
         let all = [&kinds[..], &[pod("done", "Job", "Succeeded")]].concat();
         assert_eq!(movable(&json!({ "items": all })), [&kinds[3]]);
+    }
+
+    #[test]
+    fn replicas_are_selected_by_their_controllers_label_and_only_where_they_matter() {
+        let (hash, job, set) =
+            ("pod-template-hash", "batch.kubernetes.io/controller-uid", "statefulset.kubernetes.io/pod-name");
+        for (kind, state, label, expected) in [
+            ("ReplicaSet", "Running", hash, Some("pod-template-hash=x")),
+            ("Job", "Running", job, Some("batch.kubernetes.io/controller-uid=x")),
+            ("StatefulSet", "Running", set, Some(set)),
+            ("ReplicaSet", "Running", "role", Some("")),
+            ("CloneSet", "Running", hash, Some("")),
+            ("ReplicaSet", "leaving", hash, None),
+            ("ReplicaSet", "Pending", hash, None),
+        ] {
+            let mut pod = pod("a", kind, state);
+            pod["metadata"]["labels"] = json!({ label: "x" });
+            assert_eq!(replica_selector(&pod).as_deref(), expected, "{kind} {state} {label}");
+        }
     }
 
     #[test]

@@ -37,7 +37,8 @@ pub fn track(before: &BTreeMap<String, bool>, table: &str) -> BTreeMap<String, b
     table.lines().filter_map(node).collect()
 }
 
-/// Returns why pods cannot use Services and DNS yet. `dns` and `pods` are lists of DNS Deployments and of all pods.
+/// Returns why pods cannot use Services and DNS yet. `dns` lists the DNS Deployments, and `pods` their pods and
+/// those of the masters.
 pub fn obstacle(masters: &[Node], dns: &Value, pods: &Value) -> Option<String> {
     let is_on_master = |pod: &&Value| masters.iter().any(|node| pod["spec"]["nodeName"] == node.name);
     let is_app = |pod: &Value, name: &str| pod["metadata"]["labels"]["k8s-app"] == name;

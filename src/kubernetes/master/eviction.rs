@@ -1,7 +1,7 @@
 //! Evicts this master's pods before a reboot. `kubectl drain` would either stop at a pod without a controller, or delete it.
 
 use super::programs;
-use crate::kubernetes::eviction::{may_go, movable};
+use crate::kubernetes::eviction::{may_go, movable, replica_selector};
 use crate::kubernetes::{Error, Result};
 use crate::paths::Paths;
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ pub(super) fn evict(paths: &Paths, node: &str) -> Result {
     let (start, mut refusals) = (Instant::now(), BTreeMap::new());
     programs::kubectl(paths, &["cordon", node])?;
     loop {
-        let on_node = list(paths, "--all-namespaces", &format!("={node}"))?;
+        let on_node = list(paths, "--all-namespaces", &format!("={node}"), "")?;
         let here = movable(&on_node);
         let Some(first) = here.first() else { return Ok(()) };
         if start.elapsed() >= LIMIT {
@@ -26,10 +26,17 @@ pub(super) fn evict(paths: &Paths, node: &str) -> Result {
             let why = refusals.remove(&path(first)).map(|why| format!(": {why}")).unwrap_or_default();
             return Err(Error::Waiting(format!("{count} left after {limit} s, such as {namespace}/{name}{why}")));
         }
-        for pods in here.chunk_by(|one, other| id(one).0 == id(other).0).take_while(|_| start.elapsed() < LIMIT) {
-            let elsewhere = list(paths, &format!("--namespace={}", id(pods[0]).0), &format!("!={node}"))?;
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for pod in &here {
+            groups.entry((id(pod).0, replica_selector(pod))).or_default().push(*pod);
+        }
+        for ((namespace, selector), pods) in groups.iter().take_while(|_| start.elapsed() < LIMIT) {
+            let elsewhere = match selector {
+                Some(labels) => list(paths, &format!("--namespace={namespace}"), &format!("!={node}"), labels)?,
+                None => Value::Null,
+            };
             let elsewhere = movable(&elsewhere);
-            for pod in pods.iter().filter(|pod| start.elapsed() < LIMIT && may_go(pod, pods, &elsewhere)) {
+            for pod in pods.iter().filter(|pod| start.elapsed() < LIMIT && may_go(pod, &here, &elsewhere)) {
                 refusals.extend(request(paths, pod).err().map(|why| (path(pod), why)));
             }
         }
@@ -37,9 +44,10 @@ pub(super) fn evict(paths: &Paths, node: &str) -> Result {
     }
 }
 
-fn list(paths: &Paths, scope: &str, node: &str) -> Result<Value> {
-    let selector = format!("--field-selector=spec.nodeName{node}");
-    programs::json(&programs::kubectl_unscoped(paths, &["get", "pods", scope, &selector, "--output=json"])?)
+/// Lists the pods in `scope` that match `labels` and whose node matches `node`, which is `=NAME` or `!=NAME`.
+pub(super) fn list(paths: &Paths, scope: &str, node: &str, labels: &str) -> Result<Value> {
+    let (fields, labels) = (format!("--field-selector=spec.nodeName{node}"), format!("--selector={labels}"));
+    programs::json(&programs::kubectl_unscoped(paths, &["get", "pods", scope, &fields, &labels, "--output=json"])?)
 }
 
 fn id(pod: &Value) -> (&str, &str) {

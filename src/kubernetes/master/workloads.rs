@@ -1,11 +1,12 @@
 //! Prepares the cluster for pods: schedulable masters and the user's CNI plugin.
 
 use super::kubelet::{Kubelet, flags_file};
-use super::{Local, certificates, files, nodes, programs};
+use super::{Local, certificates, eviction, files, nodes, programs};
 use crate::etcd::service::settings::quota_bytes;
 use crate::ident::NodeName;
 use crate::kubernetes::settings::Settings;
 use crate::kubernetes::{Error, Result, items, workloads};
+use serde_json::{Value, json};
 
 const TAINT: &str = "node-role.kubernetes.io/control-plane";
 /// MetalLB announces nothing from a node with this label.
@@ -103,7 +104,14 @@ impl Local<'_> {
             let mut masters = nodes(self.paths)?;
             masters.retain(|node| self.site.manifest.masters.iter().any(|it| node.addresses.contains(&it.address)));
             let dns = programs::get(self.paths, &["deployments", DNS])?;
-            Ok(workloads::obstacle(&masters, &dns, &programs::get(self.paths, &["pods", "--all-namespaces"])?))
+            let is_elsewhere = |pod: &&Value| masters.iter().all(|node| pod["spec"]["nodeName"] != node.name);
+            let mut pods = Vec::new();
+            for node in &masters {
+                let on_node = eviction::list(self.paths, "--all-namespaces", &format!("={}", node.name), "")?;
+                pods.extend(items(&on_node["items"]).cloned());
+            }
+            pods.extend(items(&programs::get(self.paths, &["pods", DNS])?["items"]).filter(is_elsewhere).cloned());
+            Ok(workloads::obstacle(&masters, &dns, &json!({ "items": pods })))
         };
         look().unwrap_or_else(|error| Some(error.to_string())).map_or(Ok(()), |why| Err(Error::Waiting(why)))
     }
