@@ -495,10 +495,10 @@ fn render_start(plan: &mut Plan<Action>, desired: &Desired, seen: &Observed, sta
     render(plan, seen, [environment(&desired.me, desired.address, &seen.places, start, variables)], why);
     if matches!(seen.unit, UnitState::Inactive | UnitState::Failed { .. }) {
         let quota = settings::quota_bytes(desired.settings.quota, seen.disk_bytes);
-        let lock = super::service::memory::file(desired.settings.pageable, quota, &seen.programs, &seen.places);
-        let was_locked = matches!(seen.files.get(&lock.path), Some(crate::file::ObservedFile::Present { .. }));
-        if was_locked || !lock.content.is_empty() {
-            render(plan, seen, [lock], "it says whether etcd locks its database in memory");
+        let versioned = super::service::memory::file(desired.settings.pageable, quota, &seen.programs, &seen.places);
+        let exists = matches!(seen.files.get(&versioned.path), Some(crate::file::ObservedFile::Present { .. }));
+        if exists || !versioned.content.is_empty() {
+            render(plan, seen, [versioned], "it has the settings whose names depend on etcd's version");
         }
         let file = settings::record(&desired.settings, &seen.places, seen.material.as_ref().ok());
         render(plan, seen, [file], "it records the settings that the member runs with");

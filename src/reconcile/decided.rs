@@ -94,8 +94,12 @@ impl Decided {
         // Texts change between versions, and a recording from an earlier release has no codes.
         let same =
             |(then, now): (&Blocked, &Blocked)| then.hold == now.hold && [Code::Unknown, now.code].contains(&then.code);
+        // Releases up to 0.5.0 rendered this file with fewer variables, or not at all.
+        let versioned = format!("/{}", etcd::service::memory::FILE);
         let is_compared = |action: &String| {
-            self.has_crl || !["/environment", etcd::service::revoked::FILE].iter().any(|file| action.contains(file))
+            !action.contains(&versioned)
+                && (self.has_crl
+                    || !["/environment", etcd::service::revoked::FILE].iter().any(|file| action.contains(file)))
         };
         let actions = |plan: &Plan<Json>| {
             plan.steps.iter().map(|step| step.action.to_string()).filter(is_compared).collect::<Vec<_>>()

@@ -375,7 +375,8 @@ impl Host {
 
     /// Does what the start job does: the environment file, the program, and waiting for READY=1.
     async fn start(&mut self, until: Instant) {
-        let environment = std::fs::read_to_string(self.paths.etcd_run().join("environment")).unwrap();
+        let read = |name| std::fs::read_to_string(self.paths.etcd_run().join(name));
+        let environment = read("environment").unwrap() + &read("memory").unwrap_or_default();
         let socket = self.paths.run().join("notify");
         let _old = std::fs::remove_file(&socket);
         let notify = UnixDatagram::bind(&socket).unwrap();

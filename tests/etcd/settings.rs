@@ -56,6 +56,7 @@ async fn assert_set(world: &World, hosts: &[Host]) {
         ] {
             assert!(environment.contains(wanted), "{}: no {wanted} in {environment:?}", host.desired.me);
         }
+        assert!(environment.iter().any(|it| it.ends_with("_WATCH_PROGRESS_NOTIFY_INTERVAL=5s")), "{environment:?}");
         let quota = metric(master, "etcd_server_quota_backend_bytes").await;
         assert!((quota - 314_572_800.0).abs() < 1.0, "m{master} tells a quota of {quota}");
     }
