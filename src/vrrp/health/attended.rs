@@ -12,6 +12,20 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
+/// Returns the error for a loopback server that took no connection in time, which means that its accept queue is full.
+pub(super) fn explain_full_queue(server: SocketAddr, patience: Patience) -> io::Error {
+    let Ok(connections) = Diag::open().and_then(|mut diag| diag.traffic(Some(server.port()))) else {
+        return io::ErrorKind::TimedOut.into();
+    };
+    let connections: Vec<_> = connections.into_iter().map(|(_, traffic)| traffic).collect();
+    if freeze::is_frozen_behind_queue(&connections, patience.silence) {
+        return FROZEN.into();
+    }
+    // A stalled attempt is counted with its whole time.
+    std::thread::sleep(patience.grace);
+    STALLED.into()
+}
+
 /// A connection whose reads end by the attempt's [`Patience`], or as soon as the server is frozen.
 pub(super) struct Attended<'a> {
     stream: &'a TcpStream,
@@ -101,8 +115,11 @@ impl<'a> Attended<'a> {
         match freeze::judge(&evidence, self.patience.silence) {
             Verdict::Frozen => return Err(FROZEN.into()),
             Verdict::Runs | Verdict::Starved => self.has_grace = true,
-            // Without a second connection there is no verdict, and the attempt times out.
-            Verdict::Unknown if self.second.is_none() => self.second = self.open_second().ok(),
+            Verdict::Unknown if self.second.is_none() => match self.open_second() {
+                Ok(second) => self.second = Some(second),
+                // The accept queue is full. The next attempt tells whether the server still writes.
+                Err(error) => self.has_grace |= is_timeout(&error),
+            },
             Verdict::Unknown => {}
         }
         Ok(())

@@ -1,36 +1,38 @@
-//! Keeps the VIP from going round the masters when its clients overload whichever API server has them.
+//! Keeps the VIP on a slow API server while a move would not help.
 //!
-//! A master that took the VIP from an unhealthy one, and then is slow itself, shows that the move did not help. It keeps
-//! the VIP for a while. A dead or frozen server still loses it at once.
+//! After every takeover, all clients reconnect to one server. A second move would only repeat that load elsewhere. A
+//! dead or frozen server still loses the VIP at once.
 
 use super::{Health, ProbeTable};
-use crate::machine::Reason;
+use crate::machine::State;
 use crate::time::Time;
 use std::time::Duration;
 
-/// The time after such a takeover in which slowness does not count: enough for all clients to list and watch again.
+/// The time after a takeover in which slowness does not count: enough for all clients to list and watch again.
 pub const HELD_FOR: Duration = Duration::from_secs(60);
 
 /// The damping of one router.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Damping {
-    /// The time of the takeover for health, until the next transition or failure.
-    since: Option<Time>,
+    /// Slowness does not count before this time.
+    until: Time,
+    /// True when the router advertises good health. Damping prolongs that, and never restores it.
+    is_healthy: bool,
     holds: bool,
 }
 
 impl Damping {
     /// Records a transition of the router.
-    pub fn moved(&mut self, why: Reason, now: Time) {
-        self.since = (why == Reason::ActiveUnhealthy).then_some(now);
+    pub fn moved(&mut self, to: State, now: Time) {
+        self.until = if to == State::Active { now.after(HELD_FOR) } else { now };
     }
 
     /// Returns the health that the router advertises.
     pub fn health(&mut self, probes: &ProbeTable, now: Time) -> Health {
         let fails = probes.health() == Health::Unhealthy;
-        self.since = self.since.filter(|since| now.since(*since) < HELD_FOR && (!fails || probes.is_only_slow()));
-        self.holds = fails && self.since.is_some();
-        if self.holds { Health::Healthy } else { probes.health() }
+        self.holds = fails && self.is_healthy && probes.is_only_slow() && now < self.until;
+        self.is_healthy = self.holds || !fails;
+        if self.is_healthy { Health::Healthy } else { Health::Unhealthy }
     }
 
     /// Returns whether the last answer of [`Self::health`] hid a failure.
@@ -45,22 +47,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_slowness_soon_after_a_takeover_for_health_is_hidden() {
+    fn only_slowness_soon_after_a_takeover_is_hidden() {
         let at = |seconds: u64| Time::from_nanos(seconds * 1_000_000_000);
-        for (why, steps, expected) in [
-            (Reason::ActiveUnhealthy, &[(9, "++ssss"), (59, "++ssss--")][..], Health::Healthy),
-            (Reason::ActiveUnhealthy, &[(9, "++ssss"), (60, "++ssss")], Health::Unhealthy),
-            (Reason::ActiveUnhealthy, &[(9, "++ssssf")], Health::Unhealthy),
-            (Reason::ActiveUnhealthy, &[(9, "++ssssr")], Health::Unhealthy),
-            (Reason::ActiveUnhealthy, &[(9, "++---")], Health::Unhealthy),
-            (Reason::ActiveUnhealthy, &[(9, "++x"), (20, "++xs")], Health::Unhealthy),
-            (Reason::Resignation, &[(9, "++ssss")], Health::Unhealthy),
+        for (to, steps, expected) in [
+            (State::Active, &[(9, "++ssss"), (59, "++ssss--")][..], Health::Healthy),
+            (State::Active, &[(9, "++ssst")], Health::Healthy),
+            (State::Active, &[(9, "++ssss"), (60, "++ssss")], Health::Unhealthy),
+            (State::Active, &[(9, "++ssssf")], Health::Unhealthy),
+            (State::Active, &[(9, "++ssssr")], Health::Unhealthy),
+            (State::Active, &[(9, "++---")], Health::Unhealthy),
+            (State::Active, &[(9, "++tt")], Health::Unhealthy),
+            (State::Active, &[(9, "++x"), (20, "++xs")], Health::Unhealthy),
+            (State::Active, &[(9, "++x"), (10, "++x++"), (20, "++x++ssss")], Health::Healthy),
+            (State::Backup, &[(9, "++ssss")], Health::Unhealthy),
         ] {
             let mut damping = Damping::default();
-            damping.moved(why, at(0));
+            damping.health(&table_after("++"), at(0));
+            damping.moved(to, at(0));
             let all: Vec<_> =
                 steps.iter().map(|(second, attempts)| damping.health(&table_after(attempts), at(*second))).collect();
-            assert_eq!(all.last(), Some(&expected), "{why:?} {steps:?}");
+            assert_eq!(all.last(), Some(&expected), "{to:?} {steps:?}");
         }
     }
 }

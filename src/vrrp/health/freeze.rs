@@ -42,6 +42,12 @@ pub fn late_after(silent: Duration) -> Duration {
     silent / 3
 }
 
+/// Returns whether a server whose accept queue is full is frozen. An overloaded one still writes to its clients.
+pub fn is_frozen_behind_queue(connections: &[Traffic], silent: Duration) -> bool {
+    let served = connections.iter().filter(|it| it.written > 0 && !it.has_unsent);
+    served.map(|it| it.sent_ago).all(|ago| ago >= silent.max(STARVED_SILENCE))
+}
+
 /// Judges a server that may be `silent` so long.
 pub fn judge(evidence: &Evidence<'_>, silent: Duration) -> Verdict {
     let served = || evidence.connections.iter().filter(|it| it.written > 0);

@@ -159,6 +159,9 @@ impl ProbeTable {
             Some((_, left @ 2..)) => interval * u32::from(left - 1),
             _ => interval,
         };
+        // A time-out during a stall counts as slowness, so the attempt must be long enough to prove a freeze.
+        let stalls = self.counts.iter().any(|count| count.probe == *probe && !count.stalled.is_zero());
+        let limit = if stalls { limit.max(silence * 2) } else { limit };
         Patience { limit, grace: SLOW_ANSWER.saturating_sub(limit), silence }
     }
 
@@ -179,7 +182,7 @@ impl ProbeTable {
             Attempt::TimedOut | Attempt::Stalled => (Health::Unhealthy, probe.fall.saturating_sub(1)),
             Attempt::Dead(_) => (Health::Unhealthy, probe.fall),
         };
-        let is_slow = !count.stalled.is_zero() && attempt != Attempt::TimedOut;
+        let is_slow = !count.stalled.is_zero();
         if let Some(why) = attempt.complaint() {
             (count.complaint, count.is_slow) = (why, is_slow);
         }

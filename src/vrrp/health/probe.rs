@@ -1,7 +1,7 @@
 //! One attempt of a probe: a TCP connection, or the status line of an HTTP answer. No process is spawned, no name
 //! resolved.
 
-use super::attended::Attended;
+use super::attended::{Attended, explain_full_queue};
 use super::target::{Endpoint, Request, endpoint};
 use super::{Attempt, Patience};
 use crate::config::Target;
@@ -60,7 +60,12 @@ pub(super) fn ask(
         if left.is_zero() { Err(io::Error::from(io::ErrorKind::TimedOut)) } else { Ok(left) }
     };
     let Endpoint { address, request } = endpoint(target).map_err(io::Error::other)?;
-    let stream = TcpStream::connect_timeout(&address, left()?)?;
+    let stream = match TcpStream::connect_timeout(&address, left()?) {
+        Err(error) if is_timeout(&error) && matches!(target, Target::Https(_)) => {
+            return Err(explain_full_queue(address, patience));
+        }
+        stream => stream?,
+    };
     // Before the request, because a server with one thread accepts nothing while a connection is open.
     *former = None;
     let Some(Request { host, path }) = request else { return Ok(stream) };
@@ -309,6 +314,20 @@ mod tests {
             }
         });
         assert_eq!(asked(&target, LATE, Duration::ZERO), Attempt::Stalled);
+    }
+
+    #[test]
+    fn a_full_accept_queue_is_a_stall_until_the_server_stops_writing() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let target = Target::Https(format!("https://{address}/livez"));
+        let _client = TcpStream::connect(address).unwrap();
+        let mut served = listener.accept().unwrap().0;
+        nix::sys::socket::listen(&listener, nix::sys::socket::Backlog::new(0).unwrap()).unwrap();
+        let _queued = TcpStream::connect(address).unwrap();
+        served.write_all(b".").unwrap();
+        assert_eq!(asked(&target, Duration::from_millis(50), Duration::ZERO), Attempt::Stalled);
+        assert!(matches!(asked(&target, LATE, Duration::ZERO), Attempt::Dead(_)));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::Router;
 use crate::health::{Health, ProbeTable};
-use crate::machine::{AddressesChanged, Event, Reason, State};
+use crate::machine::{AddressesChanged, Event, State};
 use crate::time::Time;
 
 impl Router {
@@ -34,8 +34,8 @@ impl Router {
     }
 
     /// Records a transition of its machine.
-    pub fn moved(&mut self, why: Reason, now: Time) {
-        self.damping.moved(why, now);
+    pub fn moved(&mut self, to: State, now: Time) {
+        self.damping.moved(to, now);
     }
 
     /// Returns whether it keeps the VIP although its probes are slow.

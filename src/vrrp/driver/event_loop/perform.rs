@@ -48,7 +48,7 @@ impl Loop {
                 Action::Moved { from, to, why } => {
                     taken_over = (to == State::Active && why != Reason::Owner).then_some(why);
                     if let Ok(now) = socket::now() {
-                        self.routers[at].moved(why, now);
+                        self.routers[at].moved(to, now);
                     }
                     self.notes.tell(Note::Moved { router: at, from, to, why });
                 }
