@@ -5,7 +5,7 @@
 
 use super::firewall::{Admitted, Firewall};
 use super::health::target::{endpoint, own_service};
-use super::machine::{Preempt, Rules, lease, settling};
+use super::machine::{MOST_VOTERS, Preempt, Rules, Seat, lease, settling};
 use super::packet::{ChecksumForm, Family, OWNER, TTL, Version};
 use super::time::Interval;
 use quorate_base::ident::{Password, Vrid};
@@ -209,6 +209,12 @@ impl Config {
         all
     }
 
+    /// Returns the probe of this master's etcd member, if a router depends on one.
+    pub fn etcd_probe(&self) -> Option<Probe> {
+        let target = self.routers.iter().find_map(Router::etcd_target)?;
+        self.all_probes().into_iter().find(|probe| probe.target == *target)
+    }
+
     /// Returns the document as it is rendered: for people too, and the same text for the same configuration.
     pub fn render(&self) -> Vec<u8> {
         // Serialising plain data into memory cannot fail; an empty document would be refused by `parse`.
@@ -243,6 +249,27 @@ impl Router {
         [Family::V4, Family::V6].into_iter().filter(|family| !self.destinations(*family).is_empty()).collect()
     }
 
+    /// Returns whether messages from `source` count (R17).
+    pub fn accepts(&self, source: IpAddr) -> bool {
+        match &self.transport {
+            Transport::Multicast => true,
+            Transport::Unicast { peers, .. } => peers.contains(&source),
+        }
+    }
+
+    /// Returns its position in the pre-vote. The masters have the priorities from 254 down to `healthy_from`.
+    ///
+    /// Fewer than three have no majority without the holder, and during a migration other software may hold the VIP.
+    pub fn seat(&self) -> Option<Seat> {
+        let seat = Seat { rank: (OWNER - 1).checked_sub(self.priority)?, voters: OWNER - self.healthy_from };
+        ((3..=MOST_VOTERS).contains(&seat.voters) && seat.rank < seat.voters && !self.yields).then_some(seat)
+    }
+
+    /// Returns the probe of the etcd member behind its API server, which is the only one of theirs without TLS.
+    pub fn etcd_target(&self) -> Option<&Target> {
+        self.api.as_ref()?.probes.iter().find(|target| matches!(target, Target::Http(_)))
+    }
+
     /// Returns what the machine needs to know.
     pub fn rules(&self, fence: Fence) -> Rules {
         Rules {
@@ -252,6 +279,7 @@ impl Router {
             healthy_from: self.healthy_from,
             // The only master is the preferred one, and the lowest healthy priority is its own.
             others: self.healthy_from < OWNER - 1,
+            seat: self.seat(),
             interval: self.advert_interval_cs,
             preempt: self.preempt,
             lead: self.families().first().copied().unwrap_or(Family::V4),

@@ -22,7 +22,7 @@ const SETTLING: Duration = Duration::from_millis(20);
 pub fn pause(why: Reason, rules: &Rules) -> Duration {
     match why {
         // It is there already, and its claim stands for a moment.
-        Reason::HigherPriority | Reason::Unhealthy | Reason::GreaterAddress | Reason::Displaced => {
+        Reason::HigherPriority | Reason::Unhealthy | Reason::GreaterAddress | Reason::Outvoted | Reason::Displaced => {
             rules.settling + SETTLING
         }
         // It heard the resignation, and starts after its skew.
@@ -108,6 +108,7 @@ mod tests {
             unhealthy_priority: 238,
             healthy_from: 252,
             others: true,
+            seat: None,
             interval: centiseconds.try_into().unwrap(),
             preempt: Preempt::Never,
             lead: Family::V4,

@@ -55,6 +55,13 @@ pub enum Fact {
         /// The link as the kernel shows it.
         view: LinkView,
     },
+    /// This master's etcd member was asked for its quorum.
+    Etcd {
+        /// Its state.
+        etcd: crate::machine::Etcd,
+        /// The usual time between two questions.
+        interval: std::time::Duration,
+    },
     /// A link reaches its switch another way, as a bond does after a fail-over.
     OtherWay {
         /// Its name.

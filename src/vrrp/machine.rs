@@ -14,7 +14,7 @@
 //!   +---------------+                       +---------------+
 //! ```
 //!
-//! Call order: any `handle_…`, then [`Machine::poll_action`] until it returns nothing, then arm a timer for
+//! Call order: [`Machine::handle`], then [`Machine::poll_action`] until it returns nothing, then arm a timer for
 //! [`Machine::next_timeout`]. One machine is one virtual router in all of its families: a dual-stack router advertises
 //! in both, and an advertisement heard in either counts, so its addresses move together.
 //!
@@ -31,12 +31,14 @@ mod refusal;
 mod returning;
 mod settling;
 mod unsent;
+mod vote;
 mod words;
 
 pub use active::lease;
 pub use company::WITNESS;
 pub use event::Event;
 pub use settling::settling;
+pub use vote::{Etcd, Fallback, Holder, MOST_VOTERS, Mandate, PeerQuorum, Report, Seat, VoteView};
 pub use words::{Action, AddressesChanged, Heard, Obstacle, Preempt, Reason, Rules, Sources, State};
 
 use super::health::Health;
@@ -112,6 +114,8 @@ pub struct Machine {
     resignations: doubt::Resignations,
     answers: doubt::Answers,
     company: company::Company,
+    vote: Option<vote::Vote>,
+    etcd: Etcd,
     /// Advertisements of an equal that does not follow the lead family ([`Rules::lead`]).
     defied: u8,
     /// The interval before it became longer, and how many advertisements are due at it.
@@ -126,6 +130,8 @@ impl Machine {
         let actions = VecDeque::with_capacity(16);
         let phase = Phase::Initialize;
         Self {
+            vote: vote::Vote::new(&rules),
+            etcd: Etcd::Unwatched,
             rules,
             health: Health::Healthy,
             stalled: false,
@@ -155,6 +161,11 @@ impl Machine {
     /// Returns whether a probe stalls.
     pub fn is_stalled(&self) -> bool {
         self.stalled
+    }
+
+    /// Returns the state of this master's etcd member.
+    pub fn etcd(&self) -> Etcd {
+        self.etcd
     }
 
     /// Returns the priority it advertises, or would.
@@ -266,6 +277,9 @@ impl Machine {
         let news = advertised(&rules) != advertised(&self.rules) || addresses_changed == AddressesChanged::Yes;
         let answered = self.priority();
         let former = std::mem::replace(&mut self.rules, rules);
+        if !self.vote.as_ref().is_some_and(|vote| vote.peers.fits(&self.rules)) {
+            self.vote = vote::Vote::new(&self.rules);
+        }
         self.claim_anew(answered, now);
         if self.rules.interval != former.interval {
             self.interval_changed(former.interval);
@@ -285,6 +299,14 @@ impl Machine {
     /// An advertisement that passed every check.
     pub fn handle_packet(&mut self, heard: Heard, now: Time) {
         self.demote_if_late(now);
+        if let Some(vote) = &mut self.vote {
+            vote.peers.record_advert(heard, now);
+        }
+        self.obey(heard, now);
+    }
+
+    /// Acts on an advertisement, or on its copy in a report.
+    fn obey(&mut self, heard: Heard, now: Time) {
         self.in_company();
         if heard.priority != RESIGNING {
             self.resignations.advertised(heard.source, self.rules.interval, now);
@@ -307,6 +329,8 @@ impl Machine {
                 if now.since(down) > interval.span() {
                     // We slept through more than an interval, and so perhaps through an advertisement: listen first.
                     self.rearm(interval.span() + self.skew(interval), Wait::Silence, now);
+                } else if !self.may_claim(now) {
+                    self.postpone(now);
                 } else {
                     let why = match wait {
                         Wait::Silence | Wait::Company => Reason::Silence,
@@ -371,6 +395,7 @@ impl Machine {
         };
         self.active = self.sources.of(self.rules.lead);
         self.defied = 0;
+        self.end_candidacy();
         self.paced();
         self.in_company();
         self.prove();

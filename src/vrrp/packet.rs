@@ -16,6 +16,7 @@
 
 mod checksum;
 mod reasons;
+pub mod report;
 
 pub(super) use checksum::{fold, sum};
 pub use reasons::{Discard, Remark};
@@ -137,6 +138,21 @@ impl<'a> Datagram<'a> {
     /// # Errors
     /// [`Discard::Header`] when that header is not a whole IPv4 header of our protocol.
     pub fn from_ipv4(packet: &'a [u8]) -> Result<Self, Discard> {
+        Self::read_ipv4(PROTOCOL, packet)
+    }
+
+    /// Reads a packet of any IP protocol.
+    ///
+    /// # Errors
+    /// [`Discard::Header`] when it has no whole header of that family and protocol.
+    pub fn of_protocol(protocol: u8, family: Family, packet: &'a [u8]) -> Result<Self, Discard> {
+        match family {
+            Family::V4 => Self::read_ipv4(protocol, packet),
+            Family::V6 => Self::read_ipv6(protocol, packet),
+        }
+    }
+
+    fn read_ipv4(wanted: u8, packet: &'a [u8]) -> Result<Self, Discard> {
         let [first, _, total_high, total_low, _, _, _, _, ttl, protocol, _, _, s0, s1, s2, s3, d0, d1, d2, d3, ..] =
             *packet
         else {
@@ -144,7 +160,7 @@ impl<'a> Datagram<'a> {
         };
         let header = usize::from(first & 0x0f) * 4;
         let total = usize::from(u16::from_be_bytes([total_high, total_low]));
-        if first >> 4 != 4 || header < 20 || protocol != PROTOCOL {
+        if first >> 4 != 4 || header < 20 || protocol != wanted {
             return Err(Discard::Header);
         }
         let message = packet.get(header..total).ok_or(Discard::Header)?;
@@ -157,9 +173,13 @@ impl<'a> Datagram<'a> {
     /// # Errors
     /// [`Discard::Header`] when that header is not a whole IPv6 header of our protocol.
     pub fn from_ipv6(packet: &'a [u8]) -> Result<Self, Discard> {
+        Self::read_ipv6(PROTOCOL, packet)
+    }
+
+    fn read_ipv6(wanted: u8, packet: &'a [u8]) -> Result<Self, Discard> {
         let Some((header, rest)) = packet.split_first_chunk::<40>() else { return Err(Discard::Header) };
         let [first, _, _, _, length_high, length_low, next, ttl, ..] = *header;
-        if first >> 4 != 6 || next != PROTOCOL {
+        if first >> 4 != 6 || next != wanted {
             return Err(Discard::Header);
         }
         let length = usize::from(u16::from_be_bytes([length_high, length_low]));

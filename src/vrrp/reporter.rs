@@ -144,8 +144,17 @@ impl Reporter {
             }
             Note::Reported { router, report } => {
                 if let Some(record) = draft.records.get_mut(router) {
+                    if report.is_stranded && !record.report.is_stranded {
+                        warning!(ProbeFailing, "unhealthy: this master's etcd member has lost its leader");
+                    }
                     record.reported(report, wall_clock(), moment());
                     draft.changed = true;
+                }
+            }
+            Note::Votes(views) => {
+                for (record, view) in draft.records.iter_mut().zip(views) {
+                    draft.changed |= record.vote != view;
+                    record.vote = view;
                 }
             }
             Note::Discarded { reason, source, untold } => match source {

@@ -1,6 +1,7 @@
 //! One virtual router as the daemon runs it: its machine, and what the machine does not need to know.
 
 mod fitness;
+mod reports;
 mod yielding;
 
 use super::address_worker::Place;
@@ -12,6 +13,7 @@ use super::fact::LinkView;
 use super::health::ProbeTable;
 use super::health::damping::Damping;
 use super::health::probation::Probation;
+use super::health::stranding::Stranding;
 use super::links::{Links, Sockets};
 use super::machine::{
     Action, AddressesChanged, Event, Heard, Machine, Obstacle, Preempt, Rules, Sources, State, WITNESS,
@@ -73,6 +75,9 @@ pub struct Router {
     probes: ProbeTable,
     probation: Probation,
     damping: Damping,
+    stranding: Stranding,
+    is_stranded: bool,
+    contacts: reports::Contacts,
     transitions: u64,
     /// The rule for preemption that the machine has.
     preempt: Preempt,
@@ -134,6 +139,9 @@ impl Router {
             probes: ProbeTable::default(),
             probation: Probation::default(),
             damping: Damping::default(),
+            stranding: Stranding::default(),
+            is_stranded: false,
+            contacts: reports::Contacts::default(),
             transitions: 0,
             preempt: config.preempt,
             told: None,
@@ -259,9 +267,7 @@ impl Router {
     pub fn handle_datagram(&mut self, datagram: &Datagram<'_>, at: Time, now: Time) -> Result<Accepted, Discard> {
         let advert =
             packet::decode_with(datagram, self.config.version, self.config.ttl_min, self.config.password.as_ref())?;
-        if let Transport::Unicast { peers, .. } = &self.config.transport
-            && !peers.contains(&datagram.source)
-        {
+        if !self.config.accepts(datagram.source) {
             return Err(Discard::Source);
         }
         let same_interval = advert.interval == self.config.advert_interval_cs;
@@ -284,21 +290,30 @@ impl Router {
         }
         let priority = self.weigh(advert.priority, now);
         let heard = Heard { source: datagram.source, priority, interval: advert.interval };
-        self.rival = (advert.priority > WITNESS).then_some((datagram.source, now));
-        if advert.priority != WITNESS {
-            self.healthy_rival = (advert.priority >= self.config.healthy_from).then_some(now);
-        }
-        // A Backup counts from the moment of arrival; an Active must not send on the strength of an old one.
-        let moment = if self.machine.state() == State::Backup { at.min(now) } else { now };
-        if self.machine.advert_due().is_none() && advert.priority > WITNESS {
-            self.end_return(moment);
-        }
+        let moment = self.moment(at, now);
+        self.note_rival(datagram.source, advert.priority, moment, now);
         self.handle(Event::Heard(heard), moment);
         // Until the machine believes a longer interval, it would time out between two advertisements of the holder.
         let outwaits = self.machine.next_timeout().is_some_and(|at| at > moment.after(advert.interval.span()));
         accepted.is_followed = outwaits || advert.interval.span() <= self.config.advert_interval_cs.span();
         self.unchecked &= !accepted.is_followed || accepted.remarks[1].is_some();
         Ok(accepted)
+    }
+
+    /// Returns the time for the machine of a message that arrived `at`. A Backup counts from the arrival; an Active
+    /// must not send on the strength of an old one.
+    fn moment(&self, at: Time, now: Time) -> Time {
+        if self.machine.state() == State::Backup { at.min(now) } else { now }
+    }
+
+    fn note_rival(&mut self, source: IpAddr, priority: u8, moment: Time, now: Time) {
+        self.rival = (priority > WITNESS).then_some((source, now));
+        if priority != WITNESS {
+            self.healthy_rival = (priority >= self.config.healthy_from).then_some(now);
+        }
+        if self.machine.advert_due().is_none() && priority > WITNESS {
+            self.end_return(moment);
+        }
     }
 
     /// Returns the next deadline of the machine; none while it may not claim the addresses.
@@ -392,6 +407,7 @@ impl Router {
             active: self.machine.active(),
             obstacle: self.obstacle.or((self.silenced > 0).then_some(Obstacle::CannotSend)),
             transitions: self.transitions,
+            is_stranded: self.is_stranded,
         };
         (self.told.replace(report) != Some(report)).then_some(report)
     }

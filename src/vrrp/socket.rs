@@ -12,6 +12,7 @@ mod tap;
 pub use lists::{ListBuffer, ListPort, RawSender, wait};
 pub use tap::{AUTHENTICATION_HEADER, Tap};
 
+use super::packet::report::UDP;
 use super::packet::{Datagram, Discard, Family, PROTOCOL, TTL};
 use super::time::Time;
 use nix::errno::Errno;
@@ -74,6 +75,8 @@ fn bind_to_device(socket: &OwnedFd, link: &str) -> io::Result<()> {
 pub struct Port {
     receive: OwnedFd,
     send: OwnedFd,
+    /// Sends reports. Sending on `receive` would consume the error by which that notices a lost link.
+    packets: OwnedFd,
     family: Family,
     index: u32,
 }
@@ -83,6 +86,8 @@ pub struct Port {
 pub struct Received<'a> {
     /// The datagram, or the reason why it is not one of ours.
     pub datagram: Result<Datagram<'a>, Discard>,
+    /// The datagram, if it is a pre-vote report instead.
+    pub report: Option<Datagram<'a>>,
     /// The hardware address that it was sent from.
     pub sender: Option<Mac>,
     /// The time when the kernel received it.
@@ -104,7 +109,7 @@ impl Default for Buffer {
 }
 
 impl Port {
-    /// Opens both sockets on a link and joins the group of the family.
+    /// Opens the sockets on a link and joins the group of the family.
     ///
     /// # Errors
     /// Without CAP_NET_RAW, or when the link vanished.
@@ -155,7 +160,8 @@ impl Port {
         set(&receive, libc::SOL_SOCKET, libc::SO_RCVBUFFORCE, RECEIVE_BUFFER)?;
         // The sending socket is never read: the smallest queue keeps copies of what arrives from piling up.
         set(&send, libc::SOL_SOCKET, libc::SO_RCVBUF, 0 as c_int)?;
-        Ok(Self { receive, send, family, index })
+        let packets = open(libc::AF_PACKET, libc::SOCK_DGRAM | libc::SOCK_NONBLOCK, 0)?;
+        Ok(Self { receive, send, packets, family, index })
     }
 
     /// Sends an MLD report for the IPv6 group (RFC 2710 §3), which the kernel does not do when the carrier returns.
@@ -213,12 +219,10 @@ impl Port {
             (message.bytes, sender, stamp)
         };
         let octets = &octets[..length];
-        let datagram = match self.family {
-            Family::V4 => Datagram::from_ipv4(octets),
-            Family::V6 => Datagram::from_ipv6(octets),
-        };
+        let datagram = Datagram::of_protocol(PROTOCOL, self.family, octets);
+        let report = Datagram::of_protocol(UDP, self.family, octets).ok();
         let wall = Duration::from(clock_gettime(ClockId::CLOCK_REALTIME)?);
-        Ok(Some(Received { datagram, sender, at: arrived(stamp, wall, now()?) }))
+        Ok(Some(Received { datagram, report, sender, at: arrived(stamp, wall, now()?) }))
     }
 
     /// Sends one message from `source` to `destination`.
@@ -228,6 +232,14 @@ impl Port {
     pub fn send(&self, message: &[u8], source: IpAddr, destination: IpAddr) -> io::Result<()> {
         // The first error may be what another host answered to an earlier message; then this one was not sent yet.
         self.send_once(message, source, destination).or_else(|_| self.send_once(message, source, destination))
+    }
+
+    /// Sends a whole IP packet to a hardware address, past this host's routes and firewall.
+    ///
+    /// # Errors
+    /// Whatever the kernel says, such as that the link is down.
+    pub fn send_packet(&self, packet: &[u8], to: Mac) -> io::Result<()> {
+        ear::send(&self.packets, self.index, self.family, packet, to)
     }
 
     fn send_once(&self, message: &[u8], source: IpAddr, destination: IpAddr) -> io::Result<()> {

@@ -3,7 +3,7 @@
 use super::config::{Fence, Target};
 use super::counters::Counted;
 use super::firewall::Firewall;
-use super::machine::{self, Obstacle, Reason};
+use super::machine::{self, Obstacle, Reason, VoteView};
 use quorate_base::ident::{Digest, Mac, Vrid};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -162,6 +162,12 @@ pub struct RouterState {
     pub addresses: Vec<IpAddr>,
     /// The counters of sent, received and discarded advertisements.
     pub counters: Counted,
+    /// Its view of the other voters; none if it takes no part in a pre-vote.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vote: Option<VoteView>,
+    /// True when it advertises bad health, because its etcd member has no leader and that is not true of all.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub etcd_stranded: bool,
 }
 
 /// A night of flapping, in a document that is rewritten at every transition.

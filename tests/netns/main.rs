@@ -26,6 +26,7 @@ mod refused;
 mod slow;
 mod sources;
 mod takeover;
+mod votes;
 mod wait;
 mod wall_clock;
 mod witness;

@@ -2,6 +2,7 @@
 
 use crate::lab::{Host, Lab, on_wires, router};
 use crate::wait::until_true;
+use quorate_vrrp::health::damping::HELD_FOR;
 use quorate_vrrp::machine::{Reason, State};
 use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
@@ -11,7 +12,7 @@ use std::io::{self, Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 use std::thread::{sleep, spawn};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Server {
@@ -50,7 +51,7 @@ fn serve(host: &Host) -> Arc<Mutex<Server>> {
 }
 
 #[test]
-fn a_stall_moves_the_vip_late_a_second_one_does_not_and_a_freeze_does() {
+fn a_stall_moves_the_vip_once_a_minute_and_a_freeze_at_once() {
     on_wires(|| {
         let mut lab = Lab::new(2);
         let servers: Vec<_> = lab.hosts.iter().map(serve).collect();
@@ -64,6 +65,7 @@ fn a_stall_moves_the_vip_late_a_second_one_does_not_and_a_freeze_does() {
         }
         let complains = |host: &Host| host.state().is_some_and(|state| !state.unhealthy.is_empty());
         let active = lab.settled();
+        let began = Instant::now();
         let (first, second) = (&lab.hosts[active], &lab.hosts[1 - active]);
         let set = |at: usize, mode| *servers[at].lock().unwrap() = mode;
         until_true("both to be healthy", || !complains(first) && !complains(second));
@@ -71,6 +73,10 @@ fn a_stall_moves_the_vip_late_a_second_one_does_not_and_a_freeze_does() {
         set(active, Server::Slow);
         until_true("the machine to hear of the stall", || first.recorded().contains(r#"{"stalled":true}"#));
         assert!(!complains(first), "the first stalled attempt is excused");
+        // The first takeover was for silence, and is damped like any other.
+        until_true("the stall to count", || complains(first));
+        sleep((HELD_FOR * 5 / 6).saturating_sub(began.elapsed()));
+        assert_eq!(lab.settled(), active);
         second.comes_to(State::Active);
         first.comes_to(State::Backup);
         let reasons = [first, second].map(|host| host.router().unwrap().why);
@@ -82,7 +88,7 @@ fn a_stall_moves_the_vip_late_a_second_one_does_not_and_a_freeze_does() {
         // Longer than a takeover.
         sleep(Duration::from_secs(2));
         assert_eq!(lab.settled(), 1 - active);
-        assert!(second.log().contains("the probes are slow here too"), "{}", second.log());
+        assert!(second.log().contains("the probes are slow, but the VIP stays"), "{}", second.log());
 
         set(1 - active, Server::Frozen);
         first.comes_to(State::Active);

@@ -18,11 +18,11 @@ use crate::config::{Fence, Probe};
 use crate::counters::Counters;
 use crate::fact::{Answer, EventQueue, Fact, LinkView};
 use crate::firewall::Firewall;
-use crate::health::{ProbeTable, damping::HELD_FOR, prober::Prober};
+use crate::health::{ProbeTable, prober::Prober};
 use crate::lease::Claim;
 use crate::links::Links;
 use crate::machine::{AddressesChanged, Event, State};
-use crate::packet::{Discard, Remark};
+use crate::packet::{Discard, Remark, report};
 use crate::recording::Recording;
 use crate::reporter::{Note, Notes, Pulse};
 use crate::router::{Accepted, Router};
@@ -134,6 +134,10 @@ impl Loop {
                     self.routers[at].handle_timeout(now);
                     self.perform(at);
                 }
+                if self.routers[at].machine.report_due().is_some_and(|due| due <= now) {
+                    self.routers[at].handle(Event::ReportDue, now);
+                    self.perform(at);
+                }
             }
             self.search_if_due(now);
         }
@@ -168,7 +172,8 @@ impl Loop {
 
     /// Sets the timer to the earliest deadline.
     fn arm(&mut self) -> Result<(), DriverError> {
-        let earliest = self.routers.iter().filter_map(|router| router.next_timeout()).chain(self.stops_at).min();
+        let deadlines = self.routers.iter().flat_map(|router| [router.next_timeout(), router.machine.report_due()]);
+        let earliest = deadlines.flatten().chain(self.stops_at).min();
         if earliest == self.armed {
             return Ok(());
         }
@@ -199,8 +204,16 @@ impl Loop {
                 }
             };
             let now = socket::now().map_err(kernel("read the clock"))?;
-            let source = received.datagram.as_ref().ok().map(|datagram| datagram.source);
+            let source = received.datagram.ok().or(received.report).map(|datagram| datagram.source);
             if source.is_some_and(|source| self.links.is_echo(link, received.sender, source)) {
+                continue;
+            }
+            if let Some(datagram) = received.report {
+                let router = report::vrid(&datagram).and_then(|vrid| self.links.router(link, vrid));
+                if let Some((at, sender)) = router.zip(received.sender) {
+                    self.routers[at].handle_report(&datagram, sender, received.at, now);
+                    self.perform(at);
+                }
                 continue;
             }
             if let (true, Ok(datagram), Some(sender)) = (overhears, &received.datagram, received.sender) {
@@ -297,6 +310,12 @@ impl Loop {
                 Fact::Config { config, digest } => self.reload(config, digest, now),
                 Fact::Searched(searches) => self.searched(&searches, now),
                 Fact::Health(table) => self.health_changed(&table, now),
+                Fact::Etcd { etcd, interval } => {
+                    for at in 0..self.routers.len() {
+                        self.routers[at].handle_etcd(etcd, interval, now);
+                        self.perform(at);
+                    }
+                }
                 Fact::Fence { fence, problem } => self.fenced(fence, problem, now),
                 Fact::Lull => self.stops_at = Some(now),
                 Fact::Blind(error) => return Err(DriverError::Blind(error)),
@@ -315,10 +334,9 @@ impl Loop {
             self.routers[at].handle_health(&probes, now);
             if !damped && self.routers[at].is_damped() {
                 self.notes.tell(Note::Warning(format!(
-                    "virtual router {}: the probes are slow here too, so the VIP stays until {} s after its last \
-                     move; reduce the API's load, or spread it with a load balancer",
+                    "virtual router {}: the probes are slow, but the VIP stays, because it has just moved or etcd is \
+                     slow on all masters; if this lasts, reduce the API's load, or spread it with a load balancer",
                     self.routers[at].config.vrid,
-                    HELD_FOR.as_secs()
                 )));
             }
             self.perform(at);
@@ -376,6 +394,7 @@ impl Loop {
             self.routers[at].attend_return(&self.links, now);
             self.perform(at);
         }
+        self.notes.offer(Note::Votes(self.routers.iter_mut().map(|router| router.sample_view(now)).collect()));
     }
 
     fn link_changed(&mut self, name: &str, view: LinkView, now: Time) {

@@ -11,6 +11,9 @@ use std::time::Duration;
 /// The time after a takeover in which slowness does not count: enough for all clients to list and watch again.
 pub const HELD_FOR: Duration = Duration::from_secs(60);
 
+/// The time that an API server gets to recover after etcd has.
+const RECOVERS_WITHIN: Duration = Duration::from_secs(10);
+
 /// The damping of one router.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Damping {
@@ -25,6 +28,11 @@ impl Damping {
     /// Records a transition of the router.
     pub fn moved(&mut self, to: State, now: Time) {
         self.until = if to == State::Active { now.after(HELD_FOR) } else { now };
+    }
+
+    /// Records that no peer's etcd member answers in time. The first API server to recover from that is no better.
+    pub fn shared_stall(&mut self, now: Time) {
+        self.until = self.until.max(now.after(RECOVERS_WITHIN));
     }
 
     /// Returns the health that the router advertises.

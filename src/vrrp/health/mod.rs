@@ -10,11 +10,13 @@
 
 mod attended;
 pub mod damping;
+mod etcd;
 pub mod freeze;
 pub mod probation;
 pub mod probe;
 pub mod prober;
 mod processors;
+pub mod stranding;
 pub mod target;
 pub mod watch;
 

@@ -1,11 +1,13 @@
 //! The threads that probe, one per probe, so that a target that hangs delays no other. They tell the loop only when the
 //! health over all of them changes, or a stall begins or ends.
 
-use super::ProbeTable;
+use super::target::endpoint;
 use super::watch::Watch;
+use super::{ProbeTable, etcd};
 use crate::config::Probe;
 use crate::fact::{EventQueue, Fact};
-use crate::process;
+use crate::machine::Etcd;
+use crate::{process, socket};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -49,6 +51,31 @@ impl Prober {
             started = started.and(Builder::new().name("prober".into()).stack_size(STACK).spawn(work).map(|_| ()));
         }
         (health, started)
+    }
+
+    /// Asks the etcd member of `probe` for its quorum, until the next call of [`Self::follow`].
+    ///
+    /// # Errors
+    /// When the thread cannot be started; the member's state then stays unknown.
+    pub fn follow_etcd(&self, probe: &Probe) -> io::Result<()> {
+        /// The loop has to learn soon when a member has lacked a leader for too long.
+        const WITHOUT_LEADER: Duration = Duration::from_millis(200);
+        let member = endpoint(&probe.target).map_err(io::Error::other)?.address;
+        let interval = Duration::from_millis(u64::from(probe.interval_ms));
+        let (prober, generation) = (self.clone(), self.generation.load(Ordering::SeqCst));
+        let work = move || {
+            let _ = process::yield_to_the_loop();
+            let clock = || socket::now().unwrap_or_default();
+            let mut etcd = Etcd::Unknown;
+            while prober.generation.load(Ordering::SeqCst) == generation {
+                let start = clock();
+                etcd = etcd::ask(member, etcd, clock);
+                prober.event_queue.tell(Fact::Etcd { etcd, interval });
+                let pause = if matches!(etcd, Etcd::NoLeader { .. }) { WITHOUT_LEADER } else { interval };
+                std::thread::sleep(start.after(pause).since(clock()));
+            }
+        };
+        Builder::new().name("quorum".into()).stack_size(STACK / 2).spawn(work).map(drop)
     }
 
     #[expect(clippy::disallowed_methods, reason = "a driver: it paces attempts by the clock")]

@@ -1,7 +1,7 @@
 //! The machine as Active (RFC 9568 §6.4.3): advertising, announcing, and meeting another Active.
 
 use super::words::{Action, Heard, Reason};
-use super::{Health, Machine, Phase, SILENT_INTERVALS, Wait};
+use super::{Health, Machine, Mandate, Phase, SILENT_INTERVALS, Wait};
 use crate::packet::{Family, OWNER, RESIGNING, Remark, Version};
 use crate::time::{Interval, Time};
 use std::time::Duration;
@@ -68,6 +68,7 @@ impl Machine {
             }
             std::cmp::Ordering::Equal | std::cmp::Ordering::Less => None,
         };
+        let why = self.is_outvoted_by(heard, now).map_or(why, |outvoted| outvoted.then_some(Reason::Outvoted));
         if let Some(why) = why {
             // The last word is for a winner that has not heard us yet: its neighbours have to be won back from us.
             self.let_go(why);
@@ -163,6 +164,8 @@ impl Machine {
     /// other one lets go in between, and a flood of losers causes no flood of announcements.
     pub(super) fn announce_soon(&mut self, now: Time) {
         let gap = self.rules.interval.span().min(ANNOUNCE_AGAIN[0]);
+        // The rival's report follows its advertisement, and may show that this master has to yield.
+        let now = if self.mandate(now) < Mandate::Current { now.after(gap / 4) } else { now };
         if let Phase::Active { announcement, claimed: None, .. } = &mut self.phase {
             let at = announcement.last.after(gap).max(now);
             *announcement = Announcement { at: announcement.at.min(at), repeated: 0, ..*announcement };

@@ -50,7 +50,17 @@ impl Machine {
         if heard.interval != self.rules.interval {
             self.actions.push_back(Action::Remark(Remark::Interval));
         }
+        self.end_candidacy();
         self.rearm(self.down_interval(believed), Wait::Silence, now);
+    }
+
+    /// Asks the voters again soon. The skew keeps Backups that wait together from claiming together.
+    pub(super) fn postpone(&mut self, now: Time) {
+        let again = now.after(self.rules.interval.span() / 4 + self.skew(self.rules.interval));
+        self.active = self.known_holder(now);
+        if let Phase::Backup { down, .. } = &mut self.phase {
+            *down = again;
+        }
     }
 
     /// Remembers who is Active, by its address in the lead family where that is heard: over IPv6 an Active sends from a
@@ -104,7 +114,7 @@ impl Machine {
     /// masters, which may have come to others and not here yet, has unhealthy ones lower still, by less than the step
     /// between the two kinds. Below them are those of other speakers, such as keepalived's usual 100, and say nothing
     /// of health.
-    fn is_unhealthy(&self, priority: u8) -> bool {
+    pub(super) fn is_unhealthy(&self, priority: u8) -> bool {
         let step = self.rules.priority.saturating_sub(self.rules.unhealthy_priority);
         let lowest = self.rules.healthy_from.saturating_sub(step.saturating_mul(2)).saturating_add(1);
         (lowest..self.rules.healthy_from.saturating_sub(self.rules.return_penalty())).contains(&priority)

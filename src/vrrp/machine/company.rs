@@ -14,8 +14,9 @@
 //! comes before what the probes ask for.
 
 use super::words::{Action, Heard, Reason};
-use super::{Machine, Phase, State, Wait};
+use super::{Etcd, Machine, Phase, State, Wait};
 use crate::health::Health;
+use crate::health::stranding::RECONNECTS_WITHIN;
 use crate::packet::RESIGNING;
 use crate::time::Time;
 
@@ -30,7 +31,7 @@ pub const WITNESS: u8 = 1;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Company {
     /// It was healthy while it took part.
-    proven: bool,
+    pub(super) proven: bool,
     /// Own advertisements since another master was heard.
     lonely: u8,
     /// The time when it witnessed last.
@@ -58,8 +59,10 @@ impl Machine {
     /// Decides before each advertisement that the timer asks for whether it was one too many: whether it was one too
     /// many.
     pub(super) fn stands_down(&mut self, now: Time) -> bool {
+        // Standing down resets the clients, whose connections would outlive a short outage of the switch.
+        let may_reconnect = matches!(self.etcd, Etcd::NoLeader { since } if now.since(since) < RECONNECTS_WITHIN);
         let company = &mut self.company;
-        if self.health == Health::Healthy || !company.proven || !self.rules.others {
+        if self.health == Health::Healthy || may_reconnect || !company.proven || !self.rules.others {
             company.lonely = 0;
             return false;
         }

@@ -1,6 +1,6 @@
 //! Whatever a machine reacts to, as a value: a driver that hands over values can write them down (`crate::recording`).
 
-use super::{AddressesChanged, Heard, Machine, Obstacle, Rules, Sources};
+use super::{AddressesChanged, Etcd, Heard, Machine, Obstacle, Report, Rules, Sources};
 use crate::health::Health;
 use crate::time::Time;
 use serde::{Deserialize, Serialize};
@@ -39,11 +39,18 @@ pub enum Event {
     RivalUnreached,
     /// [`Machine::give_way`].
     Displaced,
+    /// A peer's report that passed every check.
+    Report(Report),
+    /// The time of [`Machine::report_due`] has come.
+    ReportDue,
+    /// This master's etcd member was asked.
+    Etcd(Etcd),
 }
 
 impl Machine {
     /// Hands `event` to the function that handles it.
     pub fn handle(&mut self, event: Event, now: Time) {
+        let first = self.actions.len();
         match event {
             Event::Link(sources) => self.handle_link(sources, now),
             Event::Obstacle(obstacle) => self.handle_obstacle(obstacle),
@@ -60,6 +67,10 @@ impl Machine {
             Event::Unsent => self.handle_unsent(now),
             Event::RivalUnreached => self.handle_rival_unreached(now),
             Event::Displaced => self.give_way(now),
+            Event::Report(report) => self.handle_report(report, now),
+            Event::ReportDue => self.send_report(now),
+            Event::Etcd(etcd) => self.etcd = etcd,
         }
+        self.schedule_report(first, now);
     }
 }

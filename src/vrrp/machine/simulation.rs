@@ -218,6 +218,7 @@ fn rules(at: usize, preempt: Preempt) -> Rules {
         unhealthy_priority: priority - 16,
         healthy_from: 252,
         others: true,
+        seat: None,
         interval: Interval::SECOND,
         preempt,
         lead: Family::V4,

@@ -23,6 +23,7 @@ fn rules(priority: u8) -> Rules {
         unhealthy_priority: priority.saturating_sub(16).max(1),
         healthy_from: 1,
         others: true,
+        seat: None,
         interval: SECOND,
         preempt: Preempt::AtOnce,
         lead: Family::V4,
@@ -375,5 +376,6 @@ fn letter(action: &Action) -> char {
         Action::Moved { .. } => 'M',
         Action::Remark(_) => 'o',
         Action::Witness { .. } => 'W',
+        Action::SendReport(_) => 'V',
     }
 }

@@ -52,6 +52,7 @@ impl Machine {
     }
     /// Takes back what hangs on an advertisement that was not heard.
     fn extend_nothing(&mut self) {
-        self.actions.retain(|action| !matches!(action, Action::ExtendLease { .. } | Action::RenewVip));
+        self.actions
+            .retain(|action| !matches!(action, Action::ExtendLease { .. } | Action::RenewVip | Action::SendReport(_)));
     }
 }

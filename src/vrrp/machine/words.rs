@@ -1,5 +1,6 @@
 //! The words of the virtual router: its states, its inputs, its outputs, and the reasons of its transitions.
 
+use super::{Report, Seat};
 use crate::packet::{Family, Remark, Version};
 use crate::time::{Interval, Time};
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,9 @@ pub struct Rules {
     pub healthy_from: u8,
     /// True when the cluster has other masters.
     pub others: bool,
+    /// Its position in the pre-vote; without one it follows plain VRRP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seat: Option<Seat>,
     /// The interval between advertisements of the Active.
     pub interval: Interval,
     /// The rule for taking over from a working Active.
@@ -126,6 +130,8 @@ pub enum Reason {
     HigherPriority,
     /// Another Active has our priority and a greater address (§6.4.3).
     GreaterAddress,
+    /// A majority backs another Active.
+    Outvoted,
     /// We woke up so late that a peer may have taken over.
     LateWake,
     /// The kernel kept refusing the addresses (B5).
@@ -154,6 +160,7 @@ impl Reason {
             Reason::Unhealthy => "its health probes fail and another master is healthy",
             Reason::HigherPriority => "another master has a higher priority",
             Reason::GreaterAddress => "another master has the same priority and a greater address",
+            Reason::Outvoted => "most masters follow another holder",
             Reason::LateWake => "it woke up so late that another one may have taken over",
             Reason::VipRefused => "the kernel refuses the addresses",
             Reason::CannotSend => "the kernel refuses to send its advertisements",
@@ -180,6 +187,8 @@ pub enum Action {
         /// 0 to resign.
         priority: u8,
     },
+    /// Send a report to each other voter.
+    SendReport(Report),
     /// Tell an unhealthy Active, and it alone, that another unhealthy master hears it: priority 1.
     Witness {
         /// The Active.

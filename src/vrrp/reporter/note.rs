@@ -5,7 +5,7 @@ use crate::config::{Config, Fence};
 use crate::counters::Counters;
 use crate::fact::Answer;
 use crate::firewall::keeper::Report;
-use crate::machine::{self, Obstacle, Reason};
+use crate::machine::{self, Obstacle, Reason, VoteView};
 use crate::netlink::NetlinkError;
 use crate::packet::{Discard, Remark};
 use crate::state::{Complaint, Conflict};
@@ -34,6 +34,8 @@ pub struct RouterReport {
     pub obstacle: Option<Obstacle>,
     /// The number of its transitions, including those whose notes were lost.
     pub transitions: u64,
+    /// True when it is unhealthy because its etcd member has lost the others.
+    pub is_stranded: bool,
 }
 
 /// One thing to write down.
@@ -48,6 +50,8 @@ pub enum Note {
         /// One per router, in its order; then those of no router.
         counters: Vec<Arc<Counters>>,
     },
+    /// Each router's view of the voters; sent every second.
+    Votes(Vec<Option<VoteView>>),
     /// SIGHUP came: read the file again.
     ReadConfig,
     /// A router changed its state.

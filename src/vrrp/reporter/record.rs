@@ -4,7 +4,7 @@ use super::RouterReport;
 use super::tally::Tally;
 use crate::config::Router;
 use crate::counters::Counters;
-use crate::machine::{Reason, State};
+use crate::machine::{Reason, State, VoteView};
 use crate::state::{RECENT_KEPT, RouterState, Transition};
 use quorate_base::ident::Vrid;
 use std::collections::VecDeque;
@@ -18,7 +18,8 @@ pub(super) struct Record {
     pub(super) vrid: Vrid,
     pub(super) link: String,
     addresses: Vec<IpAddr>,
-    report: RouterReport,
+    pub(super) report: RouterReport,
+    pub(super) vote: Option<VoteView>,
     since: jiff::Timestamp,
     why: Option<Reason>,
     transitions: u64,
@@ -40,7 +41,9 @@ impl Record {
                 active: None,
                 obstacle: None,
                 transitions: 0,
+                is_stranded: false,
             },
+            vote: None,
             since: now,
             why: None,
             transitions: 0,
@@ -97,6 +100,8 @@ impl Record {
             lately: Some(self.tally.lately(now)),
             addresses: self.addresses.clone(),
             counters: self.counters.read(),
+            vote: self.vote.clone(),
+            etcd_stranded: self.report.is_stranded,
         }
     }
 }

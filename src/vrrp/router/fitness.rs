@@ -2,18 +2,38 @@
 
 use super::Router;
 use crate::health::{Health, ProbeTable};
-use crate::machine::{AddressesChanged, Event, State};
+use crate::machine::{AddressesChanged, Etcd, Event, PeerQuorum, State};
 use crate::time::Time;
+use std::time::Duration;
 
 impl Router {
     /// Hands the health of its probes to the machine.
     pub fn handle_health(&mut self, probes: &ProbeTable, now: Time) {
         self.probes.clone_from(probes);
+        let is_watched = self.config.etcd_target().is_some();
+        if is_watched == (self.machine.etcd() == Etcd::Unwatched) {
+            self.is_stranded = false;
+            self.handle(Event::Etcd(if is_watched { Etcd::Unknown } else { Etcd::Unwatched }), now);
+        }
         if probes.is_stalled() != self.machine.is_stalled() {
             self.handle(Event::Stalled(probes.is_stalled()), now);
         }
         self.apply_health(now);
         self.attend_health(now);
+    }
+
+    /// Takes the state of this master's etcd member, which is asked once in `interval`.
+    pub fn handle_etcd(&mut self, etcd: Etcd, interval: Duration, now: Time) {
+        if self.config.etcd_target().is_none() {
+            return;
+        }
+        self.handle(Event::Etcd(etcd), now);
+        let peers = self.machine.peer_quorum(now);
+        self.is_stranded = self.stranding.update(etcd, peers, interval, now);
+        if peers == PeerQuorum::Lost && self.machine.state() == State::Active {
+            self.damping.shared_stall(now);
+        }
+        self.apply_health(now);
     }
 
     /// Ends damping in time, and begins or ends the delay of preemption after a probe has failed.
@@ -29,6 +49,7 @@ impl Router {
 
     fn apply_health(&mut self, now: Time) {
         let health = self.damping.health(&self.probes, now);
+        let health = if self.is_stranded { Health::Unhealthy } else { health };
         self.probation.record(health, now);
         self.handle(Event::Health(health), now);
     }
@@ -40,15 +61,18 @@ impl Router {
 
     /// Returns whether it keeps the VIP although its probes are slow.
     pub fn is_damped(&self) -> bool {
-        self.damping.holds()
+        self.damping.holds() && !self.is_stranded
     }
 
     /// Returns the port of an API server whose clients have to go elsewhere. That needs a healthy Active on another
-    /// master, so an election or a lost quorum never takes all servers away.
+    /// master, so an election or a lost quorum never takes all servers away. A server that is only slow keeps its
+    /// clients unless its etcd is stranded: their reconnects would add to its load.
     pub fn failing_port(&self) -> Option<u16> {
         let api = self.config.api.as_ref()?;
         let has_relief = self.machine.state() == State::Backup && self.healthy_rival.is_some();
-        (has_relief && api.probes.iter().any(|target| self.probes.fails(target))).then_some(api.port)
+        let fails = api.probes.iter().any(|target| self.probes.fails(target));
+        let is_excused = self.probes.is_only_slow() && !matches!(self.machine.etcd(), Etcd::Unwatched | Etcd::Unknown);
+        (has_relief && (self.is_stranded || (fails && !is_excused))).then_some(api.port)
     }
 
     /// Returns whether it holds the VIP, and its probes pass.

@@ -28,6 +28,9 @@ impl Loop {
                     let sent = self.routers[at].send(&self.links, sources, priority);
                     self.account_for(at, sent);
                 }
+                Action::SendReport(report) => {
+                    self.routers[at].send_report(&self.links, &report, socket::now().unwrap_or_default());
+                }
                 Action::Witness { to } => {
                     let sources = self.routers[at].machine.sources();
                     self.routers[at].send_to(&self.links, sources, WITNESS, to);

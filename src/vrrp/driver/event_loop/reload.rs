@@ -16,6 +16,7 @@ impl Loop {
     /// start.
     pub(in crate::driver) fn take_over(&mut self, config: Config, digest: Digest, now: Time) {
         let (table, probing) = self.prober.follow(&config.all_probes());
+        let probing = probing.and(config.etcd_probe().map_or(Ok(()), |probe| self.prober.follow_etcd(&probe)));
         self.probes.clone_from(&config.probes);
         self.claim(Claim::Fence(Ground::of(&config)));
         // Its thread ends only with this one.

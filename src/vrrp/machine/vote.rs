@@ -1,0 +1,277 @@
+//! The pre-vote: a takeover needs more than one master's view (spec/vrrp.md, The pre-vote).
+//!
+//! VRRP's timers still decide when a Backup wants to claim. The rules here decide whether it may, and which of two
+//! holders stays. A voter only has to send reports; no rule expects it to claim.
+
+pub(super) mod peers;
+mod report;
+mod view;
+
+pub use peers::Fallback;
+pub use report::{Etcd, Holder, MOST_VOTERS, Mandate, Report, Seat};
+pub use view::VoteView;
+
+use super::{Action, Heard, Machine, Phase, Preempt, Reason, Rules, SILENT_INTERVALS};
+use crate::health::Health;
+use crate::packet::RESIGNING;
+use crate::time::Time;
+use peers::{Peer, Peers};
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// A master that lost all peers at once is more likely cut off than the last one alive. It waits out a short outage.
+const LONE_WAIT: Duration = Duration::from_secs(2);
+/// A peer that has been silent for this many intervals was lost before the holder, not with it.
+const LOST_EARLIER: u32 = 8;
+
+/// A voter's state.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Vote {
+    pub(super) peers: Peers,
+    /// The time of the next periodic report, and of the next report of any kind.
+    pub(super) periodic: Time,
+    pub(super) due: Time,
+    /// The urgent parts of the last report: a change is sent at once.
+    said: (Option<Holder>, bool),
+    /// Consent to a claim counts as a mandate until this time, when the peers' backing has replaced it.
+    pub(super) granted_until: Time,
+    had_mandate: bool,
+    /// From this time on, a Backup that finds no majority may claim alone.
+    pub(super) lone_from: Option<Time>,
+}
+
+impl Vote {
+    pub(super) fn new(rules: &Rules) -> Option<Self> {
+        let past = Time::default();
+        let peers = Peers::new(rules.seat?, rules);
+        Some(Self {
+            peers,
+            periodic: past,
+            due: past,
+            said: (None, false),
+            granted_until: past,
+            had_mandate: false,
+            lone_from: None,
+        })
+    }
+}
+
+/// The voters' answer to a claim.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Tally {
+    /// A majority has no holder worth keeping.
+    Consent,
+    /// There is no such majority, and some master hears such a holder.
+    Objection,
+    /// Too few voters are heard.
+    NoMajority,
+}
+
+/// What the other voters say of etcd.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PeerQuorum {
+    /// This master follows plain VRRP.
+    Unknown,
+    /// It hears no majority.
+    Unheard,
+    /// It hears a majority, and no member of theirs answers quorum reads.
+    Lost,
+    /// A peer's member answers quorum reads.
+    Present,
+}
+
+impl Machine {
+    /// Decides whether a Backup whose down timer has ended may claim now.
+    pub(super) fn may_claim(&mut self, now: Time) -> bool {
+        let Some(tally) = self.vote.as_ref().map(|vote| self.tally(&vote.peers, now)) else { return true };
+        let Some(Vote { peers, granted_until, lone_from, .. }) = &mut self.vote else { return true };
+        match tally {
+            _ if peers.is_plain(now) => true,
+            Tally::Consent => {
+                *granted_until = now.after(peers.lifetime());
+                true
+            }
+            Tally::Objection => {
+                *lone_from = Some(now.after(LONE_WAIT));
+                false
+            }
+            Tally::NoMajority if peers.fallback(now).is_some() => true,
+            Tally::NoMajority => {
+                // If the other Backups were no majority before, the holder's loss alone explains the silence.
+                let recent = peers.within(peers.interval.span() * LOST_EARLIER, now).count();
+                let wait = if peers.is_majority(recent.saturating_sub(1)) { LONE_WAIT } else { Duration::ZERO };
+                let from = *lone_from.get_or_insert(now.after(wait));
+                self.serves_alone(from, now)
+            }
+        }
+    }
+
+    fn tally(&self, peers: &Peers, now: Time) -> Tally {
+        let is_relieved = |holder: &Holder| self.health == Health::Healthy && self.is_unhealthy(holder.priority);
+        let consents = |peer: &&Peer| peers.hearsay(peer, now).is_none_or(|holder| is_relieved(&holder));
+        let has_consent = peers.is_majority(peers.connected(now).filter(consents).count());
+        let is_preempted = |holder: &Holder| {
+            self.rules.preempt != Preempt::Never
+                && holder.priority < self.priority()
+                && (has_consent || holder.mandate < Mandate::Current)
+                && peers.connected(now).any(|peer| peer.report.seat.rank == holder.rank)
+        };
+        if peers.holders(now).any(|(holder, _)| !is_relieved(&holder) && !is_preempted(&holder)) {
+            Tally::Objection
+        } else if has_consent {
+            Tally::Consent
+        } else if peers.fresh(now).all(|peer| consents(&peer)) {
+            Tally::NoMajority
+        } else {
+            Tally::Objection
+        }
+    }
+
+    /// Returns whether a master without a majority has shown, since `from`, that it can serve clients.
+    fn serves_alone(&self, from: Time, now: Time) -> bool {
+        match self.etcd {
+            Etcd::Unwatched => now >= from && (self.health == Health::Healthy || !self.company.proven),
+            // If the quorum has just come back, so has the network, and the holder is about to be heard.
+            Etcd::Quorum { since, last } => {
+                let interval = self.rules.interval.span();
+                last.after(interval) >= from && now.since(since) >= interval * SILENT_INTERVALS
+            }
+            Etcd::Unknown | Etcd::NoLeader { .. } | Etcd::Slow => false,
+        }
+    }
+
+    /// Forgets refused claims, because a holder is heard or this master has become one.
+    pub(super) fn end_candidacy(&mut self) {
+        if let Some(vote) = &mut self.vote {
+            vote.lone_from = None;
+        }
+    }
+
+    /// Returns the mandate of this Active. Without a pre-vote, it needs none.
+    pub(super) fn mandate(&self, now: Time) -> Mandate {
+        match &self.vote {
+            Some(vote) if now >= vote.granted_until && !vote.peers.back_us(now) => {
+                if vote.had_mandate {
+                    Mandate::Lapsed
+                } else {
+                    Mandate::Never
+                }
+            }
+            _ => Mandate::Current,
+        }
+    }
+
+    /// Returns whether the sender of `heard` beats this Active by its mandate; none where priorities decide.
+    pub(super) fn is_outvoted_by(&self, heard: Heard, now: Time) -> Option<bool> {
+        let peers = &self.vote.as_ref()?.peers;
+        let rival = peers.fresh(now).find(|peer| peer.sends_from(heard.source))?;
+        let both_vote = !peers.is_plain(now) && !rival.report.is_plain;
+        let same_health = self.is_unhealthy(heard.priority) == (self.health == Health::Unhealthy);
+        let (theirs, ours) = (rival.report.holding()?.mandate, self.mandate(now));
+        (both_vote && same_health && theirs != ours).then_some(theirs > ours)
+    }
+
+    /// Handles a peer's report that passed every check.
+    pub(super) fn handle_report(&mut self, report: Report, now: Time) {
+        self.demote_if_late(now);
+        if !self.vote.as_mut().is_some_and(|vote| vote.peers.record_report(report, now)) {
+            return;
+        }
+        if let Some((priority, source)) = report.advert.zip(report.sources.of(self.rules.lead)) {
+            self.obey(Heard { source, priority, interval: report.interval }, now);
+        }
+        if matches!(self.phase, Phase::Active { .. }) && self.has_unheard_successor(now) {
+            self.let_go(Reason::Outvoted);
+            self.watch(Reason::Outvoted, now, self.rules.interval);
+        }
+    }
+
+    /// Returns whether a peer hears a holder with a mandate that beats this Active, which does not hear it.
+    fn has_unheard_successor(&self, now: Time) -> bool {
+        let Some(Vote { peers, .. }) = self.vote.as_ref().filter(|vote| !vote.peers.is_plain(now)) else {
+            return false;
+        };
+        let own = (self.health == Health::Healthy, self.mandate(now));
+        let mut others = peers.fresh(now).filter_map(|peer| peers.hearsay(peer, now));
+        others.any(|holder| holder.mandate == Mandate::Current && self.standing(&holder) > own)
+    }
+
+    /// Returns what ranks holders ahead of their priority: health, then a mandate.
+    fn standing(&self, holder: &Holder) -> (bool, Mandate) {
+        (!self.is_unhealthy(holder.priority), holder.mandate)
+    }
+
+    /// Returns the source of the best holder that this Backup or a peer hears.
+    pub(super) fn known_holder(&self, now: Time) -> Option<IpAddr> {
+        let peers = &self.vote.as_ref()?.peers;
+        let holder = self.compose(now)?.backs.or_else(|| peers.fresh(now).find_map(|peer| peers.hearsay(peer, now)))?;
+        peers.table[usize::from(holder.rank)]?.report.sources.of(self.rules.lead)
+    }
+
+    /// Returns what the other voters say of etcd.
+    pub fn peer_quorum(&self, now: Time) -> PeerQuorum {
+        match self.vote.as_ref().map(|vote| &vote.peers) {
+            Some(peers) if peers.fresh(now).any(|peer| peer.report.has_quorum) => PeerQuorum::Present,
+            Some(peers) if peers.is_majority(peers.fresh(now).count()) => PeerQuorum::Lost,
+            Some(peers) if peers.fallback(now).is_none() => PeerQuorum::Unheard,
+            _ => PeerQuorum::Unknown,
+        }
+    }
+
+    /// Returns this master's report, without a copy of an advertisement.
+    fn compose(&self, now: Time) -> Option<Report> {
+        let peers = &self.vote.as_ref()?.peers;
+        let backs = if matches!(self.phase, Phase::Active { .. }) {
+            Some(Holder { rank: peers.seat.rank, priority: self.priority(), mandate: self.mandate(now) })
+        } else {
+            peers.holders(now).map(|(holder, _)| holder).max_by_key(|holder| (self.standing(holder), holder.priority))
+        };
+        Some(Report {
+            seat: peers.seat,
+            interval: self.rules.interval,
+            sources: self.sources,
+            backs,
+            advert: None,
+            hears: peers.steady(now).map(|peer| 1 << peer.report.seat.rank).sum(),
+            is_plain: peers.is_plain(now),
+            has_quorum: matches!(self.etcd, Etcd::Quorum { .. }),
+            misses_adverts: backs.is_some() && peers.misses_adverts(),
+        })
+    }
+
+    /// Returns when a Backup has to report. An Active reports with each advertisement.
+    pub fn report_due(&self) -> Option<Time> {
+        self.vote.as_ref().filter(|_| matches!(self.phase, Phase::Backup { .. })).map(|vote| vote.due)
+    }
+
+    /// Sends the report that is due.
+    pub(super) fn send_report(&mut self, now: Time) {
+        let Some((report, vote)) = self.compose(now).zip(self.vote.as_mut()) else { return };
+        if vote.periodic <= now {
+            vote.periodic = now.after(report.interval.span());
+        }
+        vote.said = (report.backs, report.has_quorum);
+        self.actions.push_back(Action::SendReport(report));
+    }
+
+    /// Ends an event whose actions begin at index `first`: copies its advertisement, and sets the report's timer.
+    pub(super) fn schedule_report(&mut self, first: usize, now: Time) {
+        let Some((report, vote)) = self.compose(now).zip(self.vote.as_mut()) else { return };
+        vote.had_mandate = report.holding().is_some_and(|own| own.mandate > Mandate::Never);
+        let advert = self.actions.iter().skip(first).rev().find_map(|action| match action {
+            Action::SendAdvert { priority } => Some(*priority),
+            _ => None,
+        });
+        if let Some(priority) = advert {
+            // Rivals must know before they compare priorities.
+            if report.holding().is_some_and(|own| own.mandate < Mandate::Current) {
+                self.actions.insert(first, Action::SendReport(report));
+            }
+            let advert = (report.holding().is_some() || priority == RESIGNING).then_some(priority);
+            self.actions.push_back(Action::SendReport(Report { advert, ..report }));
+            vote.said = (report.backs, report.has_quorum);
+        }
+        let next = vote.peers.holders(now).map(|(_, lapses)| lapses).fold(vote.periodic, Time::min);
+        vote.due = if vote.said == (report.backs, report.has_quorum) { next } else { now };
+    }
+}
