@@ -54,6 +54,8 @@ fn advertisements_that_a_switch_sends_back_are_no_other_master() {
 fn an_active_that_may_not_send_to_another_one_leaves_it_the_address() {
     on_wires(|| {
         let mut lab = Lab::new(3);
+        // Plain VRRP: reports would carry the advertisements past the firewall.
+        lab.drop_at_switch(&["udp dport 2383"]);
         lab.hosts[0].sh("nft 'add table inet fw; add chain inet fw out { type filter hook output priority 0; }; \
              add rule inet fw out ip daddr 10.77.0.3 meta l4proto 112 drop'");
         for at in 0..3 {

@@ -68,6 +68,16 @@ impl Lab {
         })
     }
 
+    /// Makes the switch drop the frames between hosts that match one of `drops`, and no others.
+    pub fn drop_at_switch(&self, drops: &[&str]) {
+        let rules = drops.iter().map(|rule| format!("{rule} drop\n")).collect::<Vec<_>>().concat();
+        let file = self.place.path().join("faults.nft");
+        let chain = format!("chain c {{ type filter hook forward priority 0\n{rules}}}");
+        std::fs::write(&file, format!("table bridge f\nflush table bridge f\ntable bridge f {{\n{chain}\n}}\n"))
+            .unwrap();
+        self.wires.switch.run(&format!("nft -f {}", file.display()));
+    }
+
     /// Takes the port of a host on the switch up or down.
     pub fn port(&self, host: usize, state: &str) {
         self.wires.switch.run(&format!("ip link set p{host} {state}"));

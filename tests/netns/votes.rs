@@ -76,12 +76,7 @@ impl Site {
         for (at, quorum) in self.quorum.iter().enumerate() {
             quorum.store(!leaderless.contains(&at), Ordering::SeqCst);
         }
-        let rules = drops.iter().map(|rule| format!("{rule} drop\n")).collect::<Vec<_>>().concat();
-        let file = self.lab.place.path().join("faults.nft");
-        let chain = format!("chain c {{ type filter hook forward priority 0\n{rules}}}");
-        std::fs::write(&file, format!("table bridge f\nflush table bridge f\ntable bridge f {{\n{chain}\n}}\n"))
-            .unwrap();
-        self.lab.wires.switch.run(&format!("nft -f {}", file.display()));
+        self.lab.drop_at_switch(drops);
     }
 
     /// Runs `faults`, repairs them, and requires that no master changed its state.

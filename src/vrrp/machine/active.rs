@@ -143,7 +143,12 @@ impl Machine {
             return;
         }
         let next = now.after(ANNOUNCE_AGAIN.get(repeated).copied().unwrap_or(ANNOUNCE_REFRESH));
+        let waits = self.health == Health::Unhealthy && self.started_cut_off(now);
         if let Phase::Active { announcement, .. } = &mut self.phase {
+            if waits {
+                *announcement = Announcement { at: now.after(ANNOUNCE_AGAIN[0]), repeated, ..*announcement };
+                return;
+            }
             *announcement = Announcement { at: next, last: now, repeated: repeated + 1 };
             // One that is unhealthy or stalled may be cut off from its peers: it does not win back clients from them
             // again and again.

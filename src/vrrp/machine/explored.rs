@@ -7,6 +7,8 @@
 
 mod bounds;
 mod clock;
+mod cuts;
+mod votes;
 mod world;
 
 use super::Preempt;
@@ -154,6 +156,9 @@ const CALM: Bounds = Bounds {
     kinds: &[],
     together: 0,
     cold: false,
+    first: 0,
+    votes: false,
+    etcd: false,
 };
 
 /// All that may go wrong.

@@ -4,6 +4,7 @@ mod doubt;
 mod refusal;
 mod settling;
 mod unsent;
+mod vote;
 
 use super::*;
 use crate::packet::{Family, Remark, Version};

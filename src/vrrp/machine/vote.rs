@@ -140,6 +140,13 @@ impl Machine {
         }
     }
 
+    /// Returns whether this master has reached neither a majority nor etcd's quorum since it started. It may be the
+    /// first of a new cluster, so it claims. It may be cut off from a working holder, so it does not announce.
+    pub(super) fn started_cut_off(&self, now: Time) -> bool {
+        let is_alone = self.vote.as_ref().is_some_and(|vote| vote.peers.fallback(now) == Some(Fallback::NoMajorityYet));
+        is_alone && !matches!(self.etcd, Etcd::Unwatched | Etcd::Quorum { .. }) && self.mandate(now) == Mandate::Never
+    }
+
     /// Forgets refused claims, because a holder is heard or this master has become one.
     pub(super) fn end_candidacy(&mut self) {
         if let Some(vote) = &mut self.vote {

@@ -1,6 +1,6 @@
 //! The faults that may happen in the explored world, and how far.
 
-use super::super::{Preempt, Rules};
+use super::super::{Preempt, Rules, Seat};
 use super::clock::{self, TICKS};
 use crate::packet::{Family, Version};
 use crate::time::Interval;
@@ -28,6 +28,14 @@ pub(super) enum Fault {
     Lose,
     /// One packet arrives and is still on its way.
     Repeat,
+    /// One host stops hearing another, for any time.
+    CutOneWay,
+    /// Two hosts stop hearing each other, for any time.
+    CutPair,
+    /// One host stops hearing all others, and they it, for any time.
+    CutOff,
+    /// No packet arrives anywhere, for any time.
+    CutAll,
 }
 
 /// Within what bounds.
@@ -51,6 +59,12 @@ pub(super) struct Bounds {
     pub(super) together: u8,
     /// True when all hosts start at any time, and not with a first Active that all heard.
     pub(super) cold: bool,
+    /// The first Active.
+    pub(super) first: u8,
+    /// True when the hosts take part in a pre-vote.
+    pub(super) votes: bool,
+    /// True when each host has an etcd member, which reads while it exchanges packets with a majority.
+    pub(super) etcd: bool,
 }
 
 pub(super) fn address(at: u8) -> IpAddr {
@@ -66,6 +80,7 @@ pub(super) fn rules(at: u8, bounds: &Bounds) -> Rules {
         unhealthy_priority: priority - 96,
         healthy_from: 144,
         others: bounds.routers > 1,
+        seat: bounds.votes.then_some(Seat { rank: at, voters: bounds.routers }),
         interval: Interval::SECOND,
         preempt: bounds.preempt,
         lead: Family::V4,
@@ -79,5 +94,7 @@ pub(super) fn rules(at: u8, bounds: &Bounds) -> Rules {
 pub(super) fn bound_of_silence(bounds: &Bounds) -> u16 {
     let ticks = u16::try_from(TICKS).unwrap();
     let held_off = if bounds.kinds.contains(&Fault::Refuse) && bounds.faults > 1 { 30 * ticks } else { 0 };
-    held_off + 4 * ticks + ticks + 2 * u16::from(bounds.delay + bounds.late)
+    // After a break, voters must hear each other for two intervals, and say so in a third.
+    let reconnecting = if bounds.votes { 3 * ticks } else { 0 };
+    held_off + reconnecting + 4 * ticks + ticks + 2 * u16::from(bounds.delay + bounds.late)
 }

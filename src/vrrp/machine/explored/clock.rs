@@ -1,7 +1,7 @@
 //! Time in the explored world: it is always now. When a tick passes, everything that a machine remembers moves into the
 //! past instead, so that two states that differ by the hour alone are one, and what can be reached is finite.
 
-use super::super::{Announcement, Machine, Phase, SILENT_INTERVALS, doubt};
+use super::super::{Announcement, Etcd, Machine, Phase, SILENT_INTERVALS, doubt};
 use crate::time::{Interval, Time};
 use std::time::Duration;
 
@@ -38,6 +38,7 @@ pub(super) fn age(machine: &mut Machine, span: Duration) {
             }
         }
     }
+    age_vote(machine, span);
     machine.held_off.iter_mut().for_each(pass);
     machine.company.witnessed.iter_mut().for_each(pass);
     let doubt::Resignations { heeded, doubted } = &mut machine.resignations;
@@ -45,6 +46,24 @@ pub(super) fn age(machine: &mut Machine, span: Duration) {
     // What is over decides nothing.
     *heeded = heeded.filter(|(_, at)| NOW.since(*at) < Interval::SECOND.span() * SILENT_INTERVALS);
     *doubted = doubted.filter(|(_, until)| NOW < *until);
+}
+
+/// Lets `span` pass for the pre-vote. Each time stops ageing where the rules stop looking.
+fn age_vote(machine: &mut Machine, span: Duration) {
+    let pass = |time: &mut Time, intervals| *time = time.before(span).max(NOW.before(tick() * TICKS * intervals));
+    if let Etcd::Quorum { since, .. } = &mut machine.etcd {
+        pass(since, SILENT_INTERVALS);
+    }
+    let Some(vote) = &mut machine.vote else { return };
+    let deadlines = [&mut vote.periodic, &mut vote.due, &mut vote.granted_until];
+    deadlines.into_iter().chain(&mut vote.lone_from).for_each(|time| pass(time, 0));
+    let lifetime = vote.peers.lifetime();
+    for peer in vote.peers.table.iter_mut().flatten() {
+        pass(&mut peer.reported, 8);
+        pass(&mut peer.since, 2);
+        peer.advertised.iter_mut().for_each(|(_, at)| pass(at, 3));
+        peer.advertised.take_if(|(_, at)| NOW.since(*at) >= lifetime);
+    }
 }
 
 /// Forgets what decides nothing here: announcements, the lifetime that is behind the lease, how many answers are left,

@@ -1,9 +1,12 @@
 //! The world of the exploration: hosts with the machine that ships, a kernel that keeps leases, and a wire on which
 //! what is sent arrives at any tick within a bound.
 
-use super::super::{Action, AddressesChanged, Health, Heard, Machine, Sources, WITNESS};
+use super::super::{
+    Action, AddressesChanged, Etcd, Event as Input, Health, Heard, Machine, Preempt, Report, Sources, VoteView, WITNESS,
+};
 use super::bounds::{Bounds, Fault, address, bound_of_silence, rules};
 use super::clock::{self, NOW};
+use super::cuts::{Cut, Cuts};
 use crate::time::{Interval, Time};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -34,18 +37,21 @@ impl Node {
     }
 
     fn due(&self) -> Option<Duration> {
-        let due = self.machine.next_timeout().filter(|due| self.life == Life::Up && *due <= NOW);
+        let due = self.machine.next_timeout().into_iter().chain(self.machine.report_due()).min();
+        let due = due.filter(|due| self.life == Life::Up && *due <= NOW);
         due.map(|due| NOW.since(due))
     }
 }
 
 /// A packet on its way.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Flying {
     to: u8,
     from: u8,
     priority: u8,
     age: u8,
+    /// The packet is this report, and no advertisement.
+    report: Option<Report>,
 }
 
 /// One step. What happens at one moment happens in every order.
@@ -65,14 +71,19 @@ pub(super) enum Event {
     Reload(u8),
     Refuse(u8, bool),
     Gag(u8, bool),
+    Cut(Cut),
+    Mend(Cut),
 }
 
 /// A state of everything.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct World {
     nodes: Vec<Node>,
     flying: Vec<Flying>,
     faults: u8,
+    cuts: Cuts,
+    /// The hosts that have always heard the first Active, one bit each; none once it may lose the addresses.
+    hearers: Option<u8>,
     /// For how many ticks two have answered.
     pub(super) together: u8,
     /// For how many ticks none has answered, with every host that is there in order.
@@ -82,7 +93,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// Returns the world in which all hosts are there; the one with the greatest priority is Active, or none is.
+    /// Returns the world in which all hosts are there; the first is Active, or none is.
     pub(super) fn first(bounds: &Bounds) -> Self {
         let nodes = (0..bounds.routers).map(|at| Node {
             machine: Machine::new(rules(at, bounds)),
@@ -93,12 +104,17 @@ impl World {
             installed: false,
             queue: Vec::new(),
         });
-        let mut world =
-            Self { nodes: nodes.collect(), flying: Vec::new(), faults: bounds.faults, together: 0, idle: 0, moves: 0 };
+        let mut world = Self { nodes: nodes.collect(), faults: bounds.faults, ..Self::default() };
         if !bounds.cold {
-            world = world.after(Event::Start(0), bounds).until(bounds, |world| world.nodes[0].answers());
-            (1..bounds.routers).for_each(|at| world = world.after(Event::Start(at), bounds));
-            let heard = |node: &Node| node.machine.active() == Some(address(0));
+            let first = bounds.first;
+            let others = (0..bounds.routers).filter(|at| *at != first);
+            world = world.after(Event::Start(first), bounds).until(bounds, |it| it.nodes[usize::from(first)].answers());
+            others.clone().for_each(|at| world = world.after(Event::Start(at), bounds));
+            world.hearers = (bounds.preempt == Preempt::Never).then(|| others.map(|at| 1 << at).sum());
+            let is_whole = |view: VoteView| view.fallback.is_none() && view.unheard.is_empty();
+            let heard = |node: &Node| {
+                node.machine.active() == Some(address(first)) && node.machine.vote_view(NOW).is_none_or(is_whole)
+            };
             world = world.until(bounds, |world| world.nodes.iter().all(heard) && world.flying.is_empty());
             world.calmed();
         }
@@ -160,10 +176,14 @@ impl World {
                 Life::Down => events.push(Event::Start(at)),
             }
         }
-        let mut before = None;
+        let mut before: Option<&Flying> = None;
         for flying in &self.flying {
-            if before.replace(flying) != Some(flying) {
+            // Reports rely on the order of one sender's packets, which a switch keeps.
+            let is_behind =
+                |it: &Flying| it == flying || (bounds.votes && (it.to, it.from) == (flying.to, flying.from));
+            if !before.replace(flying).is_some_and(is_behind) {
                 events.push(Event::Deliver(*flying));
+                events.extend(self.cuts.changes(flying.from, flying.to, may));
                 if may(Fault::Lose) {
                     events.push(Event::Lose(*flying));
                 }
@@ -181,10 +201,21 @@ impl World {
     /// Returns the world once `event` has happened.
     pub(super) fn after(&self, event: Event, bounds: &Bounds) -> Self {
         let mut world = self.clone();
+        world.hearers = self.hearers.and_then(|hearers| hearers_after(hearers, event, bounds));
         match event {
+            Event::Cut(cut) => {
+                world.cuts.add(cut);
+                world.spend();
+            }
+            Event::Mend(cut) => {
+                world.cuts.remove(cut);
+                world.calmed();
+            }
             Event::Tick => world.tick(bounds),
             Event::Fire(at) => {
-                world.nodes[usize::from(at)].machine.handle_timeout(NOW);
+                let machine = &mut world.nodes[usize::from(at)].machine;
+                let is_timeout = machine.next_timeout().is_some_and(|due| due <= NOW);
+                machine.handle(if is_timeout { Input::Timeout } else { Input::ReportDue }, NOW);
                 world.act(at, bounds);
             }
             Event::Deliver(flying) => world.arrive(flying, false, bounds),
@@ -213,7 +244,7 @@ impl World {
             }
             Event::Kill(at) => {
                 world.spend();
-                world.nodes[usize::from(at)].machine.stop();
+                world.nodes[usize::from(at)].machine.handle(Input::Stop, NOW);
                 world.act(at, bounds);
                 world.down(at, bounds);
             }
@@ -221,7 +252,7 @@ impl World {
                 let node = &mut world.nodes[usize::from(at)];
                 node.life = Life::Up;
                 let IpAddr::V4(v4) = address(at) else { unreachable!() };
-                node.machine.handle_link(Sources { v4: Some(v4), v6: None }, NOW);
+                node.machine.handle(Input::Link(Sources { v4: Some(v4), v6: None }), NOW);
                 world.act(at, bounds);
                 world.calmed();
             }
@@ -229,7 +260,7 @@ impl World {
                 world.spend();
                 let machine = &mut world.nodes[usize::from(at)].machine;
                 let other = if machine.health == Health::Healthy { Health::Unhealthy } else { Health::Healthy };
-                machine.handle_health(other, NOW);
+                machine.handle(Input::Health(other), NOW);
                 world.act(at, bounds);
             }
             Event::Reload(at) => {
@@ -237,7 +268,7 @@ impl World {
                 let machine = &mut world.nodes[usize::from(at)].machine;
                 let own = rules(at, bounds);
                 let next = if machine.rules == own { rules((at + 1) % bounds.routers, bounds) } else { own };
-                machine.reconfigure(next, AddressesChanged::No, NOW);
+                machine.handle(Input::Reconfigured(next, AddressesChanged::No), NOW);
                 world.act(at, bounds);
             }
             Event::Refuse(at, refused) => {
@@ -276,9 +307,10 @@ impl World {
         }
         let node = &mut self.nodes[usize::from(flying.to)];
         match node.life {
+            _ if self.cuts.drops(flying.from, flying.to) => {}
             Life::Frozen => {
                 // Of the same word from one host the last decides.
-                node.queue.retain(|(_, waiting)| (waiting.from, waiting.priority) != (flying.from, flying.priority));
+                node.queue.retain(|(_, waiting)| *waiting != Flying { age: 0, ..flying });
                 node.queue.push((NOW, Flying { age: 0, ..flying }));
             }
             Life::Up => self.hear(flying, NOW, bounds),
@@ -291,7 +323,8 @@ impl World {
         let machine = &mut self.nodes[usize::from(flying.to)].machine;
         let moment = if machine.state() == super::super::State::Backup { arrived } else { NOW };
         let (source, priority) = (address(flying.from), flying.priority);
-        machine.handle_packet(Heard { source, priority, interval: Interval::SECOND }, moment);
+        let advert = Input::Heard(Heard { source, priority, interval: Interval::SECOND });
+        machine.handle(flying.report.map_or(advert, Input::Report), moment);
         self.act(flying.to, bounds);
     }
 
@@ -300,11 +333,12 @@ impl World {
         while let Some(action) = self.nodes[own].machine.poll_action() {
             let node = &mut self.nodes[own];
             match action {
-                Action::SendAdvert { .. } if node.gagged => node.machine.handle_unsent(NOW),
-                Action::SendAdvert { priority } => self.send(at, priority, |_| true),
-                Action::Witness { to } if !node.gagged => self.send(at, WITNESS, |other| address(other) == to),
+                Action::SendAdvert { .. } if node.gagged => node.machine.handle(Input::Unsent, NOW),
+                Action::SendAdvert { priority } => self.send(at, priority, None, |_| true),
+                Action::SendReport(report) => self.send(at, 0, Some(report), |_| true),
+                Action::Witness { to } if !node.gagged => self.send(at, WITNESS, None, |other| address(other) == to),
                 Action::ExtendLease { until } => node.lease = until.after(clock::tick() * u32::from(bounds.slack)),
-                Action::InstallVip | Action::RenewVip if node.refused => node.machine.handle_vip_refused(NOW),
+                Action::InstallVip | Action::RenewVip if node.refused => node.machine.handle(Input::VipRefused, NOW),
                 Action::InstallVip | Action::RenewVip => {
                     node.installed = true;
                     node.machine.handle_vip_accepted(NOW);
@@ -317,22 +351,30 @@ impl World {
         clock::forget(&mut self.nodes[own].machine);
     }
 
-    fn send(&mut self, from: u8, priority: u8, hears: impl Fn(u8) -> bool) {
+    fn send(&mut self, from: u8, priority: u8, report: Option<Report>, hears: impl Fn(u8) -> bool) {
         for (to, node) in (0_u8..).zip(&self.nodes) {
             if to != from && node.life != Life::Down && hears(to) {
-                self.flying.push(Flying { to, from, priority, age: 0 });
+                self.flying.push(Flying { to, from, priority, age: 0, report });
             }
         }
-        self.flying.sort_unstable();
+        let votes = self.nodes[0].machine.vote.is_some();
+        self.flying.sort_by_key(|it| (it.to, it.from, (!votes).then_some((it.priority, it.age))));
     }
 
     fn tick(&mut self, bounds: &Bounds) {
         let answering = self.nodes.iter().filter(|node| node.answers()).count();
-        self.together = if answering > 1 { self.together + 1 } else { 0 };
+        self.together = if answering > 1 && self.cuts.is_empty() { self.together + 1 } else { 0 };
         let sound = |node: &Node| node.life != Life::Frozen && !node.refused && !node.gagged;
         // Unhealthy masters alone stand down for good (company.rs): the VIP is promised where one is healthy.
         let fit = |node: &Node| node.life == Life::Up && node.machine.health == Health::Healthy;
         let calm = self.nodes.iter().all(sound) && self.nodes.iter().any(fit);
+        let reads: Vec<_> = (0..bounds.routers).map(|at| self.reaches_majority(at)).collect();
+        let promised = self.nodes.iter().zip(&reads).any(|(node, reads)| fit(node) && *reads);
+        let calm = calm && (promised || !bounds.etcd);
+        for (node, reads) in self.nodes.iter_mut().zip(reads).filter(|_| bounds.etcd) {
+            let since = if let Etcd::Quorum { since, .. } = node.machine.etcd { since } else { NOW };
+            node.machine.etcd = if reads { Etcd::Quorum { since, last: NOW } } else { Etcd::Slow };
+        }
         self.idle = if calm && answering == 0 { self.idle + 1 } else { 0 };
         // A kernel that goes on refusing costs a try every 30 s (refusal.rs): no end of that is promised.
         self.moves = if calm { self.moves } else { 0 };
@@ -345,8 +387,21 @@ impl World {
         }
     }
 
+    fn reaches_majority(&self, at: u8) -> bool {
+        let running = (0_u8..).zip(&self.nodes).filter(|(_, node)| node.life != Life::Down);
+        let reached = running.filter(|(other, _)| !self.cuts.drops(at, *other) && !self.cuts.drops(*other, at));
+        reached.count() > self.nodes.len() / 2
+    }
+
     /// Checks what must hold in every state.
     pub(super) fn check(&self, bounds: &Bounds) -> Result<(), String> {
+        // Without etcd's evidence, a host that is cut off takes itself for the last one, and answers too. So does one
+        // that starts while it is cut off, but that one draws no clients to itself.
+        let draws_clients = |node: &&Node| node.answers() && !node.machine.started_cut_off(NOW);
+        let has_rival = bounds.etcd && self.nodes.iter().filter(draws_clients).count() > 1;
+        if self.hearers.is_some() && (has_rival || !self.nodes[usize::from(bounds.first)].answers()) {
+            return Err("displaced: a holder that serves, and that a majority hears".into());
+        }
         if self.together > bounds.together {
             let names = (0_u8..).zip(&self.nodes).filter(|(_, node)| node.answers()).map(|(at, _)| at);
             return Err(format!("two answer for {} ticks: {:?}", self.together, names.collect::<Vec<_>>()));
@@ -359,6 +414,21 @@ impl World {
         }
         Ok(())
     }
+}
+
+/// Returns the hosts that have still always heard the first Active; none if they are no majority with it, or it fails.
+fn hearers_after(hearers: u8, event: Event, bounds: &Bounds) -> Option<u8> {
+    let lost: u8 = match event {
+        Event::Freeze(at) | Event::Crash(at) | Event::Kill(at) => 1 << at,
+        Event::Flip(at) | Event::Refuse(at, _) | Event::Gag(at, _) if at == bounds.first => return None,
+        // When the whole network stops, no other host is a better holder.
+        Event::Cut(cut) if cut != Cut::All => {
+            (0..bounds.routers).filter(|to| cut.drops(bounds.first, *to)).map(|to| 1 << to).sum()
+        }
+        _ => 0,
+    };
+    let left = hearers & !lost;
+    (lost & (1 << bounds.first) == 0 && left.count_ones() >= u32::from(bounds.routers / 2)).then_some(left)
 }
 
 trait RetainOnce {
