@@ -110,6 +110,25 @@ tests:
               description: "2 masters are seen as active at once: advertisements do not pass between some of them (IP protocol 112)."
               runbook_url: "docs/alerts.md#quoratevipcontested"
 
+  - name: one path stays broken, another is repaired soon
+    interval: 1m
+    input_series:
+      - series: 'quorate_manifest_info{instance="m1",cluster="prod",cluster_id="c"}'
+        values: '1x60'
+      - series: 'quorate_vrrp_path_broken{instance="m1",from="m2",to="m3"}'
+        values: '1x60'
+      - series: 'quorate_vrrp_path_broken{instance="m1",from="m3",to="m2"}'
+        values: '1 1 stale'
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: QuorateVipPathBroken
+        exp_alerts:
+          - exp_labels: { severity: ticket, cluster: prod, from: m2, to: m3 }
+            exp_annotations:
+              summary: "m3 does not hear m2 in prod"
+              description: "A further fault can now cost the VIP. 'quorate status' names the link and the lost messages."
+              runbook_url: "docs/alerts.md#quoratevippathbroken"
+
   - name: one master flaps, another fails over once
     interval: 1m
     input_series:

@@ -67,12 +67,22 @@ groups:
           count by (cluster) (
             max by (cluster, master) (quorate_vip_active * on (instance) group_left (cluster) quorate:manifest_info:fresh) == 1
           ) > 1
+          or max by (cluster) (quorate_vrrp_holders * on (instance) group_left (cluster) quorate:manifest_info:fresh) > 1
         for: 3m
         labels: { severity: page }
         annotations:
           summary: "masters of {{ $labels.cluster }} disagree on which of them holds the VIP"
           description: "{{ $value }} masters are seen as active at once: advertisements do not pass between some of them (IP protocol 112)."
           runbook_url: "docs/alerts.md#quoratevipcontested"
+
+      - alert: QuorateVipPathBroken
+        expr: max by (cluster, from, to) (quorate_vrrp_path_broken * on (instance) group_left (cluster) quorate:manifest_info:fresh) == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.to }} does not hear {{ $labels.from }} in {{ $labels.cluster }}"
+          description: "A further fault can now cost the VIP. 'quorate status' names the link and the lost messages."
+          runbook_url: "docs/alerts.md#quoratevippathbroken"
 
       - alert: QuorateVipFlapping
         expr: quorate_vrrp_recent_transitions > 6 unless on (instance) quorate:old

@@ -220,6 +220,8 @@ impl SimHost {
     fn router(&self, desired: &Desired) -> RouterState {
         let manifest = desired.manifest();
         RouterState {
+            vote: None,
+            etcd_stranded: false,
             vrid: manifest.vrrp.router_id,
             link: "eth0".into(),
             state: self.role,

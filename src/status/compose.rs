@@ -6,7 +6,7 @@ mod tests;
 use super::{
     Activity, ApiServerStatus, Certificate, CertificateStatus, EtcdStatus, FailedStep, Health, ManifestStatus,
     MasterStatus, MemberRole, Phase, ProbeStatus, RefusedDrop, SCHEMA, Status, Transition, VipStatus, Volume,
-    VrrpCounters, VrrpRole, Warning,
+    VrrpCounters, VrrpRole, Warning, vote,
 };
 use crate::backup;
 use crate::code::Code;
@@ -93,6 +93,8 @@ pub fn compose(known: Known<'_>) -> Status {
     let me = known.cluster.and_then(|cluster| cluster.me);
     let holds = router.is_some_and(|router| role(router.state) == VrrpRole::Active);
     let active = active.or(me.filter(|_| holds).map(|me| &me.name));
+    let names: Vec<_> = manifest.iter().flat_map(|manifest| &manifest.masters).map(|master| &master.name).collect();
+    let active = active.or_else(|| vote::holder(router?, &names));
     let hindrance = manifest
         .zip(me)
         .zip(seen)
@@ -120,6 +122,7 @@ pub fn compose(known: Known<'_>) -> Status {
             transitions_total: router.map(|router| router.transitions),
             lately: router.and_then(|router| router.lately),
             counters: seen.and_then(|seen| counters(seen.vrrp)),
+            votes: seen.map_or_else(Vec::new, |seen| vote::votes(seen.vrrp, &names)),
         }),
         masters: manifest.map_or_else(Vec::new, |manifest| {
             let line = |master: &Master| {
@@ -369,7 +372,7 @@ fn link(manifest: &Manifest, me: &Master, observed: &network::Observed) -> Optio
 }
 
 /// Returns the master whose address the Active's advertisements come from. Over IPv6 they come from a link-local
-/// address that the manifest does not know; then only this host's own role is known.
+/// address that the manifest does not know.
 fn active<'a>(manifest: &'a Manifest, router: &RouterState) -> Option<&'a NodeName> {
     let address: IpAddr = router.active?;
     manifest.masters.iter().find(|master| master.address == address).map(|master| &master.name)

@@ -13,6 +13,7 @@ mod kubernetes;
 mod settings;
 mod turn;
 mod units;
+mod vote;
 
 pub use backup::line as backup_line;
 pub use host::{is_stale, speaks_until};
@@ -156,6 +157,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     cluster::masters(status, &mut found);
     cluster::generations(status, &mut found);
     found.extend(cluster::reserve(status));
+    vote::votes(status, &mut found);
     cluster::probes(status, &mut found);
     api::shown(status, now, &mut found);
     backup::backup(status, now, &mut found);

@@ -8,7 +8,7 @@ use super::compose::{counters, fence, role, strangers, transitions, with_failing
 use super::findings::fallen;
 use super::hindrance::{Hindrance, link};
 use super::protection::Protection;
-use super::{EtcdStatus, Health, MemberRole, Status, Volume, VrrpRole, elapsed, members, room, storm};
+use super::{EtcdStatus, Health, MemberRole, Status, Volume, VrrpRole, elapsed, members, room, storm, vote};
 use crate::code::Code;
 use crate::etcd::cluster::sample::Sample;
 use crate::network::Observed;
@@ -146,6 +146,9 @@ fn daemon(status: &mut Status, state: &ObservedState, part: Option<&RouterState>
     let active: Option<IpAddr> = part.and_then(|part| part.active);
     let named = status.masters.iter().find(|master| Some(master.address) == active).map(|master| master.name.clone());
     let named = named.or(status.host.clone().filter(|_| part.is_some_and(|part| role(part.state) == VrrpRole::Active)));
+    let names: Vec<_> = status.masters.iter().map(|master| &master.name).collect();
+    let named = named.or_else(|| vote::holder(part?, &names).cloned());
+    let votes = vote::votes(state, &names);
     for master in &mut status.masters {
         master.vrrp = match part {
             Some(part) if Some(&master.name) == status.host.as_ref() => role(part.state),
@@ -161,6 +164,7 @@ fn daemon(status: &mut Status, state: &ObservedState, part: Option<&RouterState>
         vip.transitions_total = part.map(|part| part.transitions);
         vip.lately = part.and_then(|part| part.lately);
         vip.counters = counters(state);
+        vip.votes = votes;
     }
     status.probes = with_failing(status.probes.drain(..).map(|seen| seen.target).collect(), Some(state));
     status.warnings.retain(|warning| warning.part != Part::Vrrp);
@@ -184,6 +188,7 @@ fn silent(status: &mut Status) {
     }
     if let Some(vip) = &mut status.vip {
         (vip.active, vip.transitions_total, vip.lately, vip.counters) = (None, None, None, None);
+        vip.votes.clear();
     }
     for probe in &mut status.probes {
         (probe.health, probe.why) = (Health::Unknown, None);

@@ -7,12 +7,13 @@
 
 use super::findings::speaks_until;
 use super::room::{Room, room};
-use super::{Certificate, EtcdStatus, Health, Phase, Status, VrrpCounters, VrrpRole};
+use super::{Certificate, EtcdStatus, Health, Phase, Status, VoteStatus, VrrpCounters, VrrpRole};
 use crate::etcd::cluster::alarm::Kind;
 use crate::etcd::measure::Measured;
 use crate::pki::serving::Seen;
 use crate::plan::{Hold, Part};
 use quorate_vrrp::packet::Discard;
+use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 use std::time::Duration;
 
@@ -191,7 +192,29 @@ impl Page {
         Ok(())
     }
 
+    fn votes(&mut self, votes: &[VoteStatus]) -> fmt::Result {
+        let routers: Vec<_> = votes.iter().map(|vote| (format!("{}/{}", vote.link, vote.router_id), vote)).collect();
+        self.gauge("vrrp_holders", "Masters that hold a virtual router, by the reports that this host gets.")?;
+        for (router, vote) in &routers {
+            self.sample("vrrp_holders", &[("router", router)], vote.holders.len())?;
+        }
+        self.gauge("vrrp_prevote_complete", "1 when every master takes part in the pre-vote.")?;
+        for (router, vote) in &routers {
+            let is_complete = vote.fallback.is_none() && vote.silent.is_empty();
+            self.sample("vrrp_prevote_complete", &[("router", router)], u8::from(is_complete))?;
+        }
+        let paths = votes.iter().flat_map(|vote| &vote.broken);
+        let paths: BTreeSet<_> = paths.map(|path| [("from", path.from.as_str()), ("to", path.to.as_str())]).collect();
+        if !paths.is_empty() {
+            self.gauge("vrrp_path_broken", "1 when one master does not hear another.")?;
+        }
+        paths.iter().try_for_each(|labels| self.sample("vrrp_path_broken", labels, 1))
+    }
+
     fn host(&mut self, status: &Status) -> fmt::Result {
+        if let Some(vip) = status.vip.as_ref().filter(|vip| !vip.votes.is_empty()) {
+            self.votes(&vip.votes)?;
+        }
         if let Some(total) = status.vip.as_ref().and_then(|vip| vip.transitions_total) {
             self.head("vrrp_transitions_total", "counter", "Changes of this host's VRRP state.")?;
             self.sample("vrrp_transitions_total", &[], total)?;

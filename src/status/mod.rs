@@ -27,10 +27,12 @@ pub mod storm;
 pub mod trigger;
 mod vip;
 mod volume;
+mod vote;
 
 pub use api_server::ApiServerStatus;
 pub use vip::{Transition, VipStatus, VrrpCounters, VrrpRole};
 pub use volume::{Taken, Usage, Volume};
+pub use vote::{BrokenPath, VoteStatus};
 
 use crate::code::Code;
 use crate::etcd::measure::Measured;

@@ -3,6 +3,7 @@
 use super::live::UNITS;
 use crate::ident::NodeName;
 use crate::systemd::{Unit, UnitSeen, UnitState};
+use quorate_vrrp::machine::VoteView;
 use quorate_vrrp::state::ObservedState;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,8 +19,8 @@ const SPACING: Duration = Duration::from_secs(10);
 pub struct Signs {
     /// The members that answer, each with the leader that it knows.
     leaders: BTreeMap<NodeName, Option<u64>>,
-    /// The number of transitions and the Active of each virtual router.
-    routers: Vec<(u64, Option<IpAddr>)>,
+    /// The number of transitions, the Active and the voters of each virtual router.
+    routers: Vec<(u64, Option<IpAddr>, Option<VoteView>)>,
     /// The number of probes that fail. A run tells the others of a failure, so another must tell them of its end.
     failing_probes: usize,
 }
@@ -28,7 +29,8 @@ impl Signs {
     /// Returns the signs in the members' answers and the VRRP daemon's state.
     pub fn new(leaders: BTreeMap<NodeName, Option<u64>>, vrrp: &ObservedState) -> Self {
         let ObservedState::Present(state) = vrrp else { return Self { leaders, ..Self::default() } };
-        let routers = state.routers.iter().map(|router| (router.transitions, router.active)).collect();
+        let routers =
+            state.routers.iter().map(|router| (router.transitions, router.active, router.vote.clone())).collect();
         Self { leaders, routers, failing_probes: state.unhealthy.len() }
     }
 }

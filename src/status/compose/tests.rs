@@ -67,6 +67,8 @@ fn active() -> State {
         held_back: None,
         unhealthy: Vec::new(),
         routers: vec![RouterState {
+            vote: None,
+            etcd_stranded: false,
             vrid: 51.try_into().unwrap(),
             link: "eth0".into(),
             state: RouterPhase::Active,

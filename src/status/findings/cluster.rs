@@ -55,6 +55,7 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
     }
     let host = status.host.as_ref()?;
     let here = status.masters.iter().find(|master| master.name == *host);
+    let is_cut_off = vip.votes.first().is_some_and(|vote| vote.holders.is_empty() && !vote.broken.is_empty());
     let planned = status.blocked.iter().any(|blocked| matches!(blocked.part, Part::Network | Part::Vrrp));
     let (code, verdict, what, why) = match here.map(|master| master.vrrp) {
         Some(VrrpRole::Initialize) => (
@@ -65,14 +66,21 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
         ),
         Some(VrrpRole::Active) if planned => return None,
         Some(VrrpRole::Backup) if status.blocked.iter().any(|it| it.code == Code::AddressConflict) => return None,
-        // IPv6 advertisements come from a link-local address, which names no master. A Backup hears them, or takes over.
-        Some(VrrpRole::Backup) if vip.addresses.first().is_some_and(|vip| vip.is_ipv6()) => return None,
+        // IPv6 advertisements come from a link-local address, which names no master. A Backup hears them or takes over,
+        // unless the pre-vote keeps it from that.
+        Some(VrrpRole::Backup) if vip.addresses.first().is_some_and(|vip| vip.is_ipv6()) && !is_cut_off => return None,
         // A master that waits for its new address advertises from its old one, which the manifest no longer has.
         Some(VrrpRole::Backup) if status.blocked.iter().any(|blocked| MEMBER_LIST.contains(&blocked.code)) => (
             Code::VipHolderUnlisted,
             Verdict::Degraded,
             "the VIP's holder is at none of the manifest's addresses",
             "a master that has not taken its new address, or has not left yet, may hold it",
+        ),
+        Some(VrrpRole::Backup) if is_cut_off => (
+            Code::VipNoHolder,
+            Verdict::Down,
+            "no master is known to hold the VIP",
+            "this master hears no majority, so it takes the VIP only once it can serve clients",
         ),
         Some(VrrpRole::Active | VrrpRole::Backup) => {
             (Code::VipNoHolder, Verdict::Down, "no master is known to hold the VIP", "no advertisement was heard")

@@ -42,6 +42,8 @@ fn daemon_of_m2(to: machine::State, active: &str, moved: i64, updated: i64) -> O
         foreign: Vec::new(),
         unhealthy: Vec::new(),
         routers: vec![RouterState {
+            vote: None,
+            etcd_stranded: false,
             vrid: 51.try_into().unwrap(),
             link: "eth0".into(),
             state: to,

@@ -19,6 +19,8 @@ fn written() -> ObservedFile {
 
 fn running_with(digest: Digest, state: MachineState, obstacle: Option<Obstacle>) -> ObservedState {
     let router = RouterState {
+        vote: None,
+        etcd_stranded: false,
         vrid: Vrid::try_from(51).unwrap(),
         link: "eth0".into(),
         state,
