@@ -31,6 +31,7 @@ mod text;
 
 pub use text::text;
 
+use super::admission;
 use super::config::Config;
 use super::firewall::Net;
 use super::machine::lease;
@@ -57,6 +58,10 @@ pub enum Set {
     Fenced,
     /// Addresses held now, each for its lease.
     Held,
+    /// Addresses that were just taken over.
+    Taken,
+    /// Hosts that have just connected to one of those.
+    Admitted,
 }
 
 /// The family of a set's keys.
@@ -83,6 +88,10 @@ impl Set {
             (Set::Fenced, Keys::V6) => "fenced6",
             (Set::Held, Keys::V4) => "held4",
             (Set::Held, Keys::V6) => "held6",
+            (Set::Taken, Keys::V4) => "taken4",
+            (Set::Taken, Keys::V6) => "taken6",
+            (Set::Admitted, Keys::V4) => "admitted4",
+            (Set::Admitted, Keys::V6) => "admitted6",
         }
     }
 }
@@ -128,6 +137,18 @@ pub struct Table {
     pub chains: Vec<Chain>,
 }
 
+impl Table {
+    /// Returns the sets that its rules use.
+    pub fn sets(&self) -> &'static [Set] {
+        let limits = self.chains.iter().flat_map(|chain| &chain.rules).any(|rule| rule.fate == Fate::Refuse);
+        match self.fenced {
+            None => &[],
+            Some(_) if limits => &[Set::Fenced, Set::Held, Set::Taken, Set::Admitted],
+            Some(_) => &[Set::Fenced, Set::Held],
+        }
+    }
+}
+
 /// One chain at a hook; what no rule drops is accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Chain {
@@ -170,6 +191,8 @@ pub enum Fate {
     Accept,
     /// Gone, and counted.
     Drop,
+    /// Answered with a TCP reset, and counted.
+    Refuse,
 }
 
 /// One test of a rule.
@@ -191,6 +214,17 @@ pub enum Test {
     ToLoopback,
     /// It ends a TCP connection of this host.
     Reset,
+    /// It opens a TCP connection.
+    Syn,
+    /// The field is not in [`Set::Admitted`]. The test then puts it there for this many milliseconds.
+    FirstWithin(Field, u32),
+    /// It finds this rule's token bucket empty.
+    Over {
+        /// The rate at which the bucket fills.
+        per_second: u32,
+        /// The bucket's size.
+        burst: u32,
+    },
     /// It is of another protocol than TCP.
     NotTcp,
     /// It is for a lower TCP port.
@@ -260,6 +294,8 @@ pub struct Ground {
     pub links: BTreeSet<String>,
     /// The timeouts with which frames can renew a lease.
     pub orders: BTreeSet<Order>,
+    /// The VIPs and ports of API servers, for [`admission`].
+    pub servers: BTreeSet<(IpAddr, u16)>,
 }
 
 impl Ground {
@@ -267,7 +303,9 @@ impl Ground {
     pub fn of(config: &Config) -> Self {
         let leases = config.routers.iter().map(|router| lease(router.advert_interval_cs));
         let orders: BTreeSet<Order> = leases.flat_map(Order::for_lease).collect();
+        let apis = config.routers.iter().filter_map(|router| Some((&router.addresses, router.api.as_ref()?.port)));
         Self {
+            servers: apis.flat_map(|(vips, port)| vips.iter().map(move |vip| (*vip, port))).collect(),
             orders: orders.into_iter().take(ORDERS_MAX).collect(),
             addresses: config.routers.iter().flat_map(|router| router.addresses.iter().copied()).collect(),
             links: config.routers.iter().map(|router| router.link.clone()).collect(),
@@ -290,7 +328,7 @@ pub fn tables(ground: &Ground, exists: impl Fn(&str) -> bool) -> [Table; 3] {
         chain("out", Hook::Output, vec![drop(Field::ArpFrom)]),
     ];
     // What a host says to itself concerns no neighbour.
-    let inet = vec![
+    let mut inet = vec![
         chain("in", Hook::Input, vec![accept(Test::FromLoopback), drop(Field::Ip4To), drop(Field::Ip6To)]),
         chain(
             "out",
@@ -298,6 +336,7 @@ pub fn tables(ground: &Ground, exists: impl Fn(&str) -> bool) -> [Table; 3] {
             vec![accept(Test::ToLoopback), accept(Test::Reset), drop(Field::Ip4From), drop(Field::Ip6From)],
         ),
     ];
+    inet.extend(admission::chains(&ground.servers, *admission::PROCESSORS));
     let netdev = ground.links.iter().filter(|link| exists(link)).enumerate().flat_map(|(number, link)| {
         let incoming = vec![drop(Field::Ip4To), asked.clone(), drop(Field::Ip6To)];
         let outgoing = vec![

@@ -85,6 +85,8 @@ pub struct Lease {
     held: BTreeMap<IpAddr, Time>,
     /// True when the kernel has refused netdev's egress hook.
     lacks_egress: bool,
+    /// True when the kernel has refused the rules of [`super::admission`].
+    lacks_limit: bool,
 }
 
 impl Lease {
@@ -95,7 +97,18 @@ impl Lease {
     pub fn open(ground: Ground) -> Result<Self, NetlinkError> {
         let nft = Nft::open()?;
         let (links, loaded, measure, held) = (BTreeSet::new(), Vec::new(), None, BTreeMap::new());
-        Ok(Self { nft, loopback: None, transactions: 0, ground, links, loaded, measure, held, lacks_egress: false })
+        Ok(Self {
+            nft,
+            loopback: None,
+            transactions: 0,
+            ground,
+            links,
+            loaded,
+            measure,
+            held,
+            lacks_egress: false,
+            lacks_limit: false,
+        })
     }
 
     /// Loads the fence, in the place of whatever is there; what is held stays held.
@@ -105,7 +118,11 @@ impl Lease {
     pub fn establish(&mut self, now: Time) -> Result<(), String> {
         let exists = |link: &str| nix::net::if_::if_nametoindex(link).is_ok();
         self.links = self.ground.links.iter().filter(|link| exists(link)).cloned().collect();
-        let mut tables = fence::tables(&self.ground, |link| self.links.contains(link));
+        let mut ground = self.ground.clone();
+        if self.lacks_limit {
+            ground.servers.clear();
+        }
+        let mut tables = fence::tables(&ground, |link| self.links.contains(link));
         for table in tables.iter_mut().filter(|_| self.lacks_egress) {
             table.chains.retain(|chain| !matches!(chain.hook, Hook::Egress(_)));
         }
@@ -120,6 +137,11 @@ impl Lease {
                 Ok(()) => self.loaded.extend(layer.iter().map(|table| table.family)),
                 Err(error) if error.is(libc::EOPNOTSUPP) && !self.loaded.is_empty() && !self.lacks_egress => {
                     self.lacks_egress = true;
+                    return self.establish(now);
+                }
+                // The kernel's answer to an expression whose module it lacks.
+                Err(error) if error.is(libc::ENOENT) && self.loaded.is_empty() && !ground.servers.is_empty() => {
+                    self.lacks_limit = true;
                     return self.establish(now);
                 }
                 Err(error) => result = result.and(Err(problem(&error))),
@@ -157,6 +179,13 @@ impl Lease {
             // Unknown is not gone: the rules changed while we read them. The next look shows more.
             Err(error) if error.is(libc::EINTR) => Ok(Kept::Whole),
             Err(error) => Err(problem(&error)),
+        }
+    }
+
+    /// Records the end of an address's lease. At a takeover, it starts the limit on new connections.
+    fn claim(&mut self, address: IpAddr, until: Time) {
+        if self.held.insert(address, until).is_none() && self.ground.servers.iter().any(|(vip, _)| *vip == address) {
+            self.send(Order::Limit, address);
         }
     }
 
@@ -249,6 +278,11 @@ pub fn run(
     pulse: &Pulse,
     mut known: (Fence, Option<String>),
 ) {
+    if lease.lacks_limit {
+        let warning = "new connections are not limited after a takeover, which can overload a large cluster's API \
+                       server; install the kernel modules 'nft_limit' and 'nft_reject_inet', and restart quorate-vrrpd";
+        notes.tell(Note::Warning(warning.to_owned()));
+    }
     let Ok(mut rested) = socket::now() else { return };
     let mut look_at = rested.after(LOOK_EVERY);
     loop {
@@ -266,7 +300,7 @@ pub fn run(
             match claim {
                 Claim::Fence(wanted) => ground = Some(wanted),
                 Claim::Hold { addresses, until } => {
-                    lease.held.extend(addresses.iter().map(|address| (*address, until)));
+                    addresses.iter().for_each(|address| lease.claim(*address, until));
                     hold.extend_from_slice(&addresses);
                 }
                 Claim::Drop { addresses, ended } => {

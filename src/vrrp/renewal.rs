@@ -4,7 +4,9 @@
 //! beside ten a second. A rule that changes a set when a packet passes needs no transaction. The frame's destination is
 //! the set's key, and its mark selects the rule. Marks do not cross links or namespaces, and setting one is privileged.
 
+use super::admission::WINDOW_MS;
 use super::announce::{BROADCAST, ETHERTYPE_ARP, ETHERTYPE_IPV6};
+use super::fence::Set;
 use super::packet::{fold, sum};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -23,6 +25,8 @@ pub enum Order {
     End,
     /// Starts or renews it, for this many milliseconds.
     Hold(u32),
+    /// Leaves it as it is, and starts the limit of [`super::admission`].
+    Limit,
 }
 
 impl Order {
@@ -42,6 +46,16 @@ impl Order {
         match self {
             Self::End => MARK,
             Self::Hold(timeout_ms) => MARK | timeout_ms,
+            Self::Limit => MARK | 0xff_ffff,
+        }
+    }
+
+    /// Returns the set that it changes, and the key's new timeout in milliseconds. Without one, it deletes the key.
+    pub fn change(self) -> (Set, Option<u32>) {
+        match self {
+            Self::End => (Set::Held, None),
+            Self::Hold(timeout_ms) => (Set::Held, Some(timeout_ms)),
+            Self::Limit => (Set::Taken, Some(WINDOW_MS)),
         }
     }
 

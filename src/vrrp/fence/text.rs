@@ -1,6 +1,6 @@
 //! The tables in the syntax of `nft`, for `--fence`.
 
-use super::{ANNOUNCEMENT_MARK, Chain, Fate, Hook, Keys, LOOPBACK, Order, PRIORITY, Rule, Set, Table, Test};
+use super::{ANNOUNCEMENT_MARK, Chain, Fate, Hook, Keys, LOOPBACK, PRIORITY, Rule, Set, Table, Test};
 use std::fmt::{self, Write as _};
 use std::net::IpAddr;
 
@@ -8,7 +8,7 @@ use std::net::IpAddr;
 pub fn text(tables: &[Table]) -> String {
     let mut text = String::new();
     // Writing to a String cannot fail.
-    for Table { family, name, fenced, chains } in tables {
+    for table @ Table { family, name, fenced, chains } in tables {
         let _ = writeln!(text, "table {family} {name}\ndelete table {family} {name}\ntable {family} {name} {{");
         for (keys, fenced) in fenced.iter().flat_map(|fenced| family.keys().iter().map(move |keys| (keys, fenced))) {
             let (kind, elements) = match keys {
@@ -16,7 +16,9 @@ pub fn text(tables: &[Table]) -> String {
                 Keys::V6 => ("ipv6_addr", list(fenced.iter().filter(|key| key.is_ipv6()))),
             };
             let _ = writeln!(text, "  set {} {{ type {kind}; {elements}}}", Set::Fenced.name(*keys));
-            let _ = writeln!(text, "  set {} {{ type {kind}; flags dynamic, timeout; }}", Set::Held.name(*keys));
+            for set in table.sets().iter().filter(|set| **set != Set::Fenced) {
+                let _ = writeln!(text, "  set {} {{ type {kind}; flags dynamic, timeout; }}", set.name(*keys));
+            }
         }
         for Chain { name, hook, rules } in chains {
             let _ =
@@ -58,13 +60,22 @@ impl fmt::Display for Rule {
                 Test::FromLoopback => write!(f, "iif {LOOPBACK} ")?,
                 Test::NotFromLoopback => write!(f, "iif != {LOOPBACK} ")?,
                 Test::Obey(order, field) => {
-                    let (key, held) = (field.text(), Set::Held.name(field.keys()));
+                    let (set, timeout_ms) = order.change();
+                    let (key, set) = (field.text(), set.name(field.keys()));
                     write!(f, "meta mark {:#x} {key} @{} ", order.mark(), Set::Fenced.name(field.keys()))?;
-                    match order {
-                        Order::End => write!(f, "delete @{held} {{ {key} }} ")?,
-                        Order::Hold(timeout_ms) => write!(f, "update @{held} {{ {key} timeout {timeout_ms}ms }} ")?,
+                    match timeout_ms {
+                        None => write!(f, "delete @{set} {{ {key} }} ")?,
+                        Some(timeout_ms) => write!(f, "update @{set} {{ {key} timeout {timeout_ms}ms }} ")?,
                     }
                 }
+                Test::FirstWithin(field, timeout_ms) => {
+                    let (key, set) = (field.text(), Set::Admitted.name(field.keys()));
+                    write!(f, "{key} != @{set} update @{set} {{ {key} timeout {timeout_ms}ms }} ")?;
+                }
+                Test::Over { per_second, burst } => {
+                    write!(f, "limit rate over {per_second}/second burst {burst} packets ")?
+                }
+                Test::Syn => f.write_str("tcp flags & (syn | ack) == syn ")?,
                 Test::ToLoopback => write!(f, "oif {LOOPBACK} ")?,
                 Test::Reset => f.write_str("tcp flags == (rst | ack) ")?,
                 Test::NotTcp => f.write_str("meta l4proto != tcp ")?,
@@ -78,6 +89,7 @@ impl fmt::Display for Rule {
         f.write_str(match self.fate {
             Fate::Accept => "accept",
             Fate::Drop => "counter drop",
+            Fate::Refuse => "counter reject with tcp reset",
         })
     }
 }

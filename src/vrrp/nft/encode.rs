@@ -4,7 +4,6 @@ use crate::fence::{
     ANNOUNCEMENT_MARK, Chain, Family, Fate, Field, Hook, Keys, LOOPBACK, PRIORITY, Rule, Set, TABLE, Table, Test, keys,
 };
 use crate::firewall::Net;
-use crate::renewal::Order;
 use netlink_packet_core::{DefaultNla, Emitable as _, NLA_F_NESTED, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP};
 use netlink_packet_netfilter::nftables::{
     Bitwise, ChainAttribute, ChainMessage, Cmp, DataAttribute, Expressions, Hook as HookAttribute, HookNumber,
@@ -28,12 +27,13 @@ const NOT_IN: u32 = 1;
 const NETWORK_HEADER: u32 = 1;
 /// NFT_PAYLOAD_TRANSPORT_HEADER.
 const TRANSPORT_HEADER: u32 = 2;
-/// IPPROTO_TCP; where the flags are in its header, and those of a reset that a host sends of its own accord (RFC 9293
-/// §3.1).
+/// IPPROTO_TCP, offsets in its header, and flags (RFC 9293 §3.1).
 const TCP: u8 = 6;
 const TCP_FLAGS: u32 = 13;
 const TCP_DESTINATION: u32 = 2;
-const RESET_AND_ACKNOWLEDGEMENT: u8 = 0x14;
+const SYN: u8 = 0x02;
+const RST: u8 = 0x04;
+const ACK: u8 = 0x10;
 /// NFPROTO_IPV4, NFPROTO_IPV6.
 const PROTOCOL_FAMILIES: [u8; 2] = [2, 10];
 const ETHERTYPE_IPV4: u16 = 0x0800;
@@ -55,11 +55,8 @@ pub(super) fn replace(table: &Table) -> Vec<Message> {
     let make = |message| Message { family, message, flags: NLM_F_CREATE };
     let mut messages = remove(table.name, family);
     messages.push(make(NfTablesMessage::NewTable(named(table.name))));
-    for (number, keys) in (1..).zip(family.keys()).filter(|_| table.fenced.is_some()) {
-        for (id, set) in [(number * 2, Set::Fenced), (number * 2 + 1, Set::Held)] {
-            messages.push(make(NfTablesMessage::NewSet(new_set(set, *keys, id))));
-        }
-    }
+    let sets = family.keys().iter().flat_map(|keys| table.sets().iter().map(move |set| (*set, *keys)));
+    messages.extend((1..).zip(sets).map(|(id, (set, keys))| make(NfTablesMessage::NewSet(new_set(set, keys, id)))));
     let fenced = table.fenced.iter().flatten();
     messages.extend(elements(family, Set::Fenced, fenced.map(|key| (*key, None)).collect(), Change::Add));
     for chain in &table.chains {
@@ -131,7 +128,7 @@ fn new_set(set: Set, keys: Keys, id: u32) -> SetMessage {
         Keys::V4 => (7, 4),
         Keys::V6 => (8, 16),
     };
-    let flags = if set == Set::Held { SetFlags::Timeout | SetFlags::Eval } else { SetFlags::empty() };
+    let flags = if set == Set::Fenced { SetFlags::empty() } else { SetFlags::Timeout | SetFlags::Eval };
     SetMessage {
         attributes: vec![
             SetAttribute::Table(TABLE.into()),
@@ -221,18 +218,18 @@ fn new_chain(table: &Table, chain: &Chain) -> ChainMessage {
 
 fn new_rule(table: &Table, chain: &str, rule: &Rule) -> RuleMessage {
     let mut expressions: Vec<Expressions> = rule.tests.iter().flat_map(|test| test_of(table.family, *test)).collect();
-    if rule.fate == Fate::Drop {
+    if rule.fate != Fate::Accept {
         expressions.push(Expressions::Other { expression_type: "counter".into(), attributes: Vec::new() });
     }
-    let code = match rule.fate {
-        Fate::Accept => ACCEPT,
-        Fate::Drop => DROP,
+    let verdict = |code| {
+        let code = DataAttribute::Verdict(vec![VerdictAttribute::Code(Code::Other(code))]);
+        Expressions::Immediate(vec![Immediate::DestinationRegister(Register::Verdict), Immediate::Data(code)])
     };
-    let code = vec![VerdictAttribute::Code(Code::Other(code))];
-    expressions.push(Expressions::Immediate(vec![
-        Immediate::DestinationRegister(Register::Verdict),
-        Immediate::Data(DataAttribute::Verdict(code)),
-    ]));
+    expressions.push(match rule.fate {
+        Fate::Accept => verdict(ACCEPT),
+        Fate::Drop => verdict(DROP),
+        Fate::Refuse => reject(),
+    });
     RuleMessage {
         attributes: vec![
             RuleAttribute::Table(table.name.into()),
@@ -250,14 +247,22 @@ fn test_of(family: Family, test: Test) -> Vec<Expressions> {
         Test::Announcement => return meta_is(MetaKey::Mark, ANNOUNCEMENT_MARK.to_ne_bytes().to_vec()),
         Test::FromLoopback => return meta_is(MetaKey::Iif, LOOPBACK.to_ne_bytes().to_vec()),
         Test::ToLoopback => return meta_is(MetaKey::Oif, LOOPBACK.to_ne_bytes().to_vec()),
-        Test::Reset => return reset(),
+        Test::Reset => return tcp_flags([is(vec![RST | ACK])]),
+        Test::Syn => return tcp_flags([masked(vec![SYN | ACK]), is(vec![SYN])]),
+        Test::Over { per_second, burst } => return vec![over_limit(per_second, burst)],
+        Test::FirstWithin(field, timeout_ms) => {
+            let mut expressions = test_of(family, Test::NotIn(field, Set::Admitted));
+            expressions.push(change_set(Set::Admitted.name(field.keys()), Some(timeout_ms)));
+            return expressions;
+        }
         Test::NotTcp => return meta(MetaKey::L4Proto, Operator::NotEqual, vec![TCP]),
         Test::NotFromLoopback => return meta(MetaKey::Iif, Operator::NotEqual, LOOPBACK.to_ne_bytes().to_vec()),
         Test::Obey(order, field) => {
             let mut expressions = meta_is(MetaKey::Mark, order.mark().to_ne_bytes().to_vec());
             // The lookup leaves the key in the first register.
             expressions.extend(test_of(family, Test::In(field, Set::Fenced)));
-            expressions.push(change_lease(order, field.keys()));
+            let (set, timeout_ms) = order.change();
+            expressions.push(change_set(set.name(field.keys()), timeout_ms));
             return expressions;
         }
         Test::PortBelow(port) => return tcp_port(Operator::LessThan, port),
@@ -295,17 +300,17 @@ fn test_of(family: Family, test: Test) -> Vec<Expressions> {
     expressions
 }
 
-/// Applies an order to the key in the first register.
-fn change_lease(order: Order, keys: Keys) -> Expressions {
+/// Puts the key in the first register into a set for this time, or deletes it.
+fn change_set(set: &str, timeout_ms: Option<u32>) -> Expressions {
     // NFTA_DYNSET_*, and NFT_DYNSET_OP_*.
     let (set_name, operation, key_register, timeout) = (1, 3, 4, 6);
     let (update, delete) = (1_u32, 2_u32);
     let mut attributes = vec![
-        DefaultNla::new(set_name, format!("{}\0", Set::Held.name(keys)).into_bytes()),
+        DefaultNla::new(set_name, format!("{set}\0").into_bytes()),
         DefaultNla::new(key_register, u32::from(Register::Reg1).to_be_bytes().to_vec()),
-        DefaultNla::new(operation, if order == Order::End { delete } else { update }.to_be_bytes().to_vec()),
+        DefaultNla::new(operation, if timeout_ms.is_none() { delete } else { update }.to_be_bytes().to_vec()),
     ];
-    if let Order::Hold(timeout_ms) = order {
+    if let Some(timeout_ms) = timeout_ms {
         attributes.push(DefaultNla::new(timeout, u64::from(timeout_ms).to_be_bytes().to_vec()));
     }
     Expressions::Other { expression_type: "dynset".into(), attributes }
@@ -343,19 +348,12 @@ fn from(net: Net) -> Vec<Expressions> {
         Payload::Offset(offset),
         Payload::Len(length),
     ]));
-    expressions.push(Expressions::Bitwise(vec![
-        Bitwise::SourceRegister(Register::Reg1),
-        Bitwise::DestinationRegister(Register::Reg1),
-        Bitwise::Length(length),
-        Bitwise::Xor(DataAttribute::Value(vec![0; address.len()])),
-        Bitwise::Mask(DataAttribute::Value(mask)),
-    ]));
-    expressions.push(is(address));
+    expressions.extend([masked(mask), is(address)]);
     expressions
 }
 
-/// Returns a TCP segment that resets, of IPv4 and IPv6 alike.
-fn reset() -> Vec<Expressions> {
+/// Applies these steps to the flags of a TCP segment.
+fn tcp_flags(steps: impl IntoIterator<Item = Expressions>) -> Vec<Expressions> {
     let mut expressions = meta_is(MetaKey::L4Proto, vec![TCP]);
     expressions.push(Expressions::Payload(vec![
         Payload::DestinationRegister(Register::Reg1),
@@ -363,8 +361,37 @@ fn reset() -> Vec<Expressions> {
         Payload::Offset(TCP_FLAGS),
         Payload::Len(1),
     ]));
-    expressions.push(is(vec![RESET_AND_ACKNOWLEDGEMENT]));
+    expressions.extend(steps);
     expressions
+}
+
+/// Keeps these bits of the first register.
+fn masked(mask: Vec<u8>) -> Expressions {
+    Expressions::Bitwise(vec![
+        Bitwise::SourceRegister(Register::Reg1),
+        Bitwise::DestinationRegister(Register::Reg1),
+        Bitwise::Length(u32::try_from(mask.len()).unwrap_or_default()),
+        Bitwise::Xor(DataAttribute::Value(vec![0; mask.len()])),
+        Bitwise::Mask(DataAttribute::Value(mask)),
+    ])
+}
+
+fn over_limit(per_second: u32, burst: u32) -> Expressions {
+    // NFTA_LIMIT_*, and NFT_LIMIT_F_INV.
+    let (rate, unit, size, flags, inverted) = (1, 2, 3, 5, 1_u32);
+    let attributes = vec![
+        DefaultNla::new(rate, u64::from(per_second).to_be_bytes().to_vec()),
+        DefaultNla::new(unit, 1_u64.to_be_bytes().to_vec()),
+        DefaultNla::new(size, burst.to_be_bytes().to_vec()),
+        DefaultNla::new(flags, inverted.to_be_bytes().to_vec()),
+    ];
+    Expressions::Other { expression_type: "limit".into(), attributes }
+}
+
+fn reject() -> Expressions {
+    // NFTA_REJECT_TYPE, and NFT_REJECT_TCP_RST.
+    let attributes = vec![DefaultNla::new(1, 1_u32.to_be_bytes().to_vec())];
+    Expressions::Other { expression_type: "reject".into(), attributes }
 }
 
 fn meta_is(key: MetaKey, value: Vec<u8>) -> Vec<Expressions> {
