@@ -6,6 +6,7 @@
 //! announced. It retries nothing: it tells the loop what was refused, and the machine decides.
 
 use super::address::{self, Stranger};
+use super::adoption;
 use super::announce;
 use super::client_worker::{Key, News, NewsQueue};
 use super::departure::Departure;
@@ -13,6 +14,7 @@ use super::departures::{Clients, Departures, Waiting};
 use super::fact::{Answer, EventQueue, Fact};
 use super::machine::Reason;
 use super::netlink::{NetlinkError, Route};
+use super::pace::Pace;
 use super::reporter::{Note, Notes};
 use super::socket::{self, FrameSocket};
 use super::time::Time;
@@ -193,8 +195,10 @@ impl AddressWorker {
         let Leave { vrid, place, addresses, patience } = leave;
         let addresses: BTreeSet<IpAddr> = addresses.iter().copied().collect();
         let clients = self.clients.count(&addresses);
+        let are_many = clients.is_some_and(|count| count > Pace::here().at_once());
+        let for_list = if are_many { adoption::WAIT } else { Duration::ZERO };
         let (settled, expired, ended) = patience.map_or((now, now, None), |patience| {
-            (now.after(patience.pause), now.after(patience.lease), Some(patience.ended))
+            (now.after(patience.pause + for_list), now.after(patience.lease), Some(patience.ended))
         });
         let departure = Departure { settled, expired };
         let waiting = Waiting { whose: vrid, index: place.index, addresses, clients, departure, ended };
@@ -219,7 +223,8 @@ impl AddressWorker {
                 }
             }
         };
-        let (reset, error) = clients.part(&waiting.addresses, remove);
+        let adopted = self.news.adopted.take(|vip| waiting.addresses.contains(vip));
+        let (reset, error) = clients.part_sparing(&waiting.addresses, adopted, remove);
         if reset > 0 || error.is_some() {
             notes.tell(Note::ClientsReset { addresses: waiting.addresses.clone(), reset, error });
         }

@@ -8,24 +8,15 @@
 
 use super::fence::{Chain, Fate, Field, Hook, Rule, Set, Test};
 use super::renewal::Order;
-use nix::unistd::{SysconfVar, sysconf};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::LazyLock;
 
-/// The time after a takeover in which the limit applies. Every kubelet sends a request within 10 s.
-pub const WINDOW_MS: u32 = 15_000;
 /// Each host may connect this often, whatever the budget. It is below the shortest back-off of an informer, 800 ms.
 const HOST_EVERY_MS: u32 = 500;
 /// The further connections that pass at once, for each processor.
 const BURST: u32 = 50;
 /// The further connections that pass each second, for each processor.
 const PER_SECOND: u32 = 10;
-
-/// The number of this host's processors.
-pub static PROCESSORS: LazyLock<u32> = LazyLock::new(|| {
-    sysconf(SysconfVar::_NPROCESSORS_ONLN).ok().flatten().and_then(|count| count.try_into().ok()).unwrap_or(1)
-});
 
 /// Returns the chains that limit connections to these VIPs and ports.
 pub fn chains(servers: &BTreeSet<(IpAddr, u16)>, processors: u32) -> Vec<Chain> {

@@ -10,9 +10,9 @@
 //!             then each client: address, 4 or 16 octets, and port, 2 octets
 //! ```
 //!
-//! A datagram stands for itself: nothing is put together from several, so a lost one costs its own clients a second,
-//! and the order of arrival means nothing. A list has to pass what an advertisement has to pass (R1, R17), so whoever
-//! can forge one can forge an advertisement. What fails a check changes nothing.
+//! Each datagram is complete, so a lost one affects only its own clients, for a second. The most urgent clients are sent
+//! last. A list has to pass what an advertisement has to pass (R1, R17), so whoever can forge one can forge an
+//! advertisement. What fails a check changes nothing.
 
 use quorate_base::ident::Vrid;
 use std::collections::BTreeMap;
@@ -172,8 +172,10 @@ impl Terms {
 /// The clients of one router's Active, as far as it was heard of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClientTable {
-    /// The time when each was heard of last.
-    clients: BTreeMap<Client, Time>,
+    /// The time when each was heard of last, and the value of `entries` then.
+    clients: BTreeMap<Client, (Time, u64)>,
+    /// The number of list entries so far.
+    entries: u64,
     cleared: Time,
 }
 
@@ -184,19 +186,21 @@ impl ClientTable {
         const LOOK: Duration = Duration::from_secs(1);
         if now.since(self.cleared) >= LOOK {
             self.cleared = now;
-            self.clients.retain(|_, heard| now.since(*heard) <= keep);
+            self.clients.retain(|_, (heard, _)| now.since(*heard) <= keep);
         }
         for client in clients {
             if self.clients.len() < MOST || self.clients.contains_key(&client) {
-                self.clients.insert(client, now);
+                self.entries += 1;
+                self.clients.insert(client, (now, self.entries));
             }
         }
     }
 
-    /// Takes those that count now; none is remembered afterwards, so each is reset once for each list that names it.
+    /// Removes all clients, and returns those that count now, the last heard first.
     pub fn take(&mut self, keep: Duration, now: Time) -> Vec<Client> {
-        let clients = std::mem::take(&mut self.clients).into_iter();
-        clients.filter(|(_, heard)| now.since(*heard) <= keep).map(|(client, _)| client).collect()
+        let mut clients: Vec<_> = std::mem::take(&mut self.clients).into_iter().collect();
+        clients.sort_by_key(|(_, (_, entry))| std::cmp::Reverse(*entry));
+        clients.into_iter().filter(|(_, (heard, _))| now.since(*heard) <= keep).map(|(client, _)| client).collect()
     }
 
     /// Returns how many are remembered.

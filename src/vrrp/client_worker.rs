@@ -6,11 +6,13 @@
 //! waits. What goes wrong here costs clients their head start, not the address, so it is warned of once and tried
 //! again.
 
+use super::adoption::Adopted;
 use super::client_list::{self, Client, ClientTable, Terms};
 use super::fact::Answer;
 use super::inet_diag::Diag;
 use super::machine::{Reason, State};
 use super::netlink::NetlinkError;
+use super::pace::Pace;
 use super::packet::Family;
 use super::process;
 use super::reporter::{Note, Notes};
@@ -58,6 +60,8 @@ pub struct Position {
     pub state: State,
     /// The port of a failing API server, whose clients are reset.
     pub failing_port: Option<u16>,
+    /// True if it serves the API, whose clients are paced.
+    pub has_api: bool,
     /// The link.
     pub index: u32,
     /// The family in which lists travel: one, as for the comparison of equals.
@@ -82,6 +86,8 @@ pub enum News {
 /// The queue of news.
 #[derive(Debug, Clone)]
 pub struct NewsQueue {
+    /// The answer to the news that a router is no longer Active.
+    pub adopted: Adopted,
     news: SyncSender<News>,
     wake_up: Arc<EventFd>,
 }
@@ -94,7 +100,8 @@ impl NewsQueue {
     pub fn new() -> io::Result<(Self, Inbox)> {
         let wake_up = Arc::new(EventFd::from_flags(EfdFlags::EFD_NONBLOCK | EfdFlags::EFD_CLOEXEC)?);
         let (news, queue) = sync_channel(QUEUE);
-        Ok((Self { news, wake_up: Arc::clone(&wake_up) }, Inbox { queue, wake_up }))
+        let adopted = Adopted::default();
+        Ok((Self { adopted: adopted.clone(), news, wake_up: Arc::clone(&wake_up) }, Inbox { adopted, queue, wake_up }))
     }
 
     /// Tells without waiting. Refused when the thread does not keep up.
@@ -111,6 +118,7 @@ impl NewsQueue {
 /// The end of the queue at this thread.
 #[derive(Debug)]
 pub struct Inbox {
+    adopted: Adopted,
     queue: Receiver<News>,
     wake_up: Arc<EventFd>,
 }
@@ -121,6 +129,8 @@ struct Known {
     position: Position,
     table: ClientTable,
     tickling: Option<Tickling>,
+    /// The time when it stopped being Active, for a second or two in which it listens for its successor.
+    left: Option<Time>,
 }
 
 /// The parts that the thread works with.
@@ -160,19 +170,23 @@ impl ClientWorker {
             let _ = inbox.wake_up.read();
             loop {
                 match inbox.queue.try_recv() {
-                    Ok(News::Stands(position)) => self.stands(*position),
+                    Ok(News::Stands(position)) => self.stands(*position, &inbox.adopted, now),
                     Ok(News::TakenOver(key, why)) => self.taken_over(&key, why, now),
                     Err(TryRecvError::Empty) => break,
                     Err(TryRecvError::Disconnected) => return,
                 }
             }
-            self.hear(&mut buffer, now);
+            self.hear(&mut buffer, &inbox.adopted, now);
             self.tickle(now);
             self.shed(now);
             if now.since(self.turned) >= EVERY {
                 self.turned = now;
+                self.routers.retain(|_, known| {
+                    known.left = known.left.filter(|left| now.since(*left) < EVERY);
+                    known.position.state != State::Initialize || known.left.is_some()
+                });
                 self.open_ports();
-                self.tell();
+                self.tell(now);
             }
         }
     }
@@ -184,17 +198,18 @@ impl ClientWorker {
         next.min(self.turned.after(EVERY).since(now))
     }
 
-    fn stands(&mut self, position: Position) {
-        if position.state == State::Initialize {
-            self.routers.remove(&position.key);
-        } else if let Some(known) = self.routers.get_mut(&position.key) {
-            if position.state != State::Active {
-                known.tickling = None;
-            }
-            known.position = position;
-        } else {
-            let key = position.key.clone();
-            self.routers.insert(key, Known { position, table: ClientTable::default(), tickling: None });
+    fn stands(&mut self, position: Position, adopted: &Adopted, now: Time) {
+        let key = position.key.clone();
+        let new = || Known { position: position.clone(), table: ClientTable::default(), tickling: None, left: None };
+        let known = self.routers.entry(key.clone()).or_insert_with(new);
+        if position.state == State::Active {
+            adopted.take(|vip| position.terms.vips.contains(vip));
+        } else if known.position.state == State::Active {
+            (known.tickling, known.left) = (None, Some(now));
+        }
+        known.position = position;
+        if known.position.state == State::Initialize && known.left.is_none() {
+            self.routers.remove(&key);
         }
         self.open_ports();
     }
@@ -235,9 +250,10 @@ impl ClientWorker {
             return;
         }
         self.notes.tell(Note::ClientsTold { vrid: key.vrid, clients: clients.len() });
-        let own = clients.iter().copied().collect();
-        known.tickling = Some(Tickling::new(clients, why, now));
-        self.end(&own);
+        let tickling = Tickling::new(&clients, known.position.has_api.then(Pace::here), why, now);
+        send_list(&self.ports, &known.position, tickling.waiting(now));
+        known.tickling = Some(tickling);
+        self.end(&clients.into_iter().collect());
     }
 
     /// Ends the connections that programs of this host have among these: over IPv6 they would go on sending to the one
@@ -250,7 +266,7 @@ impl ClientWorker {
     }
 
     /// Takes the lists that wait.
-    fn hear(&mut self, buffer: &mut ListBuffer, now: Time) {
+    fn hear(&mut self, buffer: &mut ListBuffer, adopted: &Adopted, now: Time) {
         let mut flood = false;
         for ((link, _), port) in &self.ports {
             for taken in 1..=AT_ONCE {
@@ -260,9 +276,12 @@ impl ClientWorker {
                 let Ok((vrid, clients)) = client_list::read(octets) else { continue };
                 let Some(known) = self.routers.get_mut(&Key { link: link.clone(), vrid }) else { continue };
                 // An Active has clients of its own.
-                if known.position.state == State::Backup
+                if known.position.state != State::Active
                     && let Ok(clients) = known.position.terms.accept(source, ttl, clients)
                 {
+                    if known.left.is_some() {
+                        adopted.add(&clients);
+                    }
                     known.table.hear(clients, known.position.terms.keep, now);
                 }
             }
@@ -276,7 +295,7 @@ impl ClientWorker {
     fn tickle(&mut self, now: Time) {
         for known in self.routers.values_mut() {
             let Some(tickling) = &mut known.tickling else { continue };
-            send_to(tickling.due(now), known.position.index);
+            send_to(&tickling.due(now), known.position.index);
             if tickling.next().is_none() {
                 known.tickling = None;
             }
@@ -301,34 +320,19 @@ impl ClientWorker {
         }
     }
 
-    /// Tells the other masters of the clients here.
-    fn tell(&mut self) {
+    /// Tells the other masters of the clients here, and of those that still wait for their tickle.
+    fn tell(&mut self, now: Time) {
         let holds = |known: &&Known| known.position.state == State::Active && !known.position.destinations.is_empty();
-        let vips: BTreeSet<IpAddr> =
-            self.routers.values().filter(holds).flat_map(|known| known.position.terms.vips.iter().copied()).collect();
-        if vips.is_empty() {
+        if !self.routers.values().any(|known| holds(&known)) {
             return;
         }
-        let Some(clients) = self.clients(&vips) else { return };
-        for (key, known) in self.routers.iter().filter(|(_, known)| holds(known)) {
-            let Position { terms, family, source, destinations, .. } = &known.position;
-            let (Some(port), Some(source)) = (self.ports.get(&(key.link.clone(), *family)), source) else { continue };
-            let own: Vec<Client> = clients.iter().filter(|client| terms.is_client(client)).copied().collect();
-            for (sent, datagram) in client_list::datagrams(key.vrid, &own).iter().enumerate() {
-                for destination in destinations.iter() {
-                    // One that does not leave is one that is lost: the next list comes in a second.
-                    let _ = port.send(datagram, *source, *destination);
-                }
-                if sent % AT_ONCE == AT_ONCE - 1 {
-                    sleep(REST);
-                }
-            }
+        let Some(connections) = self.ask("the list of its clients", |diag| diag.traffic(None)) else { return };
+        let pace = Pace::here();
+        for known in self.routers.values().filter(holds) {
+            let own = connections.iter().filter(|(client, _)| known.position.terms.is_client(client));
+            let waiting = known.tickling.iter().flat_map(|tickling| tickling.waiting(now));
+            send_list(&self.ports, &known.position, pace.rank(own.copied().collect()).into_iter().chain(waiting));
         }
-    }
-
-    /// Returns the clients of these addresses, as the kernel shows them.
-    fn clients(&mut self, vips: &BTreeSet<IpAddr>) -> Option<Vec<Client>> {
-        self.ask("the list of its clients", |diag| diag.clients(vips))
     }
 
     fn ask<T>(&mut self, what: &str, question: impl FnOnce(&mut Diag) -> Result<T, NetlinkError>) -> Option<T> {
@@ -347,6 +351,23 @@ impl ClientWorker {
         if self.warned.insert(kind) {
             let lead = "clients of a failed master must wait for their own timeouts";
             self.notes.tell(Note::Warning(format!("{lead}, because this master cannot use {text}")));
+        }
+    }
+}
+
+/// Sends the other masters these clients, which are given by rank.
+fn send_list(ports: &BTreeMap<(String, Family), ListPort>, position: &Position, clients: impl Iterator<Item = Client>) {
+    let Position { key, family, source, destinations, .. } = position;
+    let (Some(port), Some(source)) = (ports.get(&(key.link.clone(), *family)), source) else { return };
+    let mut clients: Vec<Client> = clients.take(client_list::MOST).collect();
+    clients.reverse();
+    for (sent, datagram) in client_list::datagrams(key.vrid, &clients).iter().enumerate() {
+        for destination in destinations.iter() {
+            // One that does not leave is one that is lost: the next list comes in a second.
+            let _ = port.send(datagram, *source, *destination);
+        }
+        if sent % AT_ONCE == AT_ONCE - 1 {
+            sleep(REST);
         }
     }
 }

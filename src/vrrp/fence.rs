@@ -32,9 +32,11 @@ mod text;
 pub use text::text;
 
 use super::admission;
+use super::adoption;
 use super::config::Config;
 use super::firewall::Net;
 use super::machine::lease;
+use super::pace::Pace;
 use super::renewal::Order;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -214,6 +216,8 @@ pub enum Test {
     ToLoopback,
     /// It ends a TCP connection of this host.
     Reset,
+    /// Its source is not an address of this host.
+    SourceGone,
     /// It opens a TCP connection.
     Syn,
     /// The field is not in [`Set::Admitted`]. The test then puts it there for this many milliseconds.
@@ -336,7 +340,8 @@ pub fn tables(ground: &Ground, exists: impl Fn(&str) -> bool) -> [Table; 3] {
             vec![accept(Test::ToLoopback), accept(Test::Reset), drop(Field::Ip4From), drop(Field::Ip6From)],
         ),
     ];
-    inet.extend(admission::chains(&ground.servers, *admission::PROCESSORS));
+    inet.extend(admission::chains(&ground.servers, Pace::here().processors.into()));
+    inet.extend(ground.servers.iter().any(|(vip, _)| vip.is_ipv6()).then(adoption::chain));
     let netdev = ground.links.iter().filter(|link| exists(link)).enumerate().flat_map(|(number, link)| {
         let incoming = vec![drop(Field::Ip4To), asked.clone(), drop(Field::Ip6To)];
         let outgoing = vec![

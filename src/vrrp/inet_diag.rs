@@ -66,7 +66,7 @@ impl Connection {
     }
 
     /// Returns the same as its other end has it, with both ports.
-    fn client(&self) -> Client {
+    pub fn client(&self) -> Client {
         let port = |at: usize| u16::from_be_bytes([self.id[at], self.id[at + 1]]);
         Client { vip: self.local(), service: port(0), address: self.address(20), port: port(2) }
     }

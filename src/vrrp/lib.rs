@@ -13,7 +13,7 @@
 //! | [`source`] | which address a router sends from |
 //! | [`fence`], [`renewal`] | the kernel lease that lets go of the VIP when the daemon cannot |
 //! | [`departure`], [`departures`], [`inet_diag`] | the clients of an address that is let go, and when they are reset |
-//! | [`admission`] | the limit on new connections after a takeover |
+//! | [`pace`], [`adoption`], [`admission`] | the rate at which clients return after a takeover |
 //! | [`lull`] | the moment of a planned hand-over |
 //! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor
 //! makes them find out |
@@ -35,6 +35,7 @@
 pub mod address;
 pub mod address_worker;
 pub mod admission;
+pub mod adoption;
 pub mod announce;
 pub mod arguments;
 pub mod claim;
@@ -59,6 +60,7 @@ pub mod lull;
 pub mod machine;
 pub mod netlink;
 pub mod nft;
+pub mod pace;
 pub mod packet;
 pub mod process;
 pub mod recording;

@@ -4,9 +4,9 @@
 //! beside ten a second. A rule that changes a set when a packet passes needs no transaction. The frame's destination is
 //! the set's key, and its mark selects the rule. Marks do not cross links or namespaces, and setting one is privileged.
 
-use super::admission::WINDOW_MS;
 use super::announce::{BROADCAST, ETHERTYPE_ARP, ETHERTYPE_IPV6};
 use super::fence::Set;
+use super::pace::WINDOW_MS;
 use super::packet::{fold, sum};
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -437,6 +437,7 @@ impl Router {
             key: Key { link: self.config.link.clone(), vrid: self.config.vrid },
             state,
             failing_port,
+            has_api: self.config.api.is_some(),
             index: place.index,
             family: outlet.family,
             source: self.machine.sources().of(outlet.family),

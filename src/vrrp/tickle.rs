@@ -12,8 +12,10 @@
 
 use super::client_list::Client;
 use super::machine::Reason;
+use super::pace::Pace;
 use super::packet::{fold, sum};
 use super::time::Time;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -65,36 +67,46 @@ fn octets(address: IpAddr) -> Vec<u8> {
     }
 }
 
-/// The clients of one takeover, and which round is next.
+/// The tickles of one takeover.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tickling {
-    clients: Vec<Client>,
-    began: Time,
-    round: usize,
-    /// True when the first round is at once. A former Active that still runs resets the clients that it misses.
-    hurries: bool,
+    /// The clients by rank, each with the start of its rounds.
+    clients: Vec<(Time, Client)>,
+    /// The delay of each round, and the number of clients that have had it.
+    rounds: [(Duration, usize); 3],
 }
 
 impl Tickling {
     /// Returns the rounds for these clients, whose new Active was announced at `began`, after a takeover for `why`.
-    pub fn new(clients: Vec<Client>, why: Reason, began: Time) -> Self {
-        Self { clients, began, round: 0, hurries: matches!(why, Reason::Resignation | Reason::ActiveUnhealthy) }
-    }
-
-    /// Returns when the next round is due; nothing when all are over.
-    pub fn next(&self) -> Option<Time> {
-        let at_once = self.hurries && self.round == 0;
-        ROUNDS.get(self.round).map(|span| if at_once { self.began } else { self.began.after(*span) })
-    }
-
-    /// Returns the clients to reset now, if a round is due. Rounds that were overslept are one.
-    pub fn due(&mut self, now: Time) -> &[Client] {
-        let mut due = false;
-        while self.next().is_some_and(|at| at <= now) {
-            self.round += 1;
-            due = true;
+    /// Without a pace, all begin at once.
+    pub fn new(clients: &[Client], pace: Option<Pace>, why: Reason, began: Time) -> Self {
+        let start = |rank| pace.map_or(began, |pace| began.after(pace.delay(rank, clients.len())));
+        let mut rounds = ROUNDS.map(|delay| (delay, 0));
+        // A former Active that still runs resets the clients that an early first round misses.
+        if matches!(why, Reason::Resignation | Reason::ActiveUnhealthy) {
+            rounds[0].0 = Duration::ZERO;
         }
-        if due { &self.clients } else { &[] }
+        Self { clients: clients.iter().enumerate().map(|(rank, client)| (start(rank), *client)).collect(), rounds }
+    }
+
+    /// Returns when the next tickle is due; nothing when all are sent.
+    pub fn next(&self) -> Option<Time> {
+        self.rounds.iter().filter_map(|(delay, done)| Some(self.clients.get(*done)?.0.after(*delay))).min()
+    }
+
+    /// Returns the clients to tickle now. Rounds that were overslept are one.
+    pub fn due(&mut self, now: Time) -> Vec<Client> {
+        let mut ranks = BTreeSet::new();
+        for (delay, done) in &mut self.rounds {
+            let reached = self.clients.partition_point(|(start, _)| start.after(*delay) <= now);
+            ranks.extend(std::mem::replace(done, reached)..reached);
+        }
+        ranks.into_iter().map(|rank| self.clients[rank].1).collect()
+    }
+
+    /// Returns the clients whose turn has not come, by rank.
+    pub fn waiting(&self, now: Time) -> impl Iterator<Item = Client> {
+        self.clients.iter().filter(move |(start, _)| *start > now).map(|(_, client)| *client)
     }
 }
 
@@ -127,18 +139,29 @@ mod tests {
     }
 
     #[test]
+    fn a_paced_client_waits_for_its_turn_and_then_gets_every_round() {
+        let at = |ms: u64| Time::from_nanos(ms * 1_000_000);
+        let clients: Vec<_> = (1..=20).map(|port| Client { port, ..client("10.7.0.100", "10.7.0.9") }).collect();
+        let mut tickling = Tickling::new(&clients, Some(Pace { processors: 1 }), Reason::Resignation, at(0));
+        assert_eq!(tickling.due(at(0)), clients[..16]);
+        assert_eq!(tickling.waiting(at(0)).collect::<Vec<_>>(), clients[16..]);
+        let last: Vec<_> = (1..3000).filter(|ms| tickling.due(at(*ms)).contains(&clients[19])).collect();
+        assert_eq!((last, tickling.next()), (vec![200, 800, 1900], None));
+    }
+
+    #[test]
     fn each_round_tells_every_client_once_and_rounds_end() {
         let at = |ms: u64| Time::from_nanos(ms * 1_000_000);
         let clients = [client("10.7.0.100", "10.7.0.9")];
         let told = |moments: &[u64]| {
-            let mut tickling = Tickling::new(clients.to_vec(), Reason::Silence, at(0));
+            let mut tickling = Tickling::new(&clients, None, Reason::Silence, at(0));
             moments.iter().map(|ms| tickling.due(at(*ms)).len()).collect::<Vec<_>>()
         };
         assert_eq!(told(&[0, 9, 10, 11, 599, 600, 601, 1_700, 9_000]), [0, 0, 1, 0, 0, 1, 0, 1, 0]);
         assert_eq!(told(&[650, 651, 1_700, 1_701]), [1, 0, 1, 0]);
         assert_eq!(told(&[5_000, 5_001]), [1, 0]);
-        assert_eq!(Tickling::new(clients.to_vec(), Reason::Resignation, at(100)).next(), Some(at(100)));
-        let mut tickling = Tickling::new(clients.to_vec(), Reason::Silence, at(100));
+        assert_eq!(Tickling::new(&clients, None, Reason::Resignation, at(100)).next(), Some(at(100)));
+        let mut tickling = Tickling::new(&clients, None, Reason::Silence, at(100));
         assert_eq!(tickling.next(), Some(at(110)));
         tickling.due(at(5_000));
         assert_eq!(tickling.next(), None);

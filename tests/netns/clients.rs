@@ -1,6 +1,8 @@
 //! No client left behind: a client that is connected to the VIP when it is let go gets a reset, and meets the successor
 //! when it comes back.
 
+mod pacing;
+
 use crate::lab::{Host, Lab, VIP, on_wires, router};
 use crate::wait::{PATIENCE, until_true};
 use nix::sys::signal::Signal;
@@ -109,6 +111,7 @@ impl Scene {
         for (at, priority) in [(0, 254), (1, 253)] {
             let mut changes = changes[at].clone();
             changes["addresses"] = json!([VIP6, VIP]);
+            changes.as_object_mut().unwrap().entry("api").or_insert(json!({ "port": PORT, "probes": [] }));
             lab.hosts[at].configure(&[router(priority, &changes)]);
             lab.hosts[at].start();
         }

@@ -312,7 +312,8 @@ fn a_table_that_somebody_else_owns_leaves_the_lifetime_as_fence_and_is_told() {
 fn the_text_for_people_is_what_the_daemon_loads() {
     on_wires(|| {
         let mut lab = Lab::new(1);
-        lab.hosts[0].configure(&[router(254, &json!({})), router(254, &json!({ "vrid": 52, "addresses": [VIP6] }))]);
+        let api = router(254, &json!({ "vrid": 52, "addresses": [VIP6], "api": { "port": 6443, "probes": [] } }));
+        lab.hosts[0].configure(&[router(254, &json!({})), api]);
         let host = &mut lab.hosts[0];
         host.load_fence();
         let text = rules(host);

@@ -144,7 +144,7 @@ fn a_client_counts_until_it_was_not_heard_of_for_long_and_is_told_once() {
     let mut table = ClientTable::default();
     table.hear(vec![old, fresh], keep, at(0));
     table.hear(vec![fresh], keep, at(3_000));
-    assert_eq!(table.clone().take(keep, at(4_000)), [old, fresh]);
+    assert_eq!(table.clone().take(keep, at(4_000)), [fresh, old]);
     assert_eq!(table.take(keep, at(4_001)), [fresh], "a stale one is not told");
     assert_eq!(table.take(keep, at(4_001)), []);
     assert_eq!(ClientTable::default().take(keep, at(0)), [], "no list was heard");

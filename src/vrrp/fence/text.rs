@@ -75,6 +75,7 @@ impl fmt::Display for Rule {
                 Test::Over { per_second, burst } => {
                     write!(f, "limit rate over {per_second}/second burst {burst} packets ")?
                 }
+                Test::SourceGone => f.write_str("fib saddr type != local fib saddr . oif type != local ")?,
                 Test::Syn => f.write_str("tcp flags & (syn | ack) == syn ")?,
                 Test::ToLoopback => write!(f, "oif {LOOPBACK} ")?,
                 Test::Reset => f.write_str("tcp flags == (rst | ack) ")?,

@@ -172,9 +172,14 @@ class Lab:
         drop([])
         for master in MASTERS:
             self.signal_all(master, signal.SIGCONT)
+        until("the API servers", self.are_ready)
+
+    def are_ready(self):
+        # As kubelet does: a server that started under overload can still exit after the run.
+        for master in MASTERS:
             if not self.runs(master, "api"):
                 self.start_api(master)
-        until("the API servers", lambda: all(map(is_ready, MASTERS)))
+        return all(map(is_ready, MASTERS))
 
     def holders(self, address):
         tables = {master: Path(f"/proc/{self.processes[master, 'etcd'].pid}/net/fib_trie") for master in MASTERS}
