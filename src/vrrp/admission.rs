@@ -1,4 +1,4 @@
-//! Limits new connections to the API server just after a takeover (spec/decisions/011).
+//! Limits new connections to the API server just after a takeover with many clients (spec/decisions/011).
 //!
 //! A client-go process that loses its connection dials once for each watch, finishes every TLS handshake, and keeps one
 //! connection. The new holder admits each host's first connection, and refuses further ones beyond a budget. A refused
@@ -7,8 +7,10 @@
 //! The rules are always loaded with the fence. A frame of [`super::renewal`] turns them on, and a timeout off.
 
 use super::fence::{Chain, Fate, Field, Hook, Rule, Set, Test};
-use super::renewal::Order;
+use super::renewal::{self, Order};
+use super::socket::FrameSocket;
 use std::collections::BTreeSet;
+use std::io;
 use std::net::IpAddr;
 
 /// Each host may connect this often, whatever the budget. It is below the shortest back-off of an informer, 800 ms.
@@ -17,6 +19,15 @@ const HOST_EVERY_MS: u32 = 500;
 const BURST: u32 = 50;
 /// The further connections that pass each second, for each processor.
 const PER_SECOND: u32 = 10;
+
+/// Turns the limit on for these VIPs, through a socket on the loopback link.
+///
+/// # Errors
+/// When the frames cannot be sent.
+pub fn start(socket: &FrameSocket, vips: &[IpAddr]) -> io::Result<()> {
+    socket.mark(Order::Limit.mark())?;
+    vips.iter().copied().flat_map(renewal::frames).try_for_each(|frame| socket.send(&frame))
+}
 
 /// Returns the chains that limit connections to these VIPs and ports.
 pub fn chains(servers: &BTreeSet<(IpAddr, u16)>, processors: u32) -> Vec<Chain> {

@@ -6,9 +6,11 @@
 //! waits. What goes wrong here costs clients their head start, not the address, so it is warned of once and tried
 //! again.
 
+use super::admission;
 use super::adoption::Adopted;
 use super::client_list::{self, Client, ClientTable, Terms};
 use super::fact::Answer;
+use super::fence::LOOPBACK;
 use super::inet_diag::Diag;
 use super::machine::{Reason, State};
 use super::netlink::NetlinkError;
@@ -17,7 +19,7 @@ use super::packet::Family;
 use super::process;
 use super::reporter::{Note, Notes};
 use super::shedding::Shedding;
-use super::socket::{self, ListBuffer, ListPort, RawSender};
+use super::socket::{self, FrameSocket, ListBuffer, ListPort, RawSender};
 use super::tickle::{self, Tickling};
 use super::time::Time;
 use nix::sys::eventfd::{EfdFlags, EventFd};
@@ -140,6 +142,7 @@ pub struct ClientWorker {
     routers: BTreeMap<Key, Known>,
     ports: BTreeMap<(String, Family), ListPort>,
     diag: Option<Diag>,
+    loopback: Option<FrameSocket>,
     shedding: Option<Shedding>,
     /// The time when clients were listed last, and missing sockets requested.
     turned: Time,
@@ -151,7 +154,8 @@ impl ClientWorker {
     /// Knows nothing yet.
     pub fn new(notes: Notes) -> Self {
         let (routers, ports, warned) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
-        Self { notes, routers, ports, diag: None, shedding: None, turned: Time::default(), warned }
+        let loopback = FrameSocket::open(LOOPBACK).ok();
+        Self { notes, routers, ports, loopback, diag: None, shedding: None, turned: Time::default(), warned }
     }
 
     /// Works until the loop is gone.
@@ -250,7 +254,12 @@ impl ClientWorker {
             return;
         }
         self.notes.tell(Note::ClientsTold { vrid: key.vrid, clients: clients.len() });
-        let tickling = Tickling::new(&clients, known.position.has_api.then(Pace::here), why, now);
+        let pace = known.position.has_api.then(Pace::here).filter(|pace| clients.len() > pace.at_once());
+        if let Some(socket) = pace.and(self.loopback.as_ref()) {
+            // The lease needs the same frames, and warns if they fail.
+            let _ = admission::start(socket, &known.position.terms.vips);
+        }
+        let tickling = Tickling::new(&clients, pace, why, now);
         send_list(&self.ports, &known.position, tickling.waiting(now));
         known.tickling = Some(tickling);
         self.end(&clients.into_iter().collect());

@@ -182,13 +182,6 @@ impl Lease {
         }
     }
 
-    /// Records the end of an address's lease. At a takeover, it starts the limit on new connections.
-    fn claim(&mut self, address: IpAddr, until: Time) {
-        if self.held.insert(address, until).is_none() && self.ground.servers.iter().any(|(vip, _)| *vip == address) {
-            self.send(Order::Limit, address);
-        }
-    }
-
     /// Renews the lease of addresses. One lost frame leaves over half of it, and needs no transaction.
     fn extend(&mut self, addresses: &[IpAddr]) -> Result<(), NetlinkError> {
         let clock = || socket::now().map_err(NetlinkError::Talk);
@@ -300,7 +293,7 @@ pub fn run(
             match claim {
                 Claim::Fence(wanted) => ground = Some(wanted),
                 Claim::Hold { addresses, until } => {
-                    addresses.iter().for_each(|address| lease.claim(*address, until));
+                    lease.held.extend(addresses.iter().map(|address| (*address, until)));
                     hold.extend_from_slice(&addresses);
                 }
                 Claim::Drop { addresses, ended } => {

@@ -39,8 +39,8 @@ impl Pace {
     /// Returns how long the client of this rank waits, out of `count`.
     pub fn delay(self, rank: usize, count: usize) -> Duration {
         let Some(behind) = rank.checked_sub(self.at_once()) else { return Duration::ZERO };
-        let needed = count.saturating_sub(self.at_once()).div_ceil((WINDOW_MS / STEP_MS) as usize);
-        let step = behind / needed.max(PER_STEP * usize::from(self.processors)) + 1;
+        let latest = behind * (WINDOW_MS / STEP_MS) as usize / count.saturating_sub(self.at_once()).max(1);
+        let step = latest.min(behind / (PER_STEP * usize::from(self.processors))) + 1;
         Duration::from_millis(u64::from(STEP_MS) * step as u64)
     }
 

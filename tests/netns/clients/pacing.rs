@@ -10,14 +10,10 @@ fn scene() -> Scene {
     Scene::new(&json!({}))
 }
 
-fn outlast_window() {
-    sleep(Duration::from_millis(WINDOW_MS.into()));
-}
-
-/// Returns idle connections whose resets are spread over more than three seconds, once the Backup has heard of them.
-fn crowd(scene: &Scene, vip: &str) -> Vec<TcpStream> {
-    outlast_window();
-    let crowd = (0..Pace::here().at_once() * 5).map(|_| connect(&scene.lab.hosts[CLIENT], vip).unwrap().0).collect();
+/// Returns idle connections, so many `times` those that are reset at once, after the Backup has heard of them.
+fn crowd(scene: &Scene, vip: &str, times: usize) -> Vec<TcpStream> {
+    let crowd =
+        (0..Pace::here().at_once() * times).map(|_| connect(&scene.lab.hosts[CLIENT], vip).unwrap().0).collect();
     sleep(Duration::from_secs(2));
     crowd
 }
@@ -30,7 +26,7 @@ fn await_resets(crowd: Vec<TcpStream>) {
 
 fn hand_over_is_paced(vip: &str) {
     let mut scene = scene();
-    let mut crowd = crowd(&scene, vip);
+    let mut crowd = crowd(&scene, vip, 5);
     // A client that is too new for the list.
     crowd.push(connect(&scene.lab.hosts[CLIENT], vip).unwrap().0);
     let start = Instant::now();
@@ -57,7 +53,7 @@ fn the_old_holder_resets_all_clients_if_its_successor_has_no_list() {
         let mut scene = scene();
         scene.lab.hosts[1 - scene.active]
             .sh("nft 'table inet host { chain input { type filter hook input priority 0; udp dport 2383 drop; }; }'");
-        let crowd = crowd(&scene, VIP);
+        let crowd = crowd(&scene, VIP, 5);
         scene.lab.hosts[scene.active].stop();
         await_resets(crowd);
     });
@@ -68,10 +64,8 @@ fn a_second_move_reaches_the_clients_that_still_wait() {
     on_wires(|| {
         let mut scene = scene();
         let (first, second) = (scene.active, 1 - scene.active);
-        let mut clients = crowd(&scene, VIP);
         // Enough to fill the whole window.
-        clients.extend((0..clients.len()).map(|_| connect(&scene.lab.hosts[CLIENT], VIP).unwrap().0));
-        sleep(Duration::from_secs(2));
+        let clients = crowd(&scene, VIP, 10);
         scene.lab.hosts[first].stop();
         // The new daemon can know them only from its successor's lists.
         scene.lab.hosts[first].start();
@@ -81,31 +75,49 @@ fn a_second_move_reaches_the_clients_that_still_wait() {
     });
 }
 
+/// Stops the holder, waits until its successor has reset these clients, and returns the successor.
+fn hand_over(scene: &mut Scene, clients: Vec<TcpStream>) -> usize {
+    scene.lab.hosts[scene.active].stop();
+    await_resets(clients);
+    scene.servers.clear();
+    1 - scene.active
+}
+
+/// Returns whether `server` refuses one of so many connections from `client`.
+fn refuses(server: &Host, client: &Host, address: &str, dials: usize) -> bool {
+    let listener = server.wire.namespace.within(|| TcpListener::bind(("::", PORT)).unwrap());
+    let to = service(client, address);
+    let dial = |_| TcpStream::connect_timeout(&to, PATIENCE).and_then(|_| listener.accept()).err();
+    let error = client.wire.namespace.within(|| (0..dials).find_map(dial));
+    error.inspect(|error| assert_eq!(error.kind(), ErrorKind::ConnectionRefused)).is_some()
+}
+
 #[test]
-fn only_a_host_that_floods_the_vip_just_after_a_takeover_is_refused() {
+fn a_takeover_with_few_clients_refuses_nothing() {
     on_wires(|| {
         let mut scene = scene();
-        scene.servers.clear();
-        outlast_window();
-        scene.lab.hosts[scene.active].stop();
-        let (hosts, holder) = (&scene.lab.hosts, 1 - scene.active);
-        let listener = hosts[holder].wire.namespace.within(|| TcpListener::bind(("::", PORT)).unwrap());
-        until_true("the VIP to move", || hosts[holder].has(VIP) && hosts[holder].has(VIP6));
-        let is_refused = |from: usize, address: &str, dials: usize| {
-            let to = service(&hosts[from], address);
-            let dial = |_| TcpStream::connect_timeout(&to, PATIENCE).and_then(|_| listener.accept()).err();
-            let error = hosts[from].wire.namespace.within(|| (0..dials).find_map(dial));
-            error.inspect(|error| assert_eq!(error.kind(), ErrorKind::ConnectionRefused)).is_some()
-        };
+        let few = crowd(&scene, VIP, 1);
+        let holder = hand_over(&mut scene, few);
+        assert!(!refuses(&scene.lab.hosts[holder], &scene.lab.hosts[CLIENT], VIP, Pace::here().at_once() * 10));
+    });
+}
+
+#[test]
+fn a_takeover_with_many_clients_refuses_only_floods_at_the_vip_and_only_for_a_while() {
+    on_wires(|| {
+        let mut scene = scene();
+        let many = crowd(&scene, VIP, 2);
+        let holder = hand_over(&mut scene, many);
+        let [holder, client, other] = [holder, CLIENT, POD].map(|at| &scene.lab.hosts[at]);
         let flood = Pace::here().at_once() * 10;
         for vip in [VIP, VIP6] {
-            assert!(!is_refused(CLIENT, vip, 20), "a small cluster at {vip}");
-            assert!(is_refused(CLIENT, vip, flood), "a flood at {vip}");
-            assert!(!is_refused(POD, vip, 1), "another host at {vip}");
+            assert!(!refuses(holder, client, vip, 20), "within the budget at {vip}");
+            assert!(refuses(holder, client, vip, flood), "a flood at {vip}");
+            assert!(!refuses(holder, other, vip, 1), "another host at {vip}");
         }
-        assert!(!is_refused(holder, VIP, flood) && !is_refused(holder, "127.0.0.1", flood));
-        assert!(!is_refused(CLIENT, &hosts[holder].address().to_string(), flood));
-        outlast_window();
-        assert!(!is_refused(CLIENT, VIP, flood), "the limit has not ended");
+        assert!(!refuses(holder, holder, VIP, flood) && !refuses(holder, holder, "127.0.0.1", flood));
+        assert!(!refuses(holder, client, &holder.address().to_string(), flood));
+        sleep(Duration::from_millis(WINDOW_MS.into()));
+        assert!(!refuses(holder, client, VIP, flood), "the limit has not ended");
     });
 }
