@@ -403,7 +403,7 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         return plan;
     }
     let Some(view) = &seen.view else {
-        let why = format!("no member of etcd cluster {:x} reads with quorum", status.cluster);
+        let why = format!("this master reaches no quorum of etcd cluster {:x}", status.cluster);
         plan.block(Code::NoQuorum.waiting(HEALTHY, why, "a majority of the members being up and connected"));
         return plan;
     };

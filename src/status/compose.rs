@@ -510,7 +510,7 @@ pub(super) fn shown(summary: &Summary, quorum: Quorum, not_asked: Option<String>
         }
         Quorum::Lost => {
             let which = summary.cluster.as_ref().map_or("a cluster".to_owned(), |id| format!("etcd cluster {id}"));
-            EtcdStatus::NoQuorum { why: format!("{which} exists, and no member here could read with quorum") }
+            EtcdStatus::NoQuorum { why: format!("{which} exists, and this master reaches no quorum of it") }
         }
         Quorum::Unformed => EtcdStatus::Unformed,
         Quorum::Unknown => EtcdStatus::Unknown {
