@@ -216,6 +216,16 @@ def power_cut(_, name):
     lab("heal")
 
 
+def cut_off(_, name):
+    """Drop all packets between this master and its peers, ahead of the daemon's sockets. The worker still reaches it."""
+    peers = ", ".join(f"10.20.0.1{peer[1]}" for peer in MASTERS if peer != name)
+    rules = f"""table netdev cut {{
+        chain i {{ type filter hook ingress device eth0 priority 0; ip saddr {{ {peers} }} drop; }}
+        chain o {{ type filter hook egress device eth0 priority 0; ip daddr {{ {peers}, 224.0.0.18 }} drop; }}
+    }}"""
+    lasting(name, f"echo '{rules}' | nft -f -", "nft delete table netdev cut")
+
+
 def kill_etcd(_, name):
     hold = f"mkdir -p {DROP_IN}; printf '[Service]\\nRestartSec={FAULT_S}\\n' >{DROP_IN}/bench.conf; systemctl daemon-reload"
     lasting(name, f"{hold}; systemctl kill -s KILL quorate-etcd", f"rm {DROP_IN}/bench.conf; systemctl daemon-reload")
@@ -235,6 +245,7 @@ ROWS = {
     "maintenance, etcd stopped": maintenance,
     "etcd restarts on all masters": restarts,
     "power cut": power_cut,
+    "a Backup is cut off": cut_off,
     "etcd dead": kill_etcd,
     "etcd frozen": freeze("etcd"),
     "API server frozen": freeze("kube-apiserver"),
@@ -257,6 +268,8 @@ def measure(nodes, start, end):
 
 def run(setup, row):
     name, event = holder(), ROWS[row]
+    if event is cut_off:
+        name = next(other for other in MASTERS if other != name)
     renew_clients(setup)
     if event is reboot:
         place_dns(name)
@@ -267,7 +280,7 @@ def run(setup, row):
     if setup == "vip":
         wait("the probes", do_all_clients_work)
     end = time.time()
-    survivors = [node for node in [*MASTERS, "w1"] if node != name or event not in (power_cut, reboot)]
+    survivors = [node for node in [*MASTERS, "w1"] if node != name or event not in (power_cut, cut_off, reboot)]
     return {"setup": setup, "row": row, **measure(survivors, start, end)}
 
 
