@@ -135,12 +135,12 @@ impl Wire {
                 daemon.queue.clear();
             }
             (None, Some(config)) => {
-                daemon.machine = Some(machine::Machine::new(config.rules(Fence::Lease)));
+                daemon.machine = Some(machine::Machine::new(plain_rules(config)));
                 events.extend([Event::Health(health), Event::Link(sources(at))]);
             }
             (Some(old), Some(new)) => {
                 if old != new {
-                    events.push(Event::Reconfigured(new.rules(Fence::Lease), AddressesChanged::No));
+                    events.push(Event::Reconfigured(plain_rules(new), AddressesChanged::No));
                 }
                 // A thawed daemon reads what came for it (vrrp/driver/event_loop), and then that its probes timed out.
                 if before.frozen && !now.frozen {
@@ -213,7 +213,7 @@ impl Wire {
                     let now = self.now;
                     self.daemons[at].machine.iter_mut().for_each(|machine| machine.handle_vip_accepted(now));
                 }
-                Action::RenewVip | Action::Announce | Action::Remark(_) => {}
+                Action::SendReport(_) | Action::RenewVip | Action::Announce | Action::Remark(_) => {}
             }
         }
     }
@@ -262,6 +262,11 @@ impl Wire {
             laws.break_it(Law::AHolder, "the VIP moves although nothing happens".to_owned());
         }
     }
+}
+
+/// Returns the rules without the pre-vote, whose reports would multiply the events. `vrrp/machine/explored` checks it.
+fn plain_rules(router: &Router) -> machine::Rules {
+    machine::Rules { seat: None, ..router.rules(Fence::Lease) }
 }
 
 fn sources(at: usize) -> Sources {
