@@ -163,6 +163,9 @@ fn the_vip_moves_while_etcd_is_down_and_the_last_master_takes_it_after_a_recover
         site.fault(&[], &[0, 1, 2]);
         site.lab.hosts[HOLDER].kill_with_guardian();
         let next = site.lab.settled();
+        site.lab.hosts[HOLDER].start();
+        site.await_whole();
+        site.lab.hosts[HOLDER].kill_with_guardian();
         site.lab.hosts[next].kill_with_guardian();
         sleep(LONG);
         assert_eq!(site.lab.hosts[2 - next].router().unwrap().state, State::Backup);
@@ -182,6 +185,17 @@ fn a_further_router_claims_alone_and_yields_to_the_majority_despite_its_rank() {
         site.lab.hosts[0].comes_to(State::Backup);
         assert_eq!(site.lab.hosts[0].router().unwrap().why, Some(Reason::Outvoted));
         assert_eq!(site.lab.hosts[HOLDER].router().unwrap().transitions, before);
+    });
+}
+
+#[test]
+fn a_deaf_backup_whose_etcd_works_finds_the_holder_by_arp() {
+    on_wires(|| {
+        let site = Site::new(3, |_, _| json!({}));
+        site.survives(|| {
+            site.fault(&["oifname p0 meta l4proto { 112, udp }"], &[]);
+            until_true("the search", || !site.lab.hosts[0].state().unwrap().conflicts.is_empty());
+        });
     });
 }
 

@@ -3,8 +3,8 @@
 //! After every takeover, all clients reconnect to one server. A second move would only repeat that load elsewhere. A
 //! dead or frozen server still loses the VIP at once.
 
-use super::{Health, ProbeTable};
-use crate::machine::State;
+use super::{Health, ProbeTable, STALL};
+use crate::machine::{PeerQuorum, State};
 use crate::time::Time;
 use std::time::Duration;
 
@@ -22,23 +22,32 @@ pub struct Damping {
     /// True when the router advertises good health. Damping prolongs that, and never restores it.
     is_healthy: bool,
     holds: bool,
+    /// Since this time, only this master's etcd member answers no read, as with a hung disk. No move causes that.
+    lags_since: Option<Time>,
 }
 
 impl Damping {
     /// Records a transition of the router.
     pub fn moved(&mut self, to: State, now: Time) {
         self.until = if to == State::Active { now.after(HELD_FOR) } else { now };
+        self.lags_since = None;
     }
 
-    /// Records that no peer's etcd member answers in time. The first API server to recover from that is no better.
-    pub fn shared_stall(&mut self, now: Time) {
-        self.until = self.until.max(now.after(RECOVERS_WITHIN));
+    /// Records whether the holder's etcd member `reads` with quorum, and what the peers say of theirs.
+    pub fn etcd(&mut self, reads: bool, peers: PeerQuorum, now: Time) {
+        let is_shared = matches!(peers, PeerQuorum::Lost | PeerQuorum::Slow);
+        self.lags_since = (!reads && !is_shared).then(|| self.lags_since.unwrap_or(now));
+        // The first API server to recover from a stall of all members is no better than this one.
+        if !reads && is_shared {
+            self.until = self.until.max(now.after(RECOVERS_WITHIN));
+        }
     }
 
     /// Returns the health that the router advertises.
     pub fn health(&mut self, probes: &ProbeTable, now: Time) -> Health {
         let fails = probes.health() == Health::Unhealthy;
-        self.holds = fails && self.is_healthy && probes.is_only_slow() && now < self.until;
+        let lags = self.lags_since.is_some_and(|since| now.since(since) >= STALL);
+        self.holds = fails && !lags && self.is_healthy && probes.is_only_slow() && now < self.until;
         self.is_healthy = self.holds || !fails;
         if self.is_healthy { Health::Healthy } else { Health::Unhealthy }
     }
@@ -53,6 +62,25 @@ impl Damping {
 mod tests {
     use super::super::tests::table_after;
     use super::*;
+
+    #[test]
+    fn a_stall_of_etcd_is_hidden_only_if_the_peers_share_it() {
+        let at = |seconds: u64| Time::from_nanos(seconds * 1_000_000_000);
+        for (second, reads, peers, expected) in [
+            (10, false, PeerQuorum::Present, Health::Unhealthy),
+            (10, false, PeerQuorum::Unknown, Health::Unhealthy),
+            (10, true, PeerQuorum::Present, Health::Healthy),
+            (99, false, PeerQuorum::Slow, Health::Healthy),
+            (99, false, PeerQuorum::Lost, Health::Healthy),
+            (99, true, PeerQuorum::Slow, Health::Unhealthy),
+        ] {
+            let mut damping = Damping::default();
+            damping.health(&table_after("++"), at(0));
+            damping.moved(State::Active, at(0));
+            damping.etcd(reads, peers, at(second));
+            assert_eq!(damping.health(&table_after("++ssss"), at(second + 6)), expected, "{second} {reads} {peers:?}");
+        }
+    }
 
     #[test]
     fn only_slowness_soon_after_a_takeover_is_hidden() {

@@ -29,7 +29,8 @@ pub(super) fn ask(member: SocketAddr, before: Etcd, clock: impl Fn() -> Time) ->
     }
     // The metrics cost etcd far more than a read, so they are asked only now.
     match has_leader(member) {
-        Some(true) => Etcd::Slow,
+        Some(true) if matches!(before, Etcd::Slow { .. }) => before,
+        Some(true) => Etcd::Slow { since: clock() },
         Some(false) => Etcd::NoLeader { since: clock() },
         None => Etcd::Unknown,
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// The least time that it must lack a leader. A peer's report of a quorum can be almost this old.
 const LEAST: Duration = Duration::from_secs(1);
-/// The time that it gets after an outage of the network, because TCP backs off, and where no peer reports.
+/// The time that it gets after an outage of the network, because TCP backs off, and where no peer reads in time.
 pub const RECONNECTS_WITHIN: Duration = Duration::from_secs(5);
 
 /// The state of one period without a leader.
@@ -27,18 +27,19 @@ impl Stranding {
             self.unheard = Some(now);
         }
         let is_leaderless = matches!(etcd, Etcd::NoLeader { .. });
-        self.peers.take_if(|(before, _)| *before != peers || !is_leaderless);
+        let has_leader = if peers == PeerQuorum::Slow { PeerQuorum::Present } else { peers };
+        self.peers.take_if(|(before, _)| *before != has_leader || !is_leaderless);
         if !is_leaderless {
             return false;
         }
-        let lasted = now.since(self.peers.get_or_insert((peers, now)).1);
+        let lasted = now.since(self.peers.get_or_insert((has_leader, now)).1);
         let reconnects = self.unheard.is_some_and(|at| now.since(at) < RECONNECTS_WITHIN);
         lasted >= LEAST.max(interval * 3)
             && match peers {
                 PeerQuorum::Lost => false,
                 PeerQuorum::Unheard => true,
                 PeerQuorum::Present => !reconnects,
-                PeerQuorum::Unknown => lasted >= RECONNECTS_WITHIN,
+                PeerQuorum::Slow | PeerQuorum::Unknown => lasted >= RECONNECTS_WITHIN,
             }
     }
 }
@@ -54,10 +55,15 @@ mod tests {
             let peers = match step {
                 'l' => PeerQuorum::Lost,
                 'u' => PeerQuorum::Unheard,
+                'w' => PeerQuorum::Slow,
                 '?' => PeerQuorum::Unknown,
                 _ => PeerQuorum::Present,
             };
-            let etcd = if step == 's' { Etcd::Slow } else { Etcd::NoLeader { since: Time::default() } };
+            let etcd = if step == 's' {
+                Etcd::Slow { since: Time::default() }
+            } else {
+                Etcd::NoLeader { since: Time::default() }
+            };
             stranding.update(etcd, peers, Duration::from_millis(300), Time::from_nanos(at * 500_000_000))
         })
     }
@@ -65,6 +71,7 @@ mod tests {
     #[test]
     fn only_a_member_that_alone_lacks_a_leader_is_stranded() {
         assert_eq!(stranded_at("ppp"), Some(2), "its peers have a quorum");
+        assert_eq!(stranded_at("pwwwwwwwwwww"), Some(10), "its peers are slow, but have a leader");
         assert_eq!(stranded_at("uuu"), Some(2), "it is cut off");
         assert_eq!(stranded_at("ppllllllllllllllpps"), None, "a long election");
         assert_eq!(stranded_at("ssssppssssppssss"), None, "an overloaded member");

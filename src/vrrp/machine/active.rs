@@ -72,7 +72,9 @@ impl Machine {
         if let Some(why) = why {
             // The last word is for a winner that has not heard us yet: its neighbours have to be won back from us.
             self.let_go(why);
-            self.actions.push_back(Action::SendAdvert { priority: own });
+            // An outvoted master resigns instead, because its priority could beat the winner's.
+            self.actions
+                .push_back(Action::SendAdvert { priority: if why == Reason::Outvoted { RESIGNING } else { own } });
             let interval = self.believed(heard, now);
             self.watch(why, now, interval);
             self.follow(heard.source);

@@ -13,7 +13,7 @@ pub use view::VoteView;
 
 use super::{Action, Heard, Machine, Phase, Preempt, Reason, Rules, SILENT_INTERVALS};
 use crate::health::Health;
-use crate::packet::RESIGNING;
+use crate::packet::{RESIGNING, Version};
 use crate::time::Time;
 use peers::{Peer, Peers};
 use std::net::IpAddr;
@@ -74,8 +74,10 @@ pub enum PeerQuorum {
     Unknown,
     /// It hears no majority.
     Unheard,
-    /// It hears a majority, and no member of theirs answers quorum reads.
+    /// It hears a majority, and no member of theirs has a leader.
     Lost,
+    /// A peer's member has a leader, but none answers quorum reads in time.
+    Slow,
     /// A peer's member answers quorum reads.
     Present,
 }
@@ -85,6 +87,7 @@ impl Machine {
     pub(super) fn may_claim(&mut self, now: Time) -> bool {
         let Some(tally) = self.vote.as_ref().map(|vote| self.tally(&vote.peers, now)) else { return true };
         let Some(Vote { peers, granted_until, lone_from, .. }) = &mut self.vote else { return true };
+        let recently = peers.interval.span() * LOST_EARLIER;
         match tally {
             _ if peers.is_plain(now) => true,
             Tally::Consent => {
@@ -96,14 +99,23 @@ impl Machine {
                 false
             }
             Tally::NoMajority if peers.fallback(now).is_some() => true,
+            // No vote was possible even before the silence, as beside an older release or a stopped master.
+            Tally::NoMajority if lone_from.is_none() && peers.was_bare_majority(recently, now) => true,
             Tally::NoMajority => {
-                // If the other Backups were no majority before, the holder's loss alone explains the silence.
-                let recent = peers.within(peers.interval.span() * LOST_EARLIER, now).count();
+                // If it did not hear the other Backups before, the holder's loss alone explains the silence.
+                let recent = peers.within(recently, now).count();
                 let wait = if peers.is_majority(recent.saturating_sub(1)) { LONE_WAIT } else { Duration::ZERO };
-                let from = *lone_from.get_or_insert(now.after(wait));
-                self.serves_alone(from, now)
+                // The first refusal lets the driver search for a holder: see `would_claim_alone`.
+                let from = lone_from.replace(lone_from.unwrap_or(now.after(wait)));
+                from.is_some_and(|from| self.serves_alone(from, now))
             }
         }
+    }
+
+    /// Returns whether its next claim would lack a majority. The driver first looks for a holder by ARP.
+    pub fn would_claim_alone(&self, now: Time) -> bool {
+        let Some(Vote { peers, lone_from: Some(from), .. }) = &self.vote else { return false };
+        peers.fallback(now).is_none() && self.tally(peers, now) == Tally::NoMajority && self.serves_alone(*from, now)
     }
 
     fn tally(&self, peers: &Peers, now: Time) -> Tally {
@@ -136,7 +148,9 @@ impl Machine {
                 let interval = self.rules.interval.span();
                 last.after(interval) >= from && now.since(since) >= interval * SILENT_INTERVALS
             }
-            Etcd::Unknown | Etcd::NoLeader { .. } | Etcd::Slow => false,
+            // A cut-off member would have lost its leader by then.
+            Etcd::Slow { since } => now.since(since.max(from)) >= LONE_WAIT && self.health == Health::Healthy,
+            Etcd::Unknown | Etcd::NoLeader { .. } => false,
         }
     }
 
@@ -181,10 +195,15 @@ impl Machine {
     /// Handles a peer's report that passed every check.
     pub(super) fn handle_report(&mut self, report: Report, now: Time) {
         self.demote_if_late(now);
-        if !self.vote.as_mut().is_some_and(|vote| vote.peers.record_report(report, now)) {
-            return;
+        let Some(Vote { peers, .. }) = &mut self.vote else { return };
+        peers.record_report(report, now);
+        if peers.back_us(now) {
+            self.in_company();
         }
-        if let Some((priority, source)) = report.advert.zip(report.sources.of(self.rules.lead)) {
+        // VRRPv2 discards an advertisement with another interval (RFC 3768 §7.1).
+        let advert =
+            report.advert.filter(|_| self.rules.version == Version::V3 || report.interval == self.rules.interval);
+        if let Some((priority, source)) = advert.zip(report.sources.of(self.rules.lead)) {
             self.obey(Heard { source, priority, interval: report.interval }, now);
         }
         if matches!(self.phase, Phase::Active { .. }) && self.has_unheard_successor(now) {
@@ -219,6 +238,7 @@ impl Machine {
     pub fn peer_quorum(&self, now: Time) -> PeerQuorum {
         match self.vote.as_ref().map(|vote| &vote.peers) {
             Some(peers) if peers.fresh(now).any(|peer| peer.report.has_quorum) => PeerQuorum::Present,
+            Some(peers) if peers.fresh(now).any(|peer| peer.report.is_slow) => PeerQuorum::Slow,
             Some(peers) if peers.is_majority(peers.fresh(now).count()) => PeerQuorum::Lost,
             Some(peers) if peers.fallback(now).is_none() => PeerQuorum::Unheard,
             _ => PeerQuorum::Unknown,
@@ -242,6 +262,7 @@ impl Machine {
             hears: peers.steady(now).map(|peer| 1 << peer.report.seat.rank).sum(),
             is_plain: peers.is_plain(now),
             has_quorum: matches!(self.etcd, Etcd::Quorum { .. }),
+            is_slow: matches!(self.etcd, Etcd::Slow { .. }),
             misses_adverts: backs.is_some() && peers.misses_adverts(),
         })
     }

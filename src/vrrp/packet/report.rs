@@ -9,12 +9,12 @@
 //!        16-17  interval in centiseconds
 //!        18-19  the ranks that the sender hears, one bit each
 //!        20     flags, from the lowest bit: backs, current mandate, advert, plain, quorum, misses adverts,
-//!               lapsed mandate
+//!               lapsed mandate, slow etcd
 //!        21-23  rank and priority of the backed holder; priority of the copied advertisement
 //!        24-43  the sender's IPv4 and IPv6 source, or zeros
 //! ```
 //!
-//! Further octets and flags are ignored, so that a later release can add some.
+//! Further octets are ignored, so that a later release can add some.
 
 use super::checksum::{fold, pseudo_header_of, sum};
 use super::{Datagram, Family, TTL, Version};
@@ -58,7 +58,7 @@ fn join(buffer: &mut [u8], parts: &[&[u8]]) -> usize {
 
 /// Returns the whole IP packet of a report; none if the sender has no source in the family of `to`.
 pub fn encode<'a>(prefix: Prefix, report: &Report, to: IpAddr, buffer: &'a mut [u8; LONGEST]) -> Option<&'a [u8]> {
-    let Report { seat, sources, backs, advert, is_plain, has_quorum, misses_adverts, .. } = *report;
+    let Report { seat, sources, backs, advert, is_plain, has_quorum, misses_adverts, is_slow, .. } = *report;
     let from = sources.of(Family::of(to))?;
     let v4 = sources.v4.unwrap_or(Ipv4Addr::UNSPECIFIED).octets();
     let v6 = sources.v6.unwrap_or(Ipv6Addr::UNSPECIFIED).octets();
@@ -73,7 +73,8 @@ pub fn encode<'a>(prefix: Prefix, report: &Report, to: IpAddr, buffer: &'a mut [
     };
     let Holder { rank, priority, mandate } = backs.unwrap_or(Holder { rank: 0, priority: 0, mandate: Mandate::Never });
     let (is_current, is_lapsed) = (mandate == Mandate::Current, mandate == Mandate::Lapsed);
-    let flags = [backs.is_some(), is_current, advert.is_some(), is_plain, has_quorum, misses_adverts, is_lapsed];
+    let flags =
+        [backs.is_some(), is_current, advert.is_some(), is_plain, has_quorum, misses_adverts, is_lapsed, is_slow];
     let flags = flags.iter().rev().fold(0, |bits, flag| bits << 1 | u8::from(*flag));
     let udp = &mut buffer[header..];
     let length = join(
@@ -112,7 +113,7 @@ pub fn decode(prefix: Prefix, datagram: &Datagram<'_>) -> Option<Report> {
         v4: Some(Ipv4Addr::from(*v4)).filter(|address| !address.is_unspecified()),
         v6: Some(Ipv6Addr::from(*body.first_chunk::<16>()?)).filter(|address| !address.is_unspecified()),
     };
-    let [backs, is_current, has_advert, is_plain, has_quorum, misses_adverts, is_lapsed] =
+    let [backs, is_current, has_advert, is_plain, has_quorum, misses_adverts, is_lapsed, is_slow] =
         std::array::from_fn(|bit| flags & (1 << bit) != 0);
     let mandate = match (is_current, is_lapsed) {
         (true, _) => Mandate::Current,
@@ -130,6 +131,7 @@ pub fn decode(prefix: Prefix, datagram: &Datagram<'_>) -> Option<Report> {
         hears: u16::from_be_bytes([h0, h1]),
         is_plain,
         has_quorum,
+        is_slow,
         misses_adverts,
     })
 }
@@ -152,6 +154,7 @@ mod tests {
             hears: 0b10101,
             is_plain: false,
             has_quorum: true,
+            is_slow: false,
             misses_adverts: false,
         }
     }

@@ -2,7 +2,7 @@
 
 use super::Router;
 use crate::health::{Health, ProbeTable};
-use crate::machine::{AddressesChanged, Etcd, Event, PeerQuorum, State};
+use crate::machine::{AddressesChanged, Etcd, Event, State};
 use crate::time::Time;
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ impl Router {
         self.handle(Event::Etcd(etcd), now);
         let peers = self.machine.peer_quorum(now);
         self.is_stranded = self.stranding.update(etcd, peers, interval, now);
-        if peers == PeerQuorum::Lost && self.machine.state() == State::Active {
-            self.damping.shared_stall(now);
+        if self.machine.state() == State::Active {
+            self.damping.etcd(matches!(etcd, Etcd::Quorum { .. }), peers, now);
         }
         self.apply_health(now);
     }

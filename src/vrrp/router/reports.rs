@@ -59,7 +59,9 @@ impl Router {
             }
         };
         let ranks = (0..report.seat.voters).filter(|rank| *rank != report.seat.rank);
-        let contacts = ranks.clone().map(|rank| self.contacts.by_rank[usize::from(rank)]);
+        // While manifests differ, a peer may have any rank.
+        let known = (0..MOST_VOTERS).filter(|rank| report.is_plain || ranks.clone().any(|other| other == *rank));
+        let contacts = known.map(|rank| self.contacts.by_rank[usize::from(rank)]);
         contacts.flatten().for_each(|(to, mac)| send(to, mac));
         let is_due = self.contacts.discovered.is_none_or(|last| now.since(last) >= DISCOVER_EVERY);
         // The warning ahead of an advertisement without a mandate must reach unknown rivals too.

@@ -1,7 +1,7 @@
 //! The rules of a router during a migration, when the other software may not understand its advertisements.
 //!
 //! It claims its addresses only after a search found them free, or from a holder that hands them over by VRRP. It
-//! releases them as soon as a search finds a second holder.
+//! releases them as soon as a search finds a second holder. A claim without a majority needs such a search too.
 
 use super::Router;
 use crate::machine::{Event, State, WITNESS};
@@ -71,7 +71,8 @@ impl Router {
     /// Returns whether a claim needs a search first. After a late search, the machine listens for one more interval.
     pub(super) fn must_search(&self, now: Time) -> bool {
         let is_fresh = |at: Time| now.since(at) <= self.config.advert_interval_cs.span() * 2;
-        self.config.yields && self.machine.advert_due().is_none() && !self.yielding.cleared.is_some_and(is_fresh)
+        let is_unsure = self.config.yields || (!self.config.ignore_conflicts && self.machine.would_claim_alone(now));
+        is_unsure && self.machine.advert_due().is_none() && !self.yielding.cleared.is_some_and(is_fresh)
     }
 
     pub(super) fn await_search(&mut self) {

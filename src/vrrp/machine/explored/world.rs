@@ -373,7 +373,7 @@ impl World {
         let calm = calm && (promised || !bounds.etcd);
         for (node, reads) in self.nodes.iter_mut().zip(reads).filter(|_| bounds.etcd) {
             let since = if let Etcd::Quorum { since, .. } = node.machine.etcd { since } else { NOW };
-            node.machine.etcd = if reads { Etcd::Quorum { since, last: NOW } } else { Etcd::Slow };
+            node.machine.etcd = if reads { Etcd::Quorum { since, last: NOW } } else { Etcd::Unknown };
         }
         self.idle = if calm && answering == 0 { self.idle + 1 } else { 0 };
         // A kernel that goes on refusing costs a try every 30 s (refusal.rs): no end of that is promised.

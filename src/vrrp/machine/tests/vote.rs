@@ -28,6 +28,7 @@ fn report(rank: u8, backs: Option<u8>) -> Report {
         hears: 0b111 & !(1 << rank),
         is_plain: false,
         has_quorum: false,
+        is_slow: false,
         misses_adverts: false,
     }
 }
@@ -73,6 +74,49 @@ fn a_voter_that_never_claims_decides_between_two_servers() {
         voter.hears(3, &[report(2, backs)]);
         assert_eq!(voter.machine.state(), state);
     }
+}
+
+#[test]
+fn beside_a_master_that_never_reports_a_takeover_is_not_delayed() {
+    let mut voter = Voter::started(Health::Healthy);
+    voter.hears(5, &[Report { hears: 0b001, ..report(1, Some(1)) }]);
+    voter.hears(3, &[]);
+    assert_eq!(voter.machine.state(), State::Active);
+}
+
+#[test]
+fn a_lone_master_claims_with_a_slow_etcd_member_but_not_with_a_leaderless_one() {
+    let since = Time::default();
+    for (etcd, state) in [(Etcd::Slow { since }, State::Active), (Etcd::NoLeader { since }, State::Backup)] {
+        let mut voter = Voter::backup();
+        voter.machine.handle(Event::Etcd(etcd), voter.now);
+        voter.hears(20, &[]);
+        assert_eq!(voter.machine.state(), state);
+    }
+}
+
+#[test]
+fn an_outvoted_holder_resigns_instead_of_repeating_its_priority() {
+    let mut voter = Voter::started(Health::Healthy);
+    voter.hears(5, &[]);
+    let did = voter.hears(1, &[report(1, Some(1))]);
+    assert!(did.contains(&Action::SendAdvert { priority: 0 }) && !did.contains(&Action::SendAdvert { priority: 254 }));
+}
+
+#[test]
+fn an_unhealthy_holder_that_a_majority_backs_does_not_stand_down() {
+    let mut voter = Voter::started(Health::Healthy);
+    voter.hears(5, &[]);
+    voter.machine.handle(Event::Health(Health::Unhealthy), voter.now);
+    voter.hears(60, &[report(2, Some(0))]);
+    assert_eq!(voter.machine.state(), State::Active);
+}
+
+#[test]
+fn the_copy_of_an_advertisement_counts_while_manifests_differ() {
+    let mut voter = Voter::backup();
+    voter.hears(20, &[Report { seat: Seat { rank: 1, voters: 5 }, ..report(1, Some(1)) }]);
+    assert_eq!(voter.machine.state(), State::Backup);
 }
 
 #[test]

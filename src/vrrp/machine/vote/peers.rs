@@ -74,15 +74,15 @@ impl Peers {
         self.interval.span() * 5 / 2
     }
 
-    /// Records a report. Returns false if its sender runs other settings, in which its ranks mean nothing.
-    pub fn record_report(&mut self, report: Report, now: Time) -> bool {
+    /// Records a report. If its sender runs other settings, its ranks mean nothing here.
+    pub fn record_report(&mut self, report: Report, now: Time) {
         let Seat { rank, voters } = report.seat;
         let before = self.fresh(now).find(|peer| peer.report.seat.rank == rank).copied();
         let is_other = |peer: Peer| peer.report.sources.of(self.lead) != report.sources.of(self.lead);
         let is_taken = rank == self.seat.rank || before.is_some_and(is_other);
         if is_taken || (voters, report.interval) != (self.seat.voters, self.interval) {
             self.differ_until = now.after(report.interval.span().max(self.interval.span()) * 3);
-            return false;
+            return;
         }
         let advertised = match report.advert {
             Some(priority) => {
@@ -98,7 +98,6 @@ impl Peers {
         if self.back_us(now) {
             (self.adverts_without_copy, self.copies_without_advert) = (0, 0);
         }
-        true
     }
 
     /// Records an advertisement that came by VRRP.
@@ -140,6 +139,13 @@ impl Peers {
     /// Returns whether this master and so many `others` are a majority.
     pub fn is_majority(&self, others: usize) -> bool {
         others >= usize::from(self.seat.voters / 2)
+    }
+
+    /// Returns whether the masters that ran within `age`, by this one's and its peers' account, have none to spare.
+    pub fn was_bare_majority(&self, age: Duration, now: Time) -> bool {
+        let ranks = self.within(age, now).fold(0, |all, peer| all | peer.report.hears | 1 << peer.report.seat.rank);
+        let others = (0..self.seat.voters).filter(|rank| *rank != self.seat.rank && ranks & 1 << rank != 0).count();
+        others > 0 && !self.is_majority(others - 1)
     }
 
     /// Returns whether a majority backs this master as the holder.

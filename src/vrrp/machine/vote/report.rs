@@ -60,6 +60,8 @@ pub struct Report {
     pub is_plain: bool,
     /// True when the sender's etcd member answered its last quorum read.
     pub has_quorum: bool,
+    /// True when it did not, but has a leader.
+    pub is_slow: bool,
     /// True when the sender gets only the copies of the holder's advertisements.
     pub misses_adverts: bool,
 }
@@ -91,7 +93,10 @@ pub enum Etcd {
         since: Time,
     },
     /// It has a leader, but did not answer a quorum read in time.
-    Slow,
+    Slow {
+        /// The first time in a row that this was so.
+        since: Time,
+    },
     /// It answers quorum reads.
     Quorum {
         /// The end of the first read in a row that passed.
