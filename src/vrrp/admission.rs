@@ -15,9 +15,7 @@ use std::net::IpAddr;
 
 /// Each host may connect this often, whatever the budget. It is below the shortest back-off of an informer, 800 ms.
 const HOST_EVERY_MS: u32 = 500;
-/// The further connections that pass at once, for each processor.
-const BURST: u32 = 50;
-/// The further connections that pass each second, for each processor.
+/// The further connections that pass each second, for each processor. A slow one spends about 5 ms on each.
 const PER_SECOND: u32 = 10;
 
 /// Turns the limit on for these VIPs, through a socket on the loopback link.
@@ -40,7 +38,7 @@ pub fn chains(servers: &BTreeSet<(IpAddr, u16)>, processors: u32) -> Vec<Chain> 
         let ports: BTreeSet<u16> = servers.iter().filter(|(vip, _)| to.keys().has(vip)).map(|it| it.1).collect();
         for port in ports {
             let dial = [Test::In(to, Set::Taken), Test::ToPort(port), Test::Syn];
-            let over = Test::Over { per_second: PER_SECOND * processors, burst: BURST * processors };
+            let over = Test::Over(PER_SECOND * processors);
             start.push(Rule { tests: vec![Test::Obey(Order::Limit, to)], fate: Fate::Drop });
             admit.push(accept([&dial[..], &[Test::FirstWithin(from, HOST_EVERY_MS)]].concat()));
             admit.push(Rule { tests: [&dial[..], &[over]].concat(), fate: Fate::Refuse });

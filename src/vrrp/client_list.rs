@@ -10,7 +10,7 @@
 //!             then each client: address, 4 or 16 octets, and port, 2 octets
 //! ```
 //!
-//! Each datagram is complete, so a lost one affects only its own clients, for a second. The most urgent clients are sent
+//! Each datagram is complete, so a lost one affects only its own clients. The most urgent clients are sent
 //! last. A list has to pass what an advertisement has to pass (R1, R17), so whoever can forge one can forge an
 //! advertisement. What fails a check changes nothing.
 

@@ -36,7 +36,7 @@ impl Clients {
         self.part_sparing(addresses, BTreeSet::new(), remove)
     }
 
-    /// Does the same, but ends the `adopted` connections only after the removal, so that their clients get no reset. A few
+    /// Does the same, but ends the `adopted` connections only after the removal, so their clients get no reset. A few
     /// that wait for an answer still get one.
     pub fn part_sparing(
         &mut self,

@@ -222,13 +222,8 @@ pub enum Test {
     Syn,
     /// The field is not in [`Set::Admitted`]. The test then puts it there for this many milliseconds.
     FirstWithin(Field, u32),
-    /// It finds this rule's token bucket empty.
-    Over {
-        /// The rate at which the bucket fills.
-        per_second: u32,
-        /// The bucket's size.
-        burst: u32,
-    },
+    /// It exceeds this many packets a second, in a token bucket that holds as many.
+    Over(u32),
     /// It is of another protocol than TCP.
     NotTcp,
     /// It is for a lower TCP port.

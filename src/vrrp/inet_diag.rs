@@ -122,14 +122,6 @@ impl Diag {
         self.list(CONNECTED, addresses)
     }
 
-    /// Returns the other ends of the connections that are established at one of `addresses`.
-    ///
-    /// # Errors
-    /// When the kernel refuses or does not answer.
-    pub fn clients(&mut self, addresses: &BTreeSet<IpAddr>) -> Result<Vec<Client>, NetlinkError> {
-        Ok(self.list(ESTABLISHED, addresses)?.iter().map(Connection::client).collect())
-    }
-
     /// Returns the connections that programs of this host have as one of these clients.
     ///
     /// # Errors
@@ -383,8 +375,7 @@ mod tests {
         assert_eq!(diag.at(&[elsewhere].into()).unwrap(), []);
         let (service, other) = (listener.local_addr().unwrap().port(), client.local_addr().unwrap());
         let end = Client { vip: here.into(), service, address: other.ip(), port: other.port() };
-        assert_eq!(diag.clients(&[here.into()].into()).unwrap(), [end]);
-        assert_eq!(diag.clients(&[elsewhere].into()).unwrap(), []);
+        assert_eq!(found[0].client(), end);
         let own = diag.of_clients(&[end].into()).unwrap();
         assert_eq!(own.iter().map(Connection::as_client).collect::<Vec<_>>(), [end]);
         assert_ne!(own, found, "one is the other end of the other");

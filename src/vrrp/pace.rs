@@ -13,8 +13,9 @@ use std::time::Duration;
 pub const WINDOW_MS: u32 = 7000;
 /// The clients that reconnect at once, for each processor.
 const AT_ONCE: usize = 16;
-/// The clients that follow in each step, for each processor.
+/// The clients that follow in each step, for each processor. A slow one serves about that many small kubelets.
 const PER_STEP: usize = 2;
+/// The time between two steps.
 const STEP_MS: u32 = 100;
 
 /// The pace for a host. It assumes that the masters are alike.

@@ -72,9 +72,7 @@ impl fmt::Display for Rule {
                     let (key, set) = (field.text(), Set::Admitted.name(field.keys()));
                     write!(f, "{key} != @{set} update @{set} {{ {key} timeout {timeout_ms}ms }} ")?;
                 }
-                Test::Over { per_second, burst } => {
-                    write!(f, "limit rate over {per_second}/second burst {burst} packets ")?
-                }
+                Test::Over(rate) => write!(f, "limit rate over {rate}/second burst {rate} packets ")?,
                 Test::SourceGone => f.write_str("fib saddr type != local fib saddr . oif type != local ")?,
                 Test::Syn => f.write_str("tcp flags & (syn | ack) == syn ")?,
                 Test::ToLoopback => write!(f, "oif {LOOPBACK} ")?,

@@ -250,7 +250,7 @@ fn test_of(family: Family, test: Test) -> Vec<Expressions> {
         Test::Reset => return tcp_flags([is(vec![RST | ACK])]),
         Test::SourceGone => return source_gone(),
         Test::Syn => return tcp_flags([masked(vec![SYN | ACK]), is(vec![SYN])]),
-        Test::Over { per_second, burst } => return vec![over_limit(per_second, burst)],
+        Test::Over(per_second) => return vec![over_limit(per_second)],
         Test::FirstWithin(field, timeout_ms) => {
             let mut expressions = test_of(family, Test::NotIn(field, Set::Admitted));
             expressions.push(change_set(Set::Admitted.name(field.keys()), Some(timeout_ms)));
@@ -377,13 +377,13 @@ fn masked(mask: Vec<u8>) -> Expressions {
     ])
 }
 
-fn over_limit(per_second: u32, burst: u32) -> Expressions {
+fn over_limit(per_second: u32) -> Expressions {
     // NFTA_LIMIT_*, and NFT_LIMIT_F_INV.
     let (rate, unit, size, flags, inverted) = (1, 2, 3, 5, 1_u32);
     let attributes = vec![
         DefaultNla::new(rate, u64::from(per_second).to_be_bytes().to_vec()),
         DefaultNla::new(unit, 1_u64.to_be_bytes().to_vec()),
-        DefaultNla::new(size, burst.to_be_bytes().to_vec()),
+        DefaultNla::new(size, per_second.to_be_bytes().to_vec()),
         DefaultNla::new(flags, inverted.to_be_bytes().to_vec()),
     ];
     Expressions::Other { expression_type: "limit".into(), attributes }

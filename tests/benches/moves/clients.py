@@ -35,7 +35,8 @@ class Clients:
 
     def spawn(self, role, count, ramp_s=0, nice=0):
         words = [self.lab.programs["swarm"], f"-server=https://{self.setup.address}:{self.setup.port}", "-pki=/run",
-                 f"-n={count}", f"-hosts={self.crowd.hosts}", f"-ramp={ramp_s}s", f"-every={self.crowd.write_every_ms}ms"]
+                 f"-n={count}", f"-hosts={self.crowd.hosts}", f"-ramp={ramp_s}s",
+                 f"-every={self.crowd.write_every_ms}ms"]
         events = self.folder / f"{self.setup.name}-{role}.events"
         self.processes[role] = spawn([*words, role], events.with_suffix(".log"), nice, events)
         self.offsets[events] = 0
@@ -90,7 +91,7 @@ class Clients:
     def figures(self, start, end, watches_since):
         times = self.read()
         counts = Counter(kind for kind in times for series in times[kind].values() for at in series if at > start)
-        writes = ([start, *sorted(at for at in series if start < at < end), end] for series in times["written"].values())
+        writes = ([start, *sorted(at for at in one if start < at < end), end] for one in times["written"].values())
         back = max(start, *self.watches.values()) if self.all_watch(watches_since) else end
         return {
             "gap": max(b - a for series in writes for a, b in pairwise(series)),

@@ -39,7 +39,8 @@ class Quorate:
             Path(f"/run/{master}.json").write_text(json.dumps(self.config(master)))
             words = ["chrt", "--fifo", "20", self.daemon, "--config", f"/run/{master}.json", "--state", state]
             self.lab.start(master, self.process, words, PREFERRED)
-        until("healthy daemons", lambda: all(it.exists() and not json.loads(it.read_text())["unhealthy"] for it in states))
+        until("healthy daemons",
+              lambda: all(it.exists() and not json.loads(it.read_text())["unhealthy"] for it in states))
 
     def await_holder(self, master):
         until(f"{master} to hold the VIP", lambda: self.lab.holders(VIP) == [master], 20)

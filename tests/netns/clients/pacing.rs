@@ -111,7 +111,7 @@ fn a_takeover_with_many_clients_refuses_only_floods_at_the_vip_and_only_for_a_wh
         let [holder, client, other] = [holder, CLIENT, POD].map(|at| &scene.lab.hosts[at]);
         let flood = Pace::here().at_once() * 10;
         for vip in [VIP, VIP6] {
-            assert!(!refuses(holder, client, vip, 20), "within the budget at {vip}");
+            assert!(!refuses(holder, client, vip, 10), "within the budget at {vip}");
             assert!(refuses(holder, client, vip, flood), "a flood at {vip}");
             assert!(!refuses(holder, other, vip, 1), "another host at {vip}");
         }
