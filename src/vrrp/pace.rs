@@ -17,6 +17,8 @@ const AT_ONCE: usize = 16;
 const PER_STEP: usize = 2;
 /// The time between two steps.
 const STEP_MS: u32 = 100;
+/// The most steps. They end a second before the window, so that the limit on new connections covers the last.
+const STEPS: u32 = (WINDOW_MS - 1000) / STEP_MS;
 
 /// The pace for a host. It assumes that the masters are alike.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +42,7 @@ impl Pace {
     /// Returns how long the client of this rank waits, out of `count`.
     pub fn delay(self, rank: usize, count: usize) -> Duration {
         let Some(behind) = rank.checked_sub(self.at_once()) else { return Duration::ZERO };
-        let latest = behind * (WINDOW_MS / STEP_MS) as usize / count.saturating_sub(self.at_once()).max(1);
+        let latest = behind * STEPS as usize / count.saturating_sub(self.at_once()).max(1);
         let step = latest.min(behind / (PER_STEP * usize::from(self.processors))) + 1;
         Duration::from_millis(u64::from(STEP_MS) * step as u64)
     }
@@ -69,7 +71,7 @@ mod tests {
     #[test]
     fn few_clients_do_not_wait_and_none_waits_beyond_the_window() {
         for (processors, count, last_ms) in
-            [(2, 32, 0), (2, 33, 100), (2, 232, 5000), (32, 500, 0), (32, 1152, 1000), (1, 16_384, 7000)]
+            [(2, 32, 0), (2, 33, 100), (2, 232, 5000), (32, 500, 0), (32, 1152, 1000), (1, 16_384, 6000)]
         {
             let pace = Pace { processors };
             assert_eq!(pace.delay(0, count), Duration::ZERO);
