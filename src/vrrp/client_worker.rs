@@ -185,10 +185,7 @@ impl ClientWorker {
             self.shed(now);
             if now.since(self.turned) >= EVERY {
                 self.turned = now;
-                self.routers.retain(|_, known| {
-                    known.left = known.left.filter(|left| now.since(*left) < EVERY);
-                    known.position.state != State::Initialize || known.left.is_some()
-                });
+                self.expire(&inbox.adopted, now);
                 self.open_ports();
                 self.tell(now);
             }
@@ -216,6 +213,17 @@ impl ClientWorker {
             self.routers.remove(&key);
         }
         self.open_ports();
+    }
+
+    /// Forgets stopped routers, and adopted clients that no release is about to use.
+    fn expire(&mut self, adopted: &Adopted, now: Time) {
+        self.routers.retain(|_, known| {
+            known.left = known.left.filter(|left| now.since(*left) < EVERY);
+            if known.left.is_none() {
+                adopted.take(|vip| known.position.terms.vips.contains(vip));
+            }
+            known.position.state != State::Initialize || known.left.is_some()
+        });
     }
 
     /// Opens the sockets that are wanted and missing, and closes the others.
@@ -284,13 +292,13 @@ impl ClientWorker {
                 flood |= taken == AT_ONCE;
                 let Ok((vrid, clients)) = client_list::read(octets) else { continue };
                 let Some(known) = self.routers.get_mut(&Key { link: link.clone(), vrid }) else { continue };
-                // An Active has clients of its own.
-                if known.position.state != State::Active
-                    && let Ok(clients) = known.position.terms.accept(source, ttl, clients)
-                {
-                    if known.left.is_some() {
-                        adopted.add(&clients);
-                    }
+                let Ok(clients) = known.position.terms.accept(source, ttl, clients) else { continue };
+                let is_active = known.position.state == State::Active;
+                // A successor's list can arrive before the news of this master's own resignation.
+                if is_active || known.left.is_some() {
+                    adopted.add(&clients);
+                }
+                if !is_active {
                     known.table.hear(clients, known.position.terms.keep, now);
                 }
             }
