@@ -62,6 +62,8 @@ pub enum Fact {
         /// The usual time between two questions.
         interval: std::time::Duration,
     },
+    /// A probe stalls, and this host has no processor time to spare.
+    Saturated,
     /// A link reaches its switch another way, as a bond does after a fail-over.
     OtherWay {
         /// Its name.

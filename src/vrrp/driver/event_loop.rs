@@ -316,6 +316,7 @@ impl Loop {
                         self.perform(at);
                     }
                 }
+                Fact::Saturated => self.routers.iter_mut().for_each(|router| router.handle_saturation(now)),
                 Fact::Fence { fence, problem } => self.fenced(fence, problem, now),
                 Fact::Lull => self.stops_at = Some(now),
                 Fact::Blind(error) => return Err(DriverError::Blind(error)),
@@ -334,8 +335,9 @@ impl Loop {
             self.routers[at].handle_health(&probes, now);
             if !damped && self.routers[at].is_damped() {
                 self.notes.tell(Note::Warning(format!(
-                    "virtual router {}: the probes are slow, but the VIP stays, because it has just moved or etcd is \
-                     slow on all masters; if this lasts, reduce the API's load, or spread it with a load balancer",
+                    "virtual router {}: the probes are slow, but the VIP stays, because it has just moved, this host \
+                     is saturated, or etcd is slow on all masters; if this lasts, reduce the API's load, or spread it \
+                     with a load balancer",
                     self.routers[at].config.vrid,
                 )));
             }

@@ -33,6 +33,13 @@ impl Damping {
         self.lags_since = None;
     }
 
+    /// Records that the holder is saturated. The time starts anew only after its probes have passed again.
+    pub fn saturated(&mut self, now: Time) {
+        if !self.holds {
+            self.until = now.after(HELD_FOR);
+        }
+    }
+
     /// Records whether the holder's etcd member `reads` with quorum, and what the peers say of theirs.
     pub fn etcd(&mut self, reads: bool, peers: PeerQuorum, now: Time) {
         let is_shared = matches!(peers, PeerQuorum::Lost | PeerQuorum::Slow);
@@ -62,6 +69,17 @@ impl Damping {
 mod tests {
     use super::super::tests::table_after;
     use super::*;
+
+    #[test]
+    fn a_saturated_holder_gets_one_minute_to_pass_its_probes_again() {
+        let mut damping = Damping::default();
+        let healths = [(99, "++s"), (100, "++ssss"), (159, "++ssss"), (160, "++ssss"), (161, "++ssss")].map(|step| {
+            let now = Time::from_nanos(step.0 * 1_000_000_000);
+            damping.saturated(now);
+            damping.health(&table_after(step.1), now) == Health::Healthy
+        });
+        assert_eq!(healths, [true, true, true, false, false]);
+    }
 
     #[test]
     fn a_stall_of_etcd_is_hidden_only_if_the_peers_share_it() {

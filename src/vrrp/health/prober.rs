@@ -1,9 +1,10 @@
 //! The threads that probe, one per probe, so that a target that hangs delays no other. They tell the loop only when the
 //! health over all of them changes, or a stall begins or ends.
 
+use super::processors::Times;
 use super::target::endpoint;
 use super::watch::Watch;
-use super::{ProbeTable, etcd};
+use super::{Attempt, ProbeTable, etcd};
 use crate::config::Probe;
 use crate::fact::{EventQueue, Fact};
 use crate::machine::Etcd;
@@ -84,10 +85,22 @@ impl Prober {
         let _ = process::yield_to_the_loop();
         let interval = Duration::from_millis(u64::from(probe.interval_ms));
         let mut watch = Watch::default();
+        let mut looked: Option<(Instant, Times)> = None;
         while self.generation.load(Ordering::SeqCst) == generation {
             let start = Instant::now();
             let patience = self.table.lock().unwrap_or_else(PoisonError::into_inner).patience(probe);
             let attempt = watch.attempt(probe, patience);
+            // A stall lasts for several attempts, so the times are read only once it has begun.
+            if attempt == Attempt::Stalled {
+                let look = Times::read().map(|times| (Instant::now(), times));
+                if let Some(((then, before), (now, times))) = std::mem::replace(&mut looked, look).zip(look)
+                    && times.was_saturated(before, now - then)
+                {
+                    self.event_queue.tell(Fact::Saturated);
+                }
+            } else if attempt == Attempt::Passed {
+                looked = None;
+            }
             {
                 let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
                 let news = |table: &ProbeTable| {

@@ -27,9 +27,14 @@ impl Times {
         Some(Self { idle: time(idle), withheld: time(iowait.saturating_add(steal)) })
     }
 
+    /// Returns whether less than half a processor was idle in the `time` since `before`.
+    pub(super) fn was_saturated(self, before: Self, time: Duration) -> bool {
+        self.idle.saturating_sub(before.idle) < time / 2
+    }
+
     /// Returns whether half a processor was idle in the `time` since `before`, and little was withheld.
     pub(super) fn had_spare_time(self, before: Self, time: Duration) -> bool {
-        self.idle.saturating_sub(before.idle) >= time / 2 && self.withheld.saturating_sub(before.withheld) <= time / 3
+        !self.was_saturated(before, time) && self.withheld.saturating_sub(before.withheld) <= time / 3
     }
 }
 

@@ -36,6 +36,13 @@ impl Router {
         self.apply_health(now);
     }
 
+    /// Records a stall on a saturated host. The load of an API's clients would follow the VIP.
+    pub fn handle_saturation(&mut self, now: Time) {
+        if self.config.api.is_some() && self.machine.state() == State::Active {
+            self.damping.saturated(now);
+        }
+    }
+
     /// Ends damping in time, and begins or ends the delay of preemption after a probe has failed.
     pub fn attend_health(&mut self, now: Time) {
         self.healthy_rival.take_if(|heard| now.since(*heard) > self.config.advert_interval_cs.span() * 3);
