@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 /// Long enough for a delivery, and for a recovery or the joins that follow it.
 const SETTLES: Duration = Duration::from_secs(900);
-/// Not the first master by name, so that a member of the old cluster is asked before it.
+/// Not the first master by name, so that peers ask a member of the old cluster first.
 const SURVIVOR: usize = 1;
 
 fn cluster_of(world: &Shared, machine: usize) -> Option<u64> {

@@ -468,8 +468,8 @@ pub const MUTANTS: &[Mutant] = &[
     vrrp(
         "a lease begins anew although nothing was sent",
         "src/vrrp/machine/unsent.rs",
-        "self.actions.retain(|action| !matches!(action, Action::ExtendLease { .. } | Action::RenewVip));",
-        "self.actions.retain(|action| !matches!(action, Action::RenewVip));",
+        "Action::ExtendLease { .. } | Action::RenewVip",
+        "Action::RenewVip",
         "machine",
     ),
     vrrp(

@@ -70,6 +70,8 @@ fn each_case_has_its_verdict() {
         ("learner-catching-up", Verdict::Converging),
         ("maintenance", Verdict::Waiting),
         ("no-manifest", Verdict::Waiting),
+        ("path-broken", Verdict::Degraded),
+        ("plain-vrrp", Verdict::Fine),
         ("probe-failing", Verdict::Degraded),
         ("quorum-lost", Verdict::Down),
         ("refused-drop", Verdict::Refused),

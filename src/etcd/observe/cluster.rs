@@ -1,7 +1,7 @@
 //! The part of an observation that asks etcd. Production and the simulator both run it.
 //!
 //! A converged member costs one connection to itself and one request to each peer port, which shows whether a recovery
-//! has replaced its cluster. Peers are asked all at once, each with a deadline of about a second, so that dead peers do
+//! has replaced its cluster. It asks all peers at once, each with a deadline of about a second, so that dead peers do
 //! not add up.
 
 use crate::etcd::care::{daily, defragment};

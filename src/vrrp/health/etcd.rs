@@ -27,7 +27,7 @@ pub(super) fn ask(member: SocketAddr, before: Etcd, clock: impl Fn() -> Time) ->
         let since = if let Etcd::Quorum { since, .. } = before { since } else { clock() };
         return Etcd::Quorum { since, last: began };
     }
-    // The metrics cost etcd far more than a read, so they are asked only now.
+    // The metrics cost etcd far more than a read, so they come second.
     match has_leader(member) {
         Some(true) if matches!(before, Etcd::Slow { .. }) => before,
         Some(true) => Etcd::Slow { since: clock() },

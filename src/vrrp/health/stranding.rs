@@ -14,14 +14,14 @@ pub const RECONNECTS_WITHIN: Duration = Duration::from_secs(5);
 /// The state of one period without a leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Stranding {
-    /// What the peers say, and since when.
+    /// The peers' state, and the time since which it holds.
     peers: Option<(PeerQuorum, Time)>,
     /// The last time that no majority was heard.
     unheard: Option<Time>,
 }
 
 impl Stranding {
-    /// Records the present facts, and returns whether the member is stranded. It is asked once in `interval`.
+    /// Records the present facts, and returns whether the member is stranded. `interval` is that of its probe.
     pub fn update(&mut self, etcd: Etcd, peers: PeerQuorum, interval: Duration, now: Time) -> bool {
         if peers == PeerQuorum::Unheard {
             self.unheard = Some(now);

@@ -67,7 +67,7 @@ enum Tally {
     NoMajority,
 }
 
-/// What the other voters say of etcd.
+/// The state of the other voters' etcd members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PeerQuorum {
     /// This master follows plain VRRP.

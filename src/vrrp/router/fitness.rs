@@ -22,7 +22,7 @@ impl Router {
         self.attend_health(now);
     }
 
-    /// Takes the state of this master's etcd member, which is asked once in `interval`.
+    /// Takes the state of this master's etcd member, which the prober reads once in `interval`.
     pub fn handle_etcd(&mut self, etcd: Etcd, interval: Duration, now: Time) {
         if self.config.etcd_target().is_none() {
             return;

@@ -1,4 +1,4 @@
-//! What a master has heard from each of the other voters, and when.
+//! The last messages from each of the other voters, and their times.
 
 use super::report::{Holder, Mandate, Report, Seat};
 use crate::machine::{Heard, Rules, WITNESS};
