@@ -109,7 +109,9 @@ pub fn judge(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError>
         (EtcdPhase::Formed { cluster_id: formed }, EtcdPhase::Formed { .. }) if after.follows == Some(*formed) => {}
         // 'follows' names only the last of several recoveries, and each took a generation that this host has missed.
         (EtcdPhase::Formed { .. }, EtcdPhase::Formed { .. })
-            if after.follows.is_some() && after.generation.0.saturating_sub(before.generation.0) > 2 => {}
+            if after.follows.is_some()
+                && after.follows != before.follows
+                && after.generation.0.saturating_sub(before.generation.0) > 2 => {}
         (EtcdPhase::Formed { cluster_id: formed }, EtcdPhase::Formed { cluster_id: named }) if formed != named => {
             return Err(SuccessionError::OtherEtcd { formed: *formed, named: *named });
         }
@@ -275,6 +277,7 @@ mod tests {
         };
         assert_eq!(judge(&sealed(1, 7, None), &sealed(3, 8, Some(7))), Ok(()));
         assert_eq!(judge(&sealed(1, 7, None), &sealed(4, 9, Some(8))), Ok(()), "two recoveries");
+        assert!(judge(&sealed(1, 7, Some(6)), &sealed(4, 9, Some(6))).is_err(), "a mistyped id");
         assert!(judge(&sealed(1, 7, None), &sealed(4, 9, None)).is_err());
         for follows in [None, Some(6)] {
             let other = Err(SuccessionError::OtherEtcd { formed: 7, named: 8 });

@@ -47,7 +47,10 @@ pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
         (_, EtcdPhase::Formed { cluster_id }) if desired.gives_up(own) => Some(Code::RecoveryPending.waiting(
             STOPPED,
             format!("this master's data is of etcd cluster {own:x}, which the manifest gives up"),
-            format!("a connection to a quorum of etcd cluster {cluster_id:016x}, which this master then joins"),
+            format!(
+                "a connection to a quorum of etcd cluster {cluster_id:016x}, which this master then joins; \
+                 if no master ever had that id, a generation that names the right one and follows the wrong one"
+            ),
         )),
         _ => None,
     }
