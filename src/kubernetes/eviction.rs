@@ -21,8 +21,13 @@ pub fn may_go(pod: &Value, here: &[&Value], elsewhere: &[&Value]) -> bool {
 
 /// Returns a label selector that covers every replica of `pod`, or none if [`may_go`] needs no replicas. It uses only
 /// labels that the controller sets, since others can differ between replicas. For other controllers it is empty.
-pub fn replica_selector(pod: &Value) -> Option<String> {
-    let same = |key: &str| pod["metadata"]["labels"][key].as_str().map(|value| format!("{key}={value}"));
+/// It also covers the replicas of the other pods `here` with that label, so that they share one request.
+pub fn replica_selector(pod: &Value, here: &[&Value]) -> Option<String> {
+    let same = |key: &str| {
+        let beside = here.iter().filter(|it| it["metadata"]["namespace"] == pod["metadata"]["namespace"]);
+        let values: Vec<_> = beside.filter_map(|it| it["metadata"]["labels"][key].as_str()).collect();
+        pod["metadata"]["labels"][key].is_string().then(|| format!("{key} in ({})", values.join(",")))
+    };
     let any = |key: &str| same(key).map(|_| key.to_owned());
     let selector = match controller(pod)?["kind"].as_str() {
         Some("ReplicaSet") => same("pod-template-hash"),
@@ -72,8 +77,8 @@ mod tests {
         let (hash, job, set) =
             ("pod-template-hash", "batch.kubernetes.io/controller-uid", "statefulset.kubernetes.io/pod-name");
         for (kind, state, label, expected) in [
-            ("ReplicaSet", "Running", hash, Some("pod-template-hash=x")),
-            ("Job", "Running", job, Some("batch.kubernetes.io/controller-uid=x")),
+            ("ReplicaSet", "Running", hash, Some("pod-template-hash in (x,y)")),
+            ("Job", "Running", job, Some("batch.kubernetes.io/controller-uid in (x,y)")),
             ("StatefulSet", "Running", set, Some(set)),
             ("ReplicaSet", "Running", "role", Some("")),
             ("CloneSet", "Running", hash, Some("")),
@@ -82,7 +87,9 @@ mod tests {
         ] {
             let mut pod = pod("a", kind, state);
             pod["metadata"]["labels"] = json!({ label: "x" });
-            assert_eq!(replica_selector(&pod).as_deref(), expected, "{kind} {state} {label}");
+            let mut other = pod.clone();
+            other["metadata"]["labels"] = json!({ label: "y" });
+            assert_eq!(replica_selector(&pod, &[&pod, &other]).as_deref(), expected, "{kind} {state} {label}");
         }
     }
 

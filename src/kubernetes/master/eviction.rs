@@ -28,7 +28,7 @@ pub(super) fn evict(paths: &Paths, node: &str) -> Result {
         }
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for pod in &here {
-            groups.entry((id(pod).0, replica_selector(pod))).or_default().push(*pod);
+            groups.entry((id(pod).0, replica_selector(pod, &here))).or_default().push(*pod);
         }
         for ((namespace, selector), pods) in groups.iter().take_while(|_| start.elapsed() < LIMIT) {
             let elsewhere = match selector {
