@@ -216,6 +216,9 @@ impl AddressWorker {
                 let _ = address::install(route, index, *address, address::FOR_A_RESET);
             }
         }
+        let mut adopted = self.news.adopted.take(|vip| waiting.addresses.contains(vip));
+        // The successor may not reach a client behind another link, such as a pod of this host.
+        adopted.retain(|client| route.leaves_by(client.address, index));
         let remove = || {
             for address in &waiting.addresses {
                 if let Err(error) = address::remove(route, index, *address) {
@@ -223,7 +226,6 @@ impl AddressWorker {
                 }
             }
         };
-        let adopted = self.news.adopted.take(|vip| waiting.addresses.contains(vip));
         let (reset, error) = clients.part_sparing(&waiting.addresses, adopted, remove);
         if reset > 0 || error.is_some() {
             notes.tell(Note::ClientsReset { addresses: waiting.addresses.clone(), reset, error });

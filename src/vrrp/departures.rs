@@ -55,7 +55,7 @@ impl Clients {
         let (first, error) = self.reset(addresses, &adopted);
         remove();
         let (second, again) = self.reset(addresses, &BTreeSet::new());
-        (first + second, error.or(again))
+        (first + second.saturating_sub(adopted.len()), error.or(again))
     }
 
     fn reset(&mut self, addresses: &BTreeSet<IpAddr>, spared: &BTreeSet<Client>) -> (usize, Option<NetlinkError>) {

@@ -5,11 +5,13 @@ use netlink_packet_core::{
     NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage, NetlinkPayload,
     NetlinkSerializable,
 };
-use netlink_packet_route::RouteNetlinkMessage;
+use netlink_packet_route::route::{RouteAttribute, RouteMessage};
+use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
 use nix::sys::socket::{setsockopt, sockopt};
 use nix::sys::time::{TimeVal, TimeValLike};
 use std::io;
+use std::net::IpAddr;
 use std::os::fd::{AsRawFd, BorrowedFd};
 
 /// The kernel answers a request in microseconds; one that takes longer than this waits for another program's bulk
@@ -75,6 +77,19 @@ impl Route {
         flags: u16,
     ) -> Result<(), NetlinkError> {
         exchange(&self.socket, &mut self.sequence, attempt, message, NLM_F_ACK | flags).map(|_| ())
+    }
+
+    /// Returns whether the route to `address` leaves by the link with `index`.
+    pub fn leaves_by(&mut self, address: IpAddr, index: u32) -> bool {
+        let mut message = RouteMessage::default();
+        (message.header.address_family, message.header.destination_prefix_length) =
+            if address.is_ipv4() { (AddressFamily::Inet, 32) } else { (AddressFamily::Inet6, 128) };
+        message.attributes.push(RouteAttribute::Destination(address.into()));
+        let request = RouteNetlinkMessage::GetRoute(message);
+        let answers = exchange(&self.socket, &mut self.sequence, "look up a route", request, NLM_F_ACK);
+        answers.iter().flatten().any(|answer| {
+            matches!(answer, RouteNetlinkMessage::NewRoute(route) if route.attributes.contains(&RouteAttribute::Oif(index)))
+        })
     }
 
     /// Asks for everything of one kind.

@@ -60,6 +60,32 @@ fn the_old_holder_resets_all_clients_if_its_successor_has_no_list() {
 }
 
 #[test]
+fn the_old_holder_resets_its_own_pods_which_the_successor_cannot_reach() {
+    on_wires(|| {
+        let mut scene = scene();
+        let pod = crate::wire::namespace::Namespace::new();
+        scene.lab.hosts[scene.active].sh(&format!(
+            "ip link add cni0 type veth peer name eth0 netns {} && ip address add 10.244.0.1/24 dev cni0 && \
+             ip link set cni0 up",
+            pod.path()
+        ));
+        for line in ["address add 10.244.0.2/24 dev eth0", "link set eth0 up", "route add default via 10.244.0.1"] {
+            pod.run(&format!("ip {line}"));
+        }
+        let dial = |_| {
+            let mut stream = TcpStream::connect((VIP, PORT)).unwrap();
+            stream.set_read_timeout(Some(PATIENCE)).unwrap();
+            assert!(stream.read(&mut [0; 64]).unwrap() > 0);
+            stream
+        };
+        let crowd = pod.within(|| (0..Pace::here().at_once() * 3).map(dial).collect());
+        sleep(Duration::from_secs(2));
+        scene.lab.hosts[scene.active].stop();
+        await_resets(crowd);
+    });
+}
+
+#[test]
 fn a_second_move_reaches_the_clients_that_still_wait() {
     on_wires(|| {
         let mut scene = scene();
