@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The time for which a former holder with many clients waits for that list, after its successor has settled.
-pub const WAIT: Duration = Duration::from_millis(50);
+/// The threads that pass the list have no real-time priority, and a busy host can delay them for much of it.
+pub const WAIT: Duration = Duration::from_millis(300);
 
 /// Returns the chain that drops resets from an IPv6 VIP after its removal. Over IPv4, the kernel sends none.
 pub fn chain() -> Chain {
