@@ -70,6 +70,8 @@ TABLES = {
         "pair": Fault("the holder and a Backup are cut apart", cut_pair, 10, etcd_leader="m1"),
         "multicast": Fault("multicast is lost", dropping("forward ip daddr 224.0.0.18"), 10),
         "switch": Fault("the switch stops for 1 s", dropping("prerouting", "postrouting"), 1),
+        "holder-loss": Fault("the holder loses 30 % of its packets",
+                             dropping(*port(HOLDER, "numgen random mod 100 < 30")), 10),
         "etcd": Fault("the holder's etcd loses its peers", isolate_etcd, 10, held_s=UNDAMPED_S),
         "etcd-again": Fault("a new holder's etcd loses its peers", isolate_etcd, 10, after_takeover=True),
     },
