@@ -37,7 +37,7 @@ fn broken(vote: &VoteStatus) -> Option<Finding> {
     let what = vote.broken.iter().map(describe).collect::<Vec<_>>().join("; ");
     let why = format!("messages of virtual router {} on '{}' do not arrive", vote.router_id, vote.link);
     let remedy = if vote.broken.iter().all(|path| path.only_vrrp) {
-        "let the switch pass IP protocol 112; if it drops multicast, set 'vrrp: { transport: unicast }'"
+        "allow IP protocol 112 on the switch; if it drops multicast, add 'transport: unicast' under 'spec.vrrp'"
     } else if vote.holders.is_empty() {
         "start the masters that are down; if they run, check this master's cable and switch port"
     } else {
@@ -49,12 +49,12 @@ fn broken(vote: &VoteStatus) -> Option<Finding> {
 fn stranded(vote: &VoteStatus) -> Option<Finding> {
     let what = "this master's etcd member has no leader".into();
     let why = "its API server cannot serve, so another master is preferred for the VIP".into();
-    let remedy = "'quorate status' on another master; if etcd works there, let TCP port 2380 pass to and from this one";
+    let remedy = "'quorate status' on another master; if etcd works there, allow TCP port 2380 to and from this one";
     vote.etcd_stranded.then(|| finding(Code::EtcdStranded, Verdict::Degraded, what, why, remedy))
 }
 
 fn incomplete(vote: &VoteStatus) -> Option<Finding> {
-    const REMEDY: &str = "run the VRRP daemon of this release on every master, and let the switch pass UDP port 2383";
+    const REMEDY: &str = "run the VRRP daemon of this release on every master, and allow UDP port 2383 on the switch";
     let plain = format!("virtual router {} fails over by plain VRRP, without a pre-vote", vote.router_id);
     let (what, why, remedy) = match vote.fallback {
         Some(Fallback::SettingsDiffer) => (
