@@ -195,8 +195,7 @@ impl AddressWorker {
         let Leave { vrid, place, addresses, patience } = leave;
         let addresses: BTreeSet<IpAddr> = addresses.iter().copied().collect();
         let clients = self.clients.count(&addresses);
-        let are_many = clients.is_some_and(|count| count > Pace::here().at_once());
-        let for_list = if are_many { adoption::WAIT } else { Duration::ZERO };
+        let for_list = clients.and_then(Pace::needed_for).map_or(Duration::ZERO, |_| adoption::WAIT);
         let (settled, expired, ended) = patience.map_or((now, now, None), |patience| {
             (now.after(patience.pause + for_list), now.after(patience.lease), Some(patience.ended))
         });

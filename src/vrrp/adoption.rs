@@ -2,9 +2,11 @@
 //!
 //! A new holder's client list names the clients whose turn in the [`super::pace`] has not come. The former holder ends
 //! those connections without a reset. It resets all others, so a successor that sends no such list strands no client.
+//! The successor sends that list only once it has [`Evidence`] that its tickles work.
 
 use super::client_list::{Client, MOST};
 use super::fence::{Chain, Fate, Field, Hook, Rule, Set, Test};
+use super::time::Time;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,6 +15,41 @@ use std::time::Duration;
 /// The time for which a former holder with many clients waits for that list, after its successor has settled.
 /// The threads that pass the list have no real-time priority, and a busy host can delay them for much of it.
 pub const WAIT: Duration = Duration::from_millis(300);
+
+/// The time between two looks at the [`Evidence`].
+const LOOK_EVERY: Duration = Duration::from_millis(5);
+
+/// The proof that tickles reset clients: this host's kernel sends resets. A firewall on either side can prevent that.
+#[derive(Debug, Clone, Copy)]
+pub struct Evidence {
+    /// The kernel's count of sent resets that is enough, if it can be read.
+    enough: Option<u64>,
+    began: Time,
+}
+
+impl Evidence {
+    /// Starts counting before the first tickles go to so many `clients`. Some of those have left since they were listed.
+    pub fn expect(clients: usize, now: Time) -> Self {
+        Self { enough: resets_sent().map(|sent| sent + clients as u64 / 2), began: now }
+    }
+
+    /// Returns whether enough resets were sent.
+    pub fn is_in(self) -> bool {
+        self.enough.zip(resets_sent()).is_some_and(|(enough, sent)| sent >= enough)
+    }
+
+    /// Returns when to look again, while the former holder still waits.
+    pub fn next_look(self, now: Time) -> Option<Time> {
+        (now.since(self.began) < WAIT).then(|| now.after(LOOK_EVERY))
+    }
+}
+
+/// Returns the TCP resets that this network namespace has sent, in both address families.
+fn resets_sent() -> Option<u64> {
+    let table = std::fs::read_to_string("/proc/self/net/snmp").ok()?;
+    let mut rows = table.lines().filter(|line| line.starts_with("Tcp:")).map(str::split_whitespace);
+    rows.next()?.zip(rows.next()?).find(|(name, _)| *name == "OutRsts")?.1.parse().ok()
+}
 
 /// Returns the chain that drops resets from an IPv6 VIP after its removal. Over IPv4, the kernel sends none.
 pub fn chain() -> Chain {

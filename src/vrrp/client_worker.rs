@@ -7,7 +7,7 @@
 //! again.
 
 use super::admission;
-use super::adoption::Adopted;
+use super::adoption::{Adopted, Evidence};
 use super::client_list::{self, Client, ClientTable, Terms};
 use super::fact::Answer;
 use super::fence::LOOPBACK;
@@ -64,6 +64,8 @@ pub struct Position {
     pub failing_port: Option<u16>,
     /// True if it serves the API, whose clients are paced.
     pub has_api: bool,
+    /// True if a peer may be other software, which would not take on clients that still wait.
+    pub has_strangers: bool,
     /// The link.
     pub index: u32,
     /// The family in which lists travel: one, as for the comparison of equals.
@@ -131,6 +133,8 @@ struct Known {
     position: Position,
     table: ClientTable,
     tickling: Option<Tickling>,
+    /// Set until the tickles are seen to work. No list names the waiting clients before that.
+    awaited: Option<Evidence>,
     /// The time when it stopped being Active, for a second or two in which it listens for its successor.
     left: Option<Time>,
 }
@@ -195,13 +199,24 @@ impl ClientWorker {
     /// Returns how long nothing is to be done unless something comes.
     fn left(&self, now: Time) -> Duration {
         let rounds = self.routers.values().filter_map(|known| known.tickling.as_ref()?.next());
-        let next = rounds.chain(self.shedding.map(|shedding| shedding.next)).min().map_or(EVERY, |at| at.since(now));
+        let looks = self.routers.values().filter_map(|known| known.awaited?.next_look(now));
+        let next = rounds
+            .chain(looks)
+            .chain(self.shedding.map(|shedding| shedding.next))
+            .min()
+            .map_or(EVERY, |at| at.since(now));
         next.min(self.turned.after(EVERY).since(now))
     }
 
     fn stands(&mut self, position: Position, adopted: &Adopted, now: Time) {
         let key = position.key.clone();
-        let new = || Known { position: position.clone(), table: ClientTable::default(), tickling: None, left: None };
+        let new = || Known {
+            position: position.clone(),
+            table: ClientTable::default(),
+            tickling: None,
+            awaited: None,
+            left: None,
+        };
         let known = self.routers.entry(key.clone()).or_insert_with(new);
         if position.state == State::Active {
             adopted.take(|vip| position.terms.vips.contains(vip));
@@ -262,15 +277,18 @@ impl ClientWorker {
             return;
         }
         self.notes.tell(Note::ClientsTold { vrid: key.vrid, clients: clients.len() });
-        let pace = known.position.has_api.then(Pace::here).filter(|pace| clients.len() > pace.at_once());
+        let pace = Pace::needed_for(clients.len()).filter(|_| known.position.has_api);
         if let Some(socket) = pace.and(self.loopback.as_ref()) {
             // The lease needs the same frames, and warns if they fail.
             let _ = admission::start(socket, &known.position.terms.vips);
         }
-        let tickling = Tickling::new(&clients, pace, why, now);
-        send_list(&self.ports, &known.position, tickling.waiting(now));
-        known.tickling = Some(tickling);
+        let pace = pace.filter(|_| !known.position.has_strangers);
+        known.tickling = Some(Tickling::new(&clients, pace, why, now));
+        // This sends resets too, so it comes before the count.
         self.end(&clients.into_iter().collect());
+        if let Some(known) = self.routers.get_mut(key) {
+            known.awaited = pace.map(|pace| Evidence::expect(pace.at_once(), now));
+        }
     }
 
     /// Ends the connections that programs of this host have among these: over IPv6 they would go on sending to the one
@@ -313,6 +331,9 @@ impl ClientWorker {
         for known in self.routers.values_mut() {
             let Some(tickling) = &mut known.tickling else { continue };
             send_to(&tickling.due(now), known.position.index);
+            if known.awaited.take_if(|evidence| evidence.is_in()).is_some() {
+                send_list(&self.ports, &known.position, tickling.waiting(now));
+            }
             if tickling.next().is_none() {
                 known.tickling = None;
             }
@@ -347,7 +368,7 @@ impl ClientWorker {
         let pace = Pace::here();
         for known in self.routers.values().filter(holds) {
             let own = connections.iter().filter(|(client, _)| known.position.terms.is_client(client));
-            let waiting = known.tickling.iter().flat_map(|tickling| tickling.waiting(now));
+            let waiting = known.tickling.iter().filter(|_| known.awaited.is_none()).flat_map(|it| it.waiting(now));
             send_list(&self.ports, &known.position, pace.rank(own.copied().collect()).into_iter().chain(waiting));
         }
     }

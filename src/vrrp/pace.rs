@@ -34,6 +34,11 @@ impl Pace {
         Self { processors: count.and_then(|count| count.try_into().ok()).unwrap_or(1).max(1) }
     }
 
+    /// Returns the pace for this host, if so many `clients` need one.
+    pub fn needed_for(clients: usize) -> Option<Self> {
+        Some(Self::here()).filter(|pace| clients > pace.at_once())
+    }
+
     /// Returns the number of clients that reconnect at once.
     pub fn at_once(self) -> usize {
         AT_ONCE * usize::from(self.processors)

@@ -438,6 +438,7 @@ impl Router {
             state,
             failing_port,
             has_api: self.config.api.is_some(),
+            has_strangers: self.config.yields || self.machine.has_unknown_voter(),
             index: place.index,
             family: outlet.family,
             source: self.machine.sources().of(outlet.family),

@@ -234,6 +234,11 @@ impl Machine {
         peers.table[usize::from(holder.rank)]?.report.sources.of(self.rules.lead)
     }
 
+    /// Returns whether some peer has never reported, as keepalived never does.
+    pub fn has_unknown_voter(&self) -> bool {
+        self.vote.as_ref().is_some_and(|vote| vote.peers.table.iter().flatten().count() + 1 < vote.peers.table.len())
+    }
+
     /// Returns what the other voters say of etcd.
     pub fn peer_quorum(&self, now: Time) -> PeerQuorum {
         match self.vote.as_ref().map(|vote| &vote.peers) {

@@ -7,7 +7,8 @@ use quorate_vrrp::pace::{Pace, WINDOW_MS};
 fn scene() -> Scene {
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
     setrlimit(Resource::RLIMIT_NOFILE, most, most).unwrap();
-    Scene::new(&json!({}))
+    // Two masters: a third that never reports could be keepalived, beside which no reset is paced.
+    Scene::new(&json!({ "healthyFrom": 253 }))
 }
 
 /// Returns idle connections, so many `times` those that are reset at once, after the Backup has heard of them.
@@ -47,14 +48,39 @@ fn the_successor_paces_the_resets_over_ipv6() {
     on_wires(|| hand_over_is_paced(VIP6));
 }
 
+/// Hands over while `host` drops the incoming packets that match `rule`, and awaits every client's reset.
+fn all_are_reset_despite(host: fn(&Scene) -> usize, rule: &str) {
+    let mut scene = scene();
+    let filter =
+        format!("nft 'table inet host {{ chain input {{ type filter hook input priority 0; {rule} drop; }}; }}'");
+    scene.lab.hosts[host(&scene)].sh(&filter);
+    let crowd = crowd(&scene, VIP, 5);
+    scene.lab.hosts[scene.active].stop();
+    await_resets(crowd);
+}
+
 #[test]
 fn the_old_holder_resets_all_clients_if_its_successor_has_no_list() {
+    on_wires(|| all_are_reset_despite(|scene| 1 - scene.active, "udp dport 2383"));
+}
+
+#[test]
+fn the_old_holder_resets_all_clients_if_its_successors_firewall_drops_their_replies() {
+    on_wires(|| all_are_reset_despite(|scene| 1 - scene.active, "ct state new,invalid tcp flags & syn == 0"));
+}
+
+#[test]
+fn the_old_holder_resets_all_clients_if_their_firewall_drops_tickles() {
+    on_wires(|| all_are_reset_despite(|_| CLIENT, "tcp sequence 0"));
+}
+
+#[test]
+fn no_client_is_left_waiting_beside_a_master_that_never_reports() {
     on_wires(|| {
-        let mut scene = scene();
-        scene.lab.hosts[1 - scene.active]
-            .sh("nft 'table inet host { chain input { type filter hook input priority 0; udp dport 2383 drop; }; }'");
+        let mut scene = Scene::new(&json!({}));
         let crowd = crowd(&scene, VIP, 5);
         scene.lab.hosts[scene.active].stop();
+        scene.lab.hosts[1 - scene.active].stop();
         await_resets(crowd);
     });
 }

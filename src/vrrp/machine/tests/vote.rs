@@ -85,6 +85,16 @@ fn beside_a_master_that_never_reports_a_takeover_is_not_delayed() {
 }
 
 #[test]
+fn a_peer_that_has_reported_once_stays_known_after_its_death() {
+    let mut voter = Voter::started(Health::Healthy);
+    voter.hears(5, &[report(1, Some(1))]);
+    assert!(voter.machine.has_unknown_voter());
+    voter.hears(1, &[report(2, Some(1))]);
+    voter.hears(20, &[]);
+    assert!(!voter.machine.has_unknown_voter());
+}
+
+#[test]
 fn a_lone_master_claims_with_a_slow_etcd_member_but_not_with_a_leaderless_one() {
     let since = Time::default();
     for (etcd, state) in [(Etcd::Slow { since }, State::Active), (Etcd::NoLeader { since }, State::Backup)] {
