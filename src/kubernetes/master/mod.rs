@@ -10,6 +10,7 @@ mod install;
 pub mod keys;
 mod kubeadm;
 mod kubelet;
+mod kubelet_access;
 mod logs;
 mod pods;
 mod programs;

@@ -1,7 +1,7 @@
 //! Gives a blank master its control plane. kubeadm's preflight refuses a half-made one, so it runs only before the
 //! first attempt; the other phases can be repeated.
 
-use super::{Local, files, keys, logs, nodes, pods, programs, work};
+use super::{Local, files, keys, kubelet_access, logs, nodes, pods, programs, work};
 use crate::kubernetes::change::{self, Files};
 use crate::kubernetes::settings::{CLUSTER, Settings};
 use crate::kubernetes::{Error, Keys, Result, Work, encryption, hardening};
@@ -43,6 +43,7 @@ impl Local<'_> {
         keys::install(self.paths, keys)?;
         self.remember()?;
         self.start(Work::Restore, &["upload-config", "bootstrap-token", "addon"], true)?;
+        kubelet_access::grant(self.paths)?;
         // Before 1.34 this phase also notes the runtime's socket on the Node, which an upgrade needs.
         self.refresh()?;
         self.upload_kubelet_config(&self.stored()?)?;
@@ -69,6 +70,7 @@ impl Local<'_> {
         if nodes(self.paths)?.iter().any(|node| node.name == name && node.addresses.contains(address)) {
             programs::kubectl(self.paths, &["patch", "node", name, "--subresource=status", "--patch", NOT_READY])?;
         }
+        kubelet_access::grant(self.paths)?;
         self.kubeadm(&["join"], &configuration(&["preflight"])).map_err(|error| logs::explain(self.paths, error))?;
         self.finish()
     }
