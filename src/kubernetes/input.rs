@@ -56,7 +56,9 @@ impl Input {
         }
         let mut input =
             Self { text: text.into(), outline: yaml::outline(text), settings: Settings::default(), remarks: vec![] };
-        all.into_iter().for_each(|document| input.add(document));
+        for document in all {
+            unpack(document)?.into_iter().for_each(|document| input.add(document));
+        }
         older::convert(&mut input.settings);
         rules::check(&mut input, manifest, generated);
         Ok(input)
@@ -132,6 +134,18 @@ impl Input {
             (start, node) = (key.place.start, value);
         }
         Some(self.text.get(..start)?.matches('\n').count() + 1)
+    }
+}
+
+/// Returns the settings inside kubeadm's ConfigMaps, as `kubectl get` prints them. Any other document stays as it is.
+fn unpack(document: Value) -> Result<Vec<Value>> {
+    let stored = [CLUSTER, "kubelet"].into_iter().find_map(|key| document["data"][key].as_str());
+    match (document["kind"].as_str(), stored, document["items"].as_array()) {
+        (Some("ConfigMap"), Some(text), _) if !text.trim().is_empty() => documents(text),
+        (Some("List"), _, Some(items)) if !items.is_empty() => {
+            Ok(items.iter().cloned().map(unpack).collect::<Result<Vec<_>>>()?.concat())
+        }
+        _ => Ok(vec![document]),
     }
 }
 

@@ -121,6 +121,10 @@ fn etcd(input: &mut Input, generated: &Settings) {
         input.remark(Weight::Note, CLUSTER, "etcd/local", "is not used: quorate runs etcd, outside Kubernetes");
     }
     let is_empty = |value: &Value| value.as_object().is_some_and(serde_json::Map::is_empty);
+    // From 1.35 on, kubeadm stores this copy of 'endpoints' in the cluster.
+    if input.get(CLUSTER, "etcd/external/httpEndpoints") == input.get(CLUSTER, "etcd/external/endpoints") {
+        input.take(CLUSTER, "etcd/external/httpEndpoints");
+    }
     let Some(etcd) = input.take(CLUSTER, "etcd") else { return };
     let ours = &generated.of(CLUSTER)["etcd"];
     for (key, _) in etcd.as_object().into_iter().flatten().filter(|(key, it)| !is_empty(it) && ours[*key] != **it) {

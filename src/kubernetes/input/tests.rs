@@ -1,7 +1,7 @@
 use super::*;
 use serde_json::json;
 
-const GENERATED: &str = "{ kind: ClusterConfiguration, controlPlaneEndpoint: '10.20.0.100:6443' }";
+const GENERATED: &str = "{ kind: ClusterConfiguration, controlPlaneEndpoint: '10.20.0.100:6443', etcd: { external: { endpoints: [ours] } } }";
 
 fn read(text: &str) -> Input {
     let manifest = crate::manifest::parse::parse("", include_bytes!("../../../spec/examples/three-masters.yaml"));
@@ -77,6 +77,23 @@ kind: ClusetrConfiguration
     let said = r#"Kind:"JoinConfiguration"}: strict decoding error: unknown field "nodeRegistration.taint""#;
     assert_eq!((input.drop_unknown(said), input.drop_unknown(said)), (true, false));
     assert_eq!(lines(&input, Weight::Invalid), [18]);
+}
+
+#[test]
+fn the_clusters_own_settings_are_accepted_bare_or_as_kubectl_prints_them() {
+    for (copy, weight) in [("ours", Weight::Note), ("other", Weight::Refused)] {
+        let bare = json!({
+            "apiVersion": "kubeadm.k8s.io/v1beta4", "kind": CLUSTER,
+            "apiServer": { "extraArgs": [{ "name": "event-ttl", "value": "2h" }] },
+            "etcd": { "external": { "endpoints": ["ours"], "httpEndpoints": [copy] } },
+        });
+        let map = json!({ "apiVersion": "v1", "kind": "ConfigMap", "data": { CLUSTER: bare.to_string() } });
+        for document in [json!({ "kind": "List", "items": [map] }), map, bare] {
+            let input = read(&document.to_string());
+            assert_eq!((input.weight(), input.settings.api_flag("event-ttl")), (weight, Some("2h")), "{input:#?}");
+        }
+    }
+    assert_eq!(read("{ kind: ConfigMap, data: { Corefile: text } }").weight(), Weight::Refused);
 }
 
 #[test]
