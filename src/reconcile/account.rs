@@ -71,6 +71,7 @@ impl Account<'_> {
             failed,
             backup: take::state(self.paths),
         }));
+        status.image_built_at = crate::trust::host::image_built_at(self.paths);
         status.host_settings = crate::host::store::report(self.paths);
         let place = cluster.and_then(|cluster| Some((cluster.manifest, cluster.me?)));
         status.kubernetes = foreign::document(crate::kubernetes::master::observe(self.paths, place));

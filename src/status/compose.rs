@@ -144,6 +144,7 @@ pub fn compose(known: Known<'_>) -> Status {
         turn: seen.and_then(|seen| seen.etcd.turn.as_ref()?.turn().cloned()),
         released: seen.and_then(|seen| seen.etcd.released.clone()),
         image: known.image,
+        image_built_at: None,
         hindrance,
         since: None,
         asked: None,

@@ -153,6 +153,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     found.extend(cluster::vip(status, now));
     turn::turn(status, now, &mut found);
     found.extend(image::roll(status));
+    found.extend(image::age(status, now));
     found.extend(storm::finding(status, now));
     cluster::masters(status, &mut found);
     cluster::generations(status, &mut found);

@@ -54,6 +54,10 @@ impl Page {
         for (phase, word) in PHASES {
             self.sample("phase", &[("phase", word)], u8::from(status.phase == phase))?;
         }
+        if let Some(built) = status.image_built_at {
+            self.gauge("image_build_timestamp_seconds", "The day on which the running image was built, in Unix time.")?;
+            self.sample("image_build_timestamp_seconds", &[], built.as_second())?;
+        }
         self.manifest(status)?;
         self.plan(status)?;
         self.etcd(status)?;

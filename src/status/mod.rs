@@ -85,6 +85,9 @@ pub struct Status {
     /// The state of an image's roll at the end of the last run, where the manifest asks for one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<image::ImageStatus>,
+    /// The day on which this host's image was built; none if the image does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image_built_at: Option<jiff::Timestamp>,
     /// The hindrance that keeps this host from asking the others; then nothing is known of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hindrance: Option<hindrance::Hindrance>,

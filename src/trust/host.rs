@@ -180,6 +180,13 @@ pub fn image_id(paths: &Paths) -> Result<Option<String>, ImageError> {
     Ok(os_release(paths)?.and_then(|release| ImageVersion::id_of_os_release(&release)))
 }
 
+/// Returns the start of the day on which this image was built, if os-release(5) names one.
+pub fn image_built_at(paths: &Paths) -> Option<Timestamp> {
+    let release = os_release(paths).ok()??;
+    let day = release.lines().rev().find_map(|line| line.strip_prefix("BAREOS_BUILD_DATE="))?;
+    format!("{}T00:00Z", day.trim().trim_matches(['"', '\''])).parse().ok()
+}
+
 /// Reads the image's own name and the names of the kernels on the boot partition. A host without one has none.
 ///
 /// # Errors

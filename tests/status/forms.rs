@@ -59,6 +59,7 @@ fn each_case_has_its_verdict() {
         ("disk-full", Verdict::Failed),
         ("failed-step", Verdict::Failed),
         ("genesis-one-silent", Verdict::Converging),
+        ("image-old", Verdict::Fine),
         ("kubernetes-neglected", Verdict::Degraded),
         ("lab-active-lost-power", Verdict::Degraded),
         ("lab-cable-out", Verdict::Degraded),

@@ -392,6 +392,8 @@ codes! {
             "Wait. 'journalctl -u quorate-image' shows the download."
         ImageDownloadFailed "image-download-failed" "The image could not be downloaded or installed."
             "Fix the error that status shows, then run 'systemctl start quorate-image'."
+        ImageOld "image-old" "The running image was built more than 90 days ago."
+            "Build a higher version with 'make image', and apply the 'spec.image' that it prints."
         ImageWaiting "image-waiting" "The image update waits for another master, the image or its time window."
             "Wait, or provide what the message names."
         ImageRebooting "image-rebooting" "This master is rebooting into the new image."

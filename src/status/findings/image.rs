@@ -1,10 +1,26 @@
-//! The finding on the roll of an image.
+//! The findings on the age of an image and on its roll.
 
 use super::{Finding, Verdict};
 use crate::code::Code;
 use crate::plan::Part;
 use crate::status::Status;
 use crate::turn::roll::Next;
+use jiff::Timestamp;
+
+const OLD_AFTER_DAYS: i64 = 90;
+
+pub(super) fn age(status: &Status, now: Timestamp) -> Option<Finding> {
+    let built = status.image_built_at?;
+    let days = now.duration_since(built).as_hours() / 24;
+    (days > OLD_AFTER_DAYS).then(|| Finding {
+        code: Code::ImageOld,
+        verdict: Verdict::Fine,
+        part: Some(Part::Image),
+        what: format!("this master's image is {days} days old"),
+        why: format!("it lacks the security fixes published since {}", built.strftime("%F")),
+        remedy: "build a higher version with 'make image', and apply the 'spec.image' that it prints".into(),
+    })
+}
 
 pub(super) fn roll(status: &Status) -> Option<Finding> {
     let image = status.image.as_ref()?;
