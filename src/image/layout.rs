@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The units as they land in `/usr/lib/systemd/system`.
-const UNITS: [(&str, &str); 27] = [
+const UNITS: [(&str, &str); 28] = [
     ("quorate-firstboot.service", include_str!("../../units/quorate-firstboot.service")),
     ("quorate-fallback.service", include_str!("../../units/quorate-fallback.service")),
     ("quorate-reconcile.service", include_str!("../../units/quorate-reconcile.service")),
@@ -39,11 +39,12 @@ const UNITS: [(&str, &str); 27] = [
     ("quorate-kubernetes.timer", include_str!("../../units/quorate-kubernetes.timer")),
     ("quorate-image.service", include_str!("../../units/quorate-image.service")),
     ("quorate-image-fetch.service", include_str!("../../units/quorate-image-fetch.service")),
+    ("quorate-etcd-memory.service", include_str!("../../units/quorate-etcd-memory.service")),
     ("quorate-etcd.service", include_str!("../../units/quorate-etcd.service")),
 ];
 
 /// Further texts, below `/usr/lib`.
-const TEXTS: [(&str, &str); 19] = [
+const TEXTS: [(&str, &str); 20] = [
     ("systemd/system-preset/50-quorate.preset", PRESET),
     ("tmpfiles.d/quorate.conf", include_str!("../../units/tmpfiles.conf")),
     ("sysusers.d/quorate.conf", include_str!("../../units/sysusers.conf")),
@@ -56,6 +57,7 @@ const TEXTS: [(&str, &str); 19] = [
     ("systemd/system/containerd.service.d/50-quorate.conf", include_str!("../../units/containerd.service.conf")),
     ("systemd/system/kubelet.service.d/50-quorate.conf", include_str!("../../units/kubelet.service.conf")),
     ("systemd/system/quorate-data-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
+    ("systemd/system/quorate-etcd-memory.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-firstboot.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-reconcile.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-kubernetes.service.d/10-sandbox.conf", RECONCILE_SANDBOX),

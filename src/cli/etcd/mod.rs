@@ -4,6 +4,7 @@
 mod archive;
 mod disable_auth;
 mod disarm;
+mod lock_memory;
 mod move_data;
 mod upkeep;
 
@@ -68,6 +69,12 @@ enum Verb {
     Archive(archive::ArchiveArgs),
     /// Archive a bootstrap that cannot finish, so that the masters of the manifest in force form the cluster
     Reset(archive::ArchiveArgs),
+    /// Keep etcd's database in memory (quorate-etcd-memory.service)
+    #[command(hide = true)]
+    LockMemory {
+        /// The database's file
+        database: PathBuf,
+    },
 }
 
 /// Runs the verb.
@@ -95,6 +102,7 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
             Verb::MoveData(how) => move_data::run(&paths, how, args.json).await,
             Verb::Archive(how) => archive::run(&paths, how, archive::Scope::Data, args.json).await,
             Verb::Reset(how) => archive::run(&paths, how, archive::Scope::Bootstrap, args.json).await,
+            Verb::LockMemory { database } => lock_memory::run(database).await,
             Verb::Defrag => upkeep::defrag(&paths, &inspector().await?, args.json).await,
             Verb::Disarm(disarm) => disarm::run(&inspector().await?, disarm, args.json).await,
             Verb::DisableAuth => {

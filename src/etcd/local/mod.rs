@@ -4,6 +4,7 @@ pub(super) mod boot;
 pub mod highwater;
 pub mod location;
 pub mod programs;
+pub mod resident;
 pub mod storage;
 pub mod wal;
 

@@ -54,7 +54,7 @@ pub fn own(paths: &Paths) -> Option<String> {
     said.lines().next()?.strip_prefix("etcd Version: ").map(|version| version.trim().to_owned())
 }
 
-/// Returns the host's memory, if a unit can get the right to lock it. etcd exits when a lock fails, as it does in a
+/// Returns the host's memory, if a unit can get the right to lock it. A lock fails in a
 /// container that lacks `CAP_IPC_LOCK` or has a user namespace.
 pub fn lockable_bytes(paths: &Paths) -> Option<u64> {
     const CAP_IPC_LOCK: u64 = 1 << 14;

@@ -1,6 +1,6 @@
-//! The variables whose names depend on etcd's version: the memory lock and the interval of watch progress notifications.
+//! The variables that are decided at each start of etcd: the memory lock and the interval of watch progress notifications.
 //!
-//! They have a file of their own, because the version is known only before a start. etcd 3.6 refuses to start with both
+//! They have a file of their own, because etcd's version is known only before a start. etcd 3.6 refuses to start with both
 //! names of one setting.
 
 use super::step::Programs;
@@ -25,8 +25,8 @@ pub fn file(is_pageable: bool, quota_bytes: u64, programs: &Programs, places: &P
         let prefix = if series < (3, 6) { "ETCD_EXPERIMENTAL" } else { "ETCD" };
         text = format!("{prefix}_WATCH_PROGRESS_NOTIFY_INTERVAL={WATCH_PROGRESS}\n");
         // A compaction of an evicted database blocks etcd for seconds.
-        if series >= (3, 5) && has_room && !is_pageable {
-            text.push_str(&format!("{prefix}_MEMORY_MLOCK=true\n"));
+        if has_room && !is_pageable {
+            text.push_str("QUORATE_LOCK_MEMORY=true\n");
         }
     }
     RenderedFile { path: places.run.join(FILE), mode: 0o644, owner: Owner::Root, content: text.into() }
@@ -37,12 +37,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_database_is_locked_where_it_fits_by_the_variable_of_that_version() {
+    fn the_database_is_locked_where_it_fits() {
         let places = Places { run: "/run".into(), data: "/data".into() };
         for (is_pageable, version, gibibytes, expected) in [
-            (false, "3.5.37", Some(12), "ETCD_EXPERIMENTAL_MEMORY_MLOCK=true\n"),
-            (false, "3.7.4", Some(12), "ETCD_MEMORY_MLOCK=true\n"),
-            (false, "3.4.23", Some(12), ""),
+            (false, "3.5.37", Some(12), "QUORATE_LOCK_MEMORY=true\n"),
+            (false, "3.7.4", Some(12), "QUORATE_LOCK_MEMORY=true\n"),
             (false, "3.5.37", Some(11), ""),
             (false, "3.5.37", None, ""),
             (true, "3.5.37", Some(64), ""),

@@ -59,7 +59,7 @@ pub fn run(lab: &mut Lab, client: &ClientGo, time: Duration) -> anyhow::Result<E
     for master in &lab.masters {
         print!("{}", String::from_utf8_lossy(&master.ask("quorate", &["status"])?.stdout));
     }
-    let locked = "grep VmLck /proc/$(systemctl show -P MainPID quorate-etcd)/status";
+    let locked = "grep VmLck /proc/$(systemctl show -P MainPID quorate-etcd-memory)/status || echo not locked";
     print!("etcd: {}", lab.masters[0].must("sh", &["-c", locked])?);
     print_cost(lab, "under load", ticks, time)?;
     Ok(if caused == Counts::default() { ExitCode::SUCCESS } else { ExitCode::FAILURE })

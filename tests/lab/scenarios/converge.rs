@@ -57,6 +57,26 @@ pub fn masters_that_wait_say_for_whom_and_the_last_one_completes_the_cluster(lab
     lab.await_converged()
 }
 
+/// The lock follows a file that defragmentation replaces, returns after a crash of etcd, and ends with etcd.
+pub fn the_database_stays_locked_in_memory_while_etcd_runs(lab: &mut Lab) -> anyhow::Result<()> {
+    const LOCKED: &str = "p=$(systemctl show -P MainPID quorate-etcd-memory); db=/var/lib/quorate-etcd/member/snap/db; \
+                          grep \"VmLck:[^0-9]*$(($(stat -c %s $db) / 1024)) kB\" /proc/$p/status && \
+                          grep \"$db$\" /proc/$p/maps && ! grep 'db (deleted)' /proc/$p/maps";
+    lab.converge()?;
+    let master = &lab.masters[0];
+    if !master.must("cat", &["/run/quorate/etcd/memory"])?.contains("LOCK_MEMORY") {
+        println!("SKIPPED the lock of etcd's database: this machine has too little memory, or may not lock any");
+        return Ok(());
+    }
+    for change in ["true", "quorate etcd defrag", "systemctl kill --signal KILL quorate-etcd && sleep 1"] {
+        master.must("sh", &["-c", change])?;
+        super::safety::eventually(change, || master.must("sh", &["-c", LOCKED]).map(drop))?;
+    }
+    master.must("sh", &["-c", "systemctl stop quorate-etcd && ! systemctl is-active quorate-etcd-memory"])?;
+    master.must("systemctl", &["start", "quorate-etcd"])?;
+    lab.await_converged()
+}
+
 /// Checks what the unit promises, as the kernel has it: a sandbox that took any of it away would show only under load.
 pub fn the_vrrp_daemon_runs_in_real_time_with_locked_memory_and_a_fence(lab: &mut Lab) -> anyhow::Result<()> {
     lab.converge()?;
