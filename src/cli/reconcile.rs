@@ -60,6 +60,7 @@ fn limit(text: &str) -> Result<Duration, String> {
 /// When another run keeps the lock, or status cannot be written.
 pub fn run(args: &ReconcileArgs) -> Result<Exit> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let mut wanted_image = None;
     let finished = runtime.block_on(async {
         let (paths, patience) = (Paths::below(&args.root), args.wait);
         let mut options = Options { paths, patience, trial: None, at_boot: args.at_boot };
@@ -76,7 +77,12 @@ pub fn run(args: &ReconcileArgs) -> Result<Exit> {
         }
         let before = super::status::read(&options.paths.status()).ok();
 let mut narrator = Narrator::new(options.patience);
-        let mut hear = |told: Told<'_>| tell(&mut narrator, &told);
+        let mut hear = |told: Told<'_>| {
+            if let Told::Intake(Intake { in_force: Some(in_force), .. }) = &told {
+                wanted_image = in_force.manifest.get().image.as_ref().map(|image| image.version.clone());
+            }
+            tell(&mut narrator, &told);
+        };
         let finished = tokio::select! {
             finished = run::run(&mut options, &mut hear) => finished,
             Ok(()) = async { match impatient { Some(signal) => signal.await, None => std::future::pending().await } } => {
@@ -102,13 +108,21 @@ conclude(&mut narrator, finished);
         let tried = finished.tried.as_ref().map(trial_in_json);
         out::json(&json!(Document { status: &finished.status, tried }));
     }
-    let paths = Paths::below(&args.root);
-    if args.at_boot && crate::delivery::here::may_be_left(&paths) {
-        crate::kubernetes::master::roll::check_kubelet(&paths)
-            .context("this image is not blessed")
-            .context(Exit::Failed)?;
+    if !args.at_boot {
+        return Ok(exit_of(&finished));
     }
-    Ok(if args.at_boot { at_boot::exit(&at_boot::Facts::of(&finished)) } else { exit_of(&finished) })
+    let (paths, exit) = (Paths::below(&args.root), at_boot::exit(&at_boot::Facts::of(&finished)));
+    if matches!(exit, Exit::Fine | Exit::Waiting) && crate::delivery::here::may_be_left(&paths) {
+        let runs = crate::trust::host::image_version(&paths).ok().flatten();
+        let check = || -> Result<()> {
+            if wanted_image.is_some() && wanted_image == runs {
+                runtime.block_on(at_boot::member::check(&finished.status))?;
+            }
+            Ok(crate::kubernetes::master::roll::check_kubelet(&paths)?)
+        };
+        check().context("this image is not blessed").context(Exit::Failed)?;
+    }
+    Ok(exit)
 }
 
 fn tell(narrator: &mut Narrator, told: &Told<'_>) {

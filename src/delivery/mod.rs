@@ -9,6 +9,7 @@ pub mod fetch;
 pub mod here;
 pub mod install;
 pub mod os_release;
+pub mod services;
 pub mod source;
 pub mod staging;
 pub mod sums;

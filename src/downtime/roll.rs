@@ -97,8 +97,11 @@ async fn step(
     Ok((decided, masters))
 }
 
-/// Checks the version skew, and goes.
+/// Checks the image's services and the version skew, and goes.
 async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Result<Next, AbsenceError> {
+    if let Some(obstacle) = delivery::services::obstacle(&absence.host, bus, &asked.version).await {
+        return Ok(obstacle);
+    }
     let departure = match status.kubernetes.as_ref().map(|_| departure(&absence.host, &asked.version)).transpose() {
         Ok(departure) => departure,
         Err(kubernetes::Error::Refused(why)) => {

@@ -142,6 +142,18 @@ impl Bus {
         Ok(false)
     }
 
+    /// Returns the services that have a process and a unit file of their own in the image, so no instances of templates.
+    ///
+    /// # Errors
+    /// systemd does not answer.
+    pub async fn running_services_of_image(&self) -> Result<Vec<String>, BusError> {
+        let filter = (&["running"][..], &["*.service"][..]);
+        let units: Vec<systemd_zbus::Unit> =
+            self.manager.inner().call("ListUnitsByPatterns", &filter).await.map_err(BusError::Connect)?;
+        let is_of_image = |name: &String| std::path::Path::new("/usr/lib/systemd/system").join(name).is_file();
+        Ok(units.into_iter().map(|unit| unit.name).filter(is_of_image).collect())
+    }
+
     /// Returns the state of `unit` as systemd has it now.
     pub async fn state(&self, unit: Unit) -> UnitState {
         self.look(unit.name()).await.state

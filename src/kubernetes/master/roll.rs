@@ -107,7 +107,12 @@ pub fn come_back(paths: &Paths, boot: Option<&BootId>) -> Result {
 /// # Errors
 /// It does not.
 pub fn check_kubelet(paths: &Paths) -> Result {
-    // An image without Kubernetes lacks the link /etc/kubernetes, so the roll's own record counts too.
+    // An image without Kubernetes lacks the link /etc/kubernetes, but kubelet's own folder stays.
+    if super::kubelet::flags_file(paths).exists() {
+        programs::kubelet_version()?;
+        programs::kubeadm_version("kubeadm")?;
+        programs::run("kubectl", &["version", "--client"])?;
+    }
     let is_valid = |it: Option<Certificate>| it.is_some_and(|it| !it.is_due(crate::clock::now()));
     if !certificates::of_kubelet(paths).is_ok_and(is_valid) && !paths.kubernetes_roll().exists() {
         return Ok(());

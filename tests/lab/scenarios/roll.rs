@@ -99,7 +99,7 @@ fn tells_how_long_it_took(lab: &Lab, master: usize) -> anyhow::Result<()> {
 }
 
 /// Signs the next generation, with that in place of this, and drops it everywhere.
-fn ask_for(lab: &Lab, from: &str, to: &str) -> anyhow::Result<()> {
+pub(super) fn ask_for(lab: &Lab, from: &str, to: &str) -> anyhow::Result<()> {
     let generation = lab.masters[0].status()?.manifest.context("no manifest is in force")?.generation.0;
     let [old, new] = [generation, generation + 1].map(|generation| format!("generation: {generation}"));
     lab.desk.revise(&[(&old, &new), (from, to)])?;
@@ -107,7 +107,7 @@ fn ask_for(lab: &Lab, from: &str, to: &str) -> anyhow::Result<()> {
 }
 
 /// Waits until one master has gone; the others are a quorum meanwhile.
-fn the_next(lab: &mut Lab) -> anyhow::Result<usize> {
+pub(super) fn the_next(lab: &mut Lab) -> anyhow::Result<usize> {
     let gone = || {
         run_everywhere(lab)?;
         gone_down(lab, None)
