@@ -23,7 +23,7 @@ help:
 	@echo "make prove-mutants   check that the tests find planted faults"
 	@echo "make fuzz            fuzz the parsers (SECONDS=60 for each)"
 	@echo "make bench           run all benchmarks"
-	@echo "make kube            build a newer Kubernetes for the lab, with Go"
+	@echo "make kube            fetch or build the Kubernetes of 'make cluster'"
 	@echo "make picture         redraw the README's picture of the demo"
 
 # The packages that cargo cannot bring.
@@ -67,9 +67,8 @@ SECONDS ?= 60
 fuzz:
 	@tests/fuzz/run $(SECONDS)
 
-# A quarter of an hour of processor time, kept outside the tree: nothing waits for it.
 kube:
-	@tests/kube/install --build
+	@KUBE_VERSION=$$(tests/kube/cluster/version) tests/kube/install --all
 
 bench: prepare
 	@cargo bench

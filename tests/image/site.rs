@@ -37,7 +37,9 @@ fn kubernetes() -> anyhow::Result<Option<String>> {
         return Ok(None);
     }
     must(&mut Command::new(checkout().join("tests/kube/cluster/images")))?;
-    Ok(Some(String::from_utf8(must(&mut Command::new(checkout().join("tests/kube/node")))?.stdout)?.trim().into()))
+    let version = String::from_utf8(must(&mut Command::new(checkout().join("tests/kube/cluster/version")))?.stdout)?;
+    let mut node = Command::new(checkout().join("tests/kube/node"));
+    Ok(Some(String::from_utf8(must(node.env("KUBE_VERSION", version.trim()))?.stdout)?.trim().into()))
 }
 
 /// Signs the image with the Secure Boot key of the released ones, so that their firmware accepts it as an update.

@@ -16,6 +16,7 @@ enforceNodeAllocatable: [none]
 featureGates: { KubeletInUserNamespace: true }
 oomScoreAdj: 0
 evictionHard: { memory.available: 0% }
+failCgroupV1: false
 failSwapOn: false
 imageGCHighThresholdPercent: 100
 localStorageCapacityIsolation: false

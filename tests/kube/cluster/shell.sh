@@ -4,7 +4,9 @@ set -eEu
 shopt -s inherit_errexit
 trap 'echo "${BASH_SOURCE[0]##*/}:$LINENO failed: $BASH_COMMAND" >&2' ERR
 kit=${CLONE:?}/tests/kube/cluster
-NEW=$("$kit/../node" --kept)
+NEW=$(realpath -qe .kubernetes || KUBE_VERSION=$("$kit/version") "$kit/../node" --kept)
+# shellcheck disable=SC2034
+release=$(cat "$NEW/version")
 export HOME=${DESK:?} PATH=$PATH:$NEW
 unset KUBECONFIG
 # The last digit of w1's address.
@@ -69,7 +71,8 @@ together() {
 }
 
 form() {
-    together import 1 2 3
+    # shellcheck disable=SC2046
+    together import $(masters)
     manual getting-started 4. 1 >/dev/null
     says '3 of 3 voters healthy' quorate status --all
     cp "$("$kit/../addons/build")/kube-flannel.yml" "$kit/kubeadm.yaml" .
@@ -97,6 +100,17 @@ reach_service() {
         [ "$(sort -u answers | wc -l)" = 4 ]
 }
 
+# 'kubectl exec' and 'logs' work through each master's API server.
+reach_kubelets() {
+    local n pod
+    pod=$(kubectl get pods -l app=web --field-selector spec.nodeName=w1 -o name | head -1)
+    for n in $(masters); do
+        [ "pod/$(kubectl --server "https://10.20.0.1$n:6443" exec "$pod" -- hostname)" = "$pod" ]
+        # A master's kubelet may be new, and so has not cached an earlier permission.
+        kubectl --server "https://10.20.0.1$n:6443" -n kube-system logs --tail 1 "kube-scheduler-m$n" | grep -q .
+    done
+}
+
 # Writes the files that writer.py needs.
 export_credentials() {
     field() { kubectl config view --raw -o "jsonpath={..$1}" | base64 -d; }
@@ -121,7 +135,7 @@ gap() {
 
 # shorten NUMBER: makes a renewal due on that master, through a certificate that nothing in the lab uses.
 shorten() {
-    { quorate kubeadm && printf '%s\n' 'certificateValidityPeriod: 10s' 'kubernetesVersion: v1.34.3'; } |
+    { quorate kubeadm && printf '%s\n' 'certificateValidityPeriod: 10s' "kubernetesVersion: $(on "$1" kubeadm version -o short)"; } |
         on "$1" 'cd /var/tmp && cat >short.yaml && kubeadm certs renew front-proxy-client --config short.yaml' >/dev/null
 }
 is_renewed() {

@@ -15,6 +15,7 @@ oomScoreAdj: 0
 # Memory, swap and disk are those of the whole machine.
 evictionHard:
   memory.available: 0%
+failCgroupV1: false
 failSwapOn: false
 imageGCHighThresholdPercent: 100
 localStorageCapacityIsolation: false

@@ -156,7 +156,7 @@ fn desk(place: &Path) -> anyhow::Result<Command> {
         UnixStream::connect(place).context("no lab runs here: 'make cluster' starts one, in another terminal")?;
     let lab = nix::sys::socket::getsockopt(&door, nix::sys::socket::sockopt::PeerCredentials)?.pid();
     let home = place.with_file_name("run/home1");
-    let (programs, node) = (super::Programs::as_they_are()?.directory, super::whole::node(super::whole::NEW)?);
+    let (programs, node) = (super::Programs::as_they_are()?.directory, home.join("site/.kubernetes"));
     let path = format!("{}:{}:{}", programs.display(), node.display(), std::env::var("PATH")?);
     let mut enter = Command::new("nsenter");
     enter.args(["--target", &lab.to_string(), "--mount", "--net", "--pid", "env", "--chdir"]).arg(home.join("site"));

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-/// The default release of Kubernetes, that of image 2.
-pub const NEW: &str = "1.34.3";
+/// The lab's release of Kubernetes, that of image 2, as a word for tests/kube/cluster/version.
+pub const NEW: &str = "current";
 /// The release before it, that of image 1.
-pub const OLD: &str = "1.33.4";
+pub const OLD: &str = "previous";
 /// The script with the steps of the set-up.
 pub const STEPS: &str = "cluster/steps";
 
@@ -33,11 +33,16 @@ fn printed(command: &mut Command) -> Result<PathBuf> {
 
 /// Returns the directory with that release's kubeadm and kubelet.
 pub fn node(version: &str) -> Result<PathBuf> {
-    printed(script("node").arg("--kept").env("KUBE_VERSION", version))
+    printed(script("node").arg("--kept").env("KUBE_VERSION", printed(script("cluster/version").arg(version))?))
 }
 
 /// Runs steps of a script in tests/kube on the workstation.
 pub fn steps(desk: &Workstation, script: &str, steps: &[&str]) -> Result<()> {
+    // The workstation's commands do not inherit KUBE_VERSION.
+    let link = desk.folder.join(".kubernetes");
+    if !link.exists() {
+        std::os::unix::fs::symlink(node(NEW)?, link)?;
+    }
     for step in steps {
         let start = Instant::now();
         let printed = desk.run(&format!("~/quorate/tests/kube/{script} {step}"))?;

@@ -89,15 +89,49 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
     })
 }
 
-pub fn two_commands_replace_a_dead_master_of_a_whole_cluster(lab: &mut Lab) -> anyhow::Result<()> {
+pub fn the_previous_release_is_upgraded_under_a_writing_client(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        let site = Whole::new(lab, desk, OLD)?;
+        steps(desk, &["write_seeds"])?;
+        site.boot(lab, desk, OLD)?;
+        steps(desk, &["form", "start_kubernetes", "join_worker", "deploy", "export_credentials"])?;
+        let _writer = writer(desk, "10.20.0.100")?;
+        steps(desk, &["upgrade_under_writes", "check"])
+    })
+}
+
+pub fn a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restored(
+    lab: &mut Lab,
+) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
         let site = Whole::new(lab, desk, NEW)?;
-        site.set_up(lab, desk)?;
+        steps(desk, &["write_seeds_with_backups"])?;
+        site.boot(lab, desk, NEW)?;
+        steps(
+            desk,
+            &[
+                "mount_stores",
+                "form",
+                "start_kubernetes",
+                "leave_witnesses",
+                "join_worker",
+                "deploy",
+                "export_credentials",
+            ],
+        )?;
+        let writing = writer(desk, "10.20.0.10")?;
+        steps(desk, &["configure_from_cluster", "renew_under_writes", "drop_kubelet_binding"])?;
         lab.masters[2].wipe()?;
         lab.masters[2] = lab.new_master(4)?;
         steps(desk, &["list_m4"])?;
         site.boot(lab, desk, NEW)?;
-        steps(desk, &["join_m4", "reach_service"])
+        steps(desk, &["join_m4"])?;
+        drop(writing);
+        steps(desk, &["check", "drop_kubelet_binding", "fetch_backup"])?;
+        lab.wipe_all()?;
+        steps(desk, &["order_recovery"])?;
+        site.boot(lab, desk, NEW)?;
+        steps(desk, &["restore", "check_writes"])
     })
 }
 

@@ -38,6 +38,7 @@ mod stays;
 mod stolen;
 mod trial;
 mod turn;
+mod unfit_image;
 mod varlink;
 mod vip;
 mod workstation;
@@ -88,7 +89,8 @@ pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot,
     lifecycle::kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut,
     lifecycle::a_running_control_plane_follows_its_settings_and_the_manifest,
-    lifecycle::two_commands_replace_a_dead_master_of_a_whole_cluster,
+    lifecycle::the_previous_release_is_upgraded_under_a_writing_client,
+    lifecycle::a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restored,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
 
@@ -118,6 +120,7 @@ pub const CORE: &[Named<Lab>] = scenarios![
     workstation::the_manual_forms_a_cluster_and_replaces_a_dead_master,
     converge::a_drop_brings_one_vip_and_three_healthy_voters,
     converge::masters_that_wait_say_for_whom_and_the_last_one_completes_the_cluster,
+    converge::the_database_stays_locked_in_memory_while_etcd_runs,
     converge::the_vrrp_daemon_runs_in_real_time_with_locked_memory_and_a_fence,
     converge::a_power_cut_of_the_active_master_moves_the_vip,
     converge::a_master_that_lost_power_comes_back_as_a_member_by_itself,
@@ -141,6 +144,7 @@ pub const CORE: &[Named<Lab>] = scenarios![
     moment::a_reboot_in_the_moment_in_which_a_voter_dies_waits_in_its_shutdown_and_serves_meanwhile,
     moment::a_waiting_shutdown_outlasts_a_lost_quorum_and_goes_on_when_its_member_dies,
     roll::an_image_rolls_over_all_masters_the_active_last_and_one_that_fails_stops_at_the_first,
+    unfit_image::an_image_that_lacks_a_service_or_whose_etcd_exits_ends_the_roll_at_the_first_master,
     roll::a_version_comes_into_the_other_slot_of_each_master_by_one_drop_and_a_false_one_into_none,
     turn::maintenance_keeps_vip_and_leadership_away_until_it_is_ended,
 ];
