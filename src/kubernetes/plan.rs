@@ -34,6 +34,8 @@ pub struct Up<'a> {
     pub first: &'a Survey,
     /// Its own work, if no master runs Kubernetes yet.
     pub start: Option<Work>,
+    /// The cluster's version.
+    pub version: Version,
     /// The masters that join.
     pub joiners: Vec<&'a Survey>,
 }
@@ -79,7 +81,7 @@ pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
             "{name} has kubeadm {kubeadm} and kubelet {kubelet}, and the cluster needs {version}; install that there"
         ));
     }
-    Ok(Up { first, start, joiners: new().filter(|master| master.name != first.name).collect() })
+    Ok(Up { first, start, version, joiners: new().filter(|master| master.name != first.name).collect() })
 }
 
 /// Returns the Node that the former master `name` has left behind. A renamed master that kept its host name leaves none:

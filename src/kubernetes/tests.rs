@@ -231,3 +231,12 @@ fn a_former_master_leaves_a_node_behind_unless_it_was_only_renamed() {
         assert_eq!(plan::left_behind("m3", &nodes, &masters).is_some(), expected, "{nodes:?}");
     }
 }
+
+#[test]
+fn only_a_minor_version_beyond_the_labs_gets_a_warning() {
+    let releases = include_str!("../../tests/kube/cluster/version").split(['(', ' ', ')']);
+    let newest = releases.filter_map(|word| word.parse::<Version>().ok()).max().unwrap();
+    assert_eq!(Version { patch: 99, ..newest }.untested(), None);
+    let next = Version { minor: newest.minor + 1, patch: 0 };
+    assert!(next.untested().unwrap().contains(&next.to_string()));
+}

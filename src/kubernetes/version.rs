@@ -6,6 +6,8 @@ use std::str::FromStr;
 
 /// A kubelet may be this many minor versions older than an API server.
 const KUBELET_LAG: u16 = 3;
+/// The newest minor version that the whole-cluster lab runs (tests/kube/cluster/version).
+const NEWEST_TESTED: u16 = 37;
 
 /// A release of Kubernetes 1, without a vendor's suffix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -20,6 +22,16 @@ impl Version {
     /// Finds the version at the end of an image's name or a program's output.
     pub fn within(text: &str) -> Option<Self> {
         text.trim().split('@').next()?.rsplit([':', ' ']).next()?.split(['-', '+', '_']).next()?.parse().ok()
+    }
+
+    /// Returns a warning if this minor version is newer than all that were tested.
+    pub fn untested(self) -> Option<String> {
+        (self.minor > NEWEST_TESTED).then(|| {
+            format!(
+                "warning: Kubernetes {self} is newer than v1.{NEWEST_TESTED}, the newest that this quorate was tested with; \
+                 going on"
+            )
+        })
     }
 
     /// Returns whether an API server of this version supports `kubelet`.

@@ -49,6 +49,9 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
     }
     let surveys = masters.survey()?;
     let plan = plan::up(&surveys, keys.is_some())?;
+    if let Some(warning) = plan.version.untested() {
+        warnln!("{warning}");
+    }
     let first = &plan.first.name;
     if plan.start.is_some() {
         masters.ask::<()>(first, Step::Validate)?;

@@ -6,7 +6,7 @@ use crate::ident::NodeName;
 use crate::kubernetes::version::Version;
 use crate::kubernetes::{Node, Step, Survey, Upgrade, Work, plan};
 use anyhow::Result;
-use quorate_base::sayln;
+use quorate_base::{sayln, warnln};
 use std::path::PathBuf;
 
 /// Arguments of `quorate kubernetes upgrade`.
@@ -33,6 +33,9 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
     let members = plan::order(&surveys, Work::Upgrade)?;
     let nodes: Vec<Node> = masters.ask(&members[members.len() - 1].name, Step::Nodes)?;
     let left = plan::upgrade(&surveys, &nodes, to)?;
+    if let Some(warning) = to.untested() {
+        warnln!("{warning}");
+    }
     let upgrade = Upgrade { to, is_first: false, is_uploaded: kubeadm.is_some() };
     let upload = |name| -> Result<()> {
         match &kubeadm {
