@@ -3,7 +3,7 @@
 //! Only what lies in this host speaks against its image. A drop, a stick or a bundle that is refused says nothing about
 //! it, and neither does what another master answers, is, or put into etcd: whoever can bring about one of these could
 //! otherwise take an update back. All of it is shown, and the next run of the timer ends by it.
-//! A rollout also needs its etcd [`member`] to start.
+//! The exception is an etcd [`member`] that does not start.
 
 pub(super) mod member;
 

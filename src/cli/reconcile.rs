@@ -115,9 +115,8 @@ conclude(&mut narrator, finished);
     if matches!(exit, Exit::Fine | Exit::Waiting) && crate::delivery::here::may_be_left(&paths) {
         let runs = crate::trust::host::image_version(&paths).ok().flatten();
         let check = || -> Result<()> {
-            if wanted_image.is_some() && wanted_image == runs {
-                runtime.block_on(at_boot::member::check(&finished.status))?;
-            }
+            let is_rollout = wanted_image.is_some() && wanted_image == runs;
+            runtime.block_on(at_boot::member::check(&paths, &finished.status, is_rollout))?;
             Ok(crate::kubernetes::master::roll::check_kubelet(&paths)?)
         };
         check().context("this image is not blessed").context(Exit::Failed)?;

@@ -3,8 +3,8 @@
 
 use super::fetch::{Accountant, LIST};
 use super::staging::{Staging, StagingError};
-use super::{DeliveryError, here, sums};
-use crate::durable::DurableError;
+use super::{DeliveryError, here, os_release, services, sums};
+use crate::durable::{DurableError, failed};
 use crate::foreign;
 use crate::manifest::image::Image;
 use crate::paths::Paths;
@@ -28,7 +28,7 @@ pub fn install(paths: &Paths, image: &Image, tell: &mut dyn FnMut(&str)) -> Resu
         Err(error) => return accountant.end(Stage::Failed, Some(&error)).map(Some),
     }
     accountant.tell(Stage::Installs)?;
-    match update(paths, &staging, image, tell) {
+    match check_services(&staging, &id, image).and_then(|()| update(paths, &staging, image, tell)) {
         Ok(()) => {
             staging.clear()?;
             accountant.end(Stage::Installed, None).map(Some)
@@ -59,6 +59,17 @@ fn is_whole(staging: &Staging, id: &str, image: &Image) -> Result<bool, Delivery
         }
     }
     Ok(true)
+}
+
+fn check_services(staging: &Staging, id: &str, image: &Image) -> Result<(), DeliveryError> {
+    let kernel = staging.path(&format!("{id}_{}.efi", image.version));
+    // Another image than BareOS may name or compress its kernel differently.
+    if !kernel.exists() {
+        return Ok(());
+    }
+    let listed = os_release::value_in(&kernel, services::KEY).map_err(StagingError::from)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(failed("check", &kernel)).map_err(StagingError::from)?.block_on(services::check(listed))
 }
 
 #[expect(clippy::disallowed_methods, reason = "a driver: it runs systemd-sysupdate, which has no other interface")]

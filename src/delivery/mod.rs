@@ -65,6 +65,15 @@ pub enum DeliveryError {
     /// os-release says nothing of the image.
     #[error("this host does not know the name of its image: os-release has no IMAGE_ID")]
     Nameless,
+    /// The image cannot do this master's work.
+    #[error("the image lacks services that this master runs: {}", services.join(", "))]
+    Lacks {
+        /// Their names.
+        services: Vec<String>,
+    },
+    /// The running services are unknown.
+    #[error(transparent)]
+    Systemd(#[from] crate::systemd::bus::BusError),
     /// There is no program for it.
     #[error("systemd-sysupdate cannot be run ('{}')", program.display())]
     NoProgram {
@@ -108,7 +117,10 @@ impl DeliveryError {
                 "put systemd-sysupdate into the image (Debian: systemd-container), or leave 'spec.image.source' out"
                     .into()
             }
-            DeliveryError::NotInstalled { .. } => "'journalctl -u quorate-image' shows the full error".into(),
+            DeliveryError::Lacks { services } => services::remedy(services),
+            DeliveryError::NotInstalled { .. } | DeliveryError::Systemd(_) => {
+                "'journalctl -u quorate-image' shows the full error".into()
+            }
         }
     }
 }

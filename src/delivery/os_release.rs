@@ -7,6 +7,7 @@ use crate::turn::roll::slot::{Slot, slot};
 use crate::version::ImageVersion;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
 
 /// More than the headers of a PE file, and than any os-release.
 const MOST_BYTES: u64 = 16 << 10;
@@ -19,8 +20,12 @@ pub fn value(paths: &Paths, version: &ImageVersion, key: &str) -> Result<Option<
     let (id, names) = kernels(paths).map_err(io::Error::other).map_err(failed("list", &paths.boot_kernels()))?;
     let ready = names.iter().filter(|name| slot([name.as_str()], &id, version) == Slot::Ready);
     let mut files = ready.flat_map(|name| paths.kernels().map(|directory| directory.join(name)));
-    let Some(path) = files.find(|path| path.exists()) else { return Ok(None) };
-    let text = File::open(&path).and_then(read).map_err(failed("read", &path))?;
+    files.find(|path| path.exists()).map_or(Ok(None), |path| value_in(&path, key))
+}
+
+/// Does the same for the kernel at `path`.
+pub(super) fn value_in(path: &Path, key: &str) -> Result<Option<String>, DurableError> {
+    let text = File::open(path).and_then(read).map_err(failed("read", path))?;
     Ok(text.lines().find_map(|line| Some(line.strip_prefix(key)?.strip_prefix('=')?.trim_matches('"').to_owned())))
 }
 

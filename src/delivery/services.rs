@@ -1,43 +1,48 @@
-//! Finds the services that this master runs and an installed image lacks, before the master reboots into it.
+//! Finds the services that this master runs and a new image lacks.
+//!
+//! The check comes before the installation, because the next boot starts an installed image whatever the rollout has
+//! decided. It comes again before the reboot, for an image that was installed by hand.
 
-use super::os_release;
-use crate::journal::chain;
-use crate::paths::Paths;
+use super::DeliveryError;
 use crate::systemd::bus::Bus;
-use crate::turn::roll::Next;
-use crate::version::ImageVersion;
 
 /// The key of os-release that lists an image's services, without their suffix.
-const KEY: &str = "BAREOS_SERVICES";
+pub const KEY: &str = "BAREOS_SERVICES";
 /// Services that come and go with the versions of systemd and quorate. The list leaves them out.
 const UNLISTED: [&str; 2] = ["systemd-", "quorate-"];
+/// An image without these is never blessed on a master with Kubernetes, so stopping them is no remedy.
+const KUBERNETES: [&str; 2] = ["kubelet", "containerd"];
 
-/// Returns why the rollout cannot reboot into `version`, if so. An image without the list is only checked at its boot.
-pub async fn obstacle(paths: &Paths, bus: &Bus, version: &ImageVersion) -> Option<Next> {
-    let waits = |why| Some(Next::Waits { why, until: "the next run".into() });
-    match os_release::value(paths, version, KEY).transpose()? {
-        Ok(listed) => match bus.running_services_of_image().await {
-            Ok(running) => compare(&running, &listed),
-            Err(error) => waits(chain(&error)),
-        },
-        Err(error) => waits(chain(&error)),
-    }
+/// Checks an image with these `listed` services. An image without a list is checked only at its boot.
+///
+/// # Errors
+/// It lacks a running service, or systemd does not answer.
+pub async fn check(listed: Option<String>) -> Result<(), DeliveryError> {
+    let Some(listed) = listed else { return Ok(()) };
+    let services = lacking(&Bus::connect().await?.running_services_of_image().await?, &listed);
+    if services.is_empty() { Ok(()) } else { Err(DeliveryError::Lacks { services }) }
 }
 
-fn compare(running: &[String], listed: &str) -> Option<Next> {
+fn lacking(running: &[String], listed: &str) -> Vec<String> {
     let is_lacking = |name: &&str| {
         !UNLISTED.iter().any(|prefix| name.starts_with(prefix)) && !listed.split_whitespace().any(|it| it == *name)
     };
-    let mut lacking: Vec<_> = running.iter().map(|unit| unit.trim_end_matches(".service")).filter(is_lacking).collect();
+    let names = running.iter().map(|unit| unit.trim_end_matches(".service"));
+    let mut lacking: Vec<_> = names.filter(is_lacking).map(str::to_owned).collect();
     lacking.sort_unstable();
-    (!lacking.is_empty()).then(|| Next::Stopped {
-        why: format!("the image lacks services that this master runs: {}", lacking.join(", ")),
-        instead: format!(
-            "build a higher version with the earlier KUBERNETES and PACKAGES; if they are no longer needed, run \
-             'systemctl stop {}' on each master",
-            lacking.join(" ")
-        ),
-    })
+    lacking
+}
+
+pub(super) fn remedy(lacking: &[String]) -> String {
+    if lacking.iter().any(|name| KUBERNETES.contains(&name.as_str())) {
+        return "build a higher version with KUBERNETES=, and apply that".into();
+    }
+    // The mask keeps a socket from starting the service again.
+    format!(
+        "build a higher version with the earlier PACKAGES=, and apply that; to drop these services instead, run \
+         'systemctl mask --runtime --now {}' on each master",
+        lacking.join(" ")
+    )
 }
 
 #[cfg(test)]
@@ -45,10 +50,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_running_service_that_the_image_lacks_stops_the_rollout() {
+    fn only_running_services_count_and_no_remedy_stops_kubelet() {
         let running = ["ssh", "kubelet", "iscsid", "systemd-udevd", "quorate-etcd"].map(|it| format!("{it}.service"));
-        assert_eq!(compare(&running, "iscsid kubelet rpcbind ssh"), None);
-        let Some(Next::Stopped { why, .. }) = compare(&running, "iscsid-old ssh") else { panic!("it goes on") };
-        assert!(why.ends_with(": iscsid, kubelet"), "{why}");
+        assert!(lacking(&running, "iscsid kubelet rpcbind ssh").is_empty());
+        let both = lacking(&running, "iscsid-old ssh");
+        assert_eq!(both, ["iscsid", "kubelet"]);
+        assert!(!remedy(&both).contains("systemctl") && remedy(&both[..1]).contains("--now iscsid'"));
     }
 }

@@ -4,7 +4,7 @@
 use super::host::Host;
 use super::system::System;
 use super::{Absence, AbsenceError};
-use crate::delivery::{self, fetch, here, os_release};
+use crate::delivery::{self, DeliveryError, fetch, here, os_release, services};
 use crate::durable;
 use crate::etcd::client::Endpoint;
 use crate::etcd::task::node::Node;
@@ -99,7 +99,7 @@ async fn step(
 
 /// Checks the image's services and the version skew, and goes.
 async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Result<Next, AbsenceError> {
-    if let Some(obstacle) = delivery::services::obstacle(&absence.host, bus, &asked.version).await {
+    if let Some(obstacle) = lacking_services(&absence.host, &asked.version).await {
         return Ok(obstacle);
     }
     let departure = match status.kubernetes.as_ref().map(|_| departure(&absence.host, &asked.version)).transpose() {
@@ -155,6 +155,19 @@ pub(crate) async fn depart(
     // What cannot be given back now is given back by the runs, two minutes from here.
     let _ignored = absence.call_off().await;
     Ok(decided)
+}
+
+async fn lacking_services(paths: &Paths, version: &ImageVersion) -> Option<Next> {
+    let why = match os_release::value(paths, version, services::KEY) {
+        Ok(listed) => match services::check(listed).await.err()? {
+            error @ DeliveryError::Lacks { .. } => {
+                return Some(Next::Stopped { why: error.to_string(), instead: error.remedy() });
+            }
+            error => chain(&error),
+        },
+        Err(error) => chain(&error),
+    };
+    Some(Next::Waits { why, until: "the next run".into() })
 }
 
 fn departure(paths: &Paths, version: &ImageVersion) -> kubernetes::Result<Departure> {

@@ -141,7 +141,8 @@ impl Input {
 fn unpack(document: Value) -> Result<Vec<Value>> {
     let stored = [CLUSTER, "kubelet"].into_iter().find_map(|key| document["data"][key].as_str());
     match (document["kind"].as_str(), stored, document["items"].as_array()) {
-        (Some("ConfigMap"), Some(text), _) if !text.trim().is_empty() => documents(text),
+        (Some("ConfigMap"), Some(text), _) if !text.trim().is_empty() => documents(text)
+            .map_err(|error| Error::Refused(format!("counted from the start of the ConfigMap's data, {error}"))),
         (Some("List"), _, Some(items)) if !items.is_empty() => {
             Ok(items.iter().cloned().map(unpack).collect::<Result<Vec<_>>>()?.concat())
         }

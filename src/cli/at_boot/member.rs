@@ -1,6 +1,7 @@
-//! Checks that etcd starts in an image that a rollout has booted. A rollout reboots only a master whose member works.
+//! Checks that etcd starts in an image on trial.
 
-use crate::status::room::{Room, room};
+use crate::etcd::local::storage;
+use crate::paths::Paths;
 use crate::status::{EtcdStatus, Status};
 use crate::systemd::bus::Bus;
 use crate::systemd::{Unit, UnitSeen, UnitState};
@@ -11,88 +12,80 @@ use std::time::Duration;
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// Two minutes, after the run at boot has waited for the member too.
 const LOOKS: usize = 24;
+/// One restart changes the unit up to twice.
+const CRASH_LOOP_CHANGES: usize = 3;
 
-/// The course of etcd's unit between two looks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Course {
-    Runs,
-    /// It was not started, or its process has not found a leader.
-    Waits,
-    /// It changed, so it starts or restarts.
-    Unsteady,
-    Failed,
+/// The reasons outside the image for a member that does not run.
+#[derive(Debug, Clone, Copy, Default)]
+struct Excuses {
+    /// No rollout asked for this boot, so the member may not have run before it.
+    may_be_stopped: bool,
+    /// Its peers are no quorum.
+    lacks_peers: bool,
+    /// Its disk is full.
+    is_full: bool,
 }
 
-fn course(earlier: &UnitSeen, later: &UnitSeen) -> Course {
-    match later.state {
-        UnitState::Failed { .. } | UnitState::Missing => Course::Failed,
-        _ if earlier != later => Course::Unsteady,
-        UnitState::Active => Course::Runs,
-        UnitState::Inactive | UnitState::Changing | UnitState::Unknown { .. } => Course::Waits,
+/// Returns whether the image passes after these looks at etcd's unit; none while that needs another look.
+fn passes(looks: &[UnitSeen], excuses: Excuses) -> Option<bool> {
+    let (last, earlier) = looks.split_last()?;
+    let changes = looks.windows(2).filter(|pair| pair[0] != pair[1]).count();
+    match last.state {
+        _ if excuses.is_full => Some(true),
+        UnitState::Active if earlier.last() == Some(last) => Some(true),
+        UnitState::Inactive if excuses.may_be_stopped => Some(true),
+        UnitState::Failed { .. } | UnitState::Missing => Some(false),
+        _ if looks.len() < LOOKS => None,
+        _ => Some(excuses.lacks_peers && changes < CRASH_LOOP_CHANGES),
     }
 }
 
-/// Returns whether the image is to blame. The old one would not start with a full disk or without a quorum either.
-fn blames_image(course: Course, etcd: &EtcdStatus, is_full: bool) -> bool {
-    match course {
-        Course::Runs => false,
-        Course::Waits => !is_full && !matches!(etcd, EtcdStatus::NoQuorum { .. }),
-        Course::Unsteady | Course::Failed => !is_full,
+/// Watches the member after the run that ended with `status`. A rollout reboots only a master whose member works.
+pub(in crate::cli) async fn check(paths: &Paths, status: &Status, is_rollout: bool) -> Result<()> {
+    if status.host.is_none() || (status.etcd == EtcdStatus::Unformed && !is_rollout) {
+        return Ok(());
     }
-}
-
-/// Watches the member after the run that ended with `status`.
-pub(in crate::cli) async fn check(status: &Status) -> Result<()> {
-    let bus = Bus::connect().await?;
-    let (mut earlier, mut worst) = (bus.look(Unit::Etcd.name()).await, Course::Waits);
-    for _ in 0..LOOKS {
+    let lacks_peers = status.masters.len() > 1 && matches!(status.etcd, EtcdStatus::NoQuorum { .. });
+    let excuses = Excuses { may_be_stopped: !is_rollout, lacks_peers, is_full: storage::room(paths).is_err() };
+    let (bus, mut looks) = (Bus::connect().await?, Vec::new());
+    loop {
+        looks.push(bus.look(Unit::Etcd.name()).await);
+        if let Some(has_passed) = passes(&looks, excuses) {
+            ensure!(has_passed, "etcd does not start; see 'journalctl -u quorate-etcd'");
+            return Ok(());
+        }
         tokio::time::sleep(LOOK_EVERY).await;
-        let later = bus.look(Unit::Etcd.name()).await;
-        match course(&earlier, &later) {
-            Course::Waits => {}
-            other => worst = other,
-        }
-        if matches!(worst, Course::Runs | Course::Failed) {
-            break;
-        }
-        earlier = later;
     }
-    let is_full = status.storage.iter().any(|volume| room(volume) == Room::Full);
-    ensure!(
-        !blames_image(worst, &status.etcd, is_full),
-        "etcd does not start, although it ran before the rollout; see 'journalctl -u quorate-etcd'"
-    );
-    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// Returns the verdict on a unit that is in `state` at each look, and has restarted before so many of them.
+    fn verdict(state: &UnitState, restarts: i64, excuses: Excuses) -> bool {
+        let since = |look: i64| jiff::Timestamp::from_second(look.min(restarts)).ok();
+        let looks: Vec<_> = (0..)
+            .map(|look| UnitSeen { unit: String::new(), state: state.clone(), since: since(look) })
+            .take(LOOKS)
+            .collect();
+        (1..=LOOKS).find_map(|count| passes(&looks[..count], excuses)).unwrap()
+    }
+
     #[test]
-    fn a_member_that_does_not_run_blames_the_image_unless_the_disk_or_the_peers_explain_it() {
-        let seen = |state: &UnitState, since| UnitSeen {
-            unit: String::new(),
-            state: state.clone(),
-            since: jiff::Timestamp::from_second(since).ok(),
-        };
-        let quorate = EtcdStatus::Quorate { cluster_id: String::new(), voters: 3, healthy: 2, may_lose: 0 };
-        let (unknown, lost) = (EtcdStatus::Unknown { why: String::new() }, EtcdStatus::NoQuorum { why: String::new() });
-        for (state, restarted_at, expected) in [
-            (UnitState::Active, 0, [false; 3]),
-            (UnitState::Active, 3, [true; 3]),
-            (UnitState::Changing, 3, [true; 3]),
-            (UnitState::Failed { result: "exit-code".into(), status: Some(1) }, 0, [true; 3]),
-            (UnitState::Changing, 0, [true, true, false]),
-            (UnitState::Inactive, 0, [true, true, false]),
+    fn a_member_that_does_not_run_fails_the_image_unless_something_else_explains_it() {
+        let none = Excuses::default();
+        let excuses = [none, Excuses { lacks_peers: true, ..none }, Excuses { may_be_stopped: true, ..none }];
+        for (state, restarts, expected) in [
+            (UnitState::Active, 1, [true; 3]),
+            (UnitState::Active, 99, [false; 3]),
+            (UnitState::Changing, 4, [false; 3]),
+            (UnitState::Failed { result: "exit-code".into(), status: Some(1) }, 0, [false; 3]),
+            (UnitState::Changing, 1, [false, true, false]),
+            (UnitState::Inactive, 0, [false, true, true]),
         ] {
-            let course = course(&seen(&state, 0), &seen(&state, restarted_at));
-            assert_eq!(
-                [&quorate, &unknown, &lost].map(|etcd| blames_image(course, etcd, false)),
-                expected,
-                "{state:?}"
-            );
-            assert!(!blames_image(course, &quorate, true));
+            assert_eq!(excuses.map(|it| verdict(&state, restarts, it)), expected, "{state:?}, {restarts} restarts");
+            assert!(verdict(&state, restarts, Excuses { is_full: true, ..none }));
         }
     }
 }

@@ -38,7 +38,7 @@ pub fn node(version: &str) -> Result<PathBuf> {
 
 /// Runs steps of a script in tests/kube on the workstation.
 pub fn steps(desk: &Workstation, script: &str, steps: &[&str]) -> Result<()> {
-    // The workstation's commands do not inherit KUBE_VERSION.
+    // 'lab desk' runs in another terminal, without KUBE_VERSION.
     let link = desk.folder.join(".kubernetes");
     if !link.exists() {
         std::os::unix::fs::symlink(node(NEW)?, link)?;

@@ -10,6 +10,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+const REMEDY: &str = "systemctl mask --runtime --now storage";
+const PREPARE: &str = "install -D /dev/null /boot/EFI/Linux/bareos_1.efi; systemctl daemon-reload; systemctl start storage; \
+                       cd /srv; echo root >bareos_2.root.raw; sha256sum bareos_2.efi *.raw >bareos_2.SHA256SUMS";
 const ON_TRIAL: [&str; 2] = ["bareos_1.efi", "bareos_2+2-1.efi"];
 
 pub fn an_image_that_lacks_a_service_or_whose_etcd_exits_ends_the_roll_at_the_first_master(
@@ -26,10 +29,23 @@ pub fn an_image_that_lacks_a_service_or_whose_etcd_exits_ends_the_roll_at_the_fi
 }
 
 fn rolls(lab: &mut Lab, work: &Path) -> Result<()> {
-    install_kernel(lab, work, "dbus")?;
-    ask_for(lab, "\nspec:\n", "\nspec:\n  image:\n    version: \"2\"\n    canary: m2\n")?;
-    await_status(lab, 1, "lacks services that this master runs: dbus")?;
-    install_kernel(lab, work, "")?;
+    publish_kernel(lab, work)?;
+    let digest = lab.masters[0].must("sha256sum", &["/srv/bareos_2.SHA256SUMS"])?;
+    let source = format!("    source: /srv\n    sha256: \"{}\"\n", &digest[..64]);
+    ask_for(lab, "\nspec:\n", &format!("\nspec:\n  image:\n    version: \"2\"\n    canary: m2\n{source}"))?;
+    for (at, master) in lab.masters.iter().enumerate() {
+        await_status(lab, at, "lacks services that this master runs: storage")?;
+        ensure!(master.must("ls", &["/boot/EFI/Linux"])?.trim() == "bareos_1.efi", "the next boot would start it");
+    }
+    // Installed by hand, it stops before the reboot, until the printed remedy is followed.
+    ask_for(lab, &source, "")?;
+    for master in &lab.masters {
+        master
+            .must("sh", &["-c", "cp /srv/bareos_2.efi /boot/new && mv /boot/new /boot/EFI/Linux/bareos_2+3-0.efi"])?;
+    }
+    await_status(lab, 1, "the update to image 2 has stopped")?;
+    await_status(lab, 1, REMEDY)?;
+    lab.masters.iter().try_for_each(|master| master.must("sh", &["-c", REMEDY]).map(drop))?;
     ensure!(the_next(lab)? == 1, "the canary did not go first");
 
     // An etcd that knows its version, but not the flags of its unit.
@@ -56,18 +72,17 @@ fn rolls(lab: &mut Lab, work: &Path) -> Result<()> {
     ask_for(lab, "\n  image:\n    version: \"2\"\n    canary: m2\n", "\n")
 }
 
-/// Gives each master a kernel of image 2, whose os-release lists all services but `lacking`.
-fn install_kernel(lab: &Lab, work: &Path, lacking: &str) -> Result<()> {
+/// Starts the service `storage` on each master, and publishes an image 2 without it in /srv.
+fn publish_kernel(lab: &Lab, work: &Path) -> Result<()> {
     let units = lab.masters[0].must("ls", &["/usr/lib/systemd/system"])?;
-    let services: Vec<_> =
-        units.lines().filter_map(|it| it.strip_suffix(".service")).filter(|it| *it != lacking).collect();
+    let services: Vec<_> = units.lines().filter_map(|it| it.strip_suffix(".service")).collect();
     std::fs::write(work.join("os-release"), format!("BAREOS_SERVICES=\"{}\"\n", services.join(" ")))?;
     let words = "-I binary -O pei-x86-64 --rename-section .data=.osrel os-release kernel";
     must(Command::new("objcopy").args(words.split(' ')).current_dir(work))?;
     for master in &lab.masters {
-        master.must("install", &["-D", "/dev/null", "/boot/EFI/Linux/bareos_1.efi"])?;
-        master.put_file("/boot/new", &std::fs::read(work.join("kernel"))?)?;
-        master.must("mv", &["/boot/new", "/boot/EFI/Linux/bareos_2+3-0.efi"])?;
+        master.put_file("/srv/bareos_2.efi", &std::fs::read(work.join("kernel"))?)?;
+        master.put_file("/usr/lib/systemd/system/storage.service", b"[Service]\nExecStart=sleep 1h\n")?;
+        master.must("sh", &["-ec", PREPARE])?;
     }
     Ok(())
 }
