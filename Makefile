@@ -73,18 +73,13 @@ kube:
 bench: prepare
 	@cargo bench
 
-VERSION ?= 1
-KEYS ?= target/image/keys
-OUTPUT ?= target/image
-# As 'make install' has built them. PROFILE=ship gives smaller programs, and takes ten minutes more.
-PROFILE ?= release
+# image/make.py reads the variables from its environment, where make would expand a '$' in them.
+TEXTS := TRUST KEYS OUTPUT PROGRAMS GO_ROOT KUBERNETES KUBERNETES_MIRROR CRICTL_MIRROR PACKAGES HTTPS_CA MANIFEST_URL
+$(foreach name,$(TEXTS),$(if $(value $(name)),$(eval override export $(name) := $$(value $(name)))))
 image:
-	@test -n "$(TRUST)" || { echo "make image TRUST=FILE: the allowed_signers whose keys may sign for this image"; exit 2; }
 	@tests/lab/prepare --demo
-	@cargo build --quiet --profile $(PROFILE) --bins
-	@programs=target/$(PROFILE); test -z "$(ARCHITECTURE)" || programs="$$(dist/programs $(ARCHITECTURE))" && \
-		KEYS="$(KEYS)" ARCHITECTURE="$(ARCHITECTURE)" INSTALLER=target/$(PROFILE)/quorate \
-		image/build "$$programs" "$(TRUST)" "$(OUTPUT)" --image-version="$(VERSION)"
+	@dist/prepare --image
+	@python3 -B image/make.py
 
 image-test: prepare
 	@tests/run image-boot image-update image-roll

@@ -110,8 +110,10 @@ impl World for Site {
         if fs::read_to_string(&stamped).is_ok_and(|found| found == stamp) {
             return Ok(());
         }
+        // The boards fall back to a release, which has etcd 3.5.
+        let etcd = if crate::suite() == "boards" { "3.5" } else { "3.6" };
         desk.run(&format!(
-            "rm -rf image stamp keys; {SAME_KEYS}\n{} {profile}",
+            "rm -rf image stamp keys; {SAME_KEYS}\n{} {profile} ETCD={etcd}",
             blocks("getting-started.md", "1.")?[0]
         ))?;
         Ok(fs::write(stamped, stamp)?)

@@ -68,8 +68,7 @@ pub fn build(programs: &Programs, trust: &Path) -> anyhow::Result<()> {
     let broken = directory.join("broken/usr/lib/systemd/system/quorate-firstboot.service.d");
     fs::create_dir_all(&broken)?;
     fs::write(broken.join("90-broken.conf"), BROKEN)?;
-    // What is kept between builds is the disk's.
-    build_one(&bare, trust, &directory, 1, &["--format=directory", "--output=tree", "--incremental=no"])?;
+    build_one(&bare, trust, &directory, 1, &["--format=directory", "--output=tree"])?;
     let updates = directory.join("updates");
     for version in 1..=3 {
         // As the tools see it.
@@ -124,7 +123,7 @@ pub fn arm64(programs: &Programs) -> PathBuf {
 pub fn build_again(programs: &Programs) -> anyhow::Result<Vec<String>> {
     let directory = directory(programs);
     let before = digests(&directory)?;
-    build_one(&released(programs)?, &directory.join("desk/allowed_signers"), &directory, 1, &["--incremental=no"])?;
+    build_one(&released(programs)?, &directory.join("desk/allowed_signers"), &directory, 1, &[])?;
     Ok(digests(&directory)?.difference(&before).map(|(name, _)| name.clone()).collect())
 }
 
