@@ -19,7 +19,7 @@ jobs:
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test"]' ||
           '["test-etcd", "test-lab-core", "test-lab-operations", "test-servers", "test-migration",
             "test-upgrade", "test-install", "test-metal", "test-boards", "test-kubernetes", "test-lifecycle",
-            "test-chaos", "test-upgrade-kubernetes", "test-image-boot", "test-image-update", "test-image-roll", "dist-test"]') }}
+            "test-chaos", "test-upgrade-kubernetes", "test-image-patch", "test-image-boot", "test-image-update", "test-image-roll", "dist-test"]') }}
     container:
       image: rust:bookworm
       # The tests make namespaces, loop devices and containers.
