@@ -14,6 +14,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 const LOOKS: usize = 24;
 /// One restart changes the unit up to twice.
 const CRASH_LOOP_CHANGES: usize = 3;
+/// etcd allocates two files of its log, of 64 MB each.
+const FULL_BELOW_MIB: u64 = 128;
 
 /// The reasons outside the image for a member that does not run.
 #[derive(Debug, Clone, Copy, Default)]
@@ -46,7 +48,8 @@ pub(in crate::cli) async fn check(paths: &Paths, status: &Status, is_rollout: bo
         return Ok(());
     }
     let lacks_peers = status.masters.len() > 1 && matches!(status.etcd, EtcdStatus::NoQuorum { .. });
-    let excuses = Excuses { may_be_stopped: !is_rollout, lacks_peers, is_full: storage::room(paths).is_err() };
+    let is_full = storage::free_mib(paths).is_some_and(|free| free < FULL_BELOW_MIB);
+    let excuses = Excuses { may_be_stopped: !is_rollout, lacks_peers, is_full };
     let (bus, mut looks) = (Bus::connect().await?, Vec::new());
     loop {
         looks.push(bus.look(Unit::Etcd.name()).await);
