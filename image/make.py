@@ -8,7 +8,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-from settings import NAMES, History, Refusal, decide, is_release
+from settings import LEGACY_ETCD, NAMES, History, Refusal, check_version, decide, is_release, series
+
+# Existing keys without this file count as those of a site that began with 0.5.0 or earlier.
+KEYS_MARK = "newer-etcd"
 
 
 def main() -> None:
@@ -19,13 +22,17 @@ def main() -> None:
     keys = Path((stored | given).get("KEYS") or "target/image/keys").absolute()
     history = History.STORED if stored else observe(output, keys)
     settings, notes = decide(given, stored, history, pins())
+    notes += check_version(given, [it.name.removeprefix("bareos_").removesuffix(".efi") for it in kernels(output)])
     settings["KEYS"] = str(keys)
-    check_paths(settings, history)
+    check_paths(settings, bool(stored or kernels(output)))
 
     report = [f"note: {note}" for note in notes]
-    print("building with " + shlex.join(f"{name}={value}" for name, value in settings.items()), *report, sep="\n", flush=True)
+    shown = shlex.join(f"{name}={re.sub('://[^/]*@', '://***@', value)}" for name, value in settings.items())
+    print(f"building with {shown}", *report, sep="\n", flush=True)
     build(settings, output)
     store(settings, file)
+    if series(settings["ETCD"]) != LEGACY_ETCD and os.access(keys, os.W_OK):
+        (keys / KEYS_MARK).write_text("An image with these keys has a newer etcd than 3.5, so a new OUTPUT needs ETCD.\n")
     # The notes again, after pages of mkosi's output.
     print(f"settings for the next build: {file}", *report, sep="\n")
 
@@ -36,7 +43,10 @@ def paths(settings: dict[str, str]) -> dict[str, Path]:
 
 
 def absolute(settings: dict[str, str], base: Path) -> dict[str, str]:
-    return settings | {name: os.path.abspath(base / path) for name, path in paths(settings).items()}
+    # The output's path has no links either, so that 'store' recognises its neighbours.
+    return settings | {
+        name: os.path.abspath((base / path).parent.resolve() / path.name) for name, path in paths(settings).items()
+    }
 
 
 def load(file: Path) -> dict[str, str]:
@@ -67,14 +77,22 @@ def store(settings: dict[str, str], file: Path) -> None:
     new.replace(file)
 
 
+def kernels(output: Path) -> list[Path]:
+    return sorted(output.glob("bareos_*.efi"))
+
+
 def observe(output: Path, keys: Path) -> History:
     """Returns the history of a site without settings. A kernel image holds its os-release as plain text."""
-    kernels = list(output.glob("bareos_*.efi"))
-    legacy = kernels and not any(b"BAREOS_BUILD_DATE=" in kernel.read_bytes() for kernel in kernels)
-    if legacy and not any(output.glob("bareos_*.cdx.json")):
-        return History.LEGACY
+
+    def has(key: bytes) -> bool:
+        return any(key in kernel.read_bytes() for kernel in kernels(output))
+
+    if kernels(output) and not has(b"BAREOS_BUILD_DATE=") and not any(output.glob("bareos_*.cdx.json")):
+        return History.LEGACY_KUBERNETES if has(b"KUBELET_VERSION=") else History.LEGACY
     used = (keys / "secure-boot.key").exists() and not (keys / "unused").exists()
-    return History.UNKNOWN if used or any(output.glob("bareos_*")) else History.NONE
+    if any(output.glob("bareos_*")) or (used and (keys / KEYS_MARK).exists()):
+        return History.UNKNOWN
+    return History.LEGACY if used else History.NONE
 
 
 def pins() -> dict[str, list[str]]:
@@ -84,10 +102,10 @@ def pins() -> dict[str, list[str]]:
     return {"ETCD": pinned("etcd/*/go.mod", "etcd/server/v3"), "CONTAINERD": pinned("containerd/go.mod", "containerd/v2")}
 
 
-def check_paths(settings: dict[str, str], history: History) -> None:
+def check_paths(settings: dict[str, str], has_built: bool) -> None:
     for name, path in paths(settings).items():
         if name == "KEYS":
-            if history in (History.STORED, History.LEGACY) and not (path / "secure-boot.key").exists():
+            if has_built and not (path / "secure-boot.key").exists():
                 raise Refusal(f"KEYS '{path}' has no secure-boot.key, and Secure Boot would refuse a new one: "
                               "give KEYS=DIR with the key of your earlier images, or another OUTPUT for a new site")
         elif name == "KUBERNETES":

@@ -30,6 +30,7 @@ class History(Enum):
     NONE = auto()
     STORED = auto()
     LEGACY = auto()
+    LEGACY_KUBERNETES = auto()
     UNKNOWN = auto()
 
 
@@ -49,7 +50,7 @@ def decide(
     settings.setdefault("VERSION", "1")
     notes = adopt(given, history)
 
-    before = LEGACY_ETCD if history is History.LEGACY else series(stored.get("ETCD", ""))
+    before = LEGACY_ETCD if history in (History.LEGACY, History.LEGACY_KUBERNETES) else series(stored.get("ETCD", ""))
     settings.setdefault("ETCD", before or NEW_ETCD)
     for name, releases in pins.items():
         if name in settings:
@@ -59,7 +60,20 @@ def decide(
     if "CRICTL" not in given and series(settings.get("KUBERNETES", "")) != series(stored.get("KUBERNETES", "")):
         settings.pop("CRICTL", None)
     notes += [f"{name} is no longer set" for name, value in stored.items() if value and name not in settings]
+    kept = [name for name in stored if name in settings and name not in {*given, "ETCD", "KEYS", "VERSION"}]
+    if kept:
+        notes.append(f"kept from the last build: {', '.join(kept)}")
     return settings, notes
+
+
+def check_version(given: dict[str, str], built: list[str]) -> list[str]:
+    """Keeps a forgotten VERSION from replacing a published image. A repeated first command, with TRUST, may do that."""
+    version = given.get("VERSION")
+    if not version and built and (built != ["1"] or "TRUST" not in given):
+        raise Refusal(f"OUTPUT has version {', '.join(built)} already: give VERSION, a higher one for an upgrade")
+    if (version or "1") in built:
+        return [f"this build replaces version {version or 1}; masters that run it need a higher VERSION"]
+    return []
 
 
 def adopt(given: dict[str, str], history: History) -> list[str]:
@@ -67,18 +81,17 @@ def adopt(given: dict[str, str], history: History) -> list[str]:
     if history in (History.NONE, History.STORED):
         return []
     missing = []
-    if "KUBERNETES" not in given:
+    if "KUBERNETES" not in given and history is not History.LEGACY:
         missing.append("KUBERNETES=RELEASE or KUBERNETES=DIR, or KUBERNETES= for an image without it")
-    if "KEYS" not in given:
-        missing.append("KEYS=DIR, or KEYS= if you use the default")
     if history is History.UNKNOWN and not given.get("ETCD"):
         missing.append(f"ETCD={NEW_ETCD} for a new cluster, or the series that yours runs "
                        f"(ETCD={LEGACY_ETCD} with an image of quorate 0.5.0 or earlier)")
     if missing:
-        raise Refusal("\n  ".join(["images or keys exist already, but OUTPUT has no settings.json. Add once:", *missing]))
-    return [
+        raise Refusal("\n  ".join(["images or keys exist already, but OUTPUT has no settings.json. Add:", *missing]))
+    stays = f"images or keys exist already, so etcd stays at {LEGACY_ETCD}; for a new cluster, add ETCD={NEW_ETCD}"
+    return ([] if given.get("ETCD") else [stays]) + [
         f"{name} is not set; if your last image had it, build again with it"
-        for name in ("PACKAGES", "HTTPS_CA", "MANIFEST_URL") if name not in given
+        for name in ("KUBERNETES", "PACKAGES", "HTTPS_CA", "MANIFEST_URL") if name not in given
     ]
 
 

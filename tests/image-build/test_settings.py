@@ -84,22 +84,39 @@ class Settings(unittest.TestCase):
             self.refused("cannot read", **self.first)
 
     def test_a_folder_of_0_5_0_keeps_kubernetes_and_its_etcd_series(self):
-        self.write("my site/image/bareos_1.efi")
+        self.write("my site/image/bareos_1.efi", "KUBELET_VERSION=v1.34.3")
         self.write("my site/keys/secure-boot.key")
         self.refused("KUBERNETES=DIR", **self.first)
         self.refused("KEYS=DIR", TRUST=self.first["TRUST"], KUBERNETES="")
         self.assertEqual(self.built("PACKAGES is not set", **self.first, KUBERNETES="")["ETCD"], "3.5")
-        self.refused("ETCD=3.6 first", ETCD="3.7")
-        self.assertEqual(self.built("from 3.5 to 3.6", ETCD="3.6")["ETCD"], "3.6")
+        self.refused("ETCD=3.6 first", VERSION=2, ETCD="3.7")
+        self.assertEqual(self.built("from 3.5 to 3.6", VERSION=2, ETCD="3.6")["ETCD"], "3.6")
 
     def test_a_site_without_settings_is_new_only_if_it_has_no_used_key_and_no_image(self):
         self.write("my site/keys/secure-boot.key")
-        self.refused("the series that yours runs", **self.first, KUBERNETES="")
+        for output in ("one", "two"):
+            self.assertEqual(self.built("stays at 3.5", **self.first, OUTPUT=self.site / output)["ETCD"], "3.5")
         self.write("my site/keys/unused")
         self.assertEqual(self.built(**self.first)["ETCD"], "3.6")
+        (self.site / "keys/unused").unlink()
+        self.refused("the series that yours runs", **self.first, OUTPUT=self.site / "three")
         (self.site / "image/settings.json").unlink()
         self.write("my site/image/bareos_1.efi", "BAREOS_BUILD_DATE=2027-01-01")
         self.refused("the series that yours runs", **self.first, KUBERNETES="")
+        self.refused("has no secure-boot.key", **self.first | {"KEYS": "typo"}, KUBERNETES="", ETCD="3.6")
+
+    def test_a_forgotten_version_replaces_no_image(self):
+        self.built(**self.first)
+        self.write("my site/image/bareos_1.efi")
+        self.refused("give VERSION")
+        self.built("replaces version 1", **self.first)
+
+    def test_paths_through_a_link_move_with_the_site_and_passwords_are_not_printed(self):
+        link = self.top / "link"
+        link.symlink_to(self.site)
+        self.built("https://***@m", TRUST=link / "signers", KEYS=link / "keys", KUBERNETES_MIRROR="https://u:p@m")
+        self.site = self.site.rename(self.top / "moved")
+        self.assertEqual(self.built()["KEYS"], f"{self.site}/keys")
 
     def test_a_stored_patch_holds_until_the_pin_is_newer(self):
         self.assertEqual(self.built("is older", **self.first, ETCD="3.6.10", CONTAINERD="2.3.7")["CONTAINERD"], "2.3.7")
