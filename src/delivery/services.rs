@@ -35,11 +35,11 @@ fn lacking(running: &[String], listed: &str) -> Vec<String> {
 
 pub(super) fn remedy(lacking: &[String]) -> String {
     if lacking.iter().any(|name| KUBERNETES.contains(&name.as_str())) {
-        return "build a higher version with KUBERNETES=, and apply that".into();
+        return "build a higher version with KUBERNETES=RELEASE, and apply that".into();
     }
     // The mask keeps a socket from starting the service again.
     format!(
-        "build a higher version with the earlier PACKAGES=, and apply that; to drop these services instead, run \
+        "build a higher version with their packages in PACKAGES, and apply that; to drop these services instead, run \
          'systemctl mask --runtime --now {}' on each master",
         lacking.join(" ")
     )

@@ -25,7 +25,7 @@ fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Resul
     let output =
         command.args(words).env_remove("KUBECONFIG").envs(variables.iter().copied()).output().map_err(|error| {
             Error::Failed(format!(
-                "cannot run '{program}': {error}; install its package, or build the image with KUBERNETES="
+                "cannot run '{program}': {error}; install its package, or build the image with KUBERNETES=RELEASE"
             ))
         })?;
     if output.status.success() {

@@ -45,6 +45,12 @@ impl Local<'_> {
             cluster["controlPlaneEndpoint"] = wanted.into();
         }
         merge(&mut cluster, &json!({ "apiServer": { "certSANs": api::names(self.site.manifest, &[]) } }));
+        // From 1.35 on, kubeadm stores this copy of the endpoints. Dropping it would show as a change.
+        if let Some(copy) = stored.pointer("/etcd/external/httpEndpoints")
+            && *copy == cluster["etcd"]["external"]["endpoints"]
+        {
+            merge(&mut cluster, &json!({ "etcd": { "external": { "httpEndpoints": copy } } }));
+        }
         let (old, new) = (pod::fields(&stored), pod::fields(&cluster));
         let describe = |path| foreign::line(&format!("kubeadm-config: {}", pod::describe(path, &old, &new)));
         lines.extend(pod::differing(&old, &new).map(describe));
