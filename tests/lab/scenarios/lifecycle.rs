@@ -94,7 +94,7 @@ pub fn the_previous_release_is_upgraded_under_a_writing_client(lab: &mut Lab) ->
         let site = Whole::new(lab, desk, OLD)?;
         steps(desk, &["write_seeds"])?;
         site.boot(lab, desk, OLD)?;
-        steps(desk, &["form", "start_kubernetes", "join_worker", "deploy", "export_credentials"])?;
+        steps(desk, &["form", "start_kubernetes", "join_worker", "deploy_without_probes", "export_credentials"])?;
         let _writer = writer(desk, "10.20.0.100")?;
         steps(desk, &["upgrade_under_writes", "check"])
     })
@@ -115,7 +115,7 @@ pub fn a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restor
                 "start_kubernetes",
                 "leave_witnesses",
                 "join_worker",
-                "deploy",
+                "deploy_without_probes",
                 "export_credentials",
             ],
         )?;
