@@ -57,7 +57,7 @@ pub fn masters_that_wait_say_for_whom_and_the_last_one_completes_the_cluster(lab
     lab.await_converged()
 }
 
-/// The lock follows a file that defragmentation replaces, returns after a crash of etcd, and ends with etcd.
+/// Checks that the lock follows a defragmented file, returns after a crash of etcd, and ends with etcd.
 pub fn the_database_stays_locked_in_memory_while_etcd_runs(lab: &mut Lab) -> anyhow::Result<()> {
     const LOCKED: &str = "p=$(systemctl show -P MainPID quorate-etcd-memory); db=/var/lib/quorate-etcd/member/snap/db; \
                           grep \"VmLck:[^0-9]*$(($(stat -c %s $db) / 1024)) kB\" /proc/$p/status && \
