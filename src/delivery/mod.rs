@@ -73,7 +73,7 @@ pub enum DeliveryError {
     },
     /// The running services are unknown.
     #[error(transparent)]
-    Systemd(#[from] crate::systemd::bus::BusError),
+    Systemd(#[from] Box<crate::systemd::bus::BusError>),
     /// There is no program for it.
     #[error("systemd-sysupdate cannot be run ('{}')", program.display())]
     NoProgram {

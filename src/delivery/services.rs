@@ -19,7 +19,8 @@ const KUBERNETES: [&str; 2] = ["kubelet", "containerd"];
 /// It lacks a running service, or systemd does not answer.
 pub async fn check(listed: Option<String>) -> Result<(), DeliveryError> {
     let Some(listed) = listed else { return Ok(()) };
-    let services = lacking(&Bus::connect().await?.running_services_of_image().await?, &listed);
+    let running = async { Bus::connect().await?.running_services_of_image().await };
+    let services = lacking(&running.await.map_err(Box::new)?, &listed);
     if services.is_empty() { Ok(()) } else { Err(DeliveryError::Lacks { services }) }
 }
 
