@@ -8,7 +8,16 @@ import subprocess
 import sys
 from pathlib import Path
 
-from settings import LEGACY_ETCD, NAMES, History, Refusal, check_version, decide, is_release, series
+from settings import (
+    LEGACY_ETCD,
+    NAMES,
+    History,
+    Refusal,
+    check_version,
+    decide,
+    is_release,
+    series,
+)
 
 # Existing keys without this file count as those of a site that began with 0.5.0 or earlier.
 KEYS_MARK = "newer-etcd"
