@@ -84,6 +84,7 @@ impl<'a> Attended<'a> {
             Err(error) if is_timeout(&error) => {
                 self.examine(left >= late, began.elapsed() >= late * 3 / 2).map(|()| None)
             }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(None),
             read => {
                 self.hear();
                 read.map(Some)

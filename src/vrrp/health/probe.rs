@@ -101,9 +101,12 @@ fn status(
         // A server that drips an octet at a time has only this long for all of them.
         left()?;
         let mut piece = [0; STATUS_LINE];
-        match stream.read(&mut piece[line.len()..])? {
-            0 => break,
-            octets => line.extend(&piece[line.len()..][..octets]),
+        match stream.read(&mut piece[line.len()..]) {
+            Ok(0) => break,
+            Ok(octets) => line.extend(&piece[line.len()..][..octets]),
+            // The kernel never restarts a read with a time-out, after a signal or a pause of this process.
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
         }
     }
     line.truncate(line.iter().position(|octet| *octet == b'\n').map_or(STATUS_LINE, |end| end + 1));
@@ -199,6 +202,28 @@ mod tests {
         for strange in [&b""[..], b"hello", b"HTTP/1.1 2000 \r\n", &[b'x'; 600]] {
             assert!(matches!(http(strange), Attempt::Failed(_)), "{strange:?}");
         }
+    }
+
+    #[test]
+    fn an_interrupted_read_is_no_failure() {
+        struct Paused(bool);
+        impl Read for Paused {
+            fn read(&mut self, mut buffer: &mut [u8]) -> io::Result<usize> {
+                if std::mem::take(&mut self.0) {
+                    return Err(io::ErrorKind::Interrupted.into());
+                }
+                buffer.write(b"HTTP/1.1 200 OK\r\n")
+            }
+        }
+        impl Write for Paused {
+            fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+                Ok(bytes.len())
+            }
+            fn flush(&mut self) -> io::Result<()> {
+                Ok(())
+            }
+        }
+        assert_eq!(outcome(status(Paused(true), "GET", &[], || Ok(DEADLINE))), Attempt::Passed);
     }
 
     #[test]
