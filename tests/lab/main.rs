@@ -17,6 +17,7 @@ use upgrade::{host, kubernetes, packages};
 const UPGRADES: &[Named<Lab>] = scenarios![
     upgrade::the_last_release_is_upgraded_and_rolled_back_without_losing_a_write,
     host::the_third_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation,
+    upgrade::the_fourth_release_is_upgraded_and_rolled_back,
     upgrade::the_third_release_is_upgraded_and_rolled_back,
     upgrade::the_second_release_is_upgraded_and_rolled_back,
     upgrade::the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps,

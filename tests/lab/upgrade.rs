@@ -22,11 +22,16 @@ use std::time::Duration;
 const FIRST: &str = "b981ddc";
 const SECOND: &str = "ba6152c";
 const THIRD: &str = "5cdbffd5";
-const LAST: &str = "5205c58d";
+const FOURTH: &str = "5205c58d";
+const LAST: &str = "d64ad06d";
 const LIMIT: Duration = Duration::from_secs(120);
 
 pub fn the_last_release_is_upgraded_and_rolled_back_without_losing_a_write(lab: &mut Lab) -> Result<()> {
     there_and_back(lab, LAST, |_, _| Ok(()))
+}
+
+pub fn the_fourth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+    there_and_back(lab, FOURTH, |_, _| Ok(()))
 }
 
 pub fn the_third_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
@@ -105,7 +110,7 @@ fn kept_all(lab: &Lab, written: &Written) -> Result<()> {
 
 /// m1 leads the formation, so each version leads once.
 pub fn masters_of_different_releases_form_one_cluster(lab: &mut Lab) -> Result<()> {
-    for commit in [FIRST, THIRD, LAST, SECOND] {
+    for commit in [FIRST, THIRD, FOURTH, LAST, SECOND] {
         let (old, new) = (lab.release(commit)?, lab.current());
         form(lab, [&old, &new, &new]).with_context(|| format!("{commit} leads"))?;
         form(lab, [&new, &old, &old]).with_context(|| format!("{commit} follows"))?;
@@ -189,7 +194,7 @@ fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
     lab.desk.prepare_edited(|starter| {
         // The releases' own 'init' wrote no heartbeat, and the first one does not know the field.
         let starter: String = starter.split_inclusive('\n').filter(|line| !line.contains("heartbeat:")).collect();
-        match (all(FIRST), [SECOND, THIRD, LAST].into_iter().any(all)) {
+        match (all(FIRST), [SECOND, THIRD, FOURTH, LAST].into_iter().any(all)) {
             // Forms that the first release accepted and the second refused.
             (true, _) => format!("%YAML 1.2\n---\n# \u{1f9d1}\u{200d}\u{1f692}\n{starter}"),
             (_, true) => format!("{starter}{backup}"),
