@@ -26,6 +26,7 @@ pub mod delivery;
 pub mod downtime;
 #[cfg(target_os = "linux")]
 pub mod etcd;
+mod gitignore;
 #[cfg(target_os = "linux")]
 pub mod hashing;
 #[cfg(target_os = "linux")]

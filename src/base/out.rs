@@ -11,10 +11,12 @@ use crate::foreign;
 use serde::Serialize;
 use std::fmt::{Arguments, Write as _};
 use std::io::{self, ErrorKind, Write as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// The first error of standard output.
 static TROUBLE: Mutex<Option<io::Error>> = Mutex::new(None);
+static IS_RESERVED: AtomicBool = AtomicBool::new(false);
 
 /// Prints to standard output, as `print!` does.
 #[macro_export]
@@ -37,7 +39,12 @@ macro_rules! warnln {
 
 /// Prints to standard output. After an error nothing more is written.
 pub fn print(text: Arguments<'_>) {
-    raw(shown(&text.to_string()).as_bytes());
+    if IS_RESERVED.load(Ordering::Relaxed) { warn(text) } else { raw(shown(&text.to_string()).as_bytes()) }
+}
+
+/// Reserves standard output for [`json`]. From now on, [`print()`] writes to standard error.
+pub fn reserve_for_json() {
+    IS_RESERVED.store(true, Ordering::Relaxed);
 }
 
 /// Prints a value as an indented JSON document.

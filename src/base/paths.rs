@@ -127,6 +127,8 @@ paths! {
     node_pki: "var/lib/quorate/pki",
     /// Keys that another TPM sealed, with their certificates: one directory for each set.
     archived_pki: "var/lib/quorate/pki-archive",
+    /// The cluster's record of certificates and unfinished work.
+    history: "var/lib/quorate/history.jsonl",
     /// The keys that this master made and that wait for their certificates. Not among the installed ones: each renewal
     /// puts another directory in the place of theirs.
     waiting_keys: "var/lib/quorate/enrol.key",

@@ -1,22 +1,16 @@
 //! `quorate apply`: takes the manifest to the masters. With `--key`, it also prepares it and finishes the change.
 
 mod delivery;
-mod folder;
+mod dry_run;
+mod prepare;
 mod steps;
 mod trust;
 
+use super::Exit;
 use super::cluster::LoginArgs;
-use super::draft::refuse_outdated;
-use super::signed::Signed;
-use super::{Exit, diff, retired};
 use crate::ident::NodeName;
-use crate::manifest::{Manifest, change};
-use crate::remote::cluster::Cluster;
-use crate::remote::plan::Obstacle;
 use crate::remote::ssh::Login;
-use anyhow::{Context, Result, anyhow};
-use delivery::Targets;
-use quorate_base::{sayln, warnln};
+use anyhow::Result;
 use std::path::PathBuf;
 use std::time::Duration;
 use trust::TrustFile;
@@ -31,9 +25,21 @@ pub struct ApplyArgs {
     /// Make the whole change: raise the generation, issue certificates, sign with this key, deliver, and finish
     #[arg(long, value_name = "KEY")]
     key: Option<PathBuf>,
-    /// Show the plan and change nothing; without --key, also ask each master whether it would accept the manifest
+    /// Show the plan and ask each master whether it would accept it; sign and change nothing
     #[arg(long)]
     dry_run: bool,
+    /// Plan the whole change without the signing key or the CA's key; --key may name the public key
+    #[arg(long, requires = "dry_run")]
+    unsigned: bool,
+    /// Print the dry run's result as JSON
+    #[arg(long, requires = "dry_run")]
+    json: bool,
+    /// End a dry run with exit code 4 if there is anything to do
+    #[arg(long, requires = "dry_run")]
+    exit_code: bool,
+    /// For a generated manifest: its previous version, which the cluster has to be running
+    #[arg(long, value_name = "FILE")]
+    base: Option<PathBuf>,
     /// Accept the plan's risks without being asked
     #[arg(long, requires = "key")]
     yes: bool,
@@ -63,8 +69,9 @@ pub struct ApplyArgs {
 }
 
 const AFTER_HELP: &str = "After an interruption, run the same command again.\n\n\
-    Exit codes: 0 all converged; nothing delivered: 1 a master is unreachable, 3 refused, 5 not trusted, 6 invalid, 75 new \
-    masters have yet to boot from their seeds; delivered: 7 a network change was reverted, 8 a step failed, 75 --wait is over.";
+    Exit codes: 0 all converged; nothing delivered: 1 a master is unreachable, 3 refused, 4 drift, 5 not trusted, \
+    6 invalid, 75 new masters have yet to boot from their seeds; delivered: \
+    7 a network change was reverted, 8 a step failed, 75 --wait is over.";
 
 /// One change to a cluster.
 #[derive(Debug)]
@@ -76,8 +83,19 @@ pub(super) struct Change {
     wait: Duration,
     days: Option<u16>,
     trust: Option<TrustFile>,
-    is_dry_run: bool,
+    base: Option<PathBuf>,
     accepts: Accepts,
+}
+
+/// The keys that a run has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    /// None: it delivers a signed file.
+    Deliver,
+    /// The signing key, and the CA's key if the folder has it.
+    Sign,
+    /// None, but it plans as if it had both.
+    Unsigned,
 }
 
 /// The things that the operator has accepted beforehand.
@@ -97,70 +115,26 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
         pki: args.dir.clone(),
         days: args.days,
         trust: args.trust.as_deref().map(TrustFile::read).transpose()?,
-        is_dry_run: args.dry_run,
+        base: args.base.clone(),
         accepts: Accepts { risks: args.yes, overwriting: args.overwrite, ca_outage: args.accept_ca_outage },
         ..Change::confirmed(args.manifest.clone(), args.login.login(), args.skip.clone(), args.wait)
     };
-    match &args.key {
-        Some(key) => change.make(key)?,
-        None => change.deliver_signed()?,
+    if !args.dry_run {
+        return change.make(args.key.as_deref()).map(|()| Exit::Fine);
     }
-    Ok(Exit::Fine)
+    let mode = match &args.key {
+        _ if args.unsigned => Mode::Unsigned,
+        Some(_) => Mode::Sign,
+        None => Mode::Deliver,
+    };
+    let has_drift = dry_run::run(&change, mode, args.key.as_deref(), args.json)?;
+    Ok(if has_drift && args.exit_code { Exit::Pending } else { Exit::Fine })
 }
 
 impl Change {
     /// Returns a change whose risks the operator has accepted by another command.
     pub(super) fn confirmed(file: PathBuf, login: Login, skip: Vec<NodeName>, wait: Duration) -> Self {
         let accepts = Accepts { risks: true, ..Accepts::default() };
-        Self { file, pki: "pki".into(), login, skip, wait, days: None, trust: None, is_dry_run: false, accepts }
+        Self { file, pki: "pki".into(), login, skip, wait, days: None, trust: None, base: None, accepts }
     }
-
-    /// Delivers a manifest that the operator has signed.
-    fn deliver_signed(&self) -> Result<()> {
-        let signed = Signed::read(&self.file)?;
-        let (manifest, undelivered) = (&signed.manifest, |_: &anyhow::Error| warnln!("quorate: nothing was delivered"));
-        let cluster = self.observe(manifest).inspect_err(undelivered)?;
-        Obstacle::first_down(&cluster).map_err(anyhow::Error::new).inspect_err(undelivered)?;
-        show_effects(manifest, &cluster);
-        let targets = Targets::new(self, &cluster, &signed).inspect_err(undelivered)?;
-        if let Some(trust) = self.trust.as_ref() {
-            if self.is_dry_run {
-                sayln!("masters judge the manifest only once they have the trust file; nothing was delivered");
-                return Ok(());
-            }
-            trust.deliver(&cluster, self.wait)?;
-        }
-        if self.is_dry_run {
-            targets.check().inspect_err(undelivered)?;
-            sayln!("every master would accept generation {}; nothing was delivered", manifest.generation);
-            return Ok(());
-        }
-        targets.deliver(|| Ok(()))?;
-        retired::remind(&self.pki, manifest, &self.login);
-        Ok(())
-    }
-
-    /// Observes the masters of `manifest`, and refuses it if it is behind them.
-    fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
-        let cluster = Cluster::observe(&self.login, manifest, &self.skip);
-        if cluster.hosts.is_empty() {
-            return Err(anyhow!("--skip leaves no master")).context(Exit::Usage);
-        }
-        if !self.accepts.overwriting {
-            refuse_outdated(&self.file, manifest, &cluster)?;
-        }
-        Ok(cluster)
-    }
-}
-
-/// Prints what `manifest` changes, and returns whether that has a risk.
-fn show_effects(manifest: &Manifest, cluster: &Cluster) -> bool {
-    let before = cluster.oldest().filter(|before| before.digest != manifest.digest);
-    let effects = before.map(|before| change::effects(before, manifest)).unwrap_or_default();
-    match before {
-        Some(before) => diff::print(before, manifest, &effects),
-        None => sayln!("cluster '{}', generation {}", manifest.name, manifest.generation),
-    }
-    sayln!("");
-    effects.iter().any(|effect| effect.risk.is_some())
 }

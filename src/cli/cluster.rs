@@ -5,10 +5,11 @@ use crate::foreign;
 use crate::ident::NodeName;
 use crate::manifest::host::joined;
 use crate::manifest::{Manifest, Master};
+use crate::remote::listing::{Listing, list};
 use crate::remote::poll::{Poll, poll};
 use crate::remote::ssh::Login;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::sayln;
+use quorate_base::{sayln, warnln};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -38,6 +39,44 @@ pub(super) fn manifest(file: &Path) -> Result<(String, Manifest)> {
             Err(anyhow!("correct '{}' as shown above", foreign::path(file))).context(report::exit_of(&findings))
         }
     }
+}
+
+/// Finds the masters that the cluster of `file` has now.
+pub(super) fn listing(file: &Manifest, login: &Login, skip: &[NodeName]) -> Result<Listing> {
+    let listing = list(login, file, skip);
+    let Manifest { masters, generation, .. } = &listing.manifest;
+    if let Some(Master { name, address, .. }) = masters.iter().find(|it| listing.foreign.contains(&it.address)) {
+        let why = anyhow!(
+            "the host at {address} is not {name}, but a master of another cluster; check your SSH configuration"
+        );
+        return Err(why).context(Exit::Refused);
+    }
+    let seats = |masters: &[Master]| masters.iter().map(|it| (it.name.clone(), it.address)).collect::<Vec<_>>();
+    if seats(masters) != seats(&file.masters) {
+        let names = joined(masters.iter().map(|master| &master.name), ", ");
+        warnln!("note: your file differs from generation {generation}, which is in force; using its masters {names}");
+    }
+    Ok(listing)
+}
+
+/// Returns the connection to one master, which may be in the cluster, in `file`, or in both.
+#[cfg(target_os = "linux")]
+pub(super) fn one(file: &Manifest, login: &Login, name: &NodeName) -> Result<crate::remote::ssh::Connection> {
+    if let Some(listed) = file.master(name) {
+        let is_it = |found: &Manifest| {
+            let is_other = |it: &Master| it.address == listed.address && it.name != *name;
+            found.cluster_id == file.cluster_id && !found.masters.iter().any(is_other)
+        };
+        match login.to(listed).in_force() {
+            Ok(Some(found)) if !is_it(&found.manifest) => {}
+            Err(crate::remote::Error::Unreachable(_)) => {
+                let now = list(login, file, std::slice::from_ref(name)).manifest;
+                return Ok(login.to(now.master(name).unwrap_or(listed)));
+            }
+            _ => return Ok(login.to(listed)),
+        }
+    }
+    Ok(login.to(named(&listing(file, login, &[])?.manifest, std::slice::from_ref(name))?[0]))
 }
 
 /// Returns the masters that `names` lists; all of them for an empty list.

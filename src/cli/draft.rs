@@ -1,18 +1,24 @@
 //! The operator's manifest file, its comparison with the cluster, and the edits that make it the next generation.
 
+use super::git::Tracked;
 use super::{Exit, cluster, diff, report};
 use crate::clock::now;
-use crate::ident::Generation;
-use crate::manifest::next::successor;
+use crate::ident::{Digest, Generation};
+use crate::manifest::next::{inheriting, successor};
 use crate::manifest::parse::parse;
 use crate::manifest::{Manifest, change};
+use crate::pki::history::Commit;
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::is_behind;
+use crate::remote::plan::origin::{self, Checkout};
+use crate::remote::plan::{is_behind, says_the_same};
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow, ensure};
 use jiff::Timestamp;
 use quorate_base::sayln;
 use std::path::{Path, PathBuf};
+
+/// The commits of the generation in force are among so many of the last that were applied.
+const RECENT_SOURCES: usize = 16;
 
 /// A manifest file with the edits that are not yet saved.
 #[derive(Debug)]
@@ -20,13 +26,44 @@ pub(super) struct Draft {
     pub(super) path: PathBuf,
     pub(super) text: String,
     pub(super) manifest: Manifest,
+    /// The commit that it comes from, once [`Draft::follow`] has looked.
+    pub(super) source: Option<Commit>,
     saved: String,
 }
 
 impl Draft {
     pub(super) fn read(path: &Path) -> Result<Self> {
+        if path == Path::new("-") || path.metadata().is_ok_and(|found| !found.is_file()) {
+            let why = anyhow!("'{}' is not a regular file; save the manifest in one", foreign::path(path));
+            return Err(why).context(Exit::Usage);
+        }
         let (text, manifest) = cluster::manifest(path)?;
-        Ok(Self { path: path.to_owned(), saved: text.clone(), text, manifest })
+        Ok(Self { path: path.to_owned(), saved: text.clone(), text, manifest, source: None })
+    }
+
+    /// Takes over the edits that earlier runs did not commit, if git or the `base` file shows that it lacks no others.
+    pub(super) fn follow(&mut self, cluster: &Cluster, base: Option<&Path>) -> Result<()> {
+        let (history, tracked) = (cluster.history(now()), Tracked::find(&self.path));
+        let checkout = tracked.as_ref().map(|tracked| {
+            let recent = history.sources().rev().take(RECENT_SOURCES).map(|(_, commit)| commit);
+            let included = recent.filter(|commit| tracked.includes(commit)).collect();
+            Checkout { commit: &tracked.commit, manifest: &tracked.manifest, included }
+        });
+        self.source = checkout.as_ref().and_then(|it| it.source_of(&self.manifest, &history));
+        let Some(in_force) = cluster.newest().map(|(_, found)| &found.manifest) else { return Ok(()) };
+        let merge =
+            |text: &str| inheriting(text, in_force).and_then(|it| Some((parse("", it.as_bytes()).ok()?.manifest, it)));
+        let base = base.map(cluster::manifest).transpose()?.and_then(|(text, _)| merge(&text));
+        if let Some((merged, text)) = is_behind(&self.manifest, in_force, now()).then(|| merge(&self.text)).flatten() {
+            let has_base = base.is_some_and(|(base, _)| [&base, &merged].iter().any(|it| says_the_same(it, in_force)));
+            if has_base || checkout.is_some_and(|it| it.follows(&self.manifest, &merged, in_force, &history)) {
+                (self.manifest, self.text) = (merged, text);
+            }
+        }
+        if self.source.is_none() && says_the_same(&self.manifest, in_force) {
+            self.source = origin::source(&history, in_force).cloned();
+        }
+        Ok(())
     }
 
     /// Replaces the text by an edited one.
@@ -50,7 +87,13 @@ impl Draft {
         }
         // The date tells two operators' files of one generation apart, so it has milliseconds.
         let now = Timestamp::from_millisecond(now().as_millisecond())?;
-        let next = successor(&self.text, &in_force, ids.first().copied(), now).with_context(|| {
+        let dated = |date| successor(&self.text, &in_force, ids.first().copied(), date);
+        // With the date of an interrupted run, the same change has the same bytes, and so continues that delivery.
+        let claims = cluster.hosts.iter().filter_map(|host| host.answer.as_ref().ok()?.keys.claimed);
+        let mut recent = claims.filter(|(_, date)| (0..3600).contains(&now.duration_since(*date).as_secs()));
+        let resumed =
+            recent.find_map(|(digest, date)| dated(date).filter(|text| Digest::of(text.as_bytes()) == digest));
+        let next = resumed.or_else(|| dated(now)).with_context(|| {
             format!("'{}' would not be valid with today's date; correct its 'expiresAt'", foreign::path(&self.path))
         })?;
         self.set(next)
@@ -63,10 +106,20 @@ impl Draft {
         }
     }
 
+    /// Fails if the file has changed since it was read.
+    pub(super) fn is_unedited(&self) -> Result<()> {
+        let file = foreign::path(&self.path);
+        ensure!(
+            report::read(&self.path)? == self.saved.as_bytes(),
+            "'{file}' was edited meanwhile; repeat this command"
+        );
+        Ok(())
+    }
+
     /// Writes the edits, and keeps the file's permissions and any symbolic link to it.
     pub(super) fn save(&mut self) -> Result<()> {
-        let (file, path) = (foreign::path(&self.path), self.path.canonicalize()?);
-        ensure!(report::read(&path)? == self.saved.as_bytes(), "'{file}' was edited meanwhile; repeat this command");
+        self.is_unedited()?;
+        let path = self.path.canonicalize()?;
         if self.text != self.saved {
             let permissions = path.metadata()?.permissions();
             durable::replace(&path, self.text.as_bytes(), 0o600, None)?;
@@ -85,6 +138,12 @@ pub(super) fn refuse_outdated(file: &Path, manifest: &Manifest, cluster: &Cluste
     sayln!("Compared with the manifest in force, '{file}' would do this:");
     diff::print_effects(&change::effects(newest, manifest));
     sayln!("");
+    if let Some(Commit { id, .. }) = origin::source(&cluster.history(now()), newest) {
+        let id = foreign::line(id);
+        sayln!(
+            "Generation {generation} comes from commit {id}. Merge that, or in a shallow clone, run 'git fetch --unshallow'."
+        );
+    }
     Err(anyhow!(
         "'{file}' was not made from generation {generation} of {:.0}, which is in force; run 'quorate fetch {file}' and \
          make your edit again. To go back on purpose, give 'apply' or 'next' --overwrite",

@@ -5,6 +5,7 @@ use super::signed::Signed;
 use super::{Exit, diff, report};
 use crate::manifest::{Manifest, change, signature_file};
 use crate::remote::cluster::Cluster;
+use crate::remote::listing::{Listing, list};
 use crate::remote::ssh::Connection;
 use crate::trust::envelope::Envelope;
 use crate::{durable, foreign};
@@ -32,8 +33,10 @@ pub struct FetchArgs {
 /// No master answers; the file is unchanged then.
 pub fn run(args: &FetchArgs) -> Result<Exit> {
     let file = foreign::path(&args.manifest);
-    let cluster = Cluster::observe(&args.login.login(), &listing(args)?, &[]);
-    cluster.hosts.iter().filter_map(|host| host.answer.as_ref().err()).for_each(|why| warnln!("quorate: {why}"));
+    let Listing { manifest, silent, .. } = list(&args.login.login(), &listing(args)?, &[]);
+    silent.values().for_each(|why| warnln!("quorate: {why}"));
+    let down = manifest.masters.iter().filter(|it| silent.contains_key(&it.address)).map(|it| it.name.clone());
+    let cluster = Cluster::observe(&args.login.login(), &manifest, &down.collect::<Vec<_>>());
     let Signed { manifest, text, signature } = Signed::in_force(&cluster)?;
     // A symbolic link stays one.
     let path = args.manifest.canonicalize().unwrap_or_else(|_| args.manifest.clone());
@@ -49,6 +52,9 @@ pub fn run(args: &FetchArgs) -> Result<Exit> {
     durable::replace(&path, text.as_bytes(), 0o600, None)?;
     permissions.into_iter().try_for_each(|permissions| std::fs::set_permissions(&path, permissions))?;
     durable::replace(&signature_file(&args.manifest), signature.as_bytes(), 0o644, None)?;
+    if let Ok(directory) = super::folder::directory(&args.manifest.with_file_name("pki"), &manifest, &cluster) {
+        directory.restore_certificates()?;
+    }
     let signers: Vec<_> = Envelope::read_all(&signature)?.iter().map(Envelope::fingerprint).collect();
     sayln!("'{file}' is generation {}, signed by {}", manifest.generation, signers.join(", "));
     Ok(Exit::Fine)

@@ -1,8 +1,11 @@
 //! `--on` and `--all`: runs `status`, `reboot` and `report` on masters, from the workstation.
 
-use super::Exit;
 use super::cluster::{self, LoginArgs};
+use super::{Exit, folder};
 use crate::ident::NodeName;
+use crate::pki::undone::Undone;
+use crate::remote::cluster::Cluster;
+use crate::remote::listing::Listing;
 use crate::remote::poll::{Poll, poll};
 use crate::remote::ssh::{Connection, together};
 use crate::remote::status::Report;
@@ -12,7 +15,7 @@ use crate::{foreign, out, remote};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{say, sayln, warnln};
 use serde_json::{Map, json};
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -38,14 +41,21 @@ pub(super) struct Targets {
     manifest: PathBuf,
     #[command(flatten)]
     login: LoginArgs,
+    #[arg(skip)]
+    listing: OnceCell<Box<Listing>>,
 }
 
 impl Targets {
-    /// Names retired certificates, if all masters are chosen and the CA directory lies beside the manifest.
-    pub(super) fn remind_of_retired(&self) {
-        if let (true, Ok((_, manifest))) = (self.all, cluster::manifest(&self.manifest)) {
-            super::retired::remind(&self.manifest.with_file_name("pki"), &manifest, &self.login.login());
-        }
+    /// Names unfinished work, if all masters are chosen. Masters up to 0.5.0 do not report it themselves.
+    pub(super) fn remind_of_retired(&self) -> Result<()> {
+        let Some(Listing { manifest, .. }) = self.listing.get().map(Box::as_ref) else { return Ok(()) };
+        let cluster = Cluster::observe(&self.login.login(), manifest, &[]);
+        let directory = folder::directory(&self.manifest.with_file_name("pki"), manifest, &cluster)?;
+        let history = folder::observe(&directory, manifest, &cluster)?.history(manifest, &cluster, crate::clock::now());
+        let undone = Undone::all(&super::retired::facts(&history, manifest, &cluster));
+        let is_shown = |undone: &Undone| cluster.statuses().next().is_some_and(|status| status.says(&undone.what()));
+        undone.iter().filter(|it| !is_shown(it)).for_each(|undone| warnln!("warning: {undone}"));
+        Ok(())
     }
 
     /// Returns the chosen masters; none when the verb runs on this host.
@@ -53,9 +63,28 @@ impl Targets {
         if !self.all && self.on.is_none() {
             return Ok(None);
         }
-        let (_, manifest) = cluster::manifest(&self.manifest)?;
-        let login = self.login.login();
-        Ok(Some(cluster::named(&manifest, self.on.as_slice())?.into_iter().map(|master| login.to(master)).collect()))
+        let (file, login) = (cluster::manifest(&self.manifest)?.1, self.login.login());
+        if let Some(name) = &self.on {
+            return Ok(Some(vec![cluster::one(&file, &login, name)?]));
+        }
+        let listing = cluster::listing(&file, &login, &[])?;
+        Ok(Some(
+            self.listing
+                .get_or_init(|| listing.into())
+                .manifest
+                .masters
+                .iter()
+                .map(|master| login.to(master))
+                .collect(),
+        ))
+    }
+
+    /// Returns a master's status, without waiting a second time for one that was unreachable.
+    fn status_of(&self, master: &Connection) -> remote::Result<Report> {
+        match self.listing.get().and_then(|listing| listing.silent.get(&master.address)) {
+            Some(remote::Error::Unreachable(error)) => Err(error.clone().into()),
+            _ => master.status(),
+        }
     }
 }
 
@@ -93,8 +122,8 @@ fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overv
 }
 
 /// Prints a line for each master, then the page of the one that is worst off. With `json`, the documents by name.
-pub(super) fn status(masters: &[Connection], json: bool) -> Exit {
-    let reports: Vec<_> = masters.iter().map(Connection::status).collect();
+pub(super) fn status(targets: &Targets, masters: &[Connection], json: bool) -> Exit {
+    let reports: Vec<_> = masters.iter().map(|master| targets.status_of(master)).collect();
     let Overview { lines, errors, page, exit } = overview(masters, &reports);
     if json {
         let document = |report: remote::Result<Report>| match report {

@@ -78,6 +78,12 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
 
 /// Returns the fingerprint of the cluster CA, if there is one. Of a chain, that is the certificate of the CA's key.
 fn pinned(directory: CaDirectory) -> Result<Option<Digest>> {
+    if let Some((_, name)) = directory.owners()?.first() {
+        quorate_base::warnln!(
+            "warning: this folder belongs to the cluster '{name}'; give the new manifest a folder of its own"
+        );
+        return Ok(None);
+    }
     if !directory.ca().exists() {
         return Ok(None);
     }

@@ -78,7 +78,8 @@ pub fn run(args: &MigrateArgs) -> Result<Exit> {
 
 /// Returns the masters that are not lost.
 fn masters(args: &MigrateArgs) -> Result<Vec<Connection>> {
-    let manifest = cluster::manifest(&args.manifest)?.1;
+    let manifest =
+        cluster::listing(&cluster::manifest(&args.manifest)?.1, &args.login.login(), &args.without)?.manifest;
     cluster::named(&manifest, &args.without)?;
     let left: Vec<_> = manifest
         .masters

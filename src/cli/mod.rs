@@ -31,8 +31,10 @@ pub mod enrol;
 pub mod etcd;
 mod exit;
 mod fetch;
+mod folder;
 #[cfg(target_os = "linux")]
 mod forward;
+mod git;
 mod groups;
 pub mod help;
 #[cfg(target_os = "linux")]

@@ -2,8 +2,10 @@
 
 use super::cluster::LoginArgs;
 use super::draft::{Draft, refuse_outdated};
-use super::{Exit, retired};
+use super::{Exit, folder, retired};
+use crate::clock::now;
 use crate::foreign;
+use crate::pki::undone::Undone;
 use crate::remote::cluster::Cluster;
 use crate::remote::ssh::Login;
 use anyhow::{Context, Result};
@@ -50,12 +52,25 @@ pub(super) fn write(mut draft: Draft, pki: &Path, login: &Login, overwrites: boo
     let (_, newest) = cluster.newest().with_context(|| {
         format!("no master of this cluster answers; '{file}' is unchanged: raise metadata.generation by hand")
     })?;
+    draft.follow(&cluster, None)?;
     if !overwrites {
         refuse_outdated(&draft.path, &draft.manifest, &cluster)?;
     }
     draft.raise(&cluster)?;
-    let retired = retired::find(pki, &draft.manifest, &newest.manifest, login);
-    retired::revoke(&mut draft, &retired)?;
+    let directory = folder::directory(pki, &draft.manifest, &cluster)?;
+    let history = folder::observe(&directory, &draft.manifest, &cluster)?.history(&newest.manifest, &cluster, now());
+    let facts = retired::facts(&history, &newest.manifest, &cluster);
+    let revoked = retired::revocable(&facts, &cluster).and_then(|mut retired| {
+        let is_added = |name: &_| newest.manifest.master(name).is_none() && draft.manifest.master(name).is_some();
+        retired.retain(|it| !is_added(&it.master) && !draft.manifest.settings.revoked.contains(&it.serial));
+        retired::revoke(&mut draft, &retired)
+    });
+    revoked.unwrap_or_else(|error| {
+        warnln!("quorate: replaced certificates stay valid until a later generation: {error:#}")
+    });
+    let by_hand =
+        Undone::all(&facts).into_iter().filter(|it| matches!(it, Undone::CopiedClient(_) | Undone::Unrecorded(_)));
+    by_hand.for_each(|undone| warnln!("warning: {undone}"));
     sayln!("{file} follows generation {}:", newest.manifest.generation);
     draft.print_edits();
     draft.save()

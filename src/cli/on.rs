@@ -30,7 +30,7 @@ impl On {
     pub(super) fn forward(&self, input: impl FnOnce() -> Result<Vec<u8>>) -> Result<Option<Exit>> {
         let Some(name) = &self.on else { return Ok(None) };
         let (_, manifest) = cluster::manifest(&self.manifest)?;
-        let master = self.login.login().to(cluster::named(&manifest, std::slice::from_ref(name))?[0]);
+        let master = cluster::one(&manifest, &self.login.login(), name)?;
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         let reply = master.forward(&without_own(words), &input()?)?;
         out::raw(&reply.output);

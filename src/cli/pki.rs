@@ -1,32 +1,36 @@
 //! `quorate pki init|issue|sign`: the cluster CA and the masters' certificates, made on the workstation.
 
 mod bundle;
+mod desk;
 pub(super) mod passphrase;
 mod pin;
 mod replace;
 mod serving;
 mod sign;
+mod supply;
 
+pub(super) use desk::unlock;
+pub(super) use supply::supply;
+
+use super::draft::Draft;
 use super::{Exit, report};
 use crate::clock::now;
 use crate::foreign;
-use crate::ident::{Digest, NodeName};
+use crate::ident::NodeName;
 use crate::manifest::authority::CaCertificate;
-use crate::manifest::{Manifest, Master};
 use crate::pki::bundle::fingerprint;
 use crate::pki::ca_directory::{CaDirectory, Signs};
+use crate::pki::history::Reason;
 use crate::pki::issue::Authority;
-use crate::pki::profile::{self, CA_WARNING_DAYS, Lifetime, Profile};
+use crate::pki::profile;
 use crate::yaml::read::Scalar;
 use anyhow::{Context, Result};
+use bundle::Force;
+use desk::Desk;
 use pin::Pinning;
-use quorate_base::{sayln, warnln};
+use quorate_base::sayln;
 use serde_json::json;
-use serving::Serving;
 use std::path::{Path, PathBuf};
-
-const OWN_DIRECTORY: &str = "name the cluster's own directory with --dir, or if that is lost, run 'quorate pki replace' \
-                             (see 'quorate help trust')";
 
 /// Arguments of `quorate pki`.
 #[derive(Debug, clap::Args)]
@@ -96,7 +100,7 @@ pub fn run(args: &PkiArgs) -> Result<Exit> {
 }
 
 /// Creates the CA of a new cluster in `dir`, and pins it in `manifest`.
-pub(super) fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<()> {
+fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<()> {
     let fingerprint = create(dir, has_passphrase)?.fingerprint();
     let file = foreign::path(manifest);
     match pin::into_file(manifest, &fingerprint)? {
@@ -119,10 +123,25 @@ fn create(dir: &Path, has_passphrase: bool) -> Result<CaCertificate> {
         ca_directory = ca_directory.with_passphrase(passphrase::chosen()?);
     }
     let authority = Authority::create(&profile::authority(now()))?;
-    ca_directory.keep_authority(Signs::Cluster, &authority).context(Exit::Usage)?;
+    keep(&ca_directory, &authority)?;
+    CaCertificate::from_text(authority.certificate()).map_err(anyhow::Error::msg)
+}
+
+/// Returns a new CA, which `draft` then pins. Nothing is written.
+pub(super) fn create_for(draft: &mut Draft) -> Result<Authority> {
+    let authority = Authority::create(&profile::authority(now()))?;
+    if let Ok(text) = pin::in_any_style(draft.text.as_bytes(), &fingerprint(authority.certificate())?) {
+        draft.set(text)?;
+    }
+    Ok(authority)
+}
+
+/// Stores a new cluster CA.
+pub(super) fn keep(ca_directory: &CaDirectory, authority: &Authority) -> Result<()> {
+    ca_directory.keep_authority(Signs::Cluster, authority).context(Exit::Usage)?;
     sayln!("made the cluster CA {}", foreign::path(&ca_directory.ca()));
     let key = foreign::path(&ca_directory.key(Signs::Cluster));
-    if has_passphrase {
+    if ca_directory.is_locked()? {
         sayln!(
             "anyone with {key} and its passphrase can impersonate a master; without the passphrase you cannot issue \
              certificates"
@@ -130,75 +149,7 @@ fn create(dir: &Path, has_passphrase: bool) -> Result<CaCertificate> {
     } else {
         sayln!("anyone who reads {key} can impersonate a master: keep it off the masters");
     }
-    CaCertificate::from_text(authority.certificate()).map_err(anyhow::Error::msg)
-}
-
-/// The CA directory, opened for one manifest.
-struct Desk {
-    ca_directory: CaDirectory,
-    authority: Authority,
-    /// Its fingerprint.
-    ca: Digest,
-    serving: Option<Serving>,
-    lifetime: Lifetime,
-}
-
-impl Desk {
-    /// Opens the directory of the cluster that `manifest` is of.
-    fn open(place: &Path, manifest: &Manifest, days: Option<u16>) -> Result<Self> {
-        let ca_directory = passphrase::opened(CaDirectory::at(place))?;
-        if manifest.ca.is_some() && !ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
-            let place = foreign::path(place);
-            let why = anyhow::anyhow!("the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
-            return Err(why).context(Exit::Usage);
-        }
-        let authority = ca_directory.authority(Signs::Cluster).context(Exit::Usage)?;
-        let ca = fingerprint(authority.certificate())?;
-        let ends = authority.validity()?.not_after;
-        if ends < now() {
-            let ca = foreign::path(&ca_directory.ca());
-            let why = anyhow::anyhow!("the CA '{ca}' expired at {ends}; 'quorate help trust' tells how to replace it");
-            return Err(why).context(Exit::Refused);
-        }
-        if let Some(pinned) = manifest.ca.filter(|pinned| *pinned != ca) {
-            return Err(anyhow::anyhow!(
-                "the manifest pins the CA sha256:{pinned}, '{}' is sha256:{ca}; {OWN_DIRECTORY}",
-                ca_directory.ca().display()
-            ))
-            .context(Exit::Refused);
-        }
-        let serving = Serving::of(manifest, &ca_directory)?;
-        if ends.duration_since(now()).as_hours() < CA_WARNING_DAYS * 24 {
-            warnln!(
-                "warning: the CA expires at {ends}, and no certificate works after that; 'quorate help trust' tells how to replace it"
-            );
-        }
-        let lifetime = Lifetime { ca_ends: ends, days, is_renewed: manifest.renewal.is_some() };
-        Ok(Self { ca_directory, authority, ca, serving, lifetime })
-    }
-
-    fn node(&self, manifest: &Manifest, master: &Master) -> Profile {
-        self.lifetime.given_to(profile::node(manifest, master, now()), now())
-    }
-
-    /// Issues what is due, and says why.
-    fn issue(&self, manifest: &Manifest, master: &Master, is_forced: bool) -> Result<Option<String>> {
-        match self.ca_directory.enrolled(&master.name)? {
-            Some(certificates) => sign::renew(self, manifest, master, certificates, is_forced),
-            None => bundle::issue(self, manifest, master, is_forced),
-        }
-    }
-}
-
-/// Issues what is due to the masters in `names`.
-pub(super) fn issue_to(dir: &Path, manifest: &Manifest, names: &[NodeName], days: Option<u16>) -> Result<()> {
-    let desk = Desk::open(dir, manifest, days)?;
-    for master in super::cluster::named(manifest, names)? {
-        if let Some(why) = desk.issue(manifest, master, false)? {
-            sayln!("issued  {}  ({why})", master.name);
-        }
-    }
-    sign::share(&desk, manifest).map(drop)
+    Ok(())
 }
 
 fn issue(args: &IssueArgs) -> Result<Exit> {
@@ -220,7 +171,14 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
     let (mut rows, mut bundles) = (Vec::new(), 0);
     for master in &manifest.masters {
         let is_enrolled = desk.ca_directory.enrolled(&master.name)?.is_some();
-        let why = desk.issue(&manifest, master, args.renew || args.anew.contains(&master.name))?;
+        let is_stolen = args.anew.contains(&master.name);
+        let had = desk.ca_directory.current(&master.name)?;
+        let is_shortened = had.iter().any(|it| it.is_node && desk.lifetime.is_exceeded(it.validity(), now()));
+        let force = if args.renew || is_stolen { Force::Keys } else { Force::Nothing };
+        let why = desk.issue(&manifest, master, force)?;
+        if !is_enrolled && (force == Force::Keys || is_shortened) {
+            desk.ca_directory.keep_order(&master.name, if is_stolen { Reason::Stolen } else { Reason::Renewed })?;
+        }
         let path = desk.ca_directory.bundle(&master.name);
         let word = if why.is_some() { "issued" } else { "kept" };
         if !args.json {
@@ -235,6 +193,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         }
         rows.push(row);
     }
+    desk.ca_directory.keep_owner(&manifest)?;
     let shared = sign::share(&desk, &manifest)?;
     if args.json {
         let mut told = json!({ "ca": desk.ca, "masters": rows });

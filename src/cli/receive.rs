@@ -1,9 +1,9 @@
 //! `quorate receive`: the master's side of `quorate apply`. It judges a delivery and puts it into a drop directory.
 
 use super::Exit;
-use super::reconcile::{classes, exit_of_refused};
+use super::reconcile::exit_of_refused;
 use crate::ident::Digest;
-use crate::manifest::intake::{Mode, intake_from};
+use crate::manifest::intake::{Class, Mode, Verdict, intake_from, rehearse};
 use crate::manifest::source::{DROPPED_MANIFEST, Origin, Where};
 use crate::manifest::{DROPPED_BUNDLE, identity, signature_file};
 use crate::paths::Paths;
@@ -23,6 +23,12 @@ pub struct ReceiveArgs {
     /// Check the delivery without storing it
     #[arg(long)]
     check: bool,
+    /// Check a manifest that is not signed yet
+    #[arg(long, requires = "check")]
+    unsigned: bool,
+    /// Use the files below this directory in place of '/'
+    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
+    root: std::path::PathBuf,
 }
 
 /// Reads a delivery from standard input.
@@ -30,32 +36,35 @@ pub struct ReceiveArgs {
 /// # Errors
 /// This host would refuse the manifest, or is not the master that the delivery is for.
 pub fn run(args: &ReceiveArgs) -> Result<Exit> {
-    let paths = Paths::default();
+    let paths = Paths::below(&args.root);
     let input = std::io::stdin().lock().take(MOST_BYTES);
     let delivery: Delivery =
         serde_json::from_reader(input).context("the input is not a delivery from 'quorate apply'")?;
     let staged = tempfile::tempdir_in(paths.run()).context("quorate is not turned on here")?;
-    let file = staged.path().join(DROPPED_MANIFEST);
-    write(&file, &delivery)?;
-    let intake = intake_from(Where::Named(&file), &paths, trust::host::clock(&paths), Mode::DryRun)?;
-    let digest = Digest::of(delivery.manifest.as_bytes());
-    let Some(accepted) = intake.in_force.filter(|found| found.manifest.get().digest == digest) else {
-        let refused = intake.refused.iter().find(|refused| matches!(refused.origin, Origin::Named(_)));
-        let why = refused.map_or("see 'quorate status' there", |refused| &refused.why);
-        let exit = exit_of_refused(classes(refused)).unwrap_or(Exit::Refused);
-        return Err(anyhow!("it refuses the manifest: {why}")).context(exit);
+    let verdict = if args.unsigned {
+        rehearse(
+            &delivery.manifest,
+            delivery.signers.as_deref().unwrap_or_default(),
+            &paths,
+            trust::host::clock(&paths),
+        )?
+    } else {
+        judge(&delivery, &staged.path().join(DROPPED_MANIFEST), &paths)?
     };
+    let manifest = verdict.map_err(|(class, why)| {
+        anyhow!("it refuses the manifest: {why}").context(exit_of_refused([class].into_iter()).unwrap_or(Exit::Refused))
+    })?;
     if let Some(expected) = &delivery.master {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
         let facts = runtime.block_on(observe::facts(&paths));
-        let found = &identity::which(accepted.manifest.get(), &facts).context(Exit::Refused)?.name;
+        let found = &identity::which(&manifest, &facts).context(Exit::Refused)?.name;
         if found != expected {
             let other = anyhow!("the host at this address is {found}; correct 'address' or 'identity' of {expected}");
             return Err(other).context(Exit::Refused);
         }
     }
     let progress = crate::migration::store::progress(&paths)?;
-    if progress.is_midway() && accepted.manifest.get().migration.is_none() {
+    if progress.is_midway() && manifest.migration.is_none() {
         return Err(anyhow!("{progress}; run 'quorate migrate --all' before you remove 'spec.migration'"))
             .context(Exit::Refused);
     }
@@ -68,6 +77,15 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
     }
     out::json(&receipt);
     Ok(Exit::Fine)
+}
+
+fn judge(delivery: &Delivery, file: &Path, paths: &Paths) -> Result<Verdict> {
+    write(file, delivery)?;
+    let intake = intake_from(Where::Named(file), paths, trust::host::clock(paths), Mode::DryRun)?;
+    let accepted = intake.in_force.map(|found| found.manifest.get().clone());
+    let refused = intake.refused.into_iter().find(|refused| matches!(refused.origin, Origin::Named(_)));
+    let why = refused.map_or((Class::Unsafe, "see 'quorate status' there".into()), |it| (it.class, it.why));
+    Ok(accepted.filter(|it| it.digest == Digest::of(delivery.manifest.as_bytes())).ok_or(why))
 }
 
 fn write(file: &Path, delivery: &Delivery) -> Result<()> {

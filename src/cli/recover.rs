@@ -30,6 +30,7 @@ pub struct RecoverArgs {
 pub fn run(args: &RecoverArgs) -> Result<Exit> {
     let (mut draft, file) = (Draft::read(&args.manifest)?, foreign::path(&args.manifest));
     let cluster = Cluster::observe(&args.login.login(), &draft.manifest, &[]);
+    draft.follow(&cluster, None)?;
     refuse_outdated(&args.manifest, &draft.manifest, &cluster)?;
     let mut members = Vec::new();
     for host in &cluster.hosts {

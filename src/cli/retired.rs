@@ -1,79 +1,53 @@
-//! Finds the certificates that no member uses any longer, from the CA directory and the masters.
+//! Adds the certificates that no member uses any longer to a draft's `spec.pki.revoked`.
 
 use super::Exit;
 use super::draft::Draft;
+use crate::clock::now;
 use crate::manifest::Manifest;
 use crate::manifest::host::joined;
 use crate::manifest::next::revoking;
-use crate::pki::ca_directory::CaDirectory;
+use crate::pki::history::History;
 use crate::pki::ledger::Issued;
-use crate::pki::retired::unused;
+use crate::pki::retired::{Facts, Fate};
+use crate::quorum::quorum;
+use crate::remote::cluster::Cluster;
 use crate::remote::progress::has_only_listed_members;
-use crate::remote::ssh::Login;
-use anyhow::{Context, Result, anyhow, ensure};
-use quorate_base::{sayln, warnln};
-use std::collections::BTreeSet;
-use std::path::Path;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::sayln;
 
-/// Returns the certificates that `next` can revoke while `in_force` runs. If that is unknown, it warns and returns none.
-pub(super) fn find(directory: &Path, next: &Manifest, in_force: &Manifest, login: &Login) -> Vec<Issued> {
-    look(directory, next, in_force, login).unwrap_or_else(|error| {
-        warnln!("quorate: replaced certificates stay valid until a later generation: {error:#}");
-        Vec::new()
-    })
+/// Returns the facts about the certificates while `in_force` runs.
+pub(super) fn facts<'a>(history: &'a History, in_force: &'a Manifest, cluster: &Cluster) -> Facts<'a> {
+    Facts { history, manifest: in_force, ca: cluster.ca(in_force), usage: cluster.usage(), now: now() }
 }
 
-/// Names the certificates that the generation after `in_force` would revoke.
-pub(super) fn remind(directory: &Path, in_force: &Manifest, login: &Login) {
-    let masters: BTreeSet<_> = find(directory, in_force, in_force, login).into_iter().map(|it| it.master).collect();
-    if !masters.is_empty() {
-        let masters = joined(masters, ", ");
-        warnln!("warning: retired certificates of {masters} still open etcd; 'quorate apply --key KEY' revokes them");
-    }
-}
-
-/// Adds `retired` to the draft's `spec.pki.revoked`. Returns false if the operator has to do that.
-pub(super) fn revoke(draft: &mut Draft, retired: &[Issued]) -> Result<bool> {
-    let serials: Vec<_> = retired.iter().map(|it| it.serial.clone()).collect();
-    let Some(text) = revoking(&draft.text, &serials) else {
-        let serials = joined(&serials, "\", \"");
-        warnln!("quorate: add the retired certificates to 'spec.pki.revoked' by hand: \"{serials}\"");
-        return Ok(false);
+/// Returns the certificates that the next generation can revoke. It ends as waiting while the members change.
+pub(super) fn revocable(facts: &Facts<'_>, cluster: &Cluster) -> Result<Vec<Issued>> {
+    let in_force = facts.manifest;
+    let retired: Vec<_> = facts.retired().into_iter().filter(|it| it.1 == Fate::Revoke).map(|it| it.0).collect();
+    let members =
+        cluster.hosts.iter().filter(|host| host.answer.is_ok() && in_force.master(&host.master.name).is_some());
+    let (ready, others): (Vec<_>, Vec<_>) = members.partition(|host| {
+        host.installed().is_some() && host.status().is_some_and(|status| has_only_listed_members(status, in_force))
+    });
+    let why = match others.first().map(|host| &host.master.name) {
+        _ if retired.is_empty() => return Ok(retired),
+        Some(name) => {
+            anyhow!("{name} does not show the masters of generation {} as etcd's only voters", in_force.generation)
+        }
+        None if ready.len() < quorum(in_force.masters.len()) => anyhow!("too few masters answer"),
+        None => return Ok(retired),
     };
+    Err(why).context(Exit::Waiting)
+}
+
+/// Adds `retired` to the draft's `spec.pki.revoked`.
+pub(super) fn revoke(draft: &mut Draft, retired: &[Issued]) -> Result<()> {
+    let serials: Vec<_> = retired.iter().map(|it| it.serial.clone()).collect();
+    let by_hand =
+        || format!("add the retired certificates to 'spec.pki.revoked' by hand: \"{}\"", joined(&serials, "\", \""));
+    draft.set(revoking(&draft.text, &serials).with_context(by_hand).context(Exit::Failed)?)?;
     for certificate in retired {
         sayln!("it revokes a retired certificate of {}: {}", certificate.master, certificate.serial);
     }
-    draft.set(text).map(|()| true)
-}
-
-/// Returns the valid certificates that no master of either manifest is meant to have, without asking the masters.
-pub(super) fn superseded(directory: &Path, next: &Manifest, in_force: &Manifest) -> Result<Vec<Issued>> {
-    let directory = CaDirectory::at(directory);
-    let current = next.masters.iter().chain(&in_force.masters).map(|master| directory.current(&master.name));
-    let current = current.collect::<Result<Vec<_>, _>>()?.concat();
-    Ok(crate::pki::retired::superseded(directory.ledger()?, &current, &next.settings.revoked, crate::clock::now()))
-}
-
-/// Does what [`find`] does, and ends as waiting while the members change.
-pub(super) fn look(directory: &Path, next: &Manifest, in_force: &Manifest, login: &Login) -> Result<Vec<Issued>> {
-    let retired = superseded(directory, next, in_force)?;
-    let mut installed = Vec::new();
-    for master in in_force.masters.iter().filter(|_| !retired.is_empty()).map(|master| login.to(master)) {
-        let (name, generation) = (&master.name, in_force.generation);
-        if !has_only_listed_members(&master.status()?.summary, in_force) {
-            let why = anyhow!("{name} does not show the masters of generation {generation} as etcd's only voters");
-            return Err(why).context(Exit::Waiting);
-        }
-        let found = Issued::all_in(&master.certificates()?, name);
-        ensure!(found.iter().any(|it| it.is_node), "{name} shows no certificate");
-        installed.extend(found);
-    }
-    let (retired, unknown) = unused(retired, &installed);
-    for Issued { master, serial, .. } in unknown {
-        warnln!(
-            "warning: an old apiserver-etcd-client.crt of {master} still opens etcd; once no program uses it, add \
-             \"{serial}\" to 'spec.pki.revoked'"
-        );
-    }
-    Ok(retired)
+    Ok(())
 }

@@ -41,6 +41,9 @@ pub struct SeedArgs {
 /// The manifest is not signed, a bundle is missing or unfit, or no ISO writer is installed; nothing is written then.
 pub fn run(args: &SeedArgs) -> Result<Exit> {
     let signed = Signed::read(&args.manifest)?;
+    if !args.no_bundle {
+        crate::pki::ca_directory::CaDirectory::at(&args.dir).check_owner(&signed.manifest).context(Exit::Refused)?;
+    }
     let mut seeds = Vec::new();
     for master in cluster::named(&signed.manifest, &args.master)? {
         let name = &master.name;
@@ -66,6 +69,7 @@ pub(super) fn write(
         seeds.push((name, output.join(format!("{name}.{kind}")), bytes));
     }
     std::fs::create_dir_all(output).with_context(|| format!("cannot create '{}'", foreign::path(output)))?;
+    crate::gitignore::add(output, &["*.iso", "*.user-data"])?;
     for (name, path, bytes) in seeds {
         durable::replace(&path, &bytes, 0o600, None)?;
         sayln!("{name}  {}  generation {}", foreign::path(&path), signed.manifest.generation);

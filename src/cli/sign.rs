@@ -76,7 +76,7 @@ pub fn run(args: &SignArgs) -> Result<Exit> {
     sign(args, &bytes, MANIFEST_NAMESPACE, &format!("generation {}", manifest.generation), what)
 }
 
-fn refuse_dates(file: &Path, manifest: &Manifest) -> Result<()> {
+pub(super) fn refuse_dates(file: &Path, manifest: &Manifest) -> Result<()> {
     let objections = dates::objections_of_time(manifest, &Clock { now: crate::clock::now(), trusted: true });
     if objections.is_empty() {
         return Ok(());
@@ -85,25 +85,39 @@ fn refuse_dates(file: &Path, manifest: &Manifest) -> Result<()> {
     Err(anyhow!("'{file}' is not signed, because no host would accept it: {objections}")).context(Exit::Refused)
 }
 
-/// Signs a draft in memory, beside the signatures of others over the same bytes.
-pub(super) fn draft(draft: &Draft, key: &Path) -> Result<Signed> {
-    refuse_dates(&draft.path, &draft.manifest)?;
-    let (bytes, path) = (draft.text.as_bytes(), signature_path(&draft.path));
-    let envelope = envelope(key, MANIFEST_NAMESPACE, bytes)?;
-    let is_signed = covers(&signature_of(&draft.path)?, &draft.text);
-    let signature = beside(&path, bytes, &envelope, is_signed).context(Exit::Usage)? + &envelope.to_text()?;
-    sayln!("signed generation {} with {}", draft.manifest.generation, envelope.fingerprint());
-    Ok(Signed { manifest: draft.manifest.clone(), text: draft.text.clone(), signature })
+/// Signs drafts in memory. It reads the key at the first signature and keeps it, because it may come from a pipe.
+pub(super) struct Signer<'a> {
+    path: Option<&'a Path>,
+    key: Option<Key>,
 }
 
-fn envelope(path: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope> {
-    let signed = key(path)?.sign(namespace, bytes);
-    signed.with_context(|| format!("cannot sign with '{}'", path.display())).context(Exit::Usage)
+impl<'a> Signer<'a> {
+    pub(super) fn new(path: Option<&'a Path>) -> Self {
+        Self { path, key: None }
+    }
+
+    /// Signs beside the signatures of others over the same bytes.
+    pub(super) fn sign(&mut self, draft: &Draft) -> Result<Signed> {
+        refuse_dates(&draft.path, &draft.manifest)?;
+        let (bytes, path) = (draft.text.as_bytes(), signature_path(&draft.path));
+        let envelope = self.envelope(MANIFEST_NAMESPACE, bytes)?;
+        let is_signed = covers(&signature_of(&draft.path)?, &draft.text);
+        let signature = beside(&path, bytes, &envelope, is_signed).context(Exit::Usage)? + &envelope.to_text()?;
+        sayln!("signed generation {} with {}", draft.manifest.generation, envelope.fingerprint());
+        Ok(Signed { manifest: draft.manifest.clone(), text: draft.text.clone(), signature })
+    }
+
+    fn envelope(&mut self, namespace: &str, bytes: &[u8]) -> Result<Envelope> {
+        let path = self.path.context("signing needs --key")?;
+        let key = self.key.take().map_or_else(|| key(path), Ok)?;
+        let signed = self.key.insert(key).sign(namespace, bytes);
+        signed.with_context(|| format!("cannot sign with '{}'", path.display())).context(Exit::Usage)
+    }
 }
 
 /// Signs bytes that were checked, and reports.
 fn sign(args: &SignArgs, bytes: &[u8], namespace: &str, which: &str, mut what: serde_json::Value) -> Result<Exit> {
-    let envelope = envelope(&args.key, namespace, bytes)?;
+    let envelope = Signer::new(Some(&args.key)).envelope(namespace, bytes)?;
     if args.file == Path::new("-") {
         // As 'ssh-keygen -Y sign' does with what it reads from standard input.
         say!("{}", envelope.to_text()?);

@@ -65,7 +65,10 @@ impl Signed {
         let signature = signature_of(file)?;
         if !covers(&signature, &text) {
             let file = foreign::path(file);
-            let unsigned = anyhow!("'{file}' is not signed as it is now; run 'quorate sign {file} --key KEY'");
+            let unsigned = anyhow!(
+                "'{file}' is not signed as it is now; run 'quorate sign {file} --key KEY', or to check it without a \
+                 key, 'quorate apply {file} --dry-run --unsigned'"
+            );
             return Err(unsigned).context(Exit::NotTrusted);
         }
         Ok(Self { manifest, text, signature })

@@ -124,6 +124,16 @@ pub fn configure(masters: &[Survey]) -> Result<Vec<&Survey>> {
     Ok(members)
 }
 
+/// Refuses new settings while an API server runs on a master whose set-up has not ended, and so would not get them.
+pub fn all_joined(masters: &[Survey]) -> Result<()> {
+    match masters.iter().find(|master| master.control_plane.is_some() && !master.is_member()) {
+        Some(Survey { name, .. }) => refuse(format!(
+            "{name} has not finished joining, and its API server would keep the old settings; run 'quorate kubernetes up' first"
+        )),
+        None => Ok(()),
+    }
+}
+
 /// Returns the masters that an upgrade has yet to do, in order.
 ///
 /// # Errors

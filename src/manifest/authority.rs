@@ -14,6 +14,11 @@ pub struct CaCertificate {
 }
 
 impl CaCertificate {
+    /// Returns `block` without checking that it may sign.
+    pub(crate) fn of(block: &pem::Pem) -> Self {
+        Self { pem: pem::encode(block), fingerprint: Digest::of(block.contents()) }
+    }
+
     /// Returns it as it lies in a file: one block, written anew.
     pub fn pem(&self) -> &str {
         &self.pem
@@ -45,7 +50,7 @@ impl Scalar for CaCertificate {
         if !signs {
             return Err("it is not the certificate of a CA: it may sign no others".to_owned());
         }
-        Ok(Self { pem: pem::encode(block), fingerprint: Digest::of(block.contents()) })
+        Ok(Self::of(block))
     }
 
     fn schema() -> Json {

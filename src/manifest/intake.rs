@@ -11,10 +11,12 @@
 mod choice;
 mod fallback;
 mod mark;
+mod rehearsal;
 mod remembered;
 mod rotate;
 
 pub use super::refusal::Class;
+pub use rehearsal::{Verdict, rehearse};
 pub use remembered::{earlier, former_masters, named_before};
 
 use super::Manifest;
@@ -190,16 +192,8 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
     let mut offers = offers(source::look(paths, place), keyring, &clock, accepted, &mut refused);
     let offered: Vec<Offered<'_>> = offers.iter().map(Offer::offered).collect();
     let awaited = |one: &Refused| one.class == Class::Awaited && !one.origin.is_attached();
-    let here = Criteria {
-        in_force: accepted,
-        highest: mark::highest(paths, &roots, kept.as_ref())?,
-        least: Least { image: host::least_generation(paths)?, restart: roots.current.restart },
-        threshold: keyring.threshold(),
-        image: image.as_ref(),
-        clock: &clock,
-        provisioning_awaited: refused.iter().any(awaited),
-        has_marker: paths.markers().join(super::succession::MARKER).try_exists().unwrap_or(true),
-    };
+    let here = criteria(paths, &roots, kept.as_ref(), image.as_ref(), &clock)?;
+    let here = Criteria { provisioning_awaited: refused.iter().any(awaited), ..here };
     let mut choice = choose(&here, &offered);
     let held = on_trial.map(|why| (Class::Awaited, why)).or_else(|| rotate::unread(&roots.current));
     if let Some((class, why)) = &held {
@@ -248,6 +242,29 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
         }
     }
     Ok(Intake { in_force: Some(in_force), change: Change::Nothing, refused, notes })
+}
+
+fn criteria<'a>(
+    paths: &Paths,
+    roots: &Roots,
+    kept: Option<&'a Kept>,
+    image: Option<&'a crate::version::ImageVersion>,
+    clock: &'a Clock,
+) -> Result<Criteria<'a>, IntakeError> {
+    Ok(Criteria {
+        in_force: kept.map(|kept| kept.in_force.manifest.get()),
+        highest: mark::highest(paths, roots, kept)?,
+        least: Least { image: host::least_generation(paths)?, restart: roots.current.restart },
+        threshold: roots.current.keyring.threshold(),
+        image,
+        clock,
+        provisioning_awaited: false,
+        has_marker: paths.markers().join(super::succession::MARKER).try_exists().unwrap_or(true),
+    })
+}
+
+fn class_of(findings: &Findings) -> Class {
+    if findings.heaviest() == Some(Weight::Unsafe) { Class::Unsafe } else { Class::Invalid }
 }
 
 /// The manifest accepted earlier.
@@ -381,10 +398,7 @@ fn open(
             warnings = found.to_string().lines().map(str::to_owned).collect();
             Ok(manifest)
         })
-        .map_err(|findings: Findings| match findings.heaviest() {
-            Some(Weight::Unsafe) => (Class::Unsafe, findings.to_string()),
-            _ => (Class::Invalid, findings.to_string()),
-        })?;
+        .map_err(|findings: Findings| (class_of(&findings), findings.to_string()))?;
     Ok(InForce { manifest, origin: found, signers: signed.signers, warnings })
 }
 

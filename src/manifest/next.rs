@@ -15,7 +15,7 @@ pub fn successor(text: &str, in_force: &Manifest, formed: Option<u64>, now: Time
     let generation = before.generation.max(Generation(in_force.generation.0.checked_add(1)?));
     let mut wanted = Manifest { generation, issued_at: now, ..before.clone() };
     let mut text = text.to_owned();
-    let mut set = |path: &[&str], entry: String| place(&text, path).map(|place| text.replace_range(place, &entry));
+    let mut set = |path: &[&str], entry: String| replace(&mut text, path, &entry);
     set(&["metadata", "generation"], format!("generation: {generation}"))?;
     set(&["metadata", "issuedAt"], format!("issuedAt: {now}"))?;
     if before.supersedes.is_some() {
@@ -55,7 +55,7 @@ pub fn with_phase(text: &str, entry: &str) -> Option<String> {
     let before = parse("", text.as_bytes()).ok()?.manifest;
     let mut text = text.to_owned();
     let old = ["phase", "formed", "recovery"].iter().find_map(|key| place(&text, &["spec", "etcd", key]))?;
-    text.replace_range(old, entry);
+    text.replace_range(old, &in_style(&text, entry));
     let Manifest { etcd, follows, .. } = parse("", text.as_bytes()).ok()?.manifest;
     checked(text, &Manifest { etcd, follows, ..before })
 }
@@ -64,21 +64,63 @@ pub fn with_phase(text: &str, entry: &str) -> Option<String> {
 pub fn with_authorities(text: &str, ca: Digest, trust: &[CaCertificate]) -> Option<String> {
     let before = parse("", text.as_bytes()).ok()?.manifest;
     let (mut text, pin) = (text.to_owned(), format!("ca: \"sha256:{ca}\""));
-    match place(&text, &["spec", "pki", "ca"]) {
-        Some(old) => text.replace_range(old, &pin),
-        None => text = in_pki(&text, &pin)?,
+    if replace(&mut text, &["spec", "pki", "ca"], &pin).is_none() {
+        text = in_pki(&text, &pin)?;
     }
-    if trust.is_empty() {
+    if trust.is_empty() && !before.trust.is_empty() {
         let root = yaml::document(&text).ok()?;
         let Value::Mapping(entries) = &entry(&root, &["spec", "pki"])?.1.value else { return None };
         let start = entry(&root, &["spec", "pki", "trust"])?.0.place.start;
         let next = entries.iter().map(|(key, _)| key.place.start).find(|at| *at > start)?;
         text.replace_range(start..next, "");
-    } else if before.trust.is_empty() {
+    } else if before.trust.is_empty() && !trust.is_empty() {
         let texts: Vec<_> = trust.iter().map(CaCertificate::pem).collect();
         text = in_pki(&text, &format!("trust: {}", serde_json::to_string(&texts).ok()?))?;
     }
     checked(text, &Manifest { ca: Some(ca), trust: trust.to_vec(), ..before })
+}
+
+/// Returns `text` with the edits that `apply` has made to `in_force`: generation, date, seal, pin and revocations.
+pub fn inheriting(text: &str, in_force: &Manifest) -> Option<String> {
+    let before = parse("", text.as_bytes()).ok()?.manifest;
+    let revoked = in_force.settings.revoked.iter().filter(|serial| !before.settings.revoked.contains(serial));
+    let mut text = revoking(text, &revoked.cloned().collect::<Vec<_>>())?;
+    if let Some(ca) = in_force.ca.filter(|_| before.ca.is_none()) {
+        text = with_authorities(&text, ca, &before.trust)?;
+    }
+    let is_sealed = match &before.etcd {
+        EtcdPhase::Genesis => true,
+        EtcdPhase::Recovery(order) => in_force.follows == Some(order.lost),
+        EtcdPhase::Formed { .. } => false,
+    };
+    if let (true, EtcdPhase::Formed { cluster_id }) = (is_sealed, &in_force.etcd) {
+        let follows = in_force.follows.map(|lost| format!(", follows: \"{lost:016x}\"")).unwrap_or_default();
+        text = with_phase(&text, &format!("formed: {{ clusterId: \"{cluster_id:016x}\"{follows} }}"))?;
+    }
+    let Manifest { generation, issued_at, .. } = *in_force;
+    let wanted = Manifest { generation, issued_at, ..parse("", text.as_bytes()).ok()?.manifest };
+    replace(&mut text, &["metadata", "generation"], &format!("generation: {generation}"))?;
+    replace(&mut text, &["metadata", "issuedAt"], &format!("issuedAt: {issued_at}"))?;
+    checked(text, &wanted)
+}
+
+fn replace(text: &mut String, path: &[&str], entry: &str) -> Option<()> {
+    place(text, path).map(|place| text.replace_range(place, &in_style(text, entry)))
+}
+
+/// Returns `entry`, which is YAML in flow style without escaped quotes, with its words quoted if `text` is JSON.
+fn in_style(text: &str, entry: &str) -> String {
+    if serde_json::from_str::<serde::de::IgnoredAny>(text.trim_start_matches('\u{feff}')).is_err() {
+        return entry.into();
+    }
+    let quote = |token: &str| {
+        let (word, rest) = token.split_at(token.trim_end_matches([' ', ':', ',']).len());
+        if word.contains(char::is_alphabetic) { format!("\"{word}\"{rest}") } else { token.into() }
+    };
+    let parts = entry.split('"').zip([true, false].into_iter().cycle());
+    let parts =
+        parts.map(|(part, is_bare)| if is_bare { part.split_inclusive(' ').map(quote).collect() } else { part.into() });
+    parts.collect::<Vec<String>>().join("\"")
 }
 
 fn checked(text: String, wanted: &Manifest) -> Option<String> {
@@ -106,6 +148,7 @@ fn inserted(text: &str, path: &[&str], items: &[String]) -> Option<String> {
     // In block style, each item repeats the line break and indentation of the first.
     let is_flow = text.get(parent.place.start..at).is_some_and(|opening| opening.starts_with(['[', '{']));
     let separator = if is_flow { ", " } else { &head[head[..head.rfind('\n')?].trim_end_matches('\r').len()..] };
+    let items: Vec<_> = items.iter().map(|item| in_style(text, item)).collect();
     Some([head, &items.join(separator), first.map_or("", |_| separator), tail].concat())
 }
 

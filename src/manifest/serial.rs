@@ -58,6 +58,20 @@ impl Scalar for CertificateSerial {
     }
 }
 
+/// Stores a serial number as `spec.pki.revoked` writes it.
+pub(crate) mod hexadecimal {
+    use super::{CertificateSerial, Scalar};
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub fn serialize<S: Serializer>(serial: &CertificateSerial, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(serial)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<CertificateSerial, D::Error> {
+        CertificateSerial::from_text(&String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

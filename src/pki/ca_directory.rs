@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! pki/                  0700
+//! ├── cluster           0644  the id and name of the cluster that it belongs to
 //! ├── ca.crt            0644  pin its fingerprint in spec.pki.ca
 //! ├── ca.key            0600  never leaves this directory
 //! ├── apiserver-ca.crt  0644  what clients of API servers trust, where quorate makes their certificates
@@ -10,6 +11,7 @@
 //! ├── issued/m1/        0700  every certificate that opens etcd, kept for its revocation
 //! └── nodes/m1/
 //!     ├── identity                        0644  the machine that the keys are for
+//!     ├── orders.json                     0644  the requests to replace the installed keys
 //!     ├── node.pem                        0600  goes to master m1, nowhere else (without a key where m1 made its own)
 //!     ├── apiserver-etcd-client.crt       0644  goes to the API server of m1
 //!     └── apiserver-etcd-client.key       0600  the same
@@ -34,6 +36,14 @@ pub enum WorkshopError {
     /// A CA is there already.
     #[error("'{}' exists already; a cluster keeps its CA, and another cluster gets another directory", .0.display())]
     Exists(PathBuf),
+    /// It has the CA of another cluster.
+    #[error(
+        "'{}' belongs to the cluster {}, and this manifest is of another one; move the manifest into a folder of its own, \
+         and if its cluster is new, remove 'spec.pki.ca'",
+        .0.display(),
+        .1
+    )]
+    OtherCluster(PathBuf, String),
     /// There is no CA.
     #[error("there is no cluster CA in '{}'; make one with 'quorate pki init'", .0.display())]
     NoAuthority(PathBuf),
@@ -48,7 +58,7 @@ pub enum WorkshopError {
     /// The CA of API servers is gone, and masters have certificates of it.
     #[error(
         "'{}' and '{}' are not both there, and masters have certificates of that CA; put them back, or move \
-         every 'nodes/*/node.pem' away, whereupon clients of the API servers have to trust another CA",
+         every 'nodes/*/node.pem' away and run 'quorate pki issue --renew', whereupon clients of the API servers have to trust another CA",
         .0.display(),
         .1.display()
     )]
@@ -106,6 +116,8 @@ pub struct CaDirectory {
     pub(super) place: PathBuf,
     /// The passphrase of its keys, where they have one.
     passphrase: Option<Zeroizing<String>>,
+    /// The certificates of the cluster's CAs, in PEM.
+    pub(super) known: String,
 }
 
 impl fmt::Debug for CaDirectory {
@@ -117,7 +129,33 @@ impl fmt::Debug for CaDirectory {
 impl CaDirectory {
     /// Returns the CA directory in `place`, which need not exist yet.
     pub fn at(place: &Path) -> Self {
-        Self { place: place.to_owned(), passphrase: None }
+        Self { place: place.to_owned(), passphrase: None, known: String::new() }
+    }
+
+    /// Returns the same with the cluster's CAs, which stand in for a certificate that is missing beside its key.
+    #[must_use]
+    pub fn knowing(self, known: String) -> Self {
+        Self { known, ..self }
+    }
+
+    /// Returns its path.
+    pub fn path(&self) -> &Path {
+        &self.place
+    }
+
+    pub(super) fn authority_text(&self, signs: Signs) -> Result<Option<String>, WorkshopError> {
+        let known = || (self.key(signs).exists() && !self.known.is_empty()).then(|| self.known.clone());
+        Ok(self.read(&self.certificate(signs))?.map(|text| text.to_string()).or_else(known))
+    }
+
+    /// Writes the missing certificates of the CAs whose keys it can open.
+    pub fn restore_certificates(&self) -> Result<(), WorkshopError> {
+        for signs in [Signs::Cluster, Signs::ApiServers].into_iter().filter(|it| !self.certificate(*it).exists()) {
+            if let Ok(authority) = self.authority(signs) {
+                durable::replace(&self.certificate(signs), authority.certificate().as_bytes(), 0o644, None)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the same, with the passphrase of its keys: those that are there, and those that it will keep.
@@ -145,7 +183,12 @@ impl CaDirectory {
     /// # Errors
     /// When a file is there and cannot be read.
     pub fn fingerprint(&self, pinned: Option<Digest>) -> Result<Option<Digest>, WorkshopError> {
-        let text = self.read(&self.ca())?.filter(|_| self.key(Signs::Cluster).exists()).unwrap_or_default();
+        self.fingerprint_of(Signs::Cluster, pinned)
+    }
+
+    /// Does the same for either CA.
+    pub fn fingerprint_of(&self, signs: Signs, pinned: Option<Digest>) -> Result<Option<Digest>, WorkshopError> {
+        let text = self.authority_text(signs)?.filter(|_| self.key(signs).exists()).unwrap_or_default();
         let blocks = pem::parse_many(text.as_bytes()).unwrap_or_default();
         let chain: Vec<_> = blocks.iter().map(|block| Digest::of(block.contents())).collect();
         Ok(pinned.filter(|pinned| chain.contains(pinned)).or(chain.first().copied()))
@@ -199,6 +242,7 @@ impl CaDirectory {
             }
         }
         durable::directory(&self.place, 0o700)?;
+        self.hide_from_git()?;
         let text = match &self.passphrase {
             None => authority.key(),
             Some(passphrase) => {
@@ -217,7 +261,7 @@ impl CaDirectory {
     /// # Errors
     /// When there is none or it cannot be used.
     pub fn authority(&self, signs: Signs) -> Result<Authority, WorkshopError> {
-        let (certificate, key) = (self.read(&self.certificate(signs))?, self.read(&self.key(signs))?);
+        let (certificate, key) = (self.authority_text(signs)?, self.read(&self.key(signs))?);
         let half = match (&certificate, &key) {
             (Some(_), None) => Some((self.key(signs), self.certificate(signs))),
             (None, Some(_)) => Some((self.certificate(signs), self.key(signs))),

@@ -1,52 +1,79 @@
 //! The CA directory's record of every certificate that opens etcd. Nothing is ever removed from it.
 
 use super::bundle::{Validity, issuer_of, parsed, serves_both_ways, signs_others};
-use super::ca_directory::{CaDirectory, WorkshopError};
-use super::keys::PublicKey;
+use super::ca_directory::{CaDirectory, Signs, WorkshopError};
+use super::history::Reason;
 use crate::durable;
-use crate::ident::NodeName;
+use crate::ident::{Digest, NodeName};
 use crate::manifest::authority::CaCertificate;
 use crate::manifest::serial::CertificateSerial;
 use crate::manifest::{Identity, Master};
-use crate::yaml::read::Scalar;
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 type Result<T = ()> = std::result::Result<T, WorkshopError>;
 
+const ORDERS: &str = "orders.json";
+
 /// A certificate that opens etcd.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Issued {
     /// The master that got it.
     pub master: NodeName,
     /// Its serial number.
+    #[serde(with = "crate::manifest::serial::hexadecimal")]
     pub serial: CertificateSerial,
-    /// Its key.
-    pub key: PublicKey,
+    /// The digest of its public key.
+    pub key: Digest,
+    /// Its CA, if that is known.
+    pub ca: Option<Digest>,
+    /// The start of its validity.
+    pub not_before: Timestamp,
     /// The end of its validity.
     pub not_after: Timestamp,
     /// True for the master's own, false for its API server's.
     pub is_node: bool,
-    der: Vec<u8>,
+}
+
+/// The operator's request to replace a master's keys. Without one, the master keeps good keys.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Order {
+    /// The certificate of the new key.
+    pub issued: Issued,
+    /// The cause.
+    pub reason: Reason,
 }
 
 impl Issued {
-    /// Returns those among the PEM blocks of `text`.
+    /// Returns those among the PEM blocks of `text`, which may include their CAs.
     pub fn all_in(text: &str, master: &NodeName) -> Vec<Self> {
-        let read = |block: &pem::Pem| {
-            let certificate = parsed(block.contents()).ok().filter(|it| !signs_others(it))?;
-            let usage = certificate.extended_key_usage().ok()??.value;
-            usage.client_auth.then(|| Self {
-                master: master.clone(),
-                serial: CertificateSerial::of(&certificate),
-                key: PublicKey::new(certificate.public_key().raw),
-                not_after: Validity::of(&certificate).not_after,
-                is_node: usage.server_auth,
-                der: block.contents().to_vec(),
-            })
-        };
-        pem::parse_many(text).unwrap_or_default().iter().filter_map(read).collect()
+        let blocks = pem::parse_many(text).unwrap_or_default();
+        let others = blocks.iter().filter(|block| Self::read(block.contents(), master, &[]).is_none());
+        let authorities: Vec<_> = others.filter(|block| block.tag() == "CERTIFICATE").map(pem::encode).collect();
+        blocks.iter().filter_map(|block| Self::read(block.contents(), master, &authorities)).collect()
+    }
+
+    pub(super) fn read(der: &[u8], master: &NodeName, authorities: &[String]) -> Option<Self> {
+        let certificate = parsed(der).ok().filter(|it| !signs_others(it))?;
+        let usage = certificate.extended_key_usage().ok()??.value;
+        let Validity { not_before, not_after } = Validity::of(&certificate);
+        usage.client_auth.then(|| Self {
+            master: master.clone(),
+            serial: CertificateSerial::of(&certificate),
+            key: Digest::of(certificate.public_key().raw),
+            ca: issuer_of(der, authorities.iter().map(String::as_str)),
+            not_before,
+            not_after,
+            is_node: usage.server_auth,
+        })
+    }
+
+    /// Returns its validity.
+    pub fn validity(&self) -> Validity {
+        Validity { not_before: self.not_before, not_after: self.not_after }
     }
 }
 
@@ -56,7 +83,7 @@ pub fn issuer(text: &str) -> Option<CaCertificate> {
     let is_node =
         |block: &&pem::Pem| parsed(block.contents()).is_ok_and(|it| !signs_others(&it) && serves_both_ways(&it));
     let node = blocks.iter().find(is_node)?;
-    let mut authorities = blocks.iter().filter_map(|block| CaCertificate::from_text(&pem::encode(block)).ok());
+    let mut authorities = blocks.iter().filter(|block| block.tag() == "CERTIFICATE").map(CaCertificate::of);
     authorities.find(|ca| issuer_of(node.contents(), std::iter::once(ca.pem())).is_some())
 }
 
@@ -70,7 +97,7 @@ impl CaDirectory {
         self.certificates_in(&[self.bundle(master), client], master)
     }
 
-    /// Returns all known certificates of this CA. Earlier releases left only the current ones.
+    /// Returns all known certificates whose CA is known. Earlier releases left only the current ones.
     ///
     /// # Errors
     /// A file cannot be read.
@@ -83,9 +110,7 @@ impl CaDirectory {
             files.retain(|file| file.extension().is_some_and(|kind| kind == "crt" || kind == "pem"));
             all.extend(self.certificates_in(&files, &master)?);
         }
-        let ca = self.read(&self.ca())?.unwrap_or_default();
-        let chain: Vec<String> = pem::parse_many(ca.as_bytes()).unwrap_or_default().iter().map(pem::encode).collect();
-        all.retain(|issued| issuer_of(&issued.der, chain.iter().map(String::as_str)).is_some());
+        all.retain(|issued| issued.ca.is_some());
         Ok(all)
     }
 
@@ -94,18 +119,34 @@ impl CaDirectory {
         let folder = self.place.join("issued").join(master.as_str());
         durable::directory(&self.place.join("issued"), 0o700)?;
         durable::directory(&folder, 0o700)?;
-        for issued in [self.current(master)?, Issued::all_in(text, master)].concat() {
+        let [client, _] = self.etcd_client(master);
+        let replaced = [self.read(&self.bundle(master))?, self.read(&client)?];
+        let texts = replaced.iter().flatten().map(|text| text.as_str()).chain([text]);
+        for block in texts.flat_map(|text| pem::parse_many(text).unwrap_or_default()) {
+            let Some(issued) = Issued::read(block.contents(), master, &[]) else { continue };
             let file = folder.join(format!("{}-{}.crt", issued.serial, issued.not_after.as_second()));
             if !file.exists() {
-                durable::replace(
-                    &file,
-                    pem::encode(&pem::Pem::new("CERTIFICATE", issued.der)).as_bytes(),
-                    0o644,
-                    None,
-                )?;
+                durable::replace(&file, pem::encode(&block).as_bytes(), 0o644, None)?;
             }
         }
         Ok(())
+    }
+
+    /// Returns the requests for new keys of `master`, the latest last.
+    pub fn orders(&self, master: &NodeName) -> Result<Vec<Order>> {
+        let path = self.bundle(master).with_file_name(ORDERS);
+        let Some(text) = self.read(&path)? else { return Ok(Vec::new()) };
+        serde_json::from_str(&text).map_err(|error| WorkshopError::Read { path, source: error.into() })
+    }
+
+    /// Records that the keys in the bundle of `master` are meant to replace its installed ones.
+    pub fn keep_order(&self, master: &NodeName, reason: Reason) -> Result {
+        let mut orders = self.orders(master)?;
+        // The latest order covers all earlier keys.
+        orders.retain(|order| order.reason > reason);
+        orders.extend(self.current(master)?.into_iter().find(|it| it.is_node).map(|issued| Order { issued, reason }));
+        let text = serde_json::json!(orders).to_string();
+        Ok(durable::replace(&self.bundle(master).with_file_name(ORDERS), text.as_bytes(), 0o644, None)?)
     }
 
     /// Returns whether the keys under this master's name were made for a machine with another identity.
@@ -131,7 +172,8 @@ impl CaDirectory {
 
     fn certificates_in(&self, files: &[PathBuf], master: &NodeName) -> Result<Vec<Issued>> {
         let texts = files.iter().map(|file| self.read(file)).collect::<Result<Vec<_>>>()?;
-        Ok(texts.iter().flatten().flat_map(|text| Issued::all_in(text, master)).collect())
+        let ca = self.authority_text(Signs::Cluster)?.unwrap_or_default() + "\n" + &self.known;
+        Ok(texts.iter().flatten().flat_map(|text| Issued::all_in(&format!("{ca}{}", text.as_str()), master)).collect())
     }
 }
 

@@ -21,20 +21,24 @@ pub mod fit;
 pub mod grant;
 pub mod hand_over;
 pub mod handshake;
+pub mod history;
 #[cfg(target_os = "linux")]
 pub mod host;
 pub mod issue;
 pub mod keys;
 pub mod ledger;
 pub mod locked;
+mod owner;
 pub mod plan;
 pub mod profile;
 pub mod renewal;
 pub mod request;
 pub mod retired;
 pub mod serving;
+pub mod set;
 mod site_ca;
 pub mod succession;
+pub mod undone;
 
 use crate::file::RenderedFile;
 use crate::ident::{ClusterId, Digest, NodeName};

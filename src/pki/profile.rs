@@ -40,6 +40,14 @@ pub struct Profile {
     pub not_after: Timestamp,
 }
 
+impl Profile {
+    /// Returns the same with a start no earlier than `start`.
+    #[must_use]
+    pub fn starting(self, start: Option<Timestamp>) -> Self {
+        Self { not_before: start.map_or(self.not_before, |start| start.max(self.not_before)), ..self }
+    }
+}
+
 /// The lifetime of new node and etcd client certificates.
 #[derive(Debug, Clone, Copy)]
 pub struct Lifetime {

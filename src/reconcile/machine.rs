@@ -88,17 +88,21 @@ impl Machine {
     /// When its member does not take it; nothing depends on that.
     pub async fn publish(&self, desired: &Desired, status: &Status) -> Result<(), Box<dyn std::error::Error>> {
         let Some(notice) = Notice::of(status) else { return Ok(()) };
+        let certificates = super::history::installed(&self.paths, &desired.me().name);
+        let notices = self.outlook.as_ref().map(|(_, outlook)| &outlook.notices);
+        let recorded = super::history::record(&self.paths, &certificates, notices);
         let material = etcd::observe::read_material(&self.paths)?;
         let secret = etcd::local::highwater::mark::secret(&self.paths)?;
         let asked = desired.manifest().image.as_ref();
         let image = asked.map(|asked| here::told(&self.paths, &asked.version));
-        let notice = serde_json::to_vec(&Notice { image, ..notice })?;
+        let notice = serde_json::to_vec(&Notice { image, certificates, ..notice })?;
         let member = etcd::survey::publish(&desired.etcd(), &material, &secret, notice).await?;
         if let Some(papers) = consult::papers(&self.paths) {
             etcd::survey::publish_signed(&desired.etcd(), &material, papers).await?;
         }
         etcd::local::programs::note(&self.paths, &member.version)?;
-        Ok(etcd::local::highwater::mark::note(&self.paths, &member)?)
+        etcd::local::highwater::mark::note(&self.paths, &member)?;
+        Ok(recorded?)
     }
 
     /// Does what a run does about the turn at its end. What came of it, when that is worth a line.
@@ -255,6 +259,7 @@ impl Host for Machine {
         };
         self.outlook = outlook.map(|outlook| (began, outlook));
         cluster.advice.extend(cautions::look(&self.paths));
+        cluster.advice.extend(super::history::advice(&self.paths, desired.manifest(), &desired.me().name, now()));
         let certificate = etcd.material.as_ref().map(|material| material.certificate());
         cluster
             .advice

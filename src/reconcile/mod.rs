@@ -14,6 +14,7 @@ mod consult;
 pub mod decided;
 pub mod firewall;
 pub mod follow;
+mod history;
 pub mod host;
 pub mod input;
 pub mod machine;

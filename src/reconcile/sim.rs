@@ -249,6 +249,7 @@ impl SimHost {
             version: None,
         };
         let notice = |role: &VrrpRole| Notice {
+            certificates: Vec::new(),
             at: jiff::Timestamp::from_second(self.told_at).unwrap(),
             phase: Phase::Converged,
             generation: Generation(1),

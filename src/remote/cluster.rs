@@ -1,18 +1,24 @@
 //! The state of the masters, as the workstation observes it.
 
-use super::requests::InForce;
+use super::requests::{InForce, Keys};
 use super::ssh::{Connection, Login};
 use super::status::Summary;
 use super::{Error, Result};
-use crate::ident::NodeName;
+use crate::ident::{Digest, NodeName};
 use crate::manifest::{Manifest, Master};
-use std::collections::BTreeSet;
+use crate::pki::history::{History, Record};
+use crate::pki::retired::Usage;
+use crate::pki::set::CertificateSet;
+use jiff::Timestamp;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The masters of a manifest, without those that the user skips.
 #[derive(Debug)]
 pub struct Cluster {
     /// The masters, in the manifest's order.
     pub hosts: Vec<Host>,
+    /// The masters that the manifest removes, once [`Cluster::add_former`] has observed them.
+    pub former: Vec<Host>,
 }
 
 /// One master.
@@ -35,8 +41,8 @@ pub struct Answer {
     pub in_force: Option<InForce>,
     /// Its status; none without such a manifest, or before the first run after a boot.
     pub status: Option<Summary>,
-    /// Its certificates and their CAs, in PEM.
-    pub certificates: String,
+    /// Its certificates and records.
+    pub keys: Keys,
 }
 
 fn ask(master: &Connection, manifest: &Manifest) -> Result<Answer> {
@@ -48,7 +54,7 @@ fn ask(master: &Connection, manifest: &Manifest) -> Result<Answer> {
         Err(Error::Failed { .. }) => None,
         report => Some(report?.summary),
     };
-    Ok(Answer { in_force, status, certificates: master.certificates()? })
+    Ok(Answer { in_force, status, keys: master.keys()? })
 }
 
 impl Cluster {
@@ -59,7 +65,8 @@ impl Cluster {
             Host { master: master.clone(), connection, moved, answer }
         };
         let masters = manifest.masters.iter().filter(|master| !skip.contains(&master.name));
-        let mut cluster = Self { hosts: masters.map(|master| host(master, login.to(master), None)).collect() };
+        let mut cluster =
+            Self { hosts: masters.map(|master| host(master, login.to(master), None)).collect(), former: Vec::new() };
         let before = cluster.oldest().map(|before| before.masters.clone()).unwrap_or_default();
         for silent in cluster.hosts.iter_mut().filter(|host| host.answer.is_err()) {
             let master = silent.master.clone();
@@ -71,6 +78,64 @@ impl Cluster {
             }
         }
         cluster
+    }
+
+    /// Observes the masters that `manifest` removes.
+    pub fn add_former(&mut self, login: &Login, manifest: &Manifest, skip: &[NodeName]) {
+        let former = self.oldest().into_iter().flat_map(|before| super::plan::removed(before, manifest));
+        let former = former.filter(|was| !skip.contains(&was.name));
+        let former = former.filter(|was| self.hosts.iter().all(|host| host.connection.address != was.address));
+        let observe = |was: &Master| {
+            let connection = login.to(was);
+            let answer = ask(&connection, manifest).map_err(|error| error.to_string());
+            Host { master: was.clone(), connection, moved: None, answer }
+        };
+        self.former = former.map(observe).collect();
+    }
+
+    /// Returns the union of the masters' histories, with their installed certificates.
+    pub fn history(&self, now: Timestamp) -> History {
+        let mut history = History::default();
+        for Answer { keys, .. } in self.hosts.iter().chain(&self.former).filter_map(|host| host.answer.as_ref().ok()) {
+            history.0.extend(keys.history.0.iter().cloned());
+            let Some(set) = &keys.installed else { continue };
+            history.add_installed(set.issued());
+            history.0.extend((!keys.is_marked_enrolled).then_some(Record::Generated(set.node.key)));
+        }
+        history.limit_to(now);
+        history
+    }
+
+    /// Returns the installed certificates of a master, if they are known.
+    pub fn installed(&self, name: &NodeName) -> Option<&CertificateSet> {
+        self.hosts.iter().find(|host| host.master.name == *name)?.installed()
+    }
+
+    /// Returns the usage of each master whose certificates are known.
+    pub fn usage(&self) -> BTreeMap<NodeName, Usage> {
+        let usage = |host: &Host| {
+            let (set, certificates) = (host.installed()?, host.answer.as_ref().ok()?.keys.in_use.clone());
+            Some(Usage { since: set.node.not_before, has_client: set.client.is_some(), certificates })
+        };
+        self.hosts.iter().filter_map(|host| Some((host.master.name.clone(), usage(host)?))).collect()
+    }
+
+    /// Returns the CA whose certificates the masters accept as their own under `manifest`.
+    pub fn ca(&self, manifest: &Manifest) -> Option<Digest> {
+        manifest.ca.or_else(|| self.hosts.iter().find_map(Host::installed)?.node.ca)
+    }
+
+    /// Returns the CA of the API servers' installed certificates.
+    pub fn serving_ca(&self) -> Option<Digest> {
+        self.hosts.iter().find_map(|host| Some(host.installed()?.serving_ca.as_ref()?.fingerprint()))
+    }
+
+    /// Returns the certificates of all CAs that the masters use or trust, in PEM.
+    pub fn authorities(&self) -> String {
+        let used =
+            self.hosts.iter().filter_map(Host::installed).flat_map(|set| [&set.ca].into_iter().chain(&set.serving_ca));
+        let trusted = self.in_force().flat_map(|(_, found)| &found.manifest.trust);
+        used.chain(trusted).map(|ca| ca.pem()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Returns the manifest of each master that has one.
@@ -120,6 +185,11 @@ impl Cluster {
 }
 
 impl Host {
+    /// Returns its installed certificates, if it answers and has any.
+    pub fn installed(&self) -> Option<&CertificateSet> {
+        self.answer.as_ref().ok()?.keys.installed.as_ref()
+    }
+
     /// Returns its status, if that is known.
     pub fn status(&self) -> Option<&Summary> {
         self.answer.as_ref().ok()?.status.as_ref()

@@ -43,11 +43,20 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
         }
         _ => return None,
     }
-    let accept = format!("'ssh {user}@{address} true', and compare the fingerprint with the master's console");
+    let config = master.login.config.as_ref().map(|file| format!(" -F {}", word(&file.to_string_lossy())));
+    let ssh = format!("ssh{}", config.unwrap_or_default());
+    let accept = format!("'{ssh} {user}@{address} true', and compare the fingerprint with that host's console");
+    // ssh names the host, which may be a jump host or an alias.
+    let host = between(errors, "Host key for ", " has changed").or_else(|| between(errors, "is known for ", " and"));
+    let other = host.filter(|host| *host != address.to_string());
+    let key = other.map_or("its SSH host key".into(), |host| format!("the SSH host key of {}", word(host)));
     Some(if errors.contains("IDENTIFICATION HAS CHANGED") {
-        format!("its SSH host key has changed; if it was reinstalled, run 'ssh-keygen -R {address}' and {accept}")
+        let file = between(errors, "ssh-keygen -f ", " -R ").map(|file| file.trim_matches(['"', '\'']));
+        let file = file.filter(|file| !file.ends_with("/.ssh/known_hosts")).map(|file| format!(" -f {}", word(file)));
+        let forget = format!("ssh-keygen -R {}{}", other.map_or(address.to_string(), word), file.unwrap_or_default());
+        format!("{key} has changed; if it was reinstalled, run '{forget}' and {accept}")
     } else if errors.contains("Host key verification failed") {
-        format!("its SSH host key is not known; run {accept}")
+        format!("{key} is not known; run {accept}")
     } else if let Some(known) = REMEDIES.iter().find_map(|(words, remedy)| Some(format!("{}; {remedy}", line(words)?)))
     {
         known
@@ -56,8 +65,18 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
             "it refuses your key for '{user}' ({line}); run 'ssh-add KEY' with a key of spec.host.sshKeys, or use --user"
         )
     } else {
-        format!("{}; 'ssh -v {user}@{address} true' shows more", one_line(errors.as_bytes()))
+        format!("{}; '{ssh} -v {user}@{address} true' shows more", one_line(errors.as_bytes()))
     })
+}
+
+fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
+    text.lines().find_map(|line| Some(line.split_once(start)?.1.split_once(end)?.0))
+}
+
+/// Returns `text` as one word of a shell command.
+fn word(text: &str) -> String {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-".contains(letter);
+    text.chars().flat_map(|letter| (!is_plain(letter)).then_some('\\').into_iter().chain([letter])).collect()
 }
 
 /// Describes a login that ran something else than the command, such as a forced command or `nologin`.

@@ -4,6 +4,7 @@
 
 pub mod cluster;
 mod failure;
+pub mod listing;
 pub mod plan;
 pub mod poll;
 pub mod progress;
@@ -53,6 +54,9 @@ pub struct Delivery {
     pub signature: String,
     /// The master's node bundle.
     pub bundle: Option<String>,
+    /// For a dry run without signatures: the fingerprints of the keys that would sign, as far as they are known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signers: Option<Vec<String>>,
 }
 
 /// The output of `quorate receive`.

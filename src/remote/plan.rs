@@ -1,15 +1,23 @@
 //! Decides from the operator's folder and the masters' answers what `quorate apply --key` does.
 
 pub mod ca;
+pub mod folder;
+mod follow;
+pub mod keys;
+pub mod origin;
 pub mod recovery;
 
 use super::cluster::{Cluster, Host};
-use crate::ident::{Digest, NodeName};
-use crate::kubernetes::state::ClosedBy;
+use crate::ident::NodeName;
 use crate::manifest::host::joined;
-use crate::manifest::{EtcdPhase, Manifest, Master, api};
+use crate::manifest::{EtcdPhase, Manifest, Master};
+use crate::pki::history::History;
+use crate::pki::retired::Facts;
+use crate::pki::undone::Undone;
+use folder::Pki;
+use follow::{can_take, follow_ups, left_undone};
 use jiff::Timestamp;
-use std::collections::BTreeSet;
+use keys::{Keys, Supplies, Supply, is_unchanged};
 use std::fmt;
 
 /// The operator's folder.
@@ -19,12 +27,12 @@ pub struct Folder<'a> {
     pub manifest: &'a Manifest,
     /// The signature file beside it.
     pub signature: Signature,
-    /// The CA in the CA directory.
-    pub ca: Option<Digest>,
-    /// The masters whose bundles are missing, outdated or about to expire.
-    pub unfit: Vec<NodeName>,
-    /// The masters of valid certificates that the CA has replaced or that no listed master gets.
-    pub superseded: BTreeSet<NodeName>,
+    /// The CA directory.
+    pub pki: Pki,
+    /// True if the run may sign and issue; false if it only delivers.
+    pub has_key: bool,
+    /// The longest lifetime of new certificates.
+    pub days: Option<u16>,
     /// True if the operator brings a trust file that a master lacks.
     pub has_new_trust: bool,
 }
@@ -41,7 +49,8 @@ pub enum Signature {
 }
 
 /// One step. Those after `Deliver` observe the cluster again, and may find nothing to do.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[serde(tag = "do", content = "masters", rename_all = "camelCase")]
 pub enum Step {
     /// Create the CA of a new cluster, and pin it.
     CreateCa,
@@ -49,8 +58,12 @@ pub enum Step {
     Raise,
     /// Go on with the manifest in force, from which the file differs in nothing that counts.
     Keep,
-    /// Issue these masters' certificates.
+    /// Issue new keys to these masters.
+    NewKeys(Vec<NodeName>),
+    /// Issue certificates for the keys that these masters have.
     Issue(Vec<NodeName>),
+    /// Give these masters the bundles that the folder has.
+    Install(Vec<NodeName>),
     /// Sign the file.
     Sign,
     /// Deliver the trust file.
@@ -67,8 +80,8 @@ pub enum Step {
     Join(Vec<NodeName>),
     /// Remove the Node objects of these former masters.
     RemoveNodes(Vec<NodeName>),
-    /// Deliver a generation that revokes the certificates that no member uses.
-    Revoke,
+    /// Deliver a generation that revokes these masters' retired certificates.
+    Revoke(Vec<NodeName>),
 }
 
 impl Step {
@@ -85,6 +98,8 @@ impl fmt::Display for Step {
             Step::Raise => f.write_str("raise the generation"),
             Step::Keep => f.write_str("sign nothing: a master already has this manifest"),
             Step::Issue(names) => write!(f, "issue certificates to {}", joined(names, ", ")),
+            Step::NewKeys(names) => write!(f, "issue new keys to {}", joined(names, ", ")),
+            Step::Install(names) => write!(f, "install this folder's certificates on {}", joined(names, ", ")),
             Step::Sign => f.write_str("sign the manifest"),
             Step::Trust => f.write_str("deliver the trust file"),
             Step::Seed(names) => write!(f, "write a seed for {}", joined(names, ", ")),
@@ -93,7 +108,7 @@ impl fmt::Display for Step {
             Step::Configure => f.write_str("update Kubernetes' certificates, addresses and endpoint"),
             Step::Join(names) => write!(f, "join {} to Kubernetes", joined(names, ", ")),
             Step::RemoveNodes(names) => write!(f, "remove the Kubernetes node of {}", joined(names, ", ")),
-            Step::Revoke => f.write_str("revoke retired certificates in a further generation"),
+            Step::Revoke(names) => write!(f, "revoke retired certificates of {}", joined(names, ", ")),
         }
     }
 }
@@ -111,6 +126,12 @@ pub enum Obstacle {
         joined(.0, ", ")
     )]
     NoCa(Vec<NodeName>),
+    /// An API server would get a certificate that its clients do not trust.
+    #[error(
+        "the CA directory lacks the CA that the API servers' clients trust; copy apiserver-ca.crt and apiserver-ca.key into \
+         it and run 'quorate pki issue', or to give all masters another one, run 'quorate pki issue --renew'"
+    )]
+    ServingCa,
 }
 
 impl Obstacle {
@@ -127,7 +148,9 @@ impl Obstacle {
 /// Returns whether two manifests ask for the same, whatever their generation, date and comments.
 pub fn says_the_same(one: &Manifest, other: &Manifest) -> bool {
     let Manifest { generation, digest, issued_at, supersedes, .. } = *other;
-    Manifest { generation, digest, issued_at, supersedes, ..one.clone() } == *other
+    let mut both = [Manifest { generation, digest, issued_at, supersedes, ..one.clone() }, other.clone()];
+    both.iter_mut().for_each(|manifest| manifest.settings.revoked.sort());
+    both[0] == both[1]
 }
 
 /// Returns whether `file` was not made from `in_force`, and so would undo a change.
@@ -148,37 +171,83 @@ pub fn removed<'a>(before: &'a Manifest, after: &Manifest) -> impl Iterator<Item
     before.masters.iter().filter(|was| after.masters.iter().all(|master| master.identity != was.identity))
 }
 
-/// Returns the steps, in order.
-pub fn plan(folder: &Folder<'_>, cluster: &Cluster) -> Result<Vec<Step>, Obstacle> {
-    let mut unseeded = Vec::new();
+/// The whole of one run.
+#[derive(Debug)]
+pub struct Plan {
+    /// The steps, in order.
+    pub steps: Vec<Step>,
+    /// The source of each master's certificates.
+    pub supplies: Supplies,
+    /// The history that the masters get before the manifest.
+    pub history: History,
+    /// The work that the steps leave.
+    pub undone: Vec<Undone>,
+}
+
+impl Plan {
+    /// Returns whether the cluster differs from the file, or has unfinished work.
+    pub fn has_drift(&self, manifest: &Manifest, cluster: &Cluster) -> bool {
+        self.steps.iter().any(|step| !matches!(step, Step::Keep | Step::Deliver))
+            || self.undone.iter().any(|undone| !matches!(undone, Undone::Skipped(_)))
+            || cluster.holders(manifest) < cluster.hosts.len()
+    }
+}
+
+/// Plans a run.
+pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Plan, Obstacle> {
+    let (file, mut unseeded) = (folder.manifest, Vec::new());
     for host in &cluster.hosts {
         match &host.answer {
-            Err(_) if is_new(&host.master, folder.manifest, cluster) => unseeded.push(host.master.name.clone()),
+            Err(_) if folder.has_key && is_new(&host.master, file, cluster) => unseeded.push(host.master.name.clone()),
             Err(why) => return Err(Obstacle::Down(host.master.name.clone(), why.clone())),
             Ok(_) => {}
         }
     }
-    let creates_ca = folder.ca.or(folder.manifest.ca).is_none()
-        && folder.manifest.etcd == EtcdPhase::Genesis
+    let ca = cluster.ca(file).or(folder.pki.ca).or_else(|| folder.pki.bundles.values().next()?.set.node.ca);
+    let creates_ca = folder.pki.ca.or(file.ca).is_none()
+        && file.etcd == EtcdPhase::Genesis
         && folder.signature == Signature::Missing
         && cluster.newest().is_none();
-    let issued = if creates_ca { folder.unfit.clone() } else { issued(folder, cluster)? };
-    let source = source(folder, cluster);
-    // A file that is signed and in force nowhere is signed again, because its first key may not be trusted.
-    let signs = source != Some(Step::Keep);
-    let mut steps = Vec::new();
-    steps.extend(creates_ca.then_some(Step::CreateCa));
-    steps.extend(source);
-    steps.extend((!issued.is_empty()).then(|| Step::Issue(issued.clone())));
-    steps.extend(signs.then_some(Step::Sign));
-    steps.extend(folder.has_new_trust.then_some(Step::Trust));
+    let history = folder.pki.history(file, cluster, now);
+    let can_issue = folder.has_key && (creates_ca || (ca.is_some() && ca == folder.pki.ca));
+    let keys = Keys { folder, cluster, history: &history, ca: ca.filter(|_| !creates_ca), can_issue, now };
+    let supplies = keys.supplies()?;
+    let mut lacking = supplied(&supplies, &[Supply::NoCa]);
+    lacking.retain(|name| folder.has_key && !is_unchanged(name, file, cluster));
+    if !lacking.is_empty() {
+        return Err(Obstacle::NoCa(lacking));
+    }
+    let mut steps = Vec::from_iter(creates_ca.then_some(Step::CreateCa));
+    steps.extend(preparation(folder, cluster, &supplies));
+    let facts = Facts { history: &history, manifest: file, ca, usage: keys.usage_after(&supplies), now };
+    let mut undone = Vec::new();
     if unseeded.is_empty() {
         steps.push(Step::Deliver);
-        steps.extend(follow_ups(folder, cluster, &issued));
+        let (taken, omitted): (Vec<_>, Vec<_>) =
+            follow_ups(cluster, &facts).into_iter().partition(|step| can_take(step, folder, cluster));
+        steps.extend(taken);
+        undone = left_undone(&steps, &omitted, &supplies, &facts);
     } else {
         steps.push(Step::Seed(unseeded));
     }
-    Ok(steps)
+    Ok(Plan { steps, supplies, history, undone })
+}
+
+/// Returns the steps between the CA's creation and the delivery.
+fn preparation(folder: &Folder<'_>, cluster: &Cluster, supplies: &Supplies) -> Vec<Step> {
+    let mut steps = Vec::from_iter(source(folder, cluster).filter(|_| folder.has_key));
+    // A file that is signed and in force nowhere is signed again, because its first key may not be trusted.
+    steps.extend((folder.has_key && steps != [Step::Keep]).then_some(Step::Sign));
+    steps.extend(folder.has_new_trust.then_some(Step::Trust));
+    let names = |kinds: &[Supply]| Some(supplied(supplies, kinds)).filter(|names| !names.is_empty());
+    steps.extend(names(&[Supply::NewKeys]).map(Step::NewKeys));
+    steps.extend(names(&[Supply::Reissue, Supply::Certify]).map(Step::Issue));
+    steps.extend(names(&[Supply::Bundle]).map(Step::Install));
+    steps
+}
+
+fn supplied(supplies: &Supplies, kinds: &[Supply]) -> Vec<NodeName> {
+    supplies.iter().filter(|(_, supply)| kinds.contains(supply)).map(|(name, _)| name.clone()).collect()
 }
 
 /// Returns whether a master that does not answer may be waiting for its seed.
@@ -208,67 +277,6 @@ fn source(folder: &Folder<'_>, cluster: &Cluster) -> Option<Step> {
     }
     let is_changed = !says_the_same(file, &newest.manifest) || cluster.is_forked() || folder.has_new_trust;
     Some(if is_changed { Step::Raise } else { Step::Keep })
-}
-
-/// Returns the masters that get certificates. A folder without the cluster's CA can still make other changes.
-fn issued(folder: &Folder<'_>, cluster: &Cluster) -> Result<Vec<NodeName>, Obstacle> {
-    let file = folder.manifest;
-    if folder.ca.is_some() && file.ca.is_none_or(|pinned| Some(pinned) == folder.ca) {
-        return Ok(folder.unfit.clone());
-    }
-    let keeps_own = |name: &NodeName| {
-        cluster.oldest().is_some_and(|before| {
-            let seat = |manifest: &Manifest| manifest.master(name).map(|it| (it.address, it.identity.clone()));
-            seat(before) == seat(file) && before.vip.addresses == file.vip.addresses && before.ca == file.ca
-        })
-    };
-    let lacking: Vec<_> = folder.unfit.iter().filter(|name| !keeps_own(name)).cloned().collect();
-    if lacking.is_empty() { Ok(lacking) } else { Err(Obstacle::NoCa(lacking)) }
-}
-
-fn follow_ups(folder: &Folder<'_>, cluster: &Cluster, issued: &[NodeName]) -> Vec<Step> {
-    let (file, mut steps) = (folder.manifest, Vec::new());
-    if file.migration.is_some() {
-        return steps;
-    }
-    steps.extend((!matches!(file.etcd, EtcdPhase::Formed { .. })).then_some(Step::Seal));
-    // The rest needs every master's answer, and after a recovery the API servers have to restart first.
-    let can_go_on = cluster.hosts.len() == file.masters.len() && !matches!(file.etcd, EtcdPhase::Recovery(_));
-    let Some(before) = cluster.oldest().filter(|_| can_go_on) else { return steps };
-    if cluster.runs_kubeadm() && file.api.is_some() {
-        // A joining master uses the new endpoint.
-        steps.extend(needs_configure(before, file, cluster).then_some(Step::Configure));
-        let joiners = cluster.hosts.iter().filter(|host| lacks_control_plane(host));
-        let joiners: Vec<_> = joiners.map(|host| host.master.name.clone()).collect();
-        steps.extend((!joiners.is_empty()).then_some(Step::Join(joiners)));
-        let known = before.masters.iter().map(|master| &master.name).chain(&folder.superseded);
-        let former: BTreeSet<_> = known.filter(|name| file.master(name).is_none()).cloned().collect();
-        steps.extend((!former.is_empty()).then(|| Step::RemoveNodes(former.into_iter().collect())));
-    }
-    let drops_master = folder.ca.is_some() && before.masters.iter().any(|was| file.master(&was.name).is_none());
-    let may_replace_keys = issued.iter().any(|name| before.master(name).is_some());
-    steps.extend((drops_master || may_replace_keys || !folder.superseded.is_empty()).then_some(Step::Revoke));
-    steps
-}
-
-/// Masters of 0.4.0 neither report drift nor know the step.
-fn needs_configure(before: &Manifest, file: &Manifest, cluster: &Cluster) -> bool {
-    let planes = cluster.hosts.iter().filter_map(|host| host.status()?.kubernetes.as_ref());
-    let drift: Option<Vec<_>> = planes.map(|plane| plane.drift.as_ref()).collect();
-    drift.is_some_and(|all| {
-        api::moves(before, file) || all.into_iter().flatten().any(|it| it.closed_by == ClosedBy::Apply)
-    })
-}
-
-/// Releases before 0.4.0 do not say whether they have a control plane.
-fn lacks_control_plane(host: &Host) -> bool {
-    match host.status() {
-        Some(status) => match &status.kubernetes {
-            Some(control_plane) => control_plane.unfinished.iter().any(|work| work == "join"),
-            None => status.version.is_some(),
-        },
-        None => host.answer.as_ref().is_ok_and(|answer| answer.in_force.is_none()),
-    }
 }
 
 #[cfg(test)]

@@ -68,7 +68,8 @@ pub fn has_only_listed_members(status: &Summary, manifest: &Manifest) -> bool {
     runs(status, manifest) && voters == manifest.masters.len() && status.etcd.voters == Some(voters)
 }
 
-fn runs(status: &Summary, manifest: &Manifest) -> bool {
+/// Returns whether a master has `manifest` in force.
+pub fn runs(status: &Summary, manifest: &Manifest) -> bool {
     status.manifest.as_ref().is_some_and(|accepted| accepted.digest == manifest.digest.to_string())
 }
 

@@ -5,9 +5,13 @@ use super::ssh::{Connection, Reply};
 use super::status::Report;
 use super::{Delivery, Error, Receipt, Result};
 use crate::foreign;
+use crate::ident::Digest;
 use crate::kubernetes::{Request, UPLOADED_KUBEADM};
 use crate::manifest::parse::parse_in_force;
 use crate::manifest::{DROPPED_BUNDLE, Manifest};
+use crate::pki::history::History;
+use crate::pki::ledger::Issued;
+use crate::pki::set::CertificateSet;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -22,15 +26,22 @@ const WRITE: &str = r#"umask 077 && cat >"$0.new" && mv "$0.new" "$0" && date -u
 /// Syncs each block, so that etcd's log does not wait behind the whole file.
 const UPLOAD: &str =
     r#"dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && chmod 700 "$0.new" && mv "$0.new" "$0""#;
-/// Prints the certificates with which a master, its member and its API server open etcd, and their CAs.
-const INSTALLED: &str = "for file in /var/lib/quorate/pki/*.crt /run/quorate/etcd/node.crt /run/quorate/apiserver/*.crt \
-                         /etc/kubernetes/pki/apiserver-etcd-client.crt; do [ ! -e $file ] || cat $file; done";
-/// Takes a generation, a digest and seconds. Prints the seconds that are left of a claim in its way, or null.
+const HISTORY: &str = "/var/lib/quorate/history.jsonl";
+const APPEND: &str = r#"mkdir -p "${0%/*}" && cat >>"$0" && sync "$0""#;
+/// Prints the parts of [`Keys`], each ended by a null byte.
+const KEYS: &str = r#"part() { for file; do [ ! -e "$file" ] || cat "$file"; echo; done; printf '\0'; }
+    part /var/lib/quorate/pki/*.crt
+    part /run/quorate/etcd/node.crt /run/quorate/apiserver/*.crt /etc/kubernetes/pki/apiserver-etcd-client.crt
+    [ ! -e /var/lib/quorate/pki/enrolled ] || echo enrolled; part
+    part "$1.date"; part "$0""#;
+/// Prints the stored manifests, each ended by a null byte.
+const EARLIER: &str = r#"for file in /var/lib/quorate/manifests/*/manifest.yaml; do cat "$file"; printf '\0'; done"#;
+/// Takes a generation, a digest, seconds and a date. Prints the seconds that are left of a claim in its way, or null.
 const CLAIM: &str = r#"exec 9>>"$0"; flock 9
     read -r now _ </proc/uptime; now=${now%.*}
     read -r end generation digest <"$0" || end=0
     if [ "$end" -gt "$now" ] && [ "$generation" -ge "$1" ] && [ "$digest" != "$2" ]; then echo $((end - now)); exit; fi
-    echo "$((now + $3)) $1 $2" >"$0"; echo null"#;
+    echo "$((now + $3)) $1 $2" >"$0"; echo "$2 $4" >"$0.date"; echo null"#;
 
 /// The manifest in force on a master.
 #[derive(Debug, Clone)]
@@ -39,6 +50,21 @@ pub struct InForce {
     pub manifest: Manifest,
     /// Its text.
     pub text: String,
+}
+
+/// A master's certificates and records.
+#[derive(Debug, Default)]
+pub struct Keys {
+    /// The installed certificates.
+    pub installed: Option<CertificateSet>,
+    /// Those that open etcd, and the copies that its member and its API server read.
+    pub in_use: Vec<Issued>,
+    /// True when the installed certificates came without keys.
+    pub is_marked_enrolled: bool,
+    /// The digest and date of the last manifest that a workstation began to deliver.
+    pub claimed: Option<(Digest, Timestamp)>,
+    /// Its copy of the cluster's history.
+    pub history: History,
 }
 
 /// The position of a master's etcd member when it last had a quorum.
@@ -78,9 +104,30 @@ impl Connection {
         Ok(Report { document, summary, code: reply.code })
     }
 
-    /// Returns the installed certificates and their CAs, in PEM.
-    pub fn certificates(&self) -> Result<String> {
-        Ok(String::from_utf8_lossy(&self.output(&["sh", "-ec", INSTALLED], &[])?).into_owned())
+    /// Returns the installed certificates and the master's copy of the cluster's history.
+    pub fn keys(&self) -> Result<Keys> {
+        let output = self.output(&["sh", "-ec", KEYS, HISTORY, CLAIM_FILE], &[])?;
+        let text = String::from_utf8_lossy(&output);
+        let mut parts = text.splitn(5, '\0');
+        let [installed, copies, marker, claim, history] = [(); 5].map(|()| parts.next().unwrap_or_default());
+        Ok(Keys {
+            installed: CertificateSet::read(installed, &self.name),
+            in_use: Issued::all_in(&[installed, copies].concat(), &self.name),
+            is_marked_enrolled: !marker.is_empty(),
+            claimed: claim.trim().split_once(' ').and_then(|(digest, date)| digest.parse().ok().zip(date.parse().ok())),
+            history: History::read(history),
+        })
+    }
+
+    /// Appends to the master's copy of the history.
+    pub fn record(&self, lines: &str) -> Result {
+        self.output(&["sh", "-c", APPEND, HISTORY], lines.as_bytes()).map(drop)
+    }
+
+    /// Returns the manifests that the master has accepted.
+    pub fn earlier(&self) -> Result<Vec<Manifest>> {
+        let output = self.output(&["sh", "-c", EARLIER], &[])?;
+        Ok(output.split(|byte| *byte == 0).filter_map(|text| Some(parse_in_force("", text).ok()?.manifest)).collect())
     }
 
     /// Returns the position of the etcd member; none if the host has never been one.
@@ -93,7 +140,10 @@ impl Connection {
     pub fn claim(&self, manifest: &Manifest, time: Duration) -> Result<Option<u64>> {
         let [generation, digest, seconds] =
             [manifest.generation.to_string(), manifest.digest.to_string(), time.as_secs().to_string()];
-        self.answer(&["sh", "-ec", CLAIM, CLAIM_FILE, &generation, &digest, &seconds], &[])
+        self.answer(
+            &["sh", "-ec", CLAIM, CLAIM_FILE, &generation, &digest, &seconds, &manifest.issued_at.to_string()],
+            &[],
+        )
     }
 
     /// Asks whether the master would accept `delivery`. It gets no private key, having yet to prove who it is.
@@ -103,6 +153,15 @@ impl Connection {
             // Releases before 0.3 judge a manifest only once it is dropped.
             Err(Error::TooOld(_)) if self.status()?.summary.host.as_deref() == Some(self.name.as_str()) => Ok(()),
             checked => checked.map(drop),
+        }
+    }
+
+    /// Does the same for a delivery without signatures. Returns false if the master's release cannot judge one.
+    pub fn rehearse(&self, delivery: &Delivery) -> Result<bool> {
+        match self.answer::<Receipt>(&["quorate", "receive", "--check", "--unsigned"], &self.json(delivery)?) {
+            Err(Error::TooOld(_)) => Ok(false),
+            Err(Error::Failed { code: 2, cause, .. }) if cause.contains("--unsigned") => Ok(false),
+            checked => checked.map(|_| true),
         }
     }
 

@@ -65,7 +65,7 @@ pub struct Reply {
 }
 
 /// The reason why a command did not run to its end.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 #[error("{name} ({address}): {cause}")]
 pub struct Unreachable {
     name: NodeName,

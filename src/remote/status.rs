@@ -82,6 +82,8 @@ pub(super) struct Finding {
 pub(super) struct Blocked {
     pub hold: Value,
     pub part: Value,
+    pub code: Value,
+    pub why: String,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -107,6 +109,26 @@ impl Summary {
     /// Returns whether the master has a quorum and no step under way. One in maintenance never converges.
     pub fn is_back(&self) -> bool {
         self.etcd.state == "quorate" && self.phase != "converging"
+    }
+
+    /// Returns whether it has this finding.
+    pub fn says(&self, what: &str) -> bool {
+        self.findings.iter().any(|finding| finding.what == what)
+    }
+
+    /// Returns whether the master cannot use the private key of its certificate.
+    pub fn lacks_key(&self) -> bool {
+        self.blocked.iter().any(|it| it.code == "key-sealed-elsewhere" || it.code == "certificate-missing")
+    }
+
+    /// Returns whether all that is left is a restart of its member, which waits for one of these masters.
+    pub fn restarts_after(&self, masters: &[crate::ident::NodeName]) -> bool {
+        let is_named = |word: &str| masters.iter().any(|name| name.as_str() == word);
+        let waits = |it: &Blocked| it.code == "restart-pending" && it.why.split([' ', ',', ':', '\'']).any(is_named);
+        self.phase == "waiting"
+            && self.host_settings.as_ref().is_none_or(|it| it.state != "pending")
+            && !self.blocked.is_empty()
+            && self.blocked.iter().all(waits)
     }
 
     /// Returns why the master refuses `file`, which was put into its drop directory at `delivered`.

@@ -32,6 +32,9 @@ pub struct Notice {
     /// The image that it runs and the one that it could start, where the manifest asks for one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<Told>,
+    /// Its certificates that open etcd, so that they can be revoked after its death.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub certificates: Vec<crate::pki::ledger::Issued>,
 }
 
 impl Notice {
@@ -49,6 +52,7 @@ impl Notice {
             trying: None,
             ails: ails(status, status.at),
             image: None,
+            certificates: Vec::new(),
         })
     }
 }

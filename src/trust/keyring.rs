@@ -198,6 +198,20 @@ impl Keyring {
         self.policy.threshold
     }
 
+    /// Returns why the keys with these `fingerprints` could not sign a manifest together.
+    pub fn objection(&self, fingerprints: &[String], clock: &super::clock::Clock) -> Option<String> {
+        let judge = |fingerprint: &String| {
+            let lines = self.signers.iter().filter(|signer| signer.fingerprint() == *fingerprint);
+            let verdicts =
+                lines.map(|it| it.may_sign(fingerprint, super::MANIFEST_NAMESPACE, Purpose::NewInput(clock)));
+            verdicts.fold(Err(Rejection::UnknownKey { fingerprint: fingerprint.clone() }), Result::or)
+        };
+        let rejected: Vec<_> = fingerprints.iter().filter_map(|it| judge(it).err()).collect();
+        let too_few = || format!("{} keys have to sign; add the others with 'quorate sign --append'", self.threshold());
+        (fingerprints.len() - rejected.len() < self.threshold())
+            .then(|| rejected.first().map_or_else(too_few, ToString::to_string))
+    }
+
     /// Counts the signatures of `bytes`: each key once, however many signatures it made (TUF §5.3.4).
     pub(super) fn tally(
         &self,

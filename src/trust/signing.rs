@@ -40,6 +40,9 @@ pub enum SigningError {
     /// ssh-keygen cannot be run.
     #[error("this key needs ssh-keygen; install the OpenSSH client, or load the key into ssh-agent")]
     NoKeygen(#[source] io::Error),
+    /// ssh-keygen would have to read a pipe a second time.
+    #[error("this key cannot come from a pipe; load it with 'ssh-add -' and give its public key")]
+    Piped,
     /// ssh-keygen made no signature.
     #[error("ssh-keygen did not sign ({0}); without a terminal for a passphrase, load the key with 'ssh-add' first")]
     Keygen(String),
@@ -78,17 +81,15 @@ impl Key {
             2 => {}
             _ => return Err(SigningError::Several),
         }
-        let armoured = armour::body(LABEL, text).map(|body| Zeroizing::new(armour::rewrapped(LABEL, body)));
-        let keygen = Key::Keygen(path.to_owned());
-        let Some(private) = armoured.and_then(|text| PrivateKey::from_openssh(text.as_str()).ok()) else {
-            return Ok(keygen);
-        };
+        let is_piped = path == Path::new("-") || path.metadata().is_ok_and(|found| !found.is_file());
+        let keygen = if is_piped { Err(SigningError::Piped) } else { Ok(Key::Keygen(path.to_owned())) };
+        let Some(private) = private_key(text) else { return keygen };
         let built_in =
             matches!(private.algorithm(), Algorithm::Ed25519 | Algorithm::Ecdsa { curve: EcdsaCurve::NistP256 });
         if built_in && !private.is_encrypted() {
             return Ok(Key::File(Box::new(private)));
         }
-        Ok(in_agent(private.public_key().key_data()).unwrap_or(keygen))
+        in_agent(private.public_key().key_data()).or(keygen)
     }
 
     /// Signs `bytes` for `namespace`.
@@ -111,6 +112,17 @@ impl Key {
         envelope.algorithm().map_err(SigningError::Algorithm)?;
         if envelope.covers(bytes) { Ok(envelope) } else { Err(SigningError::Faulty) }
     }
+}
+
+/// Returns the fingerprint of the public or private key in `text`, without asking for a passphrase.
+pub fn fingerprint(text: &str) -> Option<String> {
+    let text = text.trim_start_matches('\u{feff}').trim();
+    let public = PublicKey::from_openssh(text).ok().or_else(|| Some(private_key(text)?.public_key().clone()))?;
+    Some(public.fingerprint(HashAlg::Sha256).to_string())
+}
+
+fn private_key(text: &str) -> Option<PrivateKey> {
+    PrivateKey::from_openssh(Zeroizing::new(armour::rewrapped(LABEL, armour::body(LABEL, text)?)).as_str()).ok()
 }
 
 fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, SigningError> {

@@ -15,6 +15,7 @@ const QUORATE: &str = r#"#!/bin/sh
 current=var/lib/quorate/manifests/current
 generation() { sed -n 's/^ *generation: \([0-9]*\).*/\1/p' "$1/manifest.yaml" | grep . || echo 0; } 2>/dev/null
 [ -e deaf ] || [ "$(generation run/quorate/drop)" -le "$(generation $current)" ] || cp run/quorate/drop/manifest.yaml* $current
+[ -e deaf ] || [ ! -e run/quorate/drop/node.pem ] || mv run/quorate/drop/node.pem var/lib/quorate/pki/node.crt
 digest=$(sha256sum <$current/manifest.yaml | cut -c1-64)
 sed "s/\(\"at\": *\"\)[^\"]*/\1$(date -u +%FT%T.%NZ)/; s/\(\"digest\": *\"\)[^\"]*/\1$digest/
     s/\(\"host\": *\"\)m1/\1${PWD##*/}/" ../status.json
@@ -56,7 +57,7 @@ impl Site {
 
 #[test]
 fn a_change_takes_one_command_with_masters_of_every_release() {
-    for release in ["b981ddc", "ba6152c", "5cdbffd5", "5205c58d"] {
+    for release in ["b981ddc", "ba6152c", "5cdbffd5", "5205c58d", "d64ad06d"] {
         let site = sealed(release);
         site.run(&format!("sed -i 's/renew: true/renew: false/' manifest.yaml; {APPLY}"));
         site.runs("manifest.yaml", 3);
@@ -129,7 +130,7 @@ fn a_lost_ca_is_replaced_in_steps_and_never_at_once() {
     site.run("quorate pki replace");
     site.fails(3, "quorate pki replace", "does not have this manifest");
     assert!(site.run(&format!("{APPLY}; quorate pki replace; {APPLY}")).contains("issued  m1"));
-    site.fails(3, "quorate pki replace", "lack their new certificates");
+    assert!(site.run("quorate pki replace").contains("step 3 of 3"));
 }
 
 #[test]

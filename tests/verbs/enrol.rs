@@ -219,7 +219,7 @@ fn requests_that_are_not_what_they_say_are_refused_and_nothing_is_signed() {
     // Another cluster.
     let another = manifest.replace("3f0c6a52-5d0e-4b8e-9a3f", "3f0c6a52-5d0e-4b8e-9a40");
     fs::write(site.at("another.yaml"), another).unwrap();
-    assert!(sign(&["--manifest", "another.yaml", "--fingerprint", own]).contains("it was made in the cluster"));
+    assert!(sign(&["--manifest", "another.yaml", "--fingerprint", own]).contains("belongs to the cluster"));
     // A damaged one beside a good one.
     let text = fs::read_to_string(site.at("m3.csr")).unwrap();
     fs::write(site.at("damaged.csr"), text.replacen("MII", "MIJ", 1)).unwrap();

@@ -45,9 +45,12 @@ fn configure_changes_no_master_before_all_agree_and_none_after_one_fails() {
         site.write(&format!("{name}/difference.json"), json!({ "names": [], "lines": ["add --v=2"], "lost": [] }));
     }
     site.write("m3/difference.json", json!({ "names": ["k8s"], "lines": [], "lost": ["remove --own=1"] }));
-    let said = site.run("! quorate kubernetes configure; quorate kubernetes configure --overwrite --dry-run");
+    let said = site.run("quorate kubernetes configure && exit 1; quorate kubernetes configure --overwrite --dry-run");
     assert!(said.contains("remove --own=1 (an edit by hand is lost)") && said.contains("'--overwrite'"), "{said}");
-    site.run("mv m3 off; ! quorate kubernetes configure --overwrite; mv off m3; [ ! -e configured ]");
+    site.run("mv m3 off; quorate kubernetes configure --overwrite && exit 1; mv off m3; [ ! -e configured ]");
+    survey(&site, "m3", &["Join"], &Value::Null);
+    assert!(site.run("! quorate kubernetes configure --overwrite").contains("m3 has not finished joining"));
+    survey(&site, "m3", &[], &Value::Null);
     site.run("touch m2/fails; ! quorate kubernetes configure --overwrite");
     assert_eq!(site.run("xargs <configured"), "m3 m1 m2\n", "certificates come first");
 }

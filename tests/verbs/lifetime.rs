@@ -76,6 +76,8 @@ fn a_replaced_key_is_revoked_once_its_master_has_the_new_one() {
     site.deliver(&["m2"], 3);
     site.revokes(&old);
     site.run("rm -r m3");
+    site.revokes(&old);
+    site.run("rm -r m1");
     site.revokes(&[]);
 }
 

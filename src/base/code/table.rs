@@ -114,6 +114,8 @@ codes! {
             "Run 'quorate apply --key KEY' on the workstation, or repair the renewal service."
         CertificateLacksVip "certificate-lacks-vip" "This master's certificate does not list the VIP."
             "Run 'quorate apply --key KEY' on the workstation."
+        ChangeUnfinished "change-unfinished" "A retired certificate still opens etcd, or a former master's node is left."
+            "Run 'quorate apply --key KEY' on the workstation, which names what it cannot finish."
         RenewalFailed "renewal-failed" "The renewal service did not issue a certificate."
             "Repair the service. The master retries every hour."
         BundleRefused "bundle-refused" "A delivered node.pem does not fit this master."

@@ -2,18 +2,19 @@
 
 use super::Change;
 use crate::cli::Exit;
-use crate::cli::signed::{Signed, Stale};
-use crate::ident::Digest;
+use crate::cli::signed::Signed;
+use crate::ident::NodeName;
 use crate::manifest::Manifest;
-use crate::pki::ledger::issuer;
+use crate::pki::history::History;
 use crate::remote::Delivery;
-use crate::remote::cluster::Cluster;
-use crate::remote::plan::{ca, removed};
+use crate::remote::cluster::{Cluster, Host};
+use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
-use crate::remote::progress::{Progress, progress};
+use crate::remote::progress::{Progress, progress, runs};
 use crate::remote::ssh::{Connection, together};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const PAUSE: Duration = Duration::from_secs(2);
@@ -21,13 +22,17 @@ const PAUSE: Duration = Duration::from_secs(2);
 const STUCK_FOR: Duration = Duration::from_secs(45);
 /// A claim has to last until the masters have accepted the manifest. From then on, they refuse its rivals themselves.
 const CLAIM: Duration = Duration::from_secs(120);
+/// A skipped master that is only restarting is healthy again by then.
+const SKIPPED_FOR: Duration = Duration::from_secs(20);
 
-/// The hosts that get a manifest.
-pub(super) struct Targets<'a> {
-    change: &'a Change,
-    cluster: &'a Cluster,
-    signed: &'a Signed,
+/// The `node.pem` of each master that gets one.
+pub(super) type Bundles = BTreeMap<NodeName, String>;
+
+/// The right to deliver a manifest that all hosts would accept. Dropped unused, it lets other operators go on.
+pub(super) struct Claim {
+    manifest: Manifest,
     masters: Vec<Target>,
+    former: Vec<Target>,
 }
 
 struct Target {
@@ -37,8 +42,8 @@ struct Target {
 }
 
 /// Refuses a change of the CA that would stop etcd, unless the operator accepts that.
-pub(super) fn guard_ca(change: &Change, manifest: &Manifest, offered: Option<Digest>, cluster: &Cluster) -> Result<()> {
-    if !ca::costs_quorum(manifest, offered, cluster) {
+pub(super) fn guard_ca(change: &Change, manifest: &Manifest, cluster: &Cluster) -> Result<()> {
+    if !ca::costs_quorum(manifest, cluster) {
         return Ok(());
     }
     if change.accepts.ca_outage {
@@ -53,49 +58,69 @@ pub(super) fn guard_ca(change: &Change, manifest: &Manifest, offered: Option<Dig
     .context(Exit::Refused)
 }
 
-impl<'a> Targets<'a> {
-    /// Returns the masters that answer, each with its bundle.
-    pub(super) fn new(change: &'a Change, cluster: &'a Cluster, signed: &'a Signed) -> Result<Self> {
-        guard_ca(change, &signed.manifest, None, cluster)?;
-        let mut masters = Vec::new();
-        for host in cluster.hosts.iter().filter(|host| host.answer.is_ok()) {
-            let bundle = signed.bundle(&change.pki, &host.master, Stale::Warn)?;
-            let delivery = Delivery { master: Some(host.master.name.clone()), bundle, ..without_master(signed) };
-            masters.push(Target { connection: host.connection.clone(), moved: host.moved.clone(), delivery });
-        }
-        if signed.manifest.ca.is_none() {
-            let offered = masters.iter().find_map(|target| issuer(target.delivery.bundle.as_ref()?));
-            guard_ca(change, &signed.manifest, offered.map(|ca| ca.fingerprint()), cluster)?;
-        }
-        Ok(Self { change, cluster, signed, masters })
-    }
+/// Returns the masters that answer.
+fn targets(cluster: &Cluster, signed: &Signed) -> Vec<Target> {
+    let target = |host: &Host| {
+        let delivery = Delivery { master: Some(host.master.name.clone()), ..without_master(signed) };
+        Target { connection: host.connection.clone(), moved: host.moved.clone(), delivery }
+    };
+    cluster.hosts.iter().filter(|host| host.answer.is_ok()).map(target).collect()
+}
 
-    /// Has each master judge the manifest. Returns the former masters that would take it too, to leave the cluster.
-    pub(super) fn check(&self) -> Result<Vec<Connection>> {
-        self.masters.iter().try_for_each(|target| target.connection.check(&target.delivery))?;
-        let former = self.cluster.oldest().into_iter().flat_map(|before| removed(before, &self.signed.manifest));
-        let former = former.filter(|was| !self.change.skip.contains(&was.name));
-        let former = former.filter(|was| self.cluster.hosts.iter().all(|host| host.connection.address != was.address));
-        let answers = |was: &Connection| {
-            let checked = was.check(&without_master(self.signed));
-            checked.inspect_err(|error| warnln!("quorate: going on without the former master {error}")).is_ok()
-        };
-        Ok(former.map(|was| self.change.login.to(was)).filter(answers).collect())
-    }
+/// Has each master judge the manifest. Returns the former masters that would take it too, to leave the cluster.
+pub(super) fn check(cluster: &Cluster, signed: &Signed) -> Result<Vec<Connection>> {
+    targets(cluster, signed).iter().try_for_each(|target| target.connection.check(&target.delivery))?;
+    let accepts = |was: &&Host| {
+        let check = |_| was.connection.check(&without_master(signed)).map_err(|error| error.to_string());
+        let checked = was.answer.as_ref().map_err(String::clone).and_then(check);
+        checked.inspect_err(|error| warnln!("quorate: going on without the former master {error}")).is_ok()
+    };
+    Ok(cluster.former.iter().filter(accepts).map(|was| was.connection.clone()).collect())
+}
 
-    /// Claims and checks all masters, runs `commit`, delivers, and waits until they have converged.
-    pub(super) fn deliver(&self, commit: impl FnOnce() -> Result<()>) -> Result<()> {
-        let manifest = &self.signed.manifest;
-        let prepared = self.claim().and_then(|()| self.check()).and_then(|former| commit().map(|()| former));
-        let former = prepared.inspect_err(|_| {
-            let _or_they_expire = together(&self.masters, |target| target.connection.claim(manifest, Duration::ZERO));
+/// Gives each master the part of `history` that it lacks. One with a full disk does not stop the change.
+pub(super) fn record(cluster: &Cluster, history: &History) -> Result<()> {
+    let results = together(&cluster.hosts, |host| {
+        let missing = history.missing_from(&host.answer.as_ref().ok()?.keys.history);
+        Some(missing.map_or(Ok(()), |lines| host.connection.record(&lines)))
+    });
+    let results = results.into_iter().flatten().inspect(|result| {
+        result.as_ref().err().iter().for_each(|error| warnln!("warning: cannot store the history on {error}"));
+    });
+    results.reduce(|one, other| one.or(other)).transpose().map(drop).context(Exit::Failed)
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        if !self.masters.is_empty() {
+            let _or_they_expire = together(&self.masters, |it| it.connection.claim(&self.manifest, Duration::ZERO));
             warnln!("quorate: nothing was delivered");
-        })?;
-        let leaves = |connection| Target { connection, moved: None, delivery: without_master(self.signed) };
-        let former: Vec<_> = former.into_iter().map(leaves).collect();
+        }
+    }
+}
+
+impl Claim {
+    /// Checks and claims all masters.
+    pub(super) fn take(cluster: &Cluster, signed: &Signed) -> Result<Self> {
+        // The check comes first, so that an interruption of it leaves no claim. A rival explains a refusal better.
+        let checked = check(cluster, signed);
+        let mut claim =
+            Self { manifest: signed.manifest.clone(), masters: targets(cluster, signed), former: Vec::new() };
+        claim.exclude_rivals(cluster)?;
+        let leaves = |connection| Target { connection, moved: None, delivery: without_master(signed) };
+        claim.former = checked?.into_iter().map(leaves).collect();
+        Ok(claim)
+    }
+
+    /// Delivers, and waits until the masters have converged. Returns true if their members cannot restart yet.
+    pub(super) fn deliver(mut self, change: &Change, bundles: &Bundles) -> Result<bool> {
+        let (manifest, mut masters) = (&self.manifest, std::mem::take(&mut self.masters));
+        for Target { delivery, .. } in &mut masters {
+            delivery.bundle = delivery.master.as_ref().and_then(|name| bundles.get(name)).cloned();
+        }
         // All at once: the first master to get a network change may leave the network.
-        let all: Vec<_> = self.masters.iter().chain(&former).collect();
-        let exits = together(&all, |target| target.follow(manifest, self.change.wait));
+        let all: Vec<_> = masters.iter().chain(&self.former).collect();
+        let exits = together(&all, |target| target.follow(manifest, change));
         let (generation, digest) = (manifest.generation, manifest.digest.short());
         if let Some(exit) = [Exit::Reverted, Exit::Failed, Exit::Waiting].into_iter().find(|exit| exits.contains(exit))
         {
@@ -105,32 +130,32 @@ impl<'a> Targets<'a> {
         }
         // A master publishes its generation at the end of a run and reads the others' in the next. Without these two
         // rounds, status would lag until the timers have fired.
-        for target in self.masters.iter().chain(&self.masters) {
+        for target in masters.iter().chain(&masters) {
             let _or_by_its_timer = target.moved.as_ref().unwrap_or(&target.connection).reconcile();
         }
-        let (count, all) = (self.masters.len(), manifest.masters.len());
+        let (count, all) = (masters.len(), manifest.masters.len());
         sayln!("generation {generation} ({digest}) is in force on {count} of {all} masters");
-        Ok(())
+        Ok(exits.contains(&Exit::Pending))
     }
 
     /// Lets only one of two operators go on. Both claim in the order of the addresses, so the first claim decides.
-    fn claim(&self) -> Result<()> {
+    fn exclude_rivals(&self, cluster: &Cluster) -> Result<()> {
         let mut masters: Vec<_> = self.masters.iter().map(|target| &target.connection).collect();
         masters.sort_by_key(|master| master.address);
         for master in masters {
-            let (name, manifest) = (&master.name, &self.signed.manifest);
+            let (name, manifest) = (&master.name, &self.manifest);
             let claimed = master.claim(manifest, CLAIM)?;
             let found = master.in_force()?.map(|found| found.manifest);
             let found =
                 found.filter(|found| found.cluster_id == manifest.cluster_id && found.digest != manifest.digest);
-            let lost = match (found.filter(|found| self.cluster.holders(found) == 0), claimed) {
+            let lost = match (found.filter(|found| cluster.holders(found) == 0), claimed) {
                 (Some(found), _) => anyhow!(
                     "another administrator has just applied generation {}; repeat this command to see the difference",
                     found.generation
                 ),
                 (None, Some(seconds)) => anyhow!(
-                    "another administrator is delivering a manifest to {name}; repeat this command in {seconds} s, or as \
-                     soon as theirs has ended"
+                    "another administrator is delivering a manifest to {name}, or a run with another manifest was \
+                     interrupted; repeat this command in {seconds} s"
                 ),
                 (None, None) => continue,
             };
@@ -141,11 +166,18 @@ impl<'a> Targets<'a> {
 }
 
 fn without_master(signed: &Signed) -> Delivery {
-    Delivery { master: None, manifest: signed.text.clone(), signature: signed.signature.clone(), bundle: None }
+    Delivery {
+        master: None,
+        manifest: signed.text.clone(),
+        signature: signed.signature.clone(),
+        bundle: None,
+        signers: None,
+    }
 }
 
 impl Target {
-    fn follow(&self, manifest: &Manifest, wait: Duration) -> Exit {
+    /// Returns `Pending` if only a restart is left, which waits for a skipped master.
+    fn follow(&self, manifest: &Manifest, change: &Change) -> Exit {
         let name = &self.connection.name;
         let delivered = match self.connection.deliver(&self.delivery) {
             Ok(at) => at,
@@ -158,10 +190,14 @@ impl Target {
             sayln!("{name}  delivered; this master leaves the cluster");
             return Exit::Fine;
         }
-        let mut last_moved = Duration::ZERO;
+        let (mut last_moved, mut last_free) = (Duration::ZERO, Duration::ZERO);
         let ask = |elapsed: Duration| {
             let moved = self.moved.as_ref().and_then(|moved| moved.status().ok());
-            let (state, line) = match moved.map_or_else(|| self.connection.status(), Ok) {
+            let report = moved.map_or_else(|| self.connection.status(), Ok);
+            if !report.as_ref().is_ok_and(|it| runs(&it.summary, manifest) && it.summary.restarts_after(&change.skip)) {
+                last_free = elapsed;
+            }
+            let (state, line) = match report {
                 Ok(report) => progress(&report.summary, manifest, delivered),
                 Err(error) => (Progress::Pending, format!("no answer from {error}")),
             };
@@ -171,12 +207,13 @@ impl Target {
             let exit = match state {
                 Progress::Converged => Exit::Fine,
                 Progress::Reverted => Exit::Reverted,
+                Progress::Pending if elapsed.saturating_sub(last_free) >= SKIPPED_FOR => Exit::Pending,
                 Progress::Stuck if elapsed.saturating_sub(last_moved) >= STUCK_FOR => Exit::Failed,
                 Progress::Stuck | Progress::Pending => return Poll::Pending(line, Exit::Waiting),
             };
             sayln!("{name}  {line}");
             Poll::Ready(exit)
         };
-        poll(wait, PAUSE, |line| sayln!("{name}  {line}"), ask)
+        poll(change.wait, PAUSE, |line| sayln!("{name}  {line}"), ask)
     }
 }

@@ -1,15 +1,22 @@
-//! `quorate apply --key`: shows the plan, has its risks confirmed, and carries out its steps.
+//! Carries out a plan. The folder changes only once the masters would accept the manifest.
 
-use super::delivery::{Targets, guard_ca};
-use super::{Change, folder, show_effects};
+use super::delivery::{self, Bundles, Claim};
+use super::prepare::Prepared;
+use super::{Change, Mode};
 use crate::cli::draft::{Draft, refuse_outdated};
-use crate::cli::signed::{Signed, Stale, review};
-use crate::cli::{Exit, cluster, kubernetes, pki, retired, seed, sign};
+use crate::cli::sign::Signer;
+use crate::cli::signed::{Signed, covers, signature_of};
+use crate::cli::{Exit, cluster, kubernetes, pki, report, retired, seed};
+use crate::clock::now;
 use crate::ident::NodeName;
 use crate::manifest::host::joined;
 use crate::manifest::{EtcdPhase, signature_file};
+use crate::pki::history::Record;
+use crate::pki::set::CertificateSet;
+use crate::pki::undone::Undone;
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::{Obstacle, Step, may_skip_first_generation, plan};
+use crate::remote::plan::keys::Supply;
+use crate::remote::plan::{Obstacle, Step, may_skip_first_generation};
 use crate::remote::ssh::Login;
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
@@ -18,58 +25,23 @@ use std::io::{self, IsTerminal};
 use std::path::Path;
 
 impl Change {
-    /// Makes the whole change. The manifest file is written only once the masters would accept it.
-    pub(in crate::cli) fn make(&self, key: &Path) -> Result<()> {
-        let mut draft = Draft::read(&self.file)?;
-        let cluster = self.observe(&draft.manifest)?;
-        if !self.accepts.ca_outage {
-            // Before any certificate of the other CA is issued.
-            guard_ca(self, &draft.manifest, None, &cluster)?;
-        }
-        let folder = folder::observe(self, &draft, &cluster)?;
-        let steps = plan(&folder, &cluster).map_err(|obstacle| match obstacle {
-            Obstacle::Down(..) => anyhow!(obstacle),
-            Obstacle::NoCa(_) => anyhow!(obstacle).context(Exit::Refused),
-        })?;
-        // A new cluster's manifest is reviewed once it has its CA.
-        if !steps.contains(&Step::CreateCa) {
-            review(&draft.path, &draft.text)?;
-            if folder.ca.is_none() {
-                let pki = foreign::path(&self.pki);
-                warnln!(
-                    "warning: '{pki}' has no CA, so nothing is issued or revoked; if it is lost, see 'quorate help trust'"
-                );
-            }
-        }
-        if steps.contains(&Step::Raise) {
-            draft.raise(&cluster)?;
-        }
-        let kept = steps.contains(&Step::Keep).then(|| Signed::in_force(&cluster)).transpose()?;
-        let has_risk = show_effects(kept.as_ref().map_or(&draft.manifest, |kept| &kept.manifest), &cluster);
-        sayln!("steps:");
-        steps.iter().for_each(|step| sayln!("  - {step}"));
-        sayln!("");
-        if self.is_dry_run {
-            sayln!("nothing was changed");
-            return Ok(());
-        }
-        if has_risk && kept.is_none() && !self.accepts.risks {
+    /// Makes the whole change with `key`. Without one, it delivers the signed file.
+    pub(in crate::cli) fn make(&self, key: Option<&Path>) -> Result<()> {
+        let mode = if key.is_some() { Mode::Sign } else { Mode::Deliver };
+        let mut state = self.prepare(mode).inspect_err(|_| warnln!("quorate: nothing was delivered"))?;
+        state.show();
+        if state.needs_consent() && !self.accepts.risks {
             confirm()?;
         }
-        let moves = cluster.hosts.iter().filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
-        let login = Login { moves: moves.collect(), ..self.login.clone() };
-        let mut run = Run { change: self, login, key, cluster, draft, signed: kept };
-        for (at, step) in steps.iter().enumerate() {
-            let Err(error) = run.take(step) else { continue };
-            if step.is_kubernetes()
-                && steps[at..].contains(&Step::Revoke)
-                && let Err(also) = run.revoke()
-            {
-                warnln!("quorate: {also:#}");
-            }
-            return Err(error);
+        if state.needs_ca() {
+            state.directory = pki::unlock(state.directory.clone(), state.manifest())?;
         }
-        Ok(())
+        let mut signer = Signer::new(key);
+        let signed = state.signed.take().map_or_else(|| signer.sign(&state.draft), Ok)?;
+        let hosts = state.cluster.hosts.iter();
+        let moves = hosts.filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
+        let login = Login { moves: moves.collect(), ..self.login.clone() };
+        Run { change: self, login, signer, state, signed, awaits_restart: false }.finish()
     }
 }
 
@@ -88,61 +60,137 @@ struct Run<'a> {
     change: &'a Change,
     /// The login for the steps after delivery, when a renumbered master has its new address.
     login: Login,
-    key: &'a Path,
-    cluster: Cluster,
-    draft: Draft,
-    signed: Option<Signed>,
+    signer: Signer<'a>,
+    state: Prepared,
+    /// The manifest of the current or last delivery.
+    signed: Signed,
+    /// True when the members wait for a skipped master before they restart.
+    awaits_restart: bool,
 }
 
 impl Run<'_> {
-    fn take(&mut self, step: &Step) -> Result<()> {
-        let (change, manifest) = (self.change, self.draft.manifest.clone());
-        match step {
-            // The plan is shown with their result.
-            Step::Raise | Step::Keep => {}
-            Step::CreateCa => {
-                pki::init(&change.pki, &change.file, false)?;
-                self.draft = Draft::read(&change.file)?;
-                review(&self.draft.path, &self.draft.text)?;
+    fn finish(mut self) -> Result<()> {
+        let steps = self.state.plan.steps.clone();
+        let (mut result, mut may_revoke) = (Ok(()), false);
+        for step in &steps {
+            if result.is_ok() {
+                result = self.take(step);
+                may_revoke = step.is_kubernetes();
+            } else if may_revoke && matches!(step, Step::Revoke(_)) {
+                self.revoke().unwrap_or_else(|error| warnln!("not done: {step}: {error:#}"));
+            } else {
+                warnln!("not done: {step}");
             }
-            Step::Issue(names) => pki::issue_to(&change.pki, &manifest, names, change.days)?,
-            Step::Sign => self.signed = Some(sign::draft(&self.draft, self.key)?),
+        }
+        self.state.plan.undone.extend(self.awaits_restart.then_some(Undone::Restart));
+        self.state.plan.undone.iter().for_each(|undone| warnln!("not done: {undone}"));
+        result?;
+        let Draft { path, text, .. } = Draft::read(&self.change.file)?;
+        if !covers(&signature_of(&path)?, &text) {
+            let file = foreign::path(&path);
+            warnln!("note: no signature covers '{file}' as it is written; 'quorate fetch {file}' gets the signed text");
+        }
+        if self.awaits_restart { Err(anyhow!("not every master has converged")).context(Exit::Waiting) } else { Ok(()) }
+    }
+
+    fn take(&mut self, step: &Step) -> Result<()> {
+        let (change, manifest) = (self.change, self.signed.manifest.clone());
+        match step {
+            // These are done in memory, or by `commit`.
+            Step::CreateCa | Step::Raise | Step::Keep | Step::Sign => {}
+            Step::NewKeys(_) | Step::Issue(_) | Step::Install(_) => {}
             Step::Trust => {
-                save(&mut self.draft, signed(self.signed.as_ref())?)?;
-                change.trust.iter().try_for_each(|trust| trust.deliver(&self.cluster, change.wait))?;
+                let Prepared { cluster, draft, .. } = &mut self.state;
+                let mut accepted = || save(draft, &self.signed);
+                change.trust.iter().try_for_each(|trust| trust.deliver(cluster, change.wait, &mut accepted))?;
             }
             Step::Seed(names) => self.seed(names)?,
             Step::Deliver => self.deliver()?,
             Step::Seal => self.seal()?,
             Step::Configure => kubernetes::readdress(&manifest, &self.login, change.wait)?,
             Step::Join(_) => kubernetes::join(&manifest, &self.login, change.wait)?,
-            Step::RemoveNodes(names) => kubernetes::remove_nodes(&manifest, &self.login, change.wait, names)?,
-            Step::Revoke => self.revoke()?,
+            Step::RemoveNodes(names) => self.remove_nodes(names)?,
+            Step::Revoke(_) => self.revoke()?,
         }
         Ok(())
     }
 
+    /// Makes all of the plan's changes to the folder, and returns the bundles.
+    fn commit(&mut self) -> Result<Bundles> {
+        let Prepared { draft, cluster, directory, new_ca, plan, .. } = &mut self.state;
+        let manifest = &self.signed.manifest;
+        draft.is_unedited()?;
+        new_ca.take().iter().try_for_each(|ca| pki::keep(directory, ca))?;
+        let mut bundles = pki::supply(directory, manifest, cluster, plan, self.change.days)?;
+        for (name, _) in plan.supplies.iter().filter(|(_, supply)| matches!(supply, Supply::Bundle | Supply::Spare)) {
+            bundles.insert(name.clone(), String::from_utf8(report::read(&directory.bundle(name))?)?);
+        }
+        for (name, bundle) in &bundles {
+            plan.history.add(CertificateSet::read(bundle, name).map(|set| set.issued()).unwrap_or_default());
+            // Without 'spec.api', the client certificate lies beside the bundle.
+            if plan.supplies[name] != Supply::Certify {
+                plan.history.add(directory.current(name)?);
+            }
+        }
+        if !bundles.is_empty()
+            || cluster.ca(manifest).is_some_and(|ca| directory.fingerprint(Some(ca)).is_ok_and(|own| own == Some(ca)))
+        {
+            let _may_be_read_only = directory.keep_owner(manifest);
+        }
+        plan.history.0.extend(draft.source.clone().map(|it| Record::Source(manifest.generation, manifest.digest, it)));
+        save(draft, &self.signed).map(|()| bundles)
+    }
+
     fn deliver(&mut self) -> Result<()> {
-        let signed = signed(self.signed.as_ref())?;
-        Targets::new(self.change, &self.cluster, signed)?.deliver(|| save(&mut self.draft, signed))
+        let claim = Claim::take(&self.state.cluster, &self.signed)?;
+        let bundles = self.commit()?;
+        self.record()?;
+        self.awaits_restart = claim.deliver(self.change, &bundles)?;
+        let mut supplied = std::mem::take(&mut self.state.plan.supplies);
+        supplied.retain(|_, supply| supply.changes());
+        if supplied.is_empty() {
+            return Ok(());
+        }
+        self.observe()?;
+        for name in supplied.keys() {
+            let sent = CertificateSet::read(&bundles[name], name).map(|set| set.node);
+            if self.state.cluster.installed(name).map(|set| &set.node) != sent.as_ref() {
+                let why = anyhow!("{name} has not installed its new certificates; see 'quorate status --on {name}'");
+                return Err(why).context(Exit::Failed);
+            }
+        }
+        self.record()
+    }
+
+    fn record(&self) -> Result<()> {
+        delivery::record(&self.state.cluster, &self.state.plan.history)
     }
 
     fn seed(&mut self, names: &[NodeName]) -> Result<()> {
-        let signed = signed(self.signed.as_ref())?;
-        Targets::new(self.change, &self.cluster, signed)?.check()?;
-        save(&mut self.draft, signed)?;
-        let mut seeds = Vec::new();
-        for host in self.cluster.hosts.iter().filter(|host| names.contains(&host.master.name)) {
-            host.answer.as_ref().err().iter().for_each(|why| warnln!("no answer yet from {why}"));
-            seeds.push((&host.master.name, signed.bundle(&self.change.pki, &host.master, Stale::Refuse)?));
+        delivery::check(&self.state.cluster, &self.signed)?;
+        self.state.plan.supplies.retain(|name, _| names.contains(name));
+        let mut bundles = self.commit()?;
+        let Prepared { cluster, draft, .. } = &self.state;
+        // The change may never be delivered, so the cluster learns only of the keys that leave this folder.
+        let mut history = cluster.history(now());
+        for set in bundles.iter().filter_map(|(name, bundle)| CertificateSet::read(bundle, name)) {
+            history.0.extend(set.issued().iter().map(|it| Record::Seeded(it.key)));
+            history.add(set.issued());
         }
-        seed::write(signed, &seeds, "seeds".as_ref(), false)?;
-        if may_skip_first_generation(&signed.manifest, &self.cluster) {
+        delivery::record(cluster, &history)?;
+        cluster
+            .hosts
+            .iter()
+            .filter_map(|host| host.answer.as_ref().err())
+            .for_each(|why| warnln!("no answer yet from {why}"));
+        let seeds: Vec<_> = names.iter().map(|name| (name, bundles.remove(name))).collect();
+        seed::write(&self.signed, &seeds, "seeds".as_ref(), false)?;
+        if may_skip_first_generation(&self.signed.manifest, cluster) {
             warnln!(
                 "warning: etcd forms by itself only if a master has had generation 1. If no server has booted with an \
                  earlier seed, set 'generation: 1' in '{}', remove '{}', and repeat this command before you boot one",
-                foreign::path(&self.draft.path),
-                foreign::path(&signature_file(&self.draft.path))
+                foreign::path(&draft.path),
+                foreign::path(&signature_file(&draft.path))
             );
         }
         let names = joined(names, ", ");
@@ -150,12 +198,13 @@ impl Run<'_> {
     }
 
     fn seal(&mut self) -> Result<()> {
-        let phase = self.draft.manifest.etcd.clone();
+        let phase = self.state.draft.manifest.etcd.clone();
         if matches!(phase, EtcdPhase::Formed { .. }) {
             return Ok(());
         }
-        self.raise()?;
-        if self.draft.manifest.etcd == phase {
+        self.observe()?;
+        self.state.draft.raise(&self.state.cluster)?;
+        if self.state.draft.manifest.etcd == phase {
             return Err(anyhow!("no master reports the new etcd cluster; repeat this command")).context(Exit::Waiting);
         }
         self.sign_and_deliver("seal the etcd cluster")?;
@@ -168,44 +217,59 @@ impl Run<'_> {
         Ok(())
     }
 
+    fn remove_nodes(&mut self, names: &[NodeName]) -> Result<()> {
+        let left = kubernetes::remove_nodes(&self.signed.manifest, &self.login, self.change.wait, names)?;
+        let plan = &mut self.state.plan;
+        let gone = plan.history.left_nodes(&self.signed.manifest).filter(|(name, _)| !left.contains(name));
+        let gone: Vec<_> = gone.map(|(name, generation)| Record::NodeRemoved(name.clone(), generation)).collect();
+        plan.history.0.extend(gone);
+        plan.undone.extend(left.into_iter().map(Undone::Node));
+        self.observe()?;
+        self.record()
+    }
+
     fn revoke(&mut self) -> Result<()> {
-        let (change, manifest) = (self.change, &signed(self.signed.as_ref())?.manifest);
-        let retired = cluster::patiently(change.wait, || retired::look(&change.pki, manifest, manifest, &self.login))?;
+        let retired = cluster::patiently(self.change.wait, || {
+            self.observe()?;
+            let Prepared { cluster, plan, .. } = &self.state;
+            let facts = retired::facts(&plan.history, &self.signed.manifest, cluster);
+            Ok((retired::revocable(&facts, cluster)?, Undone::all(&facts)))
+        });
+        let (retired, mut left) = retired?;
+        left.retain(|it| !matches!(it, Undone::Revocation(_)) && !self.state.plan.undone.contains(it));
+        self.state.plan.undone.extend(left);
         if retired.is_empty() {
             return Ok(());
         }
-        self.raise()?;
-        if retired::revoke(&mut self.draft, &retired)? {
-            self.sign_and_deliver("revoke them")?;
-        }
+        retired::revoke(&mut self.state.draft, &retired)?;
+        self.state.draft.raise(&self.state.cluster)?;
+        self.sign_and_deliver("revoke them")
+    }
+
+    /// Observes the masters again, and stops if another administrator has applied a generation meanwhile.
+    fn observe(&mut self) -> Result<()> {
+        let cluster = Cluster::observe(&self.login, &self.signed.manifest, &self.change.skip);
+        refuse_outdated(&self.change.file, &self.signed.manifest, &cluster)?;
+        Obstacle::first_down(&cluster)?;
+        self.state.plan.history.0.extend(cluster.history(now()).0);
+        self.state.cluster = cluster;
         Ok(())
     }
 
-    /// Begins a further generation, unless another administrator has applied one meanwhile.
-    fn raise(&mut self) -> Result<()> {
-        let change = self.change;
-        self.cluster = Cluster::observe(&self.login, &self.draft.manifest, &change.skip);
-        refuse_outdated(&change.file, &self.draft.manifest, &self.cluster)?;
-        Obstacle::first_down(&self.cluster)?;
-        self.draft.raise(&self.cluster)
-    }
-
     fn sign_and_deliver(&mut self, purpose: &str) -> Result<()> {
-        sayln!("\ngeneration {} will {purpose}", self.draft.manifest.generation);
-        self.take(&Step::Sign)?;
+        sayln!("\ngeneration {} will {purpose}", self.state.draft.manifest.generation);
+        self.signed = self.signer.sign(&self.state.draft)?;
         self.deliver()
     }
-}
-
-fn signed(signed: Option<&Signed>) -> Result<&Signed> {
-    signed.context("the plan has no signed manifest")
 }
 
 /// Writes the draft and its signatures, unless the plan keeps another text in force.
 fn save(draft: &mut Draft, signed: &Signed) -> Result<()> {
     if draft.text == signed.text {
         draft.save()?;
-        durable::replace(&signature_file(&draft.path), signed.signature.as_bytes(), 0o644, None)?;
+        if signature_of(&draft.path)? != signed.signature {
+            durable::replace(&signature_file(&draft.path), signed.signature.as_bytes(), 0o644, None)?;
+        }
     }
     Ok(())
 }

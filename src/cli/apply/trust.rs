@@ -47,7 +47,12 @@ impl TrustFile {
     }
 
     /// Delivers it to one master after the other, so that a bad file stops at the first.
-    pub(super) fn deliver(&self, cluster: &Cluster, wait: Duration) -> Result<()> {
+    pub(super) fn deliver(
+        &self,
+        cluster: &Cluster,
+        wait: Duration,
+        mut accepted: impl FnMut() -> Result<()>,
+    ) -> Result<()> {
         for master in self.lacking(cluster)? {
             let (name, version) = (&master.name, self.version);
             let delivered = master.drop_signed(DROPPED, &self.text, &self.signature)?;
@@ -65,6 +70,7 @@ impl TrustFile {
                 Err(anyhow!("{name} refuses the trust file: {why}")).context(Exit::NotTrusted)
             })?;
             sayln!("{name}  accepted version {version} of the trust file");
+            accepted()?;
         }
         Ok(())
     }

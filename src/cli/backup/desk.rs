@@ -329,6 +329,9 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
     file.and_then(|file| file.sync_all())
         .with_context(|| format!("cannot write '{}'", path.display()))
         .context(Exit::Failed)?;
+    if args.into.canonicalize()?.ancestors().any(|folder| folder.join(".git").exists()) {
+        crate::gitignore::add(&args.into, &[dropped::DATABASE, kubernetes::FILE]).context(Exit::Failed)?;
+    }
     if let Some(record) = &record {
         beside(&path, dropped::LABEL, record)?;
     }

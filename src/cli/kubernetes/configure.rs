@@ -47,6 +47,12 @@ pub(super) fn run(args: &ConfigureArgs) -> Result<()> {
 pub(super) fn configure(masters: &mut Masters, reach: Reach, files: &FileArgs, overwrites: bool) -> Result<()> {
     let surveys = masters.survey()?;
     let members = plan::configure(&surveys)?;
+    if reach == Reach::Settings {
+        plan::all_joined(&surveys)?;
+    }
+    for Survey { name, .. } in surveys.iter().filter(|master| !master.is_member()) {
+        sayln!("{name}  has not joined; 'quorate kubernetes up' gives it the cluster's settings");
+    }
     let given = std::mem::take(&mut masters.settings);
     for Survey { name, .. } in members.iter().copied().filter(|master| master.unfinished.contains(&Work::Configure)) {
         masters.change(name, "undo the interrupted change", || masters.ask(name, Step::Undo))?;

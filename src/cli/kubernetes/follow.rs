@@ -33,22 +33,26 @@ pub(in crate::cli) fn readdress(manifest: &Manifest, login: &Login, wait: Durati
         .map_err(classed)
 }
 
-/// Removes the Nodes of these former masters, except those that still run pods.
+/// Removes the Nodes of these former masters, and returns those that it leaves because they may run pods.
 pub(in crate::cli) fn remove_nodes(
     manifest: &Manifest,
     login: &Login,
     wait: Duration,
     former: &[NodeName],
-) -> Result<()> {
+) -> Result<Vec<NodeName>> {
     let masters = Masters::of(manifest, login, wait);
     let surveys = masters.survey()?;
-    let Some(Survey { name: asked, .. }) = surveys.iter().find(|master| master.is_member()) else { return Ok(()) };
+    let Some(Survey { name: asked, .. }) = surveys.iter().find(|master| master.is_member()) else {
+        return Ok(former.to_vec());
+    };
     let nodes: Vec<Node> = masters.ask(asked, Step::Nodes)?;
     let addresses: Vec<_> = manifest.masters.iter().map(|master| master.address).collect();
+    let mut left = Vec::new();
     for name in former {
         match plan::left_behind(name.as_str(), &nodes, &addresses) {
             Some(node) if node.is_ready => {
                 sayln!("{name}  is still a Ready node: drain it, switch it off, and run 'kubectl delete node {name}'");
+                left.push(name.clone());
             }
             Some(_) => {
                 masters.change(name, "remove its node", || masters.ask(asked, Step::RemoveNode(name.clone())))?
@@ -56,7 +60,7 @@ pub(in crate::cli) fn remove_nodes(
             None => {}
         }
     }
-    Ok(())
+    Ok(left)
 }
 
 /// Restarts the control planes one at a time, by renewing their certificates.

@@ -58,8 +58,9 @@ impl Masters {
         }
     }
 
+    /// Returns the masters that the cluster has now, whatever the age of the file.
     pub(super) fn open(args: &CommonArgs) -> Result<Self> {
-        let (_, manifest) = cluster::manifest(&args.manifest)?;
+        let manifest = cluster::listing(&cluster::manifest(&args.manifest)?.1, &args.login.login(), &[])?.manifest;
         super::generated(&manifest)?;
         Ok(Self { is_dry_run: args.dry_run, ..Self::of(&manifest, &args.login.login(), args.wait) })
     }

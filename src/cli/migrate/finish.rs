@@ -35,7 +35,7 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
     };
     // No member restarts beside a lost one, so the masters converge only after its replacement.
     let wait = if args.without.is_empty() { args.wait } else { Duration::ZERO };
-    match Change::confirmed(args.manifest.clone(), args.login.login(), args.without.clone(), wait).make(key) {
+    match Change::confirmed(args.manifest.clone(), args.login.login(), args.without.clone(), wait).make(Some(key)) {
         Err(error) if Exit::of(&error) == Exit::Waiting && !args.without.is_empty() => {
             sayln!(
                 "Now replace {} ('quorate help recovery'). etcd trusts the old CA until then.",

@@ -3,14 +3,22 @@
 use super::{Desk, now};
 use crate::manifest::{Manifest, Master};
 use crate::pki::bundle::{Bundle, Expected, Fault, fingerprint};
-use crate::pki::profile::{self, Purpose};
+use crate::pki::profile::{self, Profile, Purpose};
 use anyhow::Result;
 
+/// The part of a bundle that is issued although it is not due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Force {
+    Nothing,
+    Certificates,
+    Keys,
+}
+
 /// Issues what is due, and says why. The keys stay while they are good, so that there is nothing to revoke.
-pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, anew: bool) -> Result<Option<String>> {
+pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, force: Force) -> Result<Option<String>> {
     let Desk { ca_directory, authority, serving, lifetime, .. } = desk;
-    let (kept, why) = match ca_directory.issued(&master.name)? {
-        _ if anew => (None, vec!["asked for".into()]),
+    let (kept, mut why) = match ca_directory.issued(&master.name)? {
+        _ if force == Force::Keys => (None, vec!["asked for".into()]),
         None => (None, vec!["it had none".into()]),
         Some(Err(fault)) => (None, vec![fault.to_string()]),
         Some(Ok(bundle)) => {
@@ -23,12 +31,15 @@ pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, anew: boo
             (keeps_key.then_some(bundle), [unfit, outdated].concat())
         }
     };
+    why.extend((force == Force::Certificates).then(|| "asked for".into()));
     let client = ca_directory.issued_etcd_client(&master.name)?.and_then(Result::ok).filter(|_| kept.is_some());
     let lasts = |client: &Bundle| client.validity().is_ok_and(|valid| lifetime.due(valid, now()).is_none());
     if !why.is_empty() || !client.as_ref().is_some_and(lasts) {
-        let client = authority.reissue(&lifetime.given_to(profile::etcd_client(now()), now()), client.as_ref())?;
+        let node = desk.node(manifest, master);
+        let profile = Profile { not_before: node.not_before, ..lifetime.given_to(profile::etcd_client(now()), now()) };
+        let client = authority.reissue(&profile, client.as_ref())?;
         // Before the first write, because the CA may be unable to vouch for this master.
-        let bundle = authority.reissue(&desk.node(manifest, master), kept.as_ref())?;
+        let bundle = authority.reissue(&node, kept.as_ref())?;
         ca_directory.keep_etcd_client(&master.name, &client)?;
         if !why.is_empty() {
             let bundle = if manifest.api.is_some() { bundle.with_client(&client) } else { bundle };

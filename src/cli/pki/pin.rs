@@ -27,13 +27,22 @@ pub(super) fn into_file(file: &Path, ca: &Digest) -> Result<Pinning> {
     if signature_file(file).exists() {
         return Ok(Pinning::No("it is signed already"));
     }
-    match pinned(&text, ca) {
+    match in_any_style(&text, ca) {
         Ok(text) => {
             durable::replace(file, text.as_bytes(), mode(file)?, None)?;
             Ok(Pinning::Done)
         }
         Err(why) => Ok(Pinning::No(why)),
     }
+}
+
+/// Returns the text with the pin in it, also for JSON or a manifest that has a `pki` of its own.
+pub(super) fn in_any_style(text: &[u8], ca: &Digest) -> Result<String, &'static str> {
+    let inserted = || {
+        let before = parse("", text).ok().map(|parsed| parsed.manifest).filter(|before| before.ca.is_none())?;
+        crate::manifest::next::with_authorities(std::str::from_utf8(text).ok()?, *ca, &before.trust)
+    };
+    pinned(text, ca).or_else(|why| inserted().ok_or(why))
 }
 
 /// Returns who may read the file now.

@@ -2,14 +2,14 @@
 
 use crate::cli::cluster::LoginArgs;
 use crate::cli::draft::{Draft, refuse_outdated};
-use crate::cli::{Exit, kubernetes, report};
+use crate::cli::{Exit, folder, kubernetes};
 use crate::foreign;
 use crate::ident::Digest;
 use crate::manifest::authority::CaCertificate;
 use crate::manifest::next::with_authorities;
-use crate::pki::ca_directory::CaDirectory;
+use crate::pki::ca_directory::{CaDirectory, Signs};
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::ca::{Stage, stage};
+use crate::remote::plan::ca::{Stage, stage, successor};
 use crate::yaml::read::Scalar;
 use anyhow::{Context, Result};
 use quorate_base::sayln;
@@ -34,16 +34,29 @@ pub(super) struct ReplaceArgs {
 
 pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
     let (mut draft, login) = (Draft::read(&args.manifest)?, args.login.login());
+    let cluster = Cluster::observe(&login, &draft.manifest, &[]);
+    draft.follow(&cluster, None)?;
     let (manifest, file) = (draft.manifest.clone(), foreign::path(&args.manifest));
-    let cluster = Cluster::observe(&login, &manifest, &[]);
     refuse_outdated(&args.manifest, &manifest, &cluster)?;
-    let own = CaDirectory::at(&args.dir).fingerprint(manifest.ca)?;
-    let (ca, trust, what) = match stage(&manifest, own, &cluster).map_err(anyhow::Error::msg).context(Exit::Refused)? {
+    let directory = folder::directory(&args.dir, &manifest, &cluster)?;
+    let earlier =
+        cluster.in_force().map(|(host, _)| host.connection.earlier()).collect::<Result<Vec<_>, _>>()?.concat();
+    let own = directory.fingerprint(successor(&manifest, &earlier).or(cluster.ca(&manifest)))?;
+    let next = stage(&manifest, &earlier, own, &cluster).map_err(anyhow::Error::msg).context(Exit::Refused)?;
+    let (ca, trust, what) = match next {
         Stage::TrustBoth(old) => {
-            let new = new_authority(args, own, old.fingerprint())?;
+            let mut history = cluster.history(crate::clock::now());
+            history.add(directory.ledger()?);
+            let was_used = earlier.iter().any(|it| it.ca == own) || history.certificates().any(|it| it.ca == own);
+            let new = match own {
+                Some(_) if !was_used => kept_authority(&directory)?,
+                _ => new_authority(args, own.unwrap_or(old.fingerprint()))?,
+            };
             (old.fingerprint(), vec![old, new], "1 of 3: it trusts the new CA beside the old")
         }
         Stage::Pin(new) => {
+            // In a clone, ca.crt may be newer than ca.key.
+            super::unlock(directory, &crate::manifest::Manifest { ca: Some(new), ..manifest.clone() })?;
             // An API server reads the CAs only when it starts, and would refuse etcd's new certificates.
             if cluster.runs_kubeadm() && manifest.api.is_some() {
                 kubernetes::restart(&manifest, &login)?;
@@ -64,13 +77,15 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// Returns a CA that the directory already has in place of `old`, or creates one.
-fn new_authority(args: &ReplaceArgs, own: Option<Digest>, old: Digest) -> Result<CaCertificate> {
+/// Returns the CA that the operator has put into the directory.
+fn kept_authority(directory: &CaDirectory) -> Result<CaCertificate> {
+    let authority = super::passphrase::opened(directory.clone())?.authority(Signs::Cluster).context(Exit::Usage)?;
+    CaCertificate::from_text(authority.certificate()).map_err(anyhow::Error::msg)
+}
+
+/// Archives the CA `old`, and creates another.
+fn new_authority(args: &ReplaceArgs, old: Digest) -> Result<CaCertificate> {
     let directory = CaDirectory::at(&args.dir);
-    if own.is_some_and(|own| own != old) {
-        let first = pem::parse(report::read(&directory.ca())?)?;
-        return CaCertificate::from_text(&pem::encode(&first)).map_err(anyhow::Error::msg);
-    }
     if args.dir.exists() {
         sayln!("the old CA's files are in {}", foreign::path(&directory.archive_authority(old)?));
     }

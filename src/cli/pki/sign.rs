@@ -82,6 +82,10 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
     for (master, request) in masters.iter().zip(&requests) {
         let certificates = certify(&desk, &manifest, master, &request.keys)?;
         desk.ca_directory.keep_certificates(&master.name, &certificates)?;
+        desk.ca_directory.keep_owner(&manifest)?;
+        if args.anew.contains(&master.name) {
+            desk.ca_directory.keep_order(&master.name, crate::pki::history::Reason::Renewed)?;
+        }
         let ends = desk.node(&manifest, master).not_after;
         if !args.json {
             sayln!("signed  {}  {}, until {}", master.name, request.fingerprint(), ends.strftime("%Y-%m-%d"));
@@ -125,13 +129,14 @@ fn ask(refusals: &[(usize, Refusal)], known: &mut Known) -> Result<bool> {
 /// Returns what the manifest asks of the certificates of `master`, each with the CA that signs it.
 fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
     let ca = desk.authority.certificate();
+    let node = desk.node(manifest, master);
     let profiles = Role::of(manifest).iter().filter_map(|role| match role {
-        Role::Node => Some((desk.node(manifest, master), ca)),
+        Role::Node => Some((node.clone(), ca)),
         // A service renews it together with the master's own.
-        Role::EtcdClient => {
-            let not_after = desk.node(manifest, master).not_after;
-            Some((Profile { not_after, ..profile::etcd_client(now()) }, ca))
-        }
+        Role::EtcdClient => Some((
+            Profile { not_before: node.not_before, not_after: node.not_after, ..profile::etcd_client(now()) },
+            ca,
+        )),
         Role::ApiServer => {
             desk.serving.as_ref().map(|serving| (serving.profile(manifest, master), serving.authority.certificate()))
         }
@@ -140,7 +145,7 @@ fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Prof
 }
 
 /// Makes a certificate for each of `keys` that the manifest asks one for.
-fn certify(desk: &Desk, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
+pub(super) fn certify(desk: &Desk, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
     let mut certificates = Certificates::default();
     for ((profile, ca), (key, role)) in
         wanted(desk, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest)))

@@ -3,24 +3,22 @@
 use crate::ident::Digest;
 use crate::manifest::authority::CaCertificate;
 use crate::manifest::{EtcdPhase, Manifest};
-use crate::pki::ledger::issuer;
 use crate::quorum::tolerance;
 use crate::remote::cluster::Cluster;
 
 /// Returns the CA of each master's installed certificate.
 pub fn installed(cluster: &Cluster) -> impl Iterator<Item = CaCertificate> {
-    cluster.hosts.iter().filter_map(|host| issuer(&host.answer.as_ref().ok()?.certificates))
+    cluster.hosts.iter().filter_map(|host| Some(host.installed()?.ca.clone()))
 }
 
-/// Returns whether etcd would lose its quorum, because masters change to a CA that the others do not accept. `offered`
-/// is the CA of the delivered bundles, which decides where the manifest pins none.
-pub fn costs_quorum(manifest: &Manifest, offered: Option<Digest>, cluster: &Cluster) -> bool {
+/// Returns whether etcd would lose its quorum, because masters change to a CA that the others do not accept.
+pub fn costs_quorum(manifest: &Manifest, cluster: &Cluster) -> bool {
     let has_quorum_to_lose = match manifest.etcd {
         EtcdPhase::Genesis => !cluster.etcd_ids().is_empty(),
         EtcdPhase::Formed { .. } => true,
         EtcdPhase::Recovery(_) => false,
     };
-    let Some(next) = manifest.ca.or(offered).filter(|_| has_quorum_to_lose) else { return false };
+    let Some(next) = manifest.ca.filter(|_| has_quorum_to_lose) else { return false };
     let is_kept = |ca: Digest| ca == next || manifest.trust.iter().any(|trusted| trusted.fingerprint() == ca);
     let cut_off = installed(cluster).filter(|ca| !is_kept(ca.fingerprint())).count();
     let skipped = manifest.masters.len() - cluster.hosts.len();
@@ -38,8 +36,13 @@ pub enum Stage {
     DropOld,
 }
 
-/// Returns the stage that follows `manifest`, given the CA in the operator's directory.
-pub fn stage(manifest: &Manifest, own: Option<Digest>, cluster: &Cluster) -> Result<Stage, String> {
+/// Returns the stage that follows `manifest`, given the `earlier` generations and the CA in the operator's directory.
+pub fn stage(
+    manifest: &Manifest,
+    earlier: &[Manifest],
+    own: Option<Digest>,
+    cluster: &Cluster,
+) -> Result<Stage, String> {
     if manifest.migration.is_some() {
         return Err("finish the migration first, with 'quorate migrate --all --finish --key KEY'".into());
     }
@@ -57,15 +60,24 @@ pub fn stage(manifest: &Manifest, own: Option<Digest>, cluster: &Cluster) -> Res
     let [used] = &used[..] else {
         return Err("the masters' certificates are not all from one CA; run 'quorate apply --key KEY' first".into());
     };
-    match own.filter(|own| manifest.trust.iter().any(|trusted| trusted.fingerprint() == *own)) {
-        _ if manifest.trust.is_empty() => Ok(Stage::TrustBoth(used.clone())),
-        Some(own) if manifest.ca != Some(own) => Ok(Stage::Pin(own)),
-        Some(own) if used.fingerprint() == own => Ok(Stage::DropOld),
-        Some(_) => Err("the masters lack their new certificates; run 'quorate apply --key KEY' first".into()),
-        None => Err(format!(
-            "the CA directory has no CA of 'spec.pki.trust'; name the right one with --dir, or start again: remove \
-             'trust', set 'ca' to \"sha256:{}\", and run 'quorate apply --key KEY'",
-            used.fingerprint()
+    let Some(new) = successor(manifest, earlier) else { return Ok(Stage::TrustBoth(used.clone())) };
+    match (manifest.ca == Some(new), used.fingerprint() == new) {
+        (true, true) => Ok(Stage::DropOld),
+        (true, false) => Err("the masters lack their new certificates; run 'quorate apply --key KEY' first".into()),
+        (false, _) if own == Some(new) => Ok(Stage::Pin(new)),
+        (false, _) => Err(format!(
+            "the CA directory lacks the new CA, sha256:{new}; copy ca.crt and ca.key from the folder that began the \
+             replacement. If they are lost, remove 'spec.pki.trust', run 'quorate apply --key KEY', and start again"
         )),
     }
+}
+
+/// Returns the new CA of a replacement that is under way. The old one was pinned before `trust` was set. If no master
+/// remembers that generation, the order of `trust` decides.
+pub fn successor(manifest: &Manifest, earlier: &[Manifest]) -> Option<Digest> {
+    let settled = earlier.iter().filter(|it| it.trust.is_empty() && it.generation < manifest.generation);
+    let old = settled.max_by_key(|it| it.generation).and_then(|it| it.ca);
+    let trusted = manifest.trust.iter().rev().map(CaCertificate::fingerprint);
+    let pinned = manifest.ca.filter(|_| !manifest.trust.is_empty());
+    trusted.chain(pinned).find(|ca| Some(*ca) != old).or(pinned)
 }

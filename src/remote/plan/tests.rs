@@ -5,11 +5,13 @@ use crate::manifest::authority::CaCertificate;
 use crate::manifest::parse::parse;
 use crate::pki::issue::Authority;
 use crate::pki::profile;
+use crate::pki::set::CertificateSet;
 use crate::remote::cluster::Answer;
-use crate::remote::requests::{InForce, Reached};
+use crate::remote::requests::{self, InForce, Reached};
 use crate::remote::ssh::Login;
 use crate::yaml::read::Scalar;
 use serde_json::{Value, json};
+use std::sync::LazyLock;
 
 const NOW: &str = "2026-12-01T00:00:00Z";
 const FORMED: (&str, &str) = ("phase: genesis", "formed: { clusterId: \"00000000000000ab\" }");
@@ -43,25 +45,47 @@ fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) ->
         let answer = found.map(|manifest| Answer {
             in_force: Some(InForce { manifest: manifest.clone(), text: String::new() }),
             status: Some(serde_json::from_value(status.clone()).unwrap()),
-            certificates: String::new(),
+            keys: requests::Keys { installed: Some(issued(&CA, manifest, master)), ..Default::default() },
         });
         Host { master: master.clone(), connection: login.to(master), moved: None, answer: answer.ok_or("off".into()) }
     };
-    Cluster { hosts: file.masters.iter().zip(in_force).map(host).collect() }
+    Cluster { hosts: file.masters.iter().zip(in_force).map(host).collect(), former: Vec::new() }
 }
 
 fn folder(manifest: &Manifest) -> Folder<'_> {
-    let (signature, ca) = (Signature::Outdated, Some(Digest::of(b"ca")));
-    Folder { manifest, signature, ca, unfit: Vec::new(), superseded: BTreeSet::new(), has_new_trust: false }
+    let pki = Pki { ca: Some(CaCertificate::from_text(CA.certificate()).unwrap().fingerprint()), ..Pki::default() };
+    Folder { manifest, signature: Signature::Outdated, pki, has_key: true, days: None, has_new_trust: false }
+}
+
+static CA: LazyLock<Authority> =
+    LazyLock::new(|| Authority::create(&profile::authority(NOW.parse().unwrap())).unwrap());
+
+fn issued(ca: &Authority, manifest: &Manifest, master: &Master) -> CertificateSet {
+    let then = "2026-11-30T23:59:00Z".parse().unwrap();
+    let [node, client] =
+        [profile::node(manifest, master, then), profile::etcd_client(then)].map(|it| ca.issue(&it).unwrap());
+    CertificateSet::read(&node.with_client(&client).to_pem(), &master.name).unwrap()
+}
+
+fn plan(folder: &Folder<'_>, cluster: &Cluster) -> Result<Vec<Step>, Obstacle> {
+    super::plan(folder, cluster, NOW.parse().unwrap()).map(|plan| plan.steps)
+}
+
+fn undone(folder: &Folder<'_>, cluster: &Cluster) -> Vec<Undone> {
+    super::plan(folder, cluster, NOW.parse().unwrap()).unwrap().undone
 }
 
 #[test]
 fn a_new_cluster_gets_seeds_and_then_its_seal() {
     let (file, all) = (manifest(&[]), names("m1 m2 m3"));
-    let empty = Folder { signature: Signature::Missing, ca: None, unfit: all.clone(), ..folder(&file) };
+    let empty = Folder { signature: Signature::Missing, pki: Pki::default(), ..folder(&file) };
     let off = cluster(&file, [None; 3], &healthy());
-    assert_eq!(plan(&empty, &off), Ok(vec![CreateCa, Issue(all.clone()), Sign, Seed(all.clone())]));
-    assert_eq!(plan(&folder(&file), &off), Ok(vec![Raise, Sign, Seed(all)]), "a correction after the first seeds");
+    assert_eq!(plan(&empty, &off), Ok(vec![CreateCa, Sign, NewKeys(all.clone()), Seed(all.clone())]));
+    assert_eq!(
+        plan(&folder(&file), &off),
+        Ok(vec![Raise, Sign, NewKeys(all.clone()), Seed(all)]),
+        "a correction after the first seeds"
+    );
     let booted = cluster(&file, [Some(&file); 3], &healthy());
     assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Seal]));
     assert_eq!(plan(&empty, &booted), Ok(vec![Keep, Deliver, Seal]), "a running cluster gets no second CA");
@@ -93,17 +117,30 @@ fn a_replacement_gets_a_seed_and_then_joins() {
     let mut status = healthy();
     status["kubernetes"] = json!({});
     let absent = cluster(&file, [Some(&before), Some(&before), None], &status);
-    let lacking = Folder { unfit: m4.clone(), ..folder(&file) };
-    assert_eq!(plan(&lacking, &absent), Ok(vec![Raise, Issue(m4.clone()), Sign, Seed(m4.clone())]));
-    let lost = Folder { ca: None, unfit: names("m1 m2 m4"), ..folder(&file) };
+    assert_eq!(plan(&folder(&file), &absent), Ok(vec![Raise, Sign, NewKeys(m4.clone()), Seed(m4.clone())]));
+    let lost = Folder { pki: Pki::default(), ..folder(&file) };
     assert_eq!(plan(&lost, &absent), Err(Obstacle::NoCa(m4.clone())));
 
     let file = manifest(&[&REPLACED[..], &[SECOND]].concat());
     let mut booted = cluster(&file, [Some(&before), Some(&before), Some(&file)], &status);
     booted.hosts[2].answer.as_mut().unwrap().status.as_mut().unwrap().kubernetes = None;
-    assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Join(m4), RemoveNodes(names("m3")), Revoke]));
-    booted.hosts.remove(0);
-    assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver]), "m1 is skipped");
+    let m3 = before.masters[2].name.clone();
+    assert_eq!(undone(&folder(&file), &booted), [Undone::Unrecorded(m3.clone())]);
+    booted.hosts[1]
+        .answer
+        .as_mut()
+        .unwrap()
+        .keys
+        .history
+        .add_installed(issued(&CA, &before, &before.masters[2]).issued());
+    let all = vec![Keep, Deliver, Join(m4.clone()), RemoveNodes(names("m3")), Revoke(names("m3"))];
+    assert_eq!((plan(&folder(&file), &booted), undone(&folder(&file), &booted)), (Ok(all), vec![]));
+    let skipped = booted.hosts.remove(0).master.name;
+    assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Revoke(names("m3"))]));
+    assert_eq!(
+        undone(&folder(&file), &booted),
+        [Undone::Skipped(skipped), Undone::Step(Join(m4).to_string()), Undone::Node(m3)]
+    );
 }
 
 #[test]
@@ -141,21 +178,19 @@ fn the_ca_changes_only_beside_the_one_in_use() {
     let using = |in_force: &Manifest, issuers: [usize; 3]| {
         let mut cluster = cluster(&plain, [Some(in_force); 3], &healthy());
         for (host, at) in cluster.hosts.iter_mut().zip(issuers) {
-            let bundle = authorities[at].issue(&profile::node(&plain, &host.master, now)).unwrap();
-            host.answer.as_mut().unwrap().certificates = [old.pem(), new.pem(), bundle.certificate()].concat();
+            host.answer.as_mut().unwrap().keys.installed = Some(issued(&authorities[at], &plain, &host.master));
         }
         cluster
     };
     let own = Some(new.fingerprint());
-    for (file, offered, issuers, expected) in [
-        (with(&new, false), None, [0; 3], true),
-        (plain.clone(), own, [0; 3], true),
-        (plain.clone(), None, [0; 3], false),
-        (with(&new, true), None, [0; 3], false),
-        (with(&new, false), None, [1, 1, 0], false),
-        (with(&new, false), None, [1, 0, 0], true),
+    for (file, issuers, expected) in [
+        (with(&new, false), [0; 3], true),
+        (plain.clone(), [0; 3], false),
+        (with(&new, true), [0; 3], false),
+        (with(&new, false), [1, 1, 0], false),
+        (with(&new, false), [1, 0, 0], true),
     ] {
-        assert_eq!(costs_quorum(&file, offered, &using(&plain, issuers)), expected, "{issuers:?}");
+        assert_eq!(costs_quorum(&file, &using(&plain, issuers)), expected, "{issuers:?}");
     }
     for (file, issuers, expected) in [
         (with(&old, false), [0; 3], Some(Stage::TrustBoth(old.clone()))),
@@ -164,9 +199,13 @@ fn the_ca_changes_only_beside_the_one_in_use() {
         (with(&new, true), [1, 1, 0], None),
         (with(&new, true), [1; 3], Some(Stage::DropOld)),
     ] {
-        assert_eq!(stage(&file, own, &using(&file, issuers)).ok(), expected, "{issuers:?}");
+        assert_eq!(stage(&file, &[], own, &using(&file, issuers)).ok(), expected, "{issuers:?}");
     }
-    assert!(stage(&with(&old, true), own, &using(&with(&old, false), [0; 3])).is_err(), "it is not applied yet");
+    let reversed =
+        Manifest { trust: vec![new.clone(), old.clone()], generation: crate::ident::Generation(2), ..with(&old, true) };
+    let in_folder = |ca| stage(&reversed, &[with(&old, false)], ca, &using(&reversed, [0; 3])).ok();
+    assert_eq!([own, Some(old.fingerprint())].map(in_folder), [Some(Stage::Pin(new.fingerprint())), None]);
+    assert!(stage(&with(&old, true), &[], own, &using(&with(&old, false), [0; 3])).is_err(), "it is not applied yet");
 }
 
 #[test]

@@ -1,0 +1,117 @@
+//! `quorate apply --dry-run`: has the masters judge the plan, without a signature or a write.
+
+use super::prepare::Prepared;
+use super::{Change, Mode, delivery};
+use crate::cli::signed::signature_of;
+use crate::cli::{Exit, pki, report};
+use crate::manifest::succession;
+use crate::remote::Delivery;
+use crate::remote::plan::Step;
+use crate::trust::envelope::Envelope;
+use crate::trust::signing;
+use crate::{foreign, out};
+use anyhow::{Context, Result, anyhow};
+use quorate_base::{sayln, warnln};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// Runs the checks, and returns whether there is drift. With `is_json`, it also prints a document for a refusal.
+pub(super) fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Result<bool> {
+    if is_json {
+        out::reserve_for_json();
+    }
+    let mut document = json!({});
+    let drift = change.prepare(mode).and_then(|prepared| {
+        prepared.show();
+        let has_drift = prepared.plan.has_drift(prepared.manifest(), &prepared.cluster);
+        document = describe(&prepared, has_drift);
+        document["unchecked"] = json!(check(change, &prepared, key)?);
+        Ok(has_drift)
+    });
+    document["verdict"] = json!(drift.as_ref().map_or_else(Exit::of, |_| Exit::Fine).to_string());
+    document["why"] = json!(drift.as_ref().err().map(|error| format!("{error:#}")));
+    if is_json {
+        out::json(&document);
+    }
+    drift
+}
+
+fn describe(prepared: &Prepared, has_drift: bool) -> Value {
+    let undone = prepared.plan.undone.iter().map(|it| json!({ "what": it.what(), "remedy": it.remedy() }));
+    json!({
+        "drift": has_drift,
+        "from": prepared.cluster.oldest().map(|before| before.generation),
+        "to": prepared.manifest().generation,
+        "effects": prepared.effects(),
+        "needsYes": prepared.needs_consent(),
+        "steps": prepared.plan.steps,
+        "undone": undone.collect::<Vec<_>>(),
+    })
+}
+
+/// Makes the checks of the real run, and returns those that it cannot make.
+fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec<String>> {
+    let Prepared { directory, cluster, plan, .. } = prepared;
+    let mut unchecked = Vec::new();
+    if prepared.needs_ca() && (directory.fingerprint(None)?.is_none() || directory.is_locked()?) {
+        unchecked.push("the CA's key, which this change needs".into());
+    } else if prepared.needs_ca() {
+        pki::unlock(directory.clone(), prepared.manifest())?;
+    }
+    match &prepared.signed {
+        _ if plan.steps.contains(&Step::Trust) => {
+            unchecked.push("the trust file and the signing key: masters judge them on delivery".into());
+            rehearse(prepared, &[], &mut unchecked)?;
+        }
+        Some(signed) => drop(delivery::check(cluster, signed)?),
+        None => {
+            let signers = key.map(|key| signers(prepared, key)).transpose()?.unwrap_or_default();
+            let named = key.map(|key| format!(", because '{}' is no OpenSSH key", foreign::path(key)));
+            unchecked.extend(signers.is_empty().then(|| format!("the signing key{}", named.unwrap_or_default())));
+            rehearse(prepared, &signers, &mut unchecked)?;
+        }
+    }
+    let silent = cluster.hosts.iter().filter_map(|host| host.answer.as_ref().err());
+    unchecked.extend(silent.cloned());
+    unchecked.iter().for_each(|what| warnln!("not checked: {what}"));
+    if prepared.needs_consent() && !change.accepts.risks {
+        sayln!("the real run asks you to accept the risks; a script needs --yes");
+    }
+    if unchecked.is_empty() && change.skip.is_empty() {
+        sayln!("every master would accept generation {}; nothing was delivered", prepared.manifest().generation);
+    }
+    sayln!("nothing was changed");
+    Ok(unchecked)
+}
+
+/// Returns the fingerprints of `key` and of those who have signed the file; none if `key` cannot be read.
+fn signers(prepared: &Prepared, key: &Path) -> Result<Vec<String>> {
+    let own = report::read(key).ok().and_then(|bytes| signing::fingerprint(&String::from_utf8_lossy(&bytes)));
+    let Some(own) = own else { return Ok(Vec::new()) };
+    let others = Envelope::read_all(&signature_of(&prepared.draft.path)?).unwrap_or_default();
+    let others = others.iter().filter(|it| it.covers(prepared.draft.text.as_bytes())).map(Envelope::fingerprint);
+    Ok(others.chain([own]).collect::<BTreeSet<_>>().into_iter().collect())
+}
+
+fn rehearse(prepared: &Prepared, signers: &[String], unchecked: &mut Vec<String>) -> Result<()> {
+    for host in &prepared.cluster.hosts {
+        let (name, Ok(answer)) = (&host.master.name, &host.answer) else { continue };
+        let delivery = Delivery {
+            master: Some(name.clone()),
+            manifest: prepared.draft.text.clone(),
+            signature: String::new(),
+            bundle: None,
+            signers: Some(signers.to_vec()),
+        };
+        if host.connection.rehearse(&delivery)? {
+            continue;
+        }
+        unchecked.push(format!("the identity, version and trusted keys of {name}, which runs 0.5.0 or earlier"));
+        let Some(before) = &answer.in_force else { continue };
+        succession::follows(&before.manifest, prepared.manifest())
+            .map_err(|why| anyhow!("{name} would refuse the manifest: {why}"))
+            .context(Exit::Refused)?;
+    }
+    Ok(())
+}

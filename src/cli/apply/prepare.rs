@@ -1,0 +1,177 @@
+//! Observes the folder and the masters, and plans a run. It writes nothing, so the dry run and the real one share it.
+
+use super::delivery::guard_ca;
+use super::{Change, Mode};
+use crate::cli::draft::{Draft, refuse_outdated};
+use crate::cli::signed::{Signed, Stale, covers, review, signature_of};
+use crate::cli::{Exit, cluster, diff, folder, pki, sign};
+use crate::clock::now;
+use crate::foreign;
+use crate::manifest::Manifest;
+use crate::manifest::change::{self, Effect};
+use crate::pki::ca_directory::CaDirectory;
+use crate::pki::issue::Authority;
+use crate::remote::cluster::Cluster;
+use crate::remote::plan::keys::{Supply, is_unchanged};
+use crate::remote::plan::{Folder, Obstacle, Plan, Signature, Step, plan};
+use anyhow::{Context, Result, anyhow};
+use quorate_base::{sayln, warnln};
+
+/// A run that has not begun.
+pub(super) struct Prepared {
+    pub draft: Draft,
+    /// The manifest to deliver, if it is signed already.
+    pub signed: Option<Signed>,
+    pub cluster: Cluster,
+    pub directory: CaDirectory,
+    /// The CA of a new cluster, which is not stored yet.
+    pub new_ca: Option<Authority>,
+    pub plan: Plan,
+}
+
+impl Change {
+    pub(super) fn prepare(&self, mode: Mode) -> Result<Prepared> {
+        let mut signed = (mode == Mode::Deliver).then(|| Signed::read(&self.file)).transpose()?;
+        let mut draft = Draft::read(&self.file)?;
+        let cluster = self.observe(&draft.manifest)?;
+        let directory = folder::directory(&self.pki, &draft.manifest, &cluster)?;
+        if mode != Mode::Deliver {
+            draft.follow(&cluster, self.base.as_deref())?;
+        }
+        if !self.accepts.overwriting {
+            refuse_outdated(&self.file, &draft.manifest, &cluster)?;
+        }
+        guard_ca(self, &draft.manifest, &cluster)?;
+        let folder = self.folder(mode, &draft, &directory, &cluster)?;
+        let plan = plan(&folder, &cluster, now()).map_err(|obstacle| match obstacle {
+            Obstacle::Down(..) => anyhow!(obstacle),
+            _ => anyhow!(obstacle).context(Exit::Refused),
+        })?;
+        self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
+        let new_ca = plan.steps.contains(&Step::CreateCa).then(|| pki::create_for(&mut draft)).transpose()?;
+        if mode != Mode::Deliver {
+            review(&draft.path, &draft.text)?;
+        }
+        if plan.steps.contains(&Step::Raise) {
+            draft.raise(&cluster)?;
+        }
+        if plan.steps.contains(&Step::Keep) {
+            signed = Some(Signed::in_force(&cluster)?);
+        } else if signed.is_none() {
+            sign::refuse_dates(&draft.path, &draft.manifest)?;
+        }
+        Ok(Prepared { draft, signed, cluster, directory, new_ca, plan })
+    }
+
+    fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
+        let mut cluster = Cluster::observe(&self.login, manifest, &self.skip);
+        if cluster.hosts.is_empty() {
+            return Err(anyhow!("--skip leaves no master")).context(Exit::Usage);
+        }
+        // The command that replaced a dead master can be repeated as it was.
+        let history = cluster.history(now());
+        let mut unknown = self.skip.clone();
+        unknown.retain(|name| cluster.in_force().all(|(_, found)| found.manifest.master(name).is_none()));
+        unknown.retain(|name| history.of(name).next().is_none() && history.retirements().all(|it| it.master != *name));
+        cluster::named(manifest, &unknown).context("--skip")?;
+        cluster.add_former(&self.login, manifest, &self.skip);
+        Ok(cluster)
+    }
+
+    fn folder<'a>(
+        &self,
+        mode: Mode,
+        draft: &'a Draft,
+        directory: &CaDirectory,
+        cluster: &Cluster,
+    ) -> Result<Folder<'a>> {
+        let signature = match signature_of(&draft.path)? {
+            text if text.is_empty() => Signature::Missing,
+            text if covers(&text, &draft.text) => Signature::Current,
+            _ => Signature::Outdated,
+        };
+        let mut pki = folder::observe(directory, &draft.manifest, cluster)?;
+        if mode == Mode::Unsigned && pki.ca.is_none() {
+            (pki.ca, pki.serving_ca) = (cluster.ca(&draft.manifest), cluster.serving_ca());
+        }
+        let lacking = self.trust.as_ref().map(|trust| trust.lacking(cluster)).transpose()?;
+        let has_new_trust = lacking.is_some_and(|masters| !masters.is_empty());
+        let has_key = mode != Mode::Deliver;
+        Ok(Folder { manifest: &draft.manifest, signature, pki, has_key, days: self.days, has_new_trust })
+    }
+
+    /// Names the files that the plan does not use, and refuses a needed bundle that does not fit.
+    fn explain_folder(
+        &self,
+        folder: &Folder<'_>,
+        cluster: &Cluster,
+        plan: &Plan,
+        signed: Option<&Signed>,
+    ) -> Result<()> {
+        let place = foreign::path(&self.pki);
+        if folder.has_key && cluster.ca(folder.manifest).is_some_and(|ca| Some(ca) != folder.pki.ca) {
+            warnln!(
+                "warning: '{place}' lacks the cluster's CA, so nothing is issued; if it is lost, see 'quorate help trust'"
+            );
+        }
+        for host in &cluster.hosts {
+            let name = &host.master.name;
+            let offered = folder.pki.bundles.get(name).map(|offer| &offer.set.node);
+            let both = offered.zip(host.installed().map(|set| &set.node));
+            match (plan.supplies[name], signed) {
+                (Supply::Nothing, _)
+                    if both.is_some_and(|(new, own)| new.key != own.key && new.not_before > own.not_before) =>
+                {
+                    warnln!("note: {name} keeps its good key; to replace it, run 'quorate pki issue --anew {name}'");
+                }
+                (Supply::NoCa, Some(signed))
+                    if host.installed().is_none() || !is_unchanged(name, folder.manifest, cluster) =>
+                {
+                    signed.bundle(&self.pki, &host.master, Stale::Warn)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Prepared {
+    /// Returns the manifest that the masters get.
+    pub fn manifest(&self) -> &Manifest {
+        self.signed.as_ref().map_or(&self.draft.manifest, |signed| &signed.manifest)
+    }
+
+    fn before(&self) -> Option<&Manifest> {
+        self.cluster.oldest().filter(|before| before.digest != self.manifest().digest)
+    }
+
+    pub fn effects(&self) -> Vec<Effect> {
+        self.before().map(|before| change::effects(before, self.manifest())).unwrap_or_default()
+    }
+
+    /// Returns whether the operator has to accept a risk. Whoever signed a manifest has done so.
+    pub fn needs_consent(&self) -> bool {
+        self.signed.is_none() && self.effects().iter().any(|effect| effect.risk.is_some())
+    }
+
+    /// Returns whether the run opens a CA key that is already stored.
+    pub fn needs_ca(&self) -> bool {
+        self.new_ca.is_none() && self.plan.supplies.values().any(|supply| supply.issues())
+    }
+
+    pub fn show(&self) {
+        let manifest = self.manifest();
+        match self.before() {
+            Some(before) => diff::print(before, manifest, &self.effects()),
+            None => sayln!("cluster '{}', generation {}", manifest.name, manifest.generation),
+        }
+        sayln!("\nsteps:");
+        self.plan.steps.iter().for_each(|step| sayln!("  - {step}"));
+        if !self.plan.undone.is_empty() {
+            sayln!("this run leaves:");
+            self.plan.undone.iter().for_each(|undone| sayln!("  - {}", undone.what()));
+        }
+        sayln!("");
+    }
+}

@@ -1,0 +1,109 @@
+//! Opens the CA directory to issue certificates for one manifest.
+
+use super::bundle::{self, Force};
+use super::serving::Serving;
+use super::{passphrase, sign};
+use crate::cli::Exit;
+use crate::clock::now;
+use crate::foreign;
+use crate::ident::Digest;
+use crate::manifest::{Manifest, Master};
+use crate::pki::bundle::fingerprint;
+use crate::pki::ca_directory::{CaDirectory, Signs};
+use crate::pki::history::History;
+use crate::pki::issue::Authority;
+use crate::pki::profile::{self, CA_WARNING_DAYS, Lifetime, Profile};
+use anyhow::{Context, Result};
+use quorate_base::warnln;
+use std::path::Path;
+
+const OWN_DIRECTORY: &str = "name the cluster's own directory with --dir, or if that is lost, run 'quorate pki replace' \
+                             (see 'quorate help trust')";
+
+/// The CA directory, opened for one manifest.
+pub(super) struct Desk {
+    pub ca_directory: CaDirectory,
+    pub authority: Authority,
+    /// Its fingerprint.
+    pub ca: Digest,
+    pub serving: Option<Serving>,
+    pub lifetime: Lifetime,
+    /// The certificates that new ones have to be newer than.
+    pub history: History,
+}
+
+/// Asks for the directory's passphrase, and checks that it can issue for `manifest`. Nothing is written.
+pub(in crate::cli) fn unlock(directory: CaDirectory, manifest: &Manifest) -> Result<CaDirectory> {
+    let directory = passphrase::opened(directory)?;
+    let authority = authority(&directory, manifest)?;
+    // The CA's name constraints may exclude a master.
+    manifest
+        .masters
+        .iter()
+        .try_for_each(|master| authority.issue(&profile::node(manifest, master, now())).map(drop))?;
+    Ok(directory)
+}
+
+fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authority> {
+    if manifest.ca.is_some() && !ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
+        let place = foreign::path(ca_directory.path());
+        let why = anyhow::anyhow!("the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
+        return Err(why).context(Exit::Usage);
+    }
+    let authority = ca_directory.authority(Signs::Cluster).context(Exit::Usage)?;
+    let ca = fingerprint(authority.certificate())?;
+    let ends = authority.validity()?.not_after;
+    if ends < now() {
+        let ca = foreign::path(&ca_directory.ca());
+        let why = anyhow::anyhow!("the CA '{ca}' expired at {ends}; 'quorate help trust' tells how to replace it");
+        return Err(why).context(Exit::Refused);
+    }
+    if let Some(pinned) = manifest.ca.filter(|pinned| *pinned != ca) {
+        return Err(anyhow::anyhow!(
+            "the manifest pins the CA sha256:{pinned}, '{}' is sha256:{ca}; {OWN_DIRECTORY}",
+            ca_directory.ca().display()
+        ))
+        .context(Exit::Refused);
+    }
+    ca_directory.check_owner(manifest).context(Exit::Refused)?;
+    Ok(authority)
+}
+
+impl Desk {
+    /// Opens the directory of the cluster that `manifest` is of.
+    pub fn open(place: &Path, manifest: &Manifest, days: Option<u16>) -> Result<Self> {
+        Self::at(passphrase::opened(CaDirectory::at(place))?, manifest, days)
+    }
+
+    /// Does the same with a directory that has its passphrase.
+    pub fn at(ca_directory: CaDirectory, manifest: &Manifest, days: Option<u16>) -> Result<Self> {
+        let authority = authority(&ca_directory, manifest)?;
+        let (ca, ends) = (fingerprint(authority.certificate())?, authority.validity()?.not_after);
+        ca_directory.restore_certificates()?;
+        let serving = Serving::of(manifest, &ca_directory)?;
+        if ends.duration_since(now()).as_hours() < CA_WARNING_DAYS * 24 {
+            warnln!(
+                "warning: the CA expires at {ends}, and no certificate works after that; 'quorate help trust' tells how to replace it"
+            );
+        }
+        let lifetime = Lifetime { ca_ends: ends, days, is_renewed: manifest.renewal.is_some() };
+        let mut history = History::default();
+        history.add(ca_directory.ledger()?);
+        history.limit_to(now());
+        Ok(Self { ca_directory, authority, ca, serving, lifetime, history })
+    }
+
+    /// Returns the profile of a master's own certificate.
+    pub fn node(&self, manifest: &Manifest, master: &Master) -> Profile {
+        let profile = profile::node(manifest, master, now()).starting(self.history.next_start(&master.name));
+        self.lifetime.given_to(profile, now())
+    }
+
+    /// Issues what is due or forced, and says why.
+    pub fn issue(&self, manifest: &Manifest, master: &Master, force: Force) -> Result<Option<String>> {
+        match self.ca_directory.enrolled(&master.name)? {
+            Some(certificates) => sign::renew(self, manifest, master, certificates, force != Force::Nothing),
+            None => bundle::issue(self, manifest, master, force),
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Issues the keys and certificates of a plan.
+
+use super::bundle::{self, Force};
+use super::{Desk, sign};
+use crate::cli::report;
+use crate::ident::NodeName;
+use crate::manifest::Manifest;
+use crate::pki::ca_directory::CaDirectory;
+use crate::pki::set::CertificateSet;
+use crate::remote::cluster::Cluster;
+use crate::remote::plan::Plan;
+use crate::remote::plan::keys::Supply;
+use anyhow::Result;
+use quorate_base::sayln;
+use std::collections::BTreeMap;
+
+/// Returns the new `node.pem` of each master to which `plan` issues. `directory` is unlocked.
+pub(in crate::cli) fn supply(
+    directory: &CaDirectory,
+    manifest: &Manifest,
+    cluster: &Cluster,
+    plan: &Plan,
+    days: Option<u16>,
+) -> Result<BTreeMap<NodeName, String>> {
+    let mut issued = BTreeMap::new();
+    if !plan.supplies.values().any(|supply| supply.issues()) {
+        return Ok(issued);
+    }
+    let mut desk = Desk::at(directory.clone(), manifest, days)?;
+    desk.history.0.extend(plan.history.0.iter().cloned());
+    for master in &manifest.masters {
+        let name = &master.name;
+        let Some(supply) = plan.supplies.get(name).filter(|supply| supply.issues()) else { continue };
+        let text = if *supply == Supply::Certify {
+            let keys = cluster.installed(name).map(CertificateSet::keys).unwrap_or_default();
+            sign::certify(&desk, manifest, master, &keys)?.to_pem()
+        } else {
+            match supply {
+                Supply::NewKeys => bundle::issue(&desk, manifest, master, Force::Keys)?,
+                _ => desk.issue(manifest, master, Force::Certificates)?,
+            };
+            String::from_utf8(report::read(&directory.bundle(name))?)?
+        };
+        sayln!("issued  {name}  ({})", if *supply == Supply::NewKeys { "new keys" } else { "the same keys" });
+        issued.insert(name.clone(), text);
+    }
+    sign::share(&desk, manifest).map(|_| issued)
+}

@@ -1,0 +1,57 @@
+//! The cluster that a CA directory belongs to.
+
+use super::ca_directory::{CaDirectory, WorkshopError};
+use crate::manifest::parse::{MOST_BYTES, parse_in_force};
+use crate::manifest::{EtcdPhase, Manifest, signature_file};
+use crate::{durable, foreign, gitignore, limited};
+use std::path::PathBuf;
+
+const FILE: &str = "cluster";
+/// The private keys, and the files that differ between colleagues' copies.
+const PRIVATE: [&str; 5] = ["*.key", ".*.key*", "*-key.pem", "/nodes/", "/issued/"];
+
+impl CaDirectory {
+    /// Returns the id and name of each cluster that uses it. Without a record, the manifests beside it tell.
+    pub fn owners(&self) -> Result<Vec<(String, String)>, WorkshopError> {
+        if let Some(text) = self.read(&self.place.join(FILE))? {
+            let owners = text.lines().filter_map(|line| line.split_once(' '));
+            return Ok(owners.map(|(id, name)| (id.into(), foreign::line(name))).collect());
+        }
+        let user = |file: PathBuf| {
+            file.extension().filter(|end| file.is_file() && ["yaml", "yml", "json"].iter().any(|it| end == it))?;
+            let manifest = parse_in_force("", &limited::read(&file, MOST_BYTES as u64).ok()?).ok()?.manifest;
+            let is_used = manifest.etcd != EtcdPhase::Genesis || signature_file(&file).exists();
+            (is_used && self.fingerprint(manifest.ca).ok()?? == manifest.ca?).then(|| owner(&manifest))
+        };
+        let beside = std::fs::read_dir(self.place.join("..")).into_iter().flatten().flatten();
+        Ok(beside.filter_map(|entry| user(entry.path())).collect())
+    }
+
+    /// Fails if it belongs to another cluster than that of `manifest`.
+    pub fn check_owner(&self, manifest: &Manifest) -> Result<(), WorkshopError> {
+        let owners = self.owners()?;
+        match owners.first().filter(|_| owners.iter().all(|(id, _)| *id != manifest.cluster_id.to_string())) {
+            Some((id, name)) => Err(WorkshopError::OtherCluster(self.place.clone(), format!("'{name}' ({id})"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Records that it belongs to the cluster of `manifest`, and to those that already share it.
+    pub fn keep_owner(&self, manifest: &Manifest) -> Result<(), WorkshopError> {
+        if !self.place.join(FILE).exists() {
+            let owners: std::collections::BTreeMap<_, _> =
+                self.owners()?.into_iter().chain([owner(manifest)]).collect();
+            let text: String = owners.iter().map(|(id, name)| format!("{id} {name}\n")).collect();
+            durable::replace(&self.place.join(FILE), text.as_bytes(), 0o644, None)?;
+        }
+        self.hide_from_git()
+    }
+
+    pub(super) fn hide_from_git(&self) -> Result<(), WorkshopError> {
+        Ok(gitignore::add(&self.place, &PRIVATE)?)
+    }
+}
+
+fn owner(manifest: &Manifest) -> (String, String) {
+    (manifest.cluster_id.to_string(), manifest.name.to_string())
+}

@@ -1,0 +1,55 @@
+//! Finds the cluster's present masters, starting from a manifest file of any age.
+
+use super::ssh::Login;
+use crate::ident::NodeName;
+use crate::manifest::Manifest;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+
+/// More addresses than any chain of replacements leads to.
+const MOST_ASKED: usize = 64;
+
+/// The result of the search.
+#[derive(Debug)]
+pub struct Listing {
+    /// The newest manifest in force, or the file if no master has one.
+    pub manifest: Manifest,
+    /// The error of each address that did not answer.
+    pub silent: BTreeMap<IpAddr, super::Error>,
+    /// The addresses at which another cluster's master answers.
+    pub foreign: BTreeSet<IpAddr>,
+}
+
+/// Asks the masters of `file`, and those of each newer manifest that one of them has.
+pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
+    let (mut asked, mut foreign, mut silent) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
+    let mut newest: Option<Manifest> = None;
+    let mut queue: VecDeque<_> = file.masters.iter().cloned().collect();
+    while let Some(master) = queue.pop_front().filter(|_| asked.len() < MOST_ASKED) {
+        if skip.contains(&master.name) || !asked.insert(master.address) {
+            continue;
+        }
+        match login.to(&master).in_force().map(|found| found.map(|found| found.manifest)) {
+            Ok(Some(found)) if found.cluster_id != file.cluster_id => drop(foreign.insert(master.address)),
+            Ok(Some(found)) if newest.as_ref().is_none_or(|it| it.generation < found.generation) => {
+                // A later generation knows better than the file which hosts are worth waiting for.
+                if found.generation > file.generation {
+                    queue.clear();
+                }
+                queue.extend(found.masters.iter().cloned());
+                newest = Some(found);
+            }
+            Ok(_) => {}
+            Err(error) => drop(silent.insert(master.address, error)),
+        }
+    }
+    let mut manifest = newest.unwrap_or_else(|| file.clone());
+    // A master may have its new address before it has the manifest that says so.
+    for master in manifest.masters.iter_mut().filter(|it| silent.contains_key(&it.address)) {
+        let answers = |address| asked.contains(address) && !silent.contains_key(address);
+        let moved = file.masters.iter().find(|it| it.identity == master.identity && answers(&it.address));
+        master.address =
+            moved.filter(|_| file.generation >= manifest.generation).map_or(master.address, |it| it.address);
+    }
+    Listing { manifest, silent, foreign }
+}

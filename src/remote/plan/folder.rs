@@ -1,0 +1,82 @@
+//! The operator's folder, and the facts that it adds to the cluster's history.
+
+use super::removed;
+use crate::ident::{Digest, NodeName};
+use crate::manifest::Manifest;
+use crate::pki::history::{History, Reason, Record, Retirement, second_after};
+use crate::pki::ledger::{Issued, Order};
+use crate::pki::set::CertificateSet;
+use crate::remote::cluster::Cluster;
+use jiff::Timestamp;
+use std::collections::BTreeMap;
+
+/// The content of the CA directory.
+#[derive(Debug, Clone, Default)]
+pub struct Pki {
+    /// The CA whose key it has.
+    pub ca: Option<Digest>,
+    /// The same for the API servers' CA.
+    pub serving_ca: Option<Digest>,
+    /// The readable bundles.
+    pub bundles: BTreeMap<NodeName, Offer>,
+    /// All certificates that it has issued.
+    pub ledger: Vec<Issued>,
+    /// The operator's requests for new keys, the latest last.
+    pub orders: BTreeMap<NodeName, Vec<Order>>,
+}
+
+/// A master's `node.pem` in the CA directory.
+#[derive(Debug, Clone)]
+pub struct Offer {
+    /// Its certificates.
+    pub set: CertificateSet,
+    /// True when the master would accept the file.
+    pub is_acceptable: bool,
+    /// True when it has no keys, because the master made them.
+    pub is_enrolled: bool,
+    /// True when it was issued to a machine with another identity.
+    pub is_of_other_machine: bool,
+}
+
+impl Pki {
+    /// Returns the cluster's history with this folder's certificates and orders, and the masters that `file` removes.
+    pub fn history(&self, file: &Manifest, cluster: &Cluster, now: Timestamp) -> History {
+        let mut history = cluster.history(now);
+        let Some(before) = cluster.oldest() else { return history };
+        let ca = cluster.ca(before);
+        let known = history.clone();
+        // A certificate that is newer than the installed one has never left this folder.
+        let may_be_used =
+            |it: &&Issued| cluster.installed(&it.master).is_none_or(|set| it.not_before <= set.node.not_before);
+        history.add(self.ledger.iter().filter(may_be_used).cloned());
+        let revoked_by_hand = history.revoked_by_hand(before);
+        let mut retire = |master: &NodeName, before, reason, successor| {
+            let master = master.clone();
+            history.0.insert(Record::Retirement(Retirement { master, before, reason, successor, ca, revoked_by_hand }));
+        };
+        for (name, orders) in self.orders.iter().filter(|(name, _)| before.master(name).is_some()) {
+            let is_open = |Order { issued, .. }: &&Order| {
+                (issued.ca == ca || issued.ca == file.ca)
+                    && !known.was_installed(issued)
+                    && !file.settings.revoked.contains(&issued.serial)
+                    && known.retirements().all(|it| it.successor != Some(issued.key))
+            };
+            for Order { issued, reason } in orders.iter().rev().take_while(is_open) {
+                let used = known.of(name).filter(|it| known.was_installed(it)).map(|it| second_after(it.not_before));
+                retire(name, used.fold(issued.not_before, Timestamp::max), *reason, Some(issued.key));
+            }
+        }
+        for was in removed(before, file) {
+            // Any certificate that starts later is that of a new machine under the same name.
+            let start = crate::pki::profile::etcd_client(now).not_before;
+            let start = Timestamp::from_second(start.as_second()).unwrap_or(start);
+            let end = known.next_start(&was.name).map_or(start, |next| next.max(start));
+            retire(&was.name, end, Reason::Removed, None);
+        }
+        let former = before.masters.iter().filter(|was| file.master(&was.name).is_none());
+        if cluster.runs_kubeadm() && file.api.is_some() {
+            history.0.extend(former.map(|was| Record::NodeLeft(was.name.clone(), before.generation)));
+        }
+        history
+    }
+}

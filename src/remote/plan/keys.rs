@@ -1,0 +1,183 @@
+//! Decides which keys and certificates each master gets. Its installed ones decide; the folder only supplies.
+
+use super::folder::Offer;
+use super::{Folder, Obstacle};
+use crate::ident::{Digest, NodeName};
+use crate::manifest::authority::CaCertificate;
+use crate::manifest::{Manifest, Master};
+use crate::pki::history::{History, Record};
+use crate::pki::profile::Lifetime;
+use crate::pki::retired::Usage;
+use crate::pki::set::{CertificateSet, Defect};
+use crate::remote::cluster::{Cluster, Host};
+use jiff::Timestamp;
+use std::collections::BTreeMap;
+
+/// The source of a master's next certificates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Supply {
+    /// It needs none.
+    Nothing,
+    /// It needs none, and the folder has a copy of its key. The master uses that only if it cannot open its own.
+    Spare,
+    /// The folder's bundle.
+    Bundle,
+    /// New certificates for the keys in the folder.
+    Reissue,
+    /// New certificates for its installed keys, which the folder lacks.
+    Certify,
+    /// New keys.
+    NewKeys,
+    /// It needs certificates, and this run cannot issue any.
+    NoCa,
+    /// It has to make a key and ask for a certificate.
+    Enrol,
+}
+
+impl Supply {
+    /// Returns whether it takes the CA's key.
+    pub fn issues(self) -> bool {
+        matches!(self, Self::Reissue | Self::Certify | Self::NewKeys)
+    }
+
+    /// Returns whether the master installs something.
+    pub fn changes(self) -> bool {
+        self.issues() || self == Self::Bundle
+    }
+}
+
+/// The supply of each master.
+pub type Supplies = BTreeMap<NodeName, Supply>;
+
+/// The inputs of the decision.
+pub(super) struct Keys<'a> {
+    pub folder: &'a Folder<'a>,
+    pub cluster: &'a Cluster,
+    pub history: &'a History,
+    pub ca: Option<Digest>,
+    pub can_issue: bool,
+    pub now: Timestamp,
+}
+
+impl Keys<'_> {
+    pub fn supplies(&self) -> Result<Supplies, Obstacle> {
+        let supplies = self.cluster.hosts.iter().map(|host| (host.master.name.clone(), self.supply(host))).collect();
+        if self.changes_serving_ca(&supplies) { Err(Obstacle::ServingCa) } else { Ok(supplies) }
+    }
+
+    /// Returns the masters' usage once they have installed their supplies.
+    pub fn usage_after(&self, supplies: &Supplies) -> BTreeMap<NodeName, Usage> {
+        let mut usage = self.cluster.usage();
+        for (name, supply) in supplies.iter().filter(|(_, supply)| supply.changes()) {
+            let kept = match supply {
+                Supply::NewKeys => None,
+                Supply::Certify => self.cluster.installed(name),
+                _ => self.folder.pki.bundles.get(name).map(|offer| &offer.set),
+            };
+            let since = kept.filter(|_| *supply == Supply::Bundle).map_or(self.now, |set| set.node.not_before);
+            let certificates = kept.map(CertificateSet::issued).unwrap_or_default();
+            usage.insert(name.clone(), Usage { since, has_client: self.folder.manifest.api.is_some(), certificates });
+        }
+        usage
+    }
+
+    fn supply(&self, host: &Host) -> Supply {
+        let master = &host.master;
+        let offer = self.folder.pki.bundles.get(&master.name);
+        let installed = host.installed().filter(|_| !host.status().is_some_and(|status| status.lacks_key()));
+        let is_enrolled = self.is_enrolled(host);
+        let is_same = installed.zip(offer).is_some_and(|(own, offer)| own.node.key == offer.set.node.key);
+        let offered = offer.map_or(Some(Defect::Unusable), |offer| self.defect_of_offer(master, offer));
+        let is_newer = offer.is_some_and(|offer| {
+            offer.is_acceptable && installed.is_none_or(|own| own.node.not_before < offer.set.node.not_before)
+        });
+        let is_ready = is_newer && offered.is_none();
+        // An old seed gives a new machine the keys of the one that it replaces.
+        let is_inherited = is_same && self.is_new_machine(master) && offer.is_some_and(|it| it.is_of_other_machine);
+        let defect = installed.filter(|_| !is_inherited).map_or(Some(Defect::Unusable), |own| self.defect(master, own));
+        let keeps_keys = |defect: Option<Defect>, has_them: bool| match defect {
+            None | Some(Defect::Outdated) => true,
+            Some(Defect::Incomplete) => has_them && !is_enrolled,
+            Some(Defect::Moved) => is_enrolled,
+            Some(Defect::Unusable) => false,
+        };
+        let is_kept = keeps_keys(defect, is_same) && (is_enrolled || !installed.is_some_and(|it| self.is_too_long(it)));
+        let wanted = match defect {
+            _ if is_same && is_ready => Supply::Bundle,
+            None if is_same && offered.is_none() && offer.is_some_and(|it| it.is_acceptable) => Supply::Spare,
+            None => Supply::Nothing,
+            _ if is_kept && is_same && keeps_keys(offered, true) => Supply::Reissue,
+            _ if is_kept => Supply::Certify,
+            _ if is_ready => Supply::Bundle,
+            _ if installed.is_none() && keeps_keys(offered, true) => Supply::Reissue,
+            _ if is_enrolled => Supply::Enrol,
+            _ => Supply::NewKeys,
+        };
+        if self.can_issue || !wanted.issues() {
+            wanted
+        } else if is_ready || (installed.is_none() && is_newer && keeps_keys(offered, true)) {
+            Supply::Bundle
+        } else {
+            Supply::NoCa
+        }
+    }
+
+    fn defect(&self, master: &Master, set: &CertificateSet) -> Option<Defect> {
+        let condemned = self.history.condemns(&set.node).map(|_| Defect::Unusable);
+        condemned.or_else(|| set.defect(self.folder.manifest, master, self.ca, self.now))
+    }
+
+    fn defect_of_offer(&self, master: &Master, offer: &Offer) -> Option<Defect> {
+        let is_here = self.cluster.installed(&master.name).is_some_and(|own| own.node.key == offer.set.node.key);
+        let was_elsewhere = self.is_new_machine(master) && !is_here && self.history.was_installed(&offer.set.node);
+        if offer.is_of_other_machine || was_elsewhere {
+            Some(Defect::Unusable)
+        } else {
+            self.defect(master, &offer.set)
+        }
+    }
+
+    /// A certificate that outlasts `--days` would stay valid for the same key.
+    fn is_too_long(&self, set: &CertificateSet) -> bool {
+        let lifetime = Lifetime { ca_ends: Timestamp::MAX, days: self.folder.days, is_renewed: false };
+        lifetime.is_exceeded(set.node.validity(), self.now)
+    }
+
+    fn is_new_machine(&self, master: &Master) -> bool {
+        let before = self.cluster.oldest().and_then(|before| before.master(&master.name));
+        before.is_some_and(|was| was.identity != master.identity)
+    }
+
+    /// Where masters make their own keys, a new one gets none from here.
+    fn is_enrolled(&self, host: &Host) -> bool {
+        let made_own = |host: &Host| {
+            let offered = self.folder.pki.bundles.get(&host.master.name).map(|offer| offer.is_enrolled);
+            let Some(own) = host.installed() else { return offered };
+            let is_marked = host.answer.as_ref().is_ok_and(|answer| answer.keys.is_marked_enrolled);
+            Some(offered == Some(true) || (is_marked && !self.history.0.contains(&Record::Generated(own.node.key))))
+        };
+        made_own(host).unwrap_or_else(|| self.cluster.hosts.iter().any(|other| made_own(other) == Some(true)))
+    }
+
+    /// Clients would no longer trust an API server. That is meant only when all masters get new keys or a new CA.
+    fn changes_serving_ca(&self, supplies: &Supplies) -> bool {
+        let pki = &self.folder.pki;
+        let installed = || self.cluster.hosts.iter().filter_map(Host::installed);
+        let serving_ca = |set: &CertificateSet| set.serving_ca.as_ref().map(CaCertificate::fingerprint);
+        let staying = installed().filter(|set| set.node.ca == self.ca && self.history.condemns(&set.node).is_none());
+        let used: Vec<_> = staying.filter_map(serving_ca).collect();
+        let is_served = self.folder.manifest.api.as_ref().is_some_and(|api| api.serving.is_some());
+        let mut next = supplies.iter().filter(|(_, supply)| supply.changes()).map(|(name, supply)| {
+            if supply.issues() { pki.serving_ca } else { serving_ca(&pki.bundles.get(name)?.set) }
+        });
+        is_served && !used.is_empty() && next.any(|ca| ca.is_none_or(|ca| !used.contains(&ca)))
+    }
+}
+
+/// Returns whether `file` leaves everything that a master's certificate states as it is.
+pub fn is_unchanged(name: &NodeName, file: &Manifest, cluster: &Cluster) -> bool {
+    cluster.oldest().is_some_and(|before| {
+        let seat = |manifest: &Manifest| manifest.master(name).map(|it| (it.address, it.identity.clone()));
+        seat(before) == seat(file) && before.vip.addresses == file.vip.addresses && before.ca == file.ca
+    })
+}
