@@ -20,6 +20,7 @@ mod lifetime;
 mod releases;
 mod schemas;
 mod site;
+mod team;
 mod varlink;
 
 use regex_lite::Regex;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const APPLY: &str = "quorate apply --key ~/.ssh/id_ed25519";
 
 /// Boots the masters at these places from their seeds.
-fn install(lab: &mut Lab, desk: &mut Workstation, places: &[usize]) -> Result<()> {
+pub(super) fn install(lab: &mut Lab, desk: &mut Workstation, places: &[usize]) -> Result<()> {
     for at in places {
         let seed = format!("seeds/{}.iso", lab.masters[*at].name);
         desk.attach(&mut lab.masters[*at], &seed)?;

@@ -1,0 +1,113 @@
+//! A team with folders of different ages, against masters that install what they receive.
+//!
+//! `TEAM_SEEDS=FIRST-LAST` chooses the random histories. `TEAM_PROGRAM` gives the workstations another quorate.
+
+mod masters;
+mod pipeline;
+mod world;
+
+use world::{APPLY, FOLDERS, World};
+
+const EVENTS: usize = 10;
+
+fn simulate(seed: u64) {
+    println!("seed {seed}");
+    let mut state = seed;
+    let mut below = |limit: usize| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(state >> 33).unwrap() % limit
+    };
+    let mut world = World::new();
+    for event in 0..EVENTS {
+        let (folder, other, live) = (FOLDERS[below(3)], FOLDERS[below(3)], world.live());
+        let master = world.dead.clone().unwrap_or_else(|| live[below(live.len())].clone());
+        if below(2) == 0 {
+            world.must(folder, "quorate fetch");
+        }
+        world.interruption = (below(3) == 0).then(|| (10 + below(60), (below(2) == 0).then_some(other)));
+        match (below(13), world.dead.is_some()) {
+            (0, _) => world.change(folder, &format!("sed -i 's/^  name: .*/  name: prod{event}/' manifest.yaml")),
+            (1, _) => {
+                world.change(folder, &format!("sed -i 's/\\[10.20.0.1..\\]/[10.20.0.{}]/' manifest.yaml", 101 + event))
+            }
+            (2 | 3, _) => world.replace(folder, &master),
+            (4, _) | (9, true) => world.replace_keys(folder, Some(&master)),
+            (5, _) => world.replace_keys(folder, None),
+            (6, _) => world.rotate_secrets_key(folder, event),
+            (7, false) if live.len() == 3 => world.grow(folder),
+            (7..=10, false) => world.replace_ca(folder),
+            (_, false) => world.switch_off(&master),
+            (_, true) => {
+                world.must(&master, "rm off");
+                world.dead = None;
+                let folder = FOLDERS.into_iter().find(|it| *it != world.ca_folder).unwrap();
+                world.refresh(folder);
+                world.change(folder, "true");
+            }
+        }
+        world.check_repeat(other);
+    }
+}
+
+#[test]
+fn random_histories_keep_the_laws() {
+    let seeds = std::env::var("TEAM_SEEDS").unwrap_or("1-1".into());
+    let (first, last) = seeds.split_once('-').unwrap();
+    (first.parse().unwrap()..=last.parse().unwrap()).for_each(simulate);
+}
+
+#[test]
+fn an_old_folder_neither_drops_the_new_ca_nor_brings_the_old_one_back() {
+    let mut world = World::new();
+    ["a", "b", "a", "b", "c"].into_iter().for_each(|folder| world.replace_ca(folder));
+    assert_eq!(world.ca_folder, "c", "a second replacement has begun");
+}
+
+#[test]
+fn any_folder_revokes_a_dead_master_that_another_has_added() {
+    let mut world = World::new();
+    world.replace("a", "m3");
+    world.switch_off("m4");
+    world.replace("b", "m4");
+}
+
+#[test]
+fn a_stolen_master_is_revoked_while_it_is_gone() {
+    let mut world = World::new();
+    world.switch_off("m3");
+    world.replace_keys("a", Some("m3"));
+}
+
+#[test]
+fn the_key_of_secrets_reaches_masters_that_the_folder_does_not_list() {
+    let mut world = World::new();
+    world.grow("a");
+    world.rotate_secrets_key("b", 1);
+}
+
+#[test]
+fn a_second_cluster_does_not_get_the_first_ones_ca() {
+    let world = World::new();
+    ["m11", "m12", "m13"].iter().for_each(|name| world.masters.add_blank(name));
+    // Folders of 0.5.0 do not name their cluster.
+    world.must("b", "rm -f pki/cluster");
+    for folder in ["a", "b"] {
+        world.must(
+            folder,
+            r"quorate init --name staging | sed 's/: m\([123]\)/: m1\1/g; s/0\.1\(.\),/0.2\1,/' >staging.yaml",
+        );
+        let (files, (code, _)) = (world.files(folder), world.run(folder, &format!("{APPLY} staging.yaml")));
+        assert!(code == 3 && world.files(folder) == files, "law: a folder belongs to one cluster");
+    }
+    world.must(".", &format!("mkdir staging; cd staging; mv ../a/staging.yaml .; {APPLY} staging.yaml"));
+    assert!(!world.masters.trusts("m11", world.in_force().ca));
+}
+
+#[test]
+fn a_refused_change_leaves_the_folder_as_it_was() {
+    let mut world = World::new();
+    world.must("a", r"sed -i 's/0\.1\([23]\),/0.2\1,/' manifest.yaml");
+    world.must("b", "sed -i 's/hostname: m2/hostname: other/' manifest.yaml");
+    assert!(!world.apply("a") && !world.apply("b"));
+    assert_eq!(world.run("c", &format!("{APPLY} --skip m9")).0, 2);
+}

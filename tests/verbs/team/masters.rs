@@ -1,0 +1,154 @@
+//! Masters behind a stand-in `ssh`, each below a folder. The shipped code judges and installs what they receive.
+//! etcd and Kubernetes are modelled: a member accepts what its installed CAs and its manifest allow.
+
+use crate::site::Site;
+use quorate::manifest::Manifest;
+use quorate::manifest::intake::{Mode, intake};
+use quorate::manifest::parse::parse;
+use quorate::paths::Paths;
+use quorate::pki::bundle::fingerprint;
+use quorate::pki::ledger::Issued;
+use quorate::pki::set::CertificateSet;
+use quorate::pki::{self, Desired, Met};
+use quorate::trust::clock::Clock;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+/// With `KILL_AT`, the workstation dies at that login.
+const SSH: &str = r#"#!/bin/bash
+address=${*: -2:1} command=${*: -1} PATH=$SITE/bin:$PATH
+if [ -n "${KILL_AT:-}" ]; then
+    exec 8>>"$SITE/logins"; flock -s 8; echo >&8
+    [ "$(wc -l <"$SITE/logins")" -lt "$KILL_AT" ] || { kill -9 "$(<"$SITE/pid")"; exit 255; }
+fi
+cd "$SITE/m$((${address##*.} - 10))" 2>/dev/null && [ ! -e off ] ||
+    { echo "ssh: connect to host $address port 22: No route to host" >&2; exit 255; }
+for place in /run/ /var/ /etc/; do command=${command//$place/.$place}; done
+exec sh -c "$command"
+"#;
+
+const QUORATE: &str = r#"#!/bin/bash
+[ "$1" != receive ] || exec 'PROGRAM' "$@" --root "$PWD"
+exec 3<>/dev/tcp/127.0.0.1/PORT
+read -r request; echo "${PWD##*/} $request" >&3; read -r answer <&3; echo "$answer"
+"#;
+
+#[derive(Clone)]
+pub struct Masters {
+    root: PathBuf,
+    /// Every certificate that a master has had.
+    pub ever_installed: Arc<Mutex<BTreeSet<Issued>>>,
+}
+
+impl Masters {
+    pub fn serve(site: &Site) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port().to_string();
+        site.write("script", SSH);
+        site.write("master", QUORATE.replace("PORT", &port).replace("PROGRAM", env!("CARGO_BIN_EXE_quorate")));
+        site.run("install script ssh; install -D master bin/quorate; ln -s /bin/true bin/systemctl");
+        site.run("ssh-keygen -q -t ed25519 -N '' -f key");
+        let masters = Self { root: site.0.path().into(), ever_installed: Arc::default() };
+        let server = masters.clone();
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                let line = BufReader::new(&stream).lines().next().unwrap().unwrap();
+                let (name, request) = line.split_once(' ').unwrap();
+                let answer =
+                    serde_json::from_str(request).map_or_else(|_| server.reconcile(name), |it| server.step(name, &it));
+                let _ = writeln!(stream, "{answer}");
+            }
+        });
+        masters
+    }
+
+    pub fn add_blank(&self, name: &str) {
+        let paths = self.paths(name);
+        let signer = format!("ops {}", fs::read_to_string(self.root.join("key.pub")).unwrap());
+        for (file, text) in [(paths.hostname(), name), (paths.allowed_signers(), &signer)] {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, text).unwrap();
+        }
+        [paths.run_drop(), paths.state()].iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
+    }
+
+    fn paths(&self, name: &str) -> Paths {
+        Paths::below(self.root.join(name))
+    }
+
+    pub fn manifest(&self, name: &str) -> Option<Manifest> {
+        let text = fs::read(self.paths(name).manifests().join("current/manifest.yaml")).ok()?;
+        Some(parse("", &text).unwrap().manifest)
+    }
+
+    fn read(&self, name: &str, file: &str) -> String {
+        fs::read_to_string(self.paths(name).node_pki().join(file)).unwrap_or_default()
+    }
+
+    pub fn installed(&self, name: &str) -> Option<CertificateSet> {
+        let text = [pki::CERTIFICATE, pki::CA, pki::CLIENT_CERTIFICATE].map(|file| self.read(name, file)).concat();
+        CertificateSet::read(&text, &name.parse().unwrap())
+    }
+
+    pub fn trusts(&self, name: &str, ca: Option<quorate::ident::Digest>) -> bool {
+        let authorities = pem::parse_many(self.read(name, pki::CA)).unwrap();
+        authorities.iter().any(|block| fingerprint(&pem::encode(block)).ok() == ca)
+    }
+
+    /// Takes in what was dropped, and returns the status.
+    fn reconcile(&self, name: &str) -> Value {
+        let (paths, now) = (self.paths(name), jiff::Timestamp::now());
+        let Some(in_force) = intake(&paths, Clock { now, trusted: true }, Mode::Store).unwrap().in_force else {
+            return json!({});
+        };
+        let manifest = in_force.manifest.get();
+        let me = manifest.master(&name.parse().unwrap());
+        let is_converged = me.is_some_and(|me| (0..6).any(|_| self.install(name, &Desired::new(manifest, me))));
+        self.ever_installed.lock().unwrap().extend(self.installed(name).map(|set| set.issued()).unwrap_or_default());
+        let voters = manifest.masters.len();
+        json!({
+            "at": now, "host": name, "phase": if is_converged { "converged" } else { "waiting" },
+            "manifest": { "digest": manifest.digest }, "masters": vec![json!({ "member": "voter" }); voters],
+            "etcd": { "state": "quorate", "clusterId": "00000000000000ab", "voters": voters },
+        })
+    }
+
+    /// Runs one plan, and returns whether it was empty.
+    fn install(&self, name: &str, desired: &Desired) -> bool {
+        let mut seen = pki::host::observe(&self.paths(name), jiff::Timestamp::now());
+        if let Some(shown) = pki::succession::question(desired, &seen) {
+            for other in desired.others.iter().filter(|it| self.trusts(it.as_str(), fingerprint(shown.ca()).ok())) {
+                let shows = self.installed(other.as_str()).unwrap().ca.fingerprint();
+                seen.others.insert(other.clone(), Met::Accepts { shows });
+            }
+        }
+        let plan = pki::plan::plan(desired, &seen);
+        plan.steps.iter().for_each(|step| pki::host::execute(&self.paths(name), &step.action).unwrap());
+        plan.is_empty()
+    }
+
+    /// Answers a step of `quorate kubernetes`. The files of a change are kept in `configured`.
+    fn step(&self, name: &str, request: &Value) -> Value {
+        let (step, version) = (&request["step"], json!({ "minor": 34, "patch": 3 }));
+        match step.as_str().unwrap_or_else(|| step.as_object().unwrap().keys().next().unwrap()) {
+            "Survey" => json!({
+                "name": name, "holds_vip": false, "etcd_has_cluster": true, "unfinished": [],
+                "control_plane": version, "kubeadm": version, "kubelet": version,
+            }),
+            "Settings" => json!({ "ClusterConfiguration": { "apiServer": { "extraArgs": [
+                { "name": "encryption-provider-config", "value": "/etc/kubernetes/pki/encryption.yaml" }
+            ] } } }),
+            "Compare" => json!({ "names": [], "lines": ["replace the file"], "lost": [] }),
+            "Configure" => {
+                fs::write(self.root.join(name).join("configured"), step["Configure"]["files"].to_string()).unwrap();
+                Value::Null
+            }
+            _ => json!([]),
+        }
+    }
+}
