@@ -38,7 +38,11 @@ def main() -> None:
     report = [f"note: {note}" for note in notes]
     shown = shlex.join(f"{name}={re.sub('://[^/]*@', '://***@', value)}" for name, value in settings.items())
     print(f"building with {shown}", *report, sep="\n", flush=True)
-    build(settings, output)
+    try:
+        build(settings, output)
+    finally:
+        if os.access(keys, os.W_OK) and not (keys / ".gitignore").exists():
+            (keys / ".gitignore").write_text("*.key*\n")
     store(settings, file)
     if series(settings["ETCD"]) != LEGACY_ETCD and os.access(keys, os.W_OK):
         (keys / KEYS_MARK).write_text("An image with these keys has a newer etcd than 3.5, so a new OUTPUT needs ETCD.\n")

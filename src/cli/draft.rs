@@ -7,9 +7,9 @@ use crate::ident::{Digest, Generation};
 use crate::manifest::next::{inheriting, successor};
 use crate::manifest::parse::parse;
 use crate::manifest::{Manifest, change};
-use crate::pki::history::Commit;
+use crate::pki::history::{Commit, History};
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::origin::{self, Checkout};
+use crate::remote::plan::origin::{self, Checkout, Origin};
 use crate::remote::plan::{is_behind, says_the_same};
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow, ensure};
@@ -42,7 +42,8 @@ impl Draft {
     }
 
     /// Takes over the edits that earlier runs did not commit, if git or the `base` file shows that it lacks no others.
-    pub(super) fn follow(&mut self, cluster: &Cluster, base: Option<&Path>) -> Result<()> {
+    /// Otherwise it refuses an outdated file, unless that `overwrites`.
+    pub(super) fn follow(&mut self, cluster: &Cluster, base: Option<&Path>, overwrites: bool) -> Result<()> {
         let (history, tracked) = (cluster.history(now()), Tracked::find(&self.path));
         let checkout = tracked.as_ref().map(|tracked| {
             let recent = history.sources().rev().take(RECENT_SOURCES).map(|(_, commit)| commit);
@@ -53,17 +54,26 @@ impl Draft {
         let Some(in_force) = cluster.newest().map(|(_, found)| &found.manifest) else { return Ok(()) };
         let merge =
             |text: &str| inheriting(text, in_force).and_then(|it| Some((parse("", it.as_bytes()).ok()?.manifest, it)));
-        let base = base.map(cluster::manifest).transpose()?.and_then(|(text, _)| merge(&text));
-        if let Some((merged, text)) = is_behind(&self.manifest, in_force, now()).then(|| merge(&self.text)).flatten() {
-            let has_base = base.is_some_and(|(base, _)| [&base, &merged].iter().any(|it| says_the_same(it, in_force)));
-            if has_base || checkout.is_some_and(|it| it.follows(&self.manifest, &merged, in_force, &history)) {
-                (self.manifest, self.text) = (merged, text);
+        let base = base.map(cluster::manifest).transpose()?.map(|(text, file)| merge(&text).map_or(file, |it| it.0));
+        let (merged, text) = merge(&self.text).unwrap_or_else(|| (self.manifest.clone(), self.text.clone()));
+        let file = origin::File { written: &self.manifest, merged: &merged, base: base.as_ref(), checkout };
+        let origin = file.origin(in_force, &history, now());
+        if origin == Origin::Inherits {
+            if merged.settings.revoked != self.manifest.settings.revoked {
+                sayln!(
+                    "the cluster's revocations stay; to take one back, run 'quorate fetch' and remove it from that file"
+                );
             }
+            (self.manifest, self.text) = (merged, text);
         }
         if self.source.is_none() && says_the_same(&self.manifest, in_force) {
             self.source = origin::source(&history, in_force).cloned();
         }
-        Ok(())
+        if origin == Origin::Outdated && !overwrites {
+            refuse(&self.path, &self.manifest, in_force, &history)
+        } else {
+            Ok(())
+        }
     }
 
     /// Replaces the text by an edited one.
@@ -134,11 +144,15 @@ impl Draft {
 pub(super) fn refuse_outdated(file: &Path, manifest: &Manifest, cluster: &Cluster) -> Result<()> {
     let newest = cluster.newest().map(|(_, found)| &found.manifest);
     let Some(newest) = newest.filter(|newest| is_behind(manifest, newest, now())) else { return Ok(()) };
+    refuse(file, manifest, newest, &cluster.history(now()))
+}
+
+fn refuse(file: &Path, manifest: &Manifest, newest: &Manifest, history: &History) -> Result<()> {
     let (file, generation) = (foreign::path(file), newest.generation);
     sayln!("Compared with the manifest in force, '{file}' would do this:");
     diff::print_effects(&change::effects(newest, manifest));
     sayln!("");
-    if let Some(Commit { id, .. }) = origin::source(&cluster.history(now()), newest) {
+    if let Some(Commit { id, .. }) = origin::source(history, newest) {
         let id = foreign::line(id);
         sayln!(
             "Generation {generation} comes from commit {id}. Merge that, or in a shallow clone, run 'git fetch --unshallow'."

@@ -53,7 +53,7 @@ pub fn run(args: &FetchArgs) -> Result<Exit> {
     permissions.into_iter().try_for_each(|permissions| std::fs::set_permissions(&path, permissions))?;
     durable::replace(&signature_file(&args.manifest), signature.as_bytes(), 0o644, None)?;
     if let Ok(directory) = super::folder::directory(&args.manifest.with_file_name("pki"), &manifest, &cluster) {
-        directory.restore_certificates()?;
+        let _may_be_read_only = directory.hide_from_git().and_then(|()| directory.restore_certificates());
     }
     let signers: Vec<_> = Envelope::read_all(&signature)?.iter().map(Envelope::fingerprint).collect();
     sayln!("'{file}' is generation {}, signed by {}", manifest.generation, signers.join(", "));

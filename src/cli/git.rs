@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 #[derive(Debug)]
 pub(super) struct Tracked {
     folder: PathBuf,
+    name: String,
     /// The last commit that changed it.
     pub commit: Commit,
     /// Its content in that commit.
@@ -24,14 +25,20 @@ impl Tracked {
             parse("", git(folder, &["cat-file", "blob", &format!("HEAD:./{name}")])?.as_bytes()).ok()?.manifest;
         let last = git(folder, &["rev-list", "--timestamp", "--max-count=1", "HEAD", "--", name])?;
         let (time, id) = last.trim().split_once(' ')?;
-        Some(Self { folder: folder.into(), commit: Commit { time: time.parse().ok()?, id: id.into() }, manifest })
+        let commit = Commit { time: time.parse().ok()?, id: id.into(), blob: blob(folder, id, name)? };
+        Some(Self { folder: folder.into(), name: name.into(), commit, manifest })
     }
 
-    /// Returns whether the checked-out history includes `commit`, which a master has named.
+    /// Returns whether the checked-out history includes `commit`, which a master has named, and it was of this file.
     pub(super) fn includes(&self, commit: &Commit) -> bool {
         commit.id.bytes().all(|digit| digit.is_ascii_hexdigit())
             && git(&self.folder, &["merge-base", "--is-ancestor", &commit.id, "HEAD"]).is_some()
+            && blob(&self.folder, &commit.id, &self.name).as_ref() == Some(&commit.blob)
     }
+}
+
+fn blob(folder: &Path, commit: &str, name: &str) -> Option<String> {
+    Some(git(folder, &["rev-parse", "--verify", &format!("{commit}:./{name}")])?.trim().into())
 }
 
 #[expect(clippy::disallowed_methods, reason = "the user's git reads their repository")]

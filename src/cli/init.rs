@@ -78,9 +78,9 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
 
 /// Returns the fingerprint of the cluster CA, if there is one. Of a chain, that is the certificate of the CA's key.
 fn pinned(directory: CaDirectory) -> Result<Option<Digest>> {
-    if let Some((_, name)) = directory.owners()?.first() {
+    if !directory.owners()?.is_empty() || directory.is_used()? {
         quorate_base::warnln!(
-            "warning: this folder belongs to the cluster '{name}'; give the new manifest a folder of its own"
+            "warning: this folder belongs to another cluster; give the new manifest a folder of its own"
         );
         return Ok(None);
     }

@@ -1,7 +1,7 @@
 //! `quorate next`: turns the manifest file into the generation after the one in force.
 
 use super::cluster::LoginArgs;
-use super::draft::{Draft, refuse_outdated};
+use super::draft::Draft;
 use super::{Exit, folder, retired};
 use crate::clock::now;
 use crate::foreign;
@@ -52,10 +52,7 @@ pub(super) fn write(mut draft: Draft, pki: &Path, login: &Login, overwrites: boo
     let (_, newest) = cluster.newest().with_context(|| {
         format!("no master of this cluster answers; '{file}' is unchanged: raise metadata.generation by hand")
     })?;
-    draft.follow(&cluster, None)?;
-    if !overwrites {
-        refuse_outdated(&draft.path, &draft.manifest, &cluster)?;
-    }
+    draft.follow(&cluster, None, overwrites)?;
     draft.raise(&cluster)?;
     let directory = folder::directory(pki, &draft.manifest, &cluster)?;
     let history = folder::observe(&directory, &draft.manifest, &cluster)?.history(&newest.manifest, &cluster, now());

@@ -2,7 +2,7 @@
 
 use super::Exit;
 use super::cluster::LoginArgs;
-use super::draft::{Draft, refuse_outdated};
+use super::draft::Draft;
 use crate::foreign;
 use crate::manifest::next::with_phase;
 use crate::remote::cluster::Cluster;
@@ -30,8 +30,7 @@ pub struct RecoverArgs {
 pub fn run(args: &RecoverArgs) -> Result<Exit> {
     let (mut draft, file) = (Draft::read(&args.manifest)?, foreign::path(&args.manifest));
     let cluster = Cluster::observe(&args.login.login(), &draft.manifest, &[]);
-    draft.follow(&cluster, None)?;
-    refuse_outdated(&args.manifest, &draft.manifest, &cluster)?;
+    draft.follow(&cluster, None, false)?;
     let mut members = Vec::new();
     for host in &cluster.hosts {
         let name = &host.master.name;

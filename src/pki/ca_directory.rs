@@ -38,8 +38,8 @@ pub enum WorkshopError {
     Exists(PathBuf),
     /// It has the CA of another cluster.
     #[error(
-        "'{}' belongs to the cluster {}, and this manifest is of another one; move the manifest into a folder of its own, \
-         and if its cluster is new, remove 'spec.pki.ca'",
+        "'{}' belongs to the cluster {}, and this manifest is of another one; run this command in a folder that has only \
+         that manifest, and if its cluster is new, remove 'spec.pki.ca'",
         .0.display(),
         .1
     )]

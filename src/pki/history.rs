@@ -39,6 +39,8 @@ pub struct Commit {
     pub time: i64,
     /// Its hash.
     pub id: String,
+    /// The hash of the manifest file in it.
+    pub blob: String,
 }
 
 /// The end of a master's keys, including those that the cluster does not know yet.
@@ -125,6 +127,16 @@ impl History {
     /// Returns all retirements.
     pub fn retirements(&self) -> impl Iterator<Item = &Retirement> {
         self.0.iter().filter_map(|record| if let Record::Retirement(it) = record { Some(it) } else { None })
+    }
+
+    /// Returns the retirements that `other` lacks.
+    pub fn retirements_beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a Retirement> {
+        self.retirements().filter(|own| other.retirements().all(|it| it != *own))
+    }
+
+    /// Returns the newest certificate of a key that `master` has used: its own, or its API server's.
+    pub fn last_installed(&self, master: &NodeName, is_node: bool) -> Option<&Issued> {
+        self.of(master).filter(|it| it.is_node == is_node && self.was_installed(it)).max_by_key(|it| it.not_before)
     }
 
     /// Returns why the key of `certificate` has to be replaced, if an operator has asked for that.

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 const FILE: &str = "cluster";
 /// The private keys, and the files that differ between colleagues' copies.
-const PRIVATE: [&str; 5] = ["*.key", ".*.key*", "*-key.pem", "/nodes/", "/issued/"];
+const PRIVATE: [&str; 5] = ["*.key*", "*-key.pem*", "/replaced-*/", "/nodes*/", "/issued/"];
 
 impl CaDirectory {
     /// Returns the id and name of each cluster that uses it. Without a record, the manifests beside it tell.
@@ -47,8 +47,14 @@ impl CaDirectory {
         self.hide_from_git()
     }
 
-    pub(super) fn hide_from_git(&self) -> Result<(), WorkshopError> {
-        Ok(gitignore::add(&self.place, &PRIVATE)?)
+    /// Returns whether its CA has issued certificates to masters.
+    pub fn is_used(&self) -> Result<bool, WorkshopError> {
+        Ok(!self.ledger()?.is_empty())
+    }
+
+    /// Keeps its private keys out of git, if it exists.
+    pub fn hide_from_git(&self) -> Result<(), WorkshopError> {
+        if self.place.is_dir() { Ok(gitignore::add(&self.place, &PRIVATE)?) } else { Ok(()) }
     }
 }
 

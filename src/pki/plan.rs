@@ -235,7 +235,9 @@ fn install(
         file(CERTIFICATE, 0o644, bundle.certificate()),
         file(KEY, 0o600, bundle.key()),
     ];
-    if dropped.key == super::DroppedKey::None {
+    // A workstation that lacks the installed key also sends certificates alone.
+    let is_same_key = matches!(&observed.installed, Installed::Present(own) if own.key() == bundle.key());
+    if dropped.key == super::DroppedKey::None && (observed.enrolment.is_enrolled || !is_same_key) {
         files.push(file(enrol::MARKER, 0o644, ""));
     }
     if let Some((key, certificate)) = bundle.client() {

@@ -66,7 +66,8 @@ impl Facts<'_> {
     /// Returns the retired masters whose certificates are not on record, until the operator revokes some by hand.
     pub fn unrecorded(&self) -> BTreeSet<NodeName> {
         let by_hand = self.history.revoked_by_hand(self.manifest);
-        let open = self.history.retirements().filter(|it| self.accepts(it.ca) && by_hand <= it.revoked_by_hand);
+        let lost = self.history.retirements().filter(|it| it.reason != Reason::Renewed);
+        let open = lost.filter(|it| self.accepts(it.ca) && by_hand <= it.revoked_by_hand);
         open.filter(|it| self.history.of(&it.master).all(|known| known.not_before >= it.before || known.ca != it.ca))
             .map(|it| it.master.clone())
             .collect()
@@ -80,11 +81,15 @@ impl Facts<'_> {
         let reason = self.history.condemns(certificate);
         let is_same = |other: &&Issued| other.key == certificate.key || other.serial == certificate.serial;
         if self.usage.values().flat_map(|usage| &usage.certificates).any(|it| is_same(&it)) {
-            return reason.map(|_| Fate::InUse);
+            let is_copied =
+                !certificate.is_node && self.usage.get(&certificate.master).is_some_and(|it| !it.has_client);
+            return reason.map(|_| if is_copied { Fate::ByHand } else { Fate::InUse });
         }
         let is_listed = |it: &Issued| self.manifest.master(&it.master).is_some();
-        if self.history.certificates().filter(is_same).any(|it| it.master != certificate.master && is_listed(it)) {
-            return None;
+        let is_silent =
+            |it: &Issued| it.master != certificate.master && is_listed(it) && !self.usage.contains_key(&it.master);
+        if self.history.certificates().filter(is_same).any(is_silent) {
+            return Some(Fate::InUse);
         }
         if !is_listed(certificate) {
             return (reason.is_some() || !self.awaits_its_master(certificate)).then_some(Fate::Revoke);
@@ -111,7 +116,8 @@ impl Facts<'_> {
         let own = || self.history.of(&certificate.master);
         let newest = own().filter(|it| it.key == certificate.key).map(|it| it.not_before).max();
         if certificate.is_node || usage.has_client {
-            return self.history.was_installed(certificate) || newest <= Some(usage.since);
+            let is_spare_seed = self.history.0.contains(&Record::Seeded(certificate.key));
+            return is_spare_seed || self.history.was_installed(certificate) || newest <= Some(usage.since);
         }
         own().any(|it| !it.is_node && Some(it.not_before) > newest && it.not_before <= usage.since)
     }

@@ -56,13 +56,7 @@ pub(super) fn advice(paths: &Paths, manifest: &Manifest, me: &NodeName, now: Tim
 
 /// Returns the newest certificates that `master` was seen with.
 fn last_usage(history: &History, master: &NodeName) -> Option<Usage> {
-    let newest = |is_node: bool| {
-        history
-            .of(master)
-            .filter(|it| it.is_node == is_node && history.was_installed(it))
-            .max_by_key(|it| it.not_before)
-    };
-    let (node, client) = (newest(true)?, newest(false));
+    let (node, client) = (history.last_installed(master, true)?, history.last_installed(master, false));
     let certificates = std::iter::once(node).chain(client).cloned().collect();
     Some(Usage { since: node.not_before, has_client: client.is_some(), certificates })
 }

@@ -96,11 +96,15 @@ impl Cluster {
     /// Returns the union of the masters' histories, with their installed certificates.
     pub fn history(&self, now: Timestamp) -> History {
         let mut history = History::default();
-        for Answer { keys, .. } in self.hosts.iter().chain(&self.former).filter_map(|host| host.answer.as_ref().ok()) {
+        for Answer { keys, status, .. } in
+            self.hosts.iter().chain(&self.former).filter_map(|host| host.answer.as_ref().ok())
+        {
             history.0.extend(keys.history.0.iter().cloned());
             let Some(set) = &keys.installed else { continue };
             history.add_installed(set.issued());
-            history.0.extend((!keys.is_marked_enrolled).then_some(Record::Generated(set.node.key)));
+            // Releases before 0.4.0 have no such mark.
+            let is_generated = !keys.is_marked_enrolled && status.as_ref().is_some_and(|it| it.version.is_some());
+            history.0.extend(is_generated.then_some(Record::Generated(set.node.key)));
         }
         history.limit_to(now);
         history
@@ -185,6 +189,12 @@ impl Cluster {
 }
 
 impl Host {
+    /// Returns whether it has made its installed key. Up to 0.5.0, any certificate without a key sets the mark.
+    pub fn is_enrolled(&self, history: &History) -> bool {
+        self.answer.as_ref().is_ok_and(|answer| answer.keys.is_marked_enrolled)
+            && self.installed().is_some_and(|own| !history.0.contains(&Record::Generated(own.node.key)))
+    }
+
     /// Returns its installed certificates, if it answers and has any.
     pub fn installed(&self) -> Option<&CertificateSet> {
         self.answer.as_ref().ok()?.keys.installed.as_ref()

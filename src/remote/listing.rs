@@ -12,7 +12,7 @@ const MOST_ASKED: usize = 64;
 /// The result of the search.
 #[derive(Debug)]
 pub struct Listing {
-    /// The newest manifest in force, or the file if no master has one.
+    /// The newest manifest in force, with the masters that have yet to leave; the file if no master has one.
     pub manifest: Manifest,
     /// The error of each address that did not answer.
     pub silent: BTreeMap<IpAddr, super::Error>,
@@ -24,12 +24,19 @@ pub struct Listing {
 pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
     let (mut asked, mut foreign, mut silent) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
     let mut newest: Option<Manifest> = None;
+    let mut lists = BTreeMap::new();
     let mut queue: VecDeque<_> = file.masters.iter().cloned().collect();
     while let Some(master) = queue.pop_front().filter(|_| asked.len() < MOST_ASKED) {
         if skip.contains(&master.name) || !asked.insert(master.address) {
             continue;
         }
-        match login.to(&master).in_force().map(|found| found.map(|found| found.manifest)) {
+        let answer = login.to(&master).in_force().map(|found| found.map(|found| found.manifest));
+        if let Ok(Some(found)) = &answer
+            && found.cluster_id == file.cluster_id
+        {
+            lists.insert(master.address, found.masters.clone());
+        }
+        match answer {
             Ok(Some(found)) if found.cluster_id != file.cluster_id => drop(foreign.insert(master.address)),
             Ok(Some(found)) if newest.as_ref().is_none_or(|it| it.generation < found.generation) => {
                 // A later generation knows better than the file which hosts are worth waiting for.
@@ -44,6 +51,13 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
         }
     }
     let mut manifest = newest.unwrap_or_else(|| file.clone());
+    // A master stays one until every other has the manifest that removes it.
+    let listed: Vec<_> = manifest.masters.iter().filter_map(|it| lists.get(&it.address)).flatten().collect();
+    for master in listed {
+        if manifest.masters.iter().all(|it| it.name != master.name && it.address != master.address) {
+            manifest.masters.push(master.clone());
+        }
+    }
     // A master may have its new address before it has the manifest that says so.
     for master in manifest.masters.iter_mut().filter(|it| silent.contains_key(&it.address)) {
         let answers = |address| asked.contains(address) && !silent.contains_key(address);

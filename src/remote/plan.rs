@@ -99,7 +99,7 @@ impl fmt::Display for Step {
             Step::Keep => f.write_str("sign nothing: a master already has this manifest"),
             Step::Issue(names) => write!(f, "issue certificates to {}", joined(names, ", ")),
             Step::NewKeys(names) => write!(f, "issue new keys to {}", joined(names, ", ")),
-            Step::Install(names) => write!(f, "install this folder's certificates on {}", joined(names, ", ")),
+            Step::Install(names) => write!(f, "install this folder's keys and certificates on {}", joined(names, ", ")),
             Step::Sign => f.write_str("sign the manifest"),
             Step::Trust => f.write_str("deliver the trust file"),
             Step::Seed(names) => write!(f, "write a seed for {}", joined(names, ", ")),
@@ -132,6 +132,12 @@ pub enum Obstacle {
          it and run 'quorate pki issue', or to give all masters another one, run 'quorate pki issue --renew'"
     )]
     ServingCa,
+    /// A machine that may be in other hands would get new keys.
+    #[error(
+        "{0} answers with a key that was revoked as stolen; if the machine is safe, run 'quorate pki issue --anew {0}' \
+         and repeat this command, or else add '--skip {0}'"
+    )]
+    Stolen(NodeName),
 }
 
 impl Obstacle {

@@ -41,8 +41,7 @@ fn simulate(seed: u64) {
                 world.must(&master, "rm off");
                 world.dead = None;
                 let folder = FOLDERS.into_iter().find(|it| *it != world.ca_folder).unwrap();
-                world.refresh(folder);
-                world.change(folder, "true");
+                world.welcome(folder, &master);
             }
         }
         world.check_repeat(other);
@@ -61,6 +60,12 @@ fn an_old_folder_neither_drops_the_new_ca_nor_brings_the_old_one_back() {
     let mut world = World::new();
     ["a", "b", "a", "b", "c"].into_iter().for_each(|folder| world.replace_ca(folder));
     assert_eq!(world.ca_folder, "c", "a second replacement has begun");
+    world.switch_off("m3");
+    world.must(
+        "b",
+        &format!("sed -i '/ pki:/d' manifest.yaml; quorate pki issue --anew m3; quorate fetch; {APPLY} --skip m3"),
+    );
+    assert!(world.in_force().settings.revoked.contains(&world.masters.installed("m3").unwrap().node.serial));
 }
 
 #[test]
@@ -76,6 +81,19 @@ fn a_stolen_master_is_revoked_while_it_is_gone() {
     let mut world = World::new();
     world.switch_off("m3");
     world.replace_keys("a", Some("m3"));
+    world.must("m3", "rm off");
+    world.dead = None;
+    world.welcome("b", "m3");
+}
+
+#[test]
+fn a_forgotten_request_spares_a_newer_key() {
+    let mut world = World::new();
+    // Certificates tell their order by whole seconds.
+    world.must("b", "quorate pki issue --anew m3; sleep 2");
+    world.replace_keys("a", Some("m3"));
+    world.switch_off("m3");
+    world.change("b", "quorate fetch");
 }
 
 #[test]
@@ -90,7 +108,7 @@ fn a_second_cluster_does_not_get_the_first_ones_ca() {
     let world = World::new();
     ["m11", "m12", "m13"].iter().for_each(|name| world.masters.add_blank(name));
     // Folders of 0.5.0 do not name their cluster.
-    world.must("b", "rm -f pki/cluster");
+    world.must("b", "rm -f pki/cluster manifest.yaml*");
     for folder in ["a", "b"] {
         world.must(
             folder,

@@ -27,6 +27,7 @@ pub(super) fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool
         let has_drift = prepared.plan.has_drift(prepared.manifest(), &prepared.cluster);
         document = describe(&prepared, has_drift);
         document["unchecked"] = json!(check(change, &prepared, key)?);
+        sayln!("{}nothing was changed", if has_drift { "" } else { "the cluster matches the file; " });
         Ok(has_drift)
     });
     document["verdict"] = json!(drift.as_ref().map_or_else(Exit::of, |_| Exit::Fine).to_string());
@@ -81,7 +82,6 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
     if unchecked.is_empty() && change.skip.is_empty() {
         sayln!("every master would accept generation {}; nothing was delivered", prepared.manifest().generation);
     }
-    sayln!("nothing was changed");
     Ok(unchecked)
 }
 

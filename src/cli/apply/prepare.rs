@@ -7,9 +7,10 @@ use crate::cli::signed::{Signed, Stale, covers, review, signature_of};
 use crate::cli::{Exit, cluster, diff, folder, pki, sign};
 use crate::clock::now;
 use crate::foreign;
-use crate::manifest::Manifest;
 use crate::manifest::change::{self, Effect};
+use crate::manifest::{EtcdPhase, Manifest};
 use crate::pki::ca_directory::CaDirectory;
+use crate::pki::history::{History, Retirement};
 use crate::pki::issue::Authority;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::{Supply, is_unchanged};
@@ -36,18 +37,29 @@ impl Change {
         let cluster = self.observe(&draft.manifest)?;
         let directory = folder::directory(&self.pki, &draft.manifest, &cluster)?;
         if mode != Mode::Deliver {
-            draft.follow(&cluster, self.base.as_deref())?;
-        }
-        if !self.accepts.overwriting {
+            draft.follow(&cluster, self.base.as_deref(), self.accepts.overwriting)?;
+        } else if !self.accepts.overwriting {
             refuse_outdated(&self.file, &draft.manifest, &cluster)?;
         }
         guard_ca(self, &draft.manifest, &cluster)?;
         let folder = self.folder(mode, &draft, &directory, &cluster)?;
+        let is_new =
+            cluster.newest().is_none() && draft.manifest.ca.is_none() && folder.signature == Signature::Missing;
+        if is_new && draft.manifest.etcd == EtcdPhase::Genesis && directory.is_used()? && directory.owners()?.is_empty()
+        {
+            let place = foreign::path(&self.pki);
+            let why = anyhow!(
+                "'{place}' has issued certificates, perhaps to another cluster; give this manifest a folder of its own, \
+                 or if they are for this cluster, run 'quorate pki issue' first"
+            );
+            return Err(why).context(Exit::Refused);
+        }
         let plan = plan(&folder, &cluster, now()).map_err(|obstacle| match obstacle {
             Obstacle::Down(..) => anyhow!(obstacle),
             _ => anyhow!(obstacle).context(Exit::Refused),
         })?;
         self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
+        explain_retirements(&plan.history, &cluster);
         let new_ca = plan.steps.contains(&Step::CreateCa).then(|| pki::create_for(&mut draft)).transpose()?;
         if mode != Mode::Deliver {
             review(&draft.path, &draft.text)?;
@@ -133,6 +145,22 @@ impl Change {
             }
         }
         Ok(())
+    }
+}
+
+/// Warns of this run's retirements that may not end the keys which the operator means.
+fn explain_retirements(history: &History, cluster: &Cluster) {
+    let known = cluster.history(now());
+    for Retirement { master, before, successor, .. } in history.retirements_beyond(&known) {
+        let last = history.last_installed(master, true).filter(|it| Some(it.key) != *successor);
+        if successor.is_some() && last.is_some_and(|it| history.condemns(it).is_none()) {
+            warnln!("warning: {master} has got other keys since this folder's 'quorate pki issue', and keeps them");
+        } else if !history.of(master).any(|it| it.not_before < *before && history.was_installed(it)) {
+            warnln!(
+                "warning: the cluster has not recorded which certificates {master} had installed; run 'quorate apply --key \
+                 KEY' from each other copy of the CA directory too"
+            );
+        }
     }
 }
 

@@ -132,11 +132,9 @@ impl Run<'_> {
                 plan.history.add(directory.current(name)?);
             }
         }
-        if !bundles.is_empty()
-            || cluster.ca(manifest).is_some_and(|ca| directory.fingerprint(Some(ca)).is_ok_and(|own| own == Some(ca)))
-        {
-            let _may_be_read_only = directory.keep_owner(manifest);
-        }
+        let ca = cluster.ca(manifest);
+        let is_own = !bundles.is_empty() || (ca.is_some() && directory.fingerprint(ca)? == ca);
+        let _may_be_read_only = if is_own { directory.keep_owner(manifest) } else { directory.hide_from_git() };
         plan.history.0.extend(draft.source.clone().map(|it| Record::Source(manifest.generation, manifest.digest, it)));
         save(draft, &self.signed).map(|()| bundles)
     }
@@ -171,8 +169,9 @@ impl Run<'_> {
         self.state.plan.supplies.retain(|name, _| names.contains(name));
         let mut bundles = self.commit()?;
         let Prepared { cluster, draft, .. } = &self.state;
-        // The change may never be delivered, so the cluster learns only of the keys that leave this folder.
+        // The change may never be delivered, so the cluster learns only of its commit and of the keys that leave this folder.
         let mut history = cluster.history(now());
+        history.0.extend(self.state.plan.history.0.iter().filter(|it| matches!(it, Record::Source(..))).cloned());
         for set in bundles.iter().filter_map(|(name, bundle)| CertificateSet::read(bundle, name)) {
             history.0.extend(set.issued().iter().map(|it| Record::Seeded(it.key)));
             history.add(set.issued());

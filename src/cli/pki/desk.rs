@@ -9,7 +9,7 @@ use crate::foreign;
 use crate::ident::Digest;
 use crate::manifest::{Manifest, Master};
 use crate::pki::bundle::fingerprint;
-use crate::pki::ca_directory::{CaDirectory, Signs};
+use crate::pki::ca_directory::{CaDirectory, Signs, WorkshopError};
 use crate::pki::history::History;
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, CA_WARNING_DAYS, Lifetime, Profile};
@@ -50,7 +50,12 @@ fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authorit
         let why = anyhow::anyhow!("the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
         return Err(why).context(Exit::Usage);
     }
-    let authority = ca_directory.authority(Signs::Cluster).context(Exit::Usage)?;
+    let authority = ca_directory.authority(Signs::Cluster).inspect_err(|error| {
+        if manifest.ca.is_some() && matches!(error, WorkshopError::Authority { .. }) {
+            warnln!("note: if a colleague has replaced the CA, get the new ca.key from them");
+        }
+    });
+    let authority = authority.context(Exit::Usage)?;
     let ca = fingerprint(authority.certificate())?;
     let ends = authority.validity()?.not_after;
     if ends < now() {

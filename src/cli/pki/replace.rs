@@ -1,7 +1,7 @@
 //! `quorate pki replace`: edits the manifest for the next generation of a CA replacement that keeps the quorum.
 
 use crate::cli::cluster::LoginArgs;
-use crate::cli::draft::{Draft, refuse_outdated};
+use crate::cli::draft::Draft;
 use crate::cli::{Exit, folder, kubernetes};
 use crate::foreign;
 use crate::ident::Digest;
@@ -35,9 +35,8 @@ pub(super) struct ReplaceArgs {
 pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
     let (mut draft, login) = (Draft::read(&args.manifest)?, args.login.login());
     let cluster = Cluster::observe(&login, &draft.manifest, &[]);
-    draft.follow(&cluster, None)?;
+    draft.follow(&cluster, None, false)?;
     let (manifest, file) = (draft.manifest.clone(), foreign::path(&args.manifest));
-    refuse_outdated(&args.manifest, &manifest, &cluster)?;
     let directory = folder::directory(&args.dir, &manifest, &cluster)?;
     let earlier =
         cluster.in_force().map(|(host, _)| host.connection.earlier()).collect::<Result<Vec<_>, _>>()?.concat();

@@ -48,30 +48,37 @@ impl Pki {
         // A certificate that is newer than the installed one has never left this folder.
         let may_be_used =
             |it: &&Issued| cluster.installed(&it.master).is_none_or(|set| it.not_before <= set.node.not_before);
-        history.add(self.ledger.iter().filter(may_be_used).cloned());
+        let valid = self.ledger.iter().filter(|it| !before.settings.revoked.contains(&it.serial));
+        history.add(valid.filter(may_be_used).cloned());
         let revoked_by_hand = history.revoked_by_hand(before);
-        let mut retire = |master: &NodeName, before, reason, successor| {
+        let mut retire = |master: &NodeName, before, reason, successor, ca| {
             let master = master.clone();
             history.0.insert(Record::Retirement(Retirement { master, before, reason, successor, ca, revoked_by_hand }));
         };
-        for (name, orders) in self.orders.iter().filter(|(name, _)| before.master(name).is_some()) {
-            let is_open = |Order { issued, .. }: &&Order| {
-                (issued.ca == ca || issued.ca == file.ca)
-                    && !known.was_installed(issued)
-                    && !file.settings.revoked.contains(&issued.serial)
-                    && known.retirements().all(|it| it.successor != Some(issued.key))
-            };
-            for Order { issued, reason } in orders.iter().rev().take_while(is_open) {
-                let used = known.of(name).filter(|it| known.was_installed(it)).map(|it| second_after(it.not_before));
-                retire(name, used.fold(issued.not_before, Timestamp::max), *reason, Some(issued.key));
+        for Order { issued, reason } in self.orders.values().flatten() {
+            let name = &issued.master;
+            // '--renew' leaves a master the keys that it has made, also in a folder that does not know of them.
+            let keeps_own = *reason == Reason::Renewed
+                && self.bundles.get(name).is_some_and(|offer| !offer.is_enrolled)
+                && cluster.hosts.iter().any(|host| host.master.name == *name && host.is_enrolled(&known));
+            if keeps_own
+                || before.master(name).is_none()
+                || known.retirements().any(|it| it.successor == Some(issued.key))
+            {
+                continue;
             }
+            let last = known.last_installed(name, true);
+            let is_tied = last.is_some_and(|it| it.not_before == issued.not_before && it.key != issued.key);
+            let end = if is_tied { second_after(issued.not_before) } else { issued.not_before };
+            let ca = if last.is_some_and(|it| it.not_before >= end) { issued.ca } else { ca };
+            retire(name, end, *reason, Some(issued.key), ca);
         }
         for was in removed(before, file) {
             // Any certificate that starts later is that of a new machine under the same name.
             let start = crate::pki::profile::etcd_client(now).not_before;
             let start = Timestamp::from_second(start.as_second()).unwrap_or(start);
             let end = known.next_start(&was.name).map_or(start, |next| next.max(start));
-            retire(&was.name, end, Reason::Removed, None);
+            retire(&was.name, end, Reason::Removed, None, ca);
         }
         let former = before.masters.iter().filter(|was| file.master(&was.name).is_none());
         if cluster.runs_kubeadm() && file.api.is_some() {

@@ -5,7 +5,7 @@ use super::{Folder, Obstacle};
 use crate::ident::{Digest, NodeName};
 use crate::manifest::authority::CaCertificate;
 use crate::manifest::{Manifest, Master};
-use crate::pki::history::{History, Record};
+use crate::pki::history::{History, Reason};
 use crate::pki::profile::Lifetime;
 use crate::pki::retired::Usage;
 use crate::pki::set::{CertificateSet, Defect};
@@ -61,6 +61,9 @@ pub(super) struct Keys<'a> {
 
 impl Keys<'_> {
     pub fn supplies(&self) -> Result<Supplies, Obstacle> {
+        if let Some(name) = self.returned_stolen() {
+            return Err(Obstacle::Stolen(name));
+        }
         let supplies = self.cluster.hosts.iter().map(|host| (host.master.name.clone(), self.supply(host))).collect();
         if self.changes_serving_ca(&supplies) { Err(Obstacle::ServingCa) } else { Ok(supplies) }
     }
@@ -113,13 +116,27 @@ impl Keys<'_> {
             _ if is_enrolled => Supply::Enrol,
             _ => Supply::NewKeys,
         };
-        if self.can_issue || !wanted.issues() {
+        // After 'pki issue' in a folder without its keys, even a run that only delivers certifies the installed ones.
+        let spares_keys = wanted == Supply::Certify && is_ready && self.folder.pki.ca == self.ca;
+        if self.can_issue || spares_keys || !wanted.issues() {
             wanted
         } else if is_ready || (installed.is_none() && is_newer && keeps_keys(offered, true)) {
             Supply::Bundle
         } else {
             Supply::NoCa
         }
+    }
+
+    /// Returns a master that was revoked as stolen and answers again, unless the operator has just asked for its new keys.
+    fn returned_stolen(&self) -> Option<NodeName> {
+        let (known, in_force) = (self.cluster.history(self.now), &self.cluster.newest()?.1.manifest);
+        let mut installed = self.cluster.hosts.iter().filter_map(Host::installed).map(|set| &set.node);
+        let returned = installed.find(|own| {
+            known.condemns(own) == Some(Reason::Stolen)
+                && in_force.settings.revoked.contains(&own.serial)
+                && self.history.retirements_beyond(&known).all(|it| it.master != own.master)
+        });
+        returned.map(|own| own.master.clone())
     }
 
     fn defect(&self, master: &Master, set: &CertificateSet) -> Option<Defect> {
@@ -152,9 +169,7 @@ impl Keys<'_> {
     fn is_enrolled(&self, host: &Host) -> bool {
         let made_own = |host: &Host| {
             let offered = self.folder.pki.bundles.get(&host.master.name).map(|offer| offer.is_enrolled);
-            let Some(own) = host.installed() else { return offered };
-            let is_marked = host.answer.as_ref().is_ok_and(|answer| answer.keys.is_marked_enrolled);
-            Some(offered == Some(true) || (is_marked && !self.history.0.contains(&Record::Generated(own.node.key))))
+            host.installed().map(|_| offered == Some(true) || host.is_enrolled(self.history)).or(offered)
         };
         made_own(host).unwrap_or_else(|| self.cluster.hosts.iter().any(|other| made_own(other) == Some(true)))
     }

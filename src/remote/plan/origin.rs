@@ -2,9 +2,10 @@
 //!
 //! A pipeline does not commit the files that it signs. The cluster records the commit of each generation instead.
 
-use super::says_the_same;
+use super::{is_behind, says_the_same};
 use crate::manifest::Manifest;
 use crate::pki::history::{Commit, History};
+use jiff::Timestamp;
 
 /// The file in the checked-out commit.
 #[derive(Debug)]
@@ -22,14 +23,55 @@ pub fn source<'a>(history: &'a History, in_force: &Manifest) -> Option<&'a Commi
     history.sources().rfind(|(digest, _)| *digest == in_force.digest).map(|(_, commit)| commit)
 }
 
-impl Checkout<'_> {
-    /// Returns whether `file` follows `in_force`. `merged` is the file with the edits that `apply` has made since.
-    pub fn follows(&self, file: &Manifest, merged: &Manifest, in_force: &Manifest, history: &History) -> bool {
-        let is_from_here = (file.generation, file.issued_at) == (self.manifest.generation, self.manifest.issued_at);
-        let has_source = history.sources().any(|(digest, it)| digest == in_force.digest && self.included.contains(&it));
-        is_from_here && (has_source || says_the_same(merged, in_force))
-    }
+/// The operator's file, and the evidence of what it was made from.
+#[derive(Debug)]
+pub struct File<'a> {
+    /// Its content.
+    pub written: &'a Manifest,
+    /// The same with the edits that `apply` has made to the manifest in force.
+    pub merged: &'a Manifest,
+    /// The operator's `--base`, with those edits.
+    pub base: Option<&'a Manifest>,
+    /// Its place in git.
+    pub checkout: Option<Checkout<'a>>,
+}
 
+/// The relation of a file to the manifest in force.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// It lacks nothing.
+    Current,
+    /// It lacks only the edits of `apply`.
+    Inherits,
+    /// It would undo a change.
+    Outdated,
+}
+
+impl File<'_> {
+    /// Judges by the base if there is one, then by git, then by the generation and date.
+    pub fn origin(&self, in_force: &Manifest, history: &History, now: Timestamp) -> Origin {
+        let stamp = |it: &Manifest| (it.generation, it.issued_at);
+        let is_behind = is_behind(self.written, in_force, now);
+        let checkout = self.checkout.as_ref().filter(|it| stamp(it.manifest) == stamp(self.written));
+        let is_raised = self.written.generation > in_force.generation && source(history, in_force).is_some();
+        let follows = match (self.base, checkout) {
+            (Some(base), _) => says_the_same(base, in_force),
+            (None, Some(checkout)) if is_behind || is_raised => {
+                history.sources().any(|(digest, it)| digest == in_force.digest && checkout.included.contains(&it))
+            }
+            _ => return if is_behind { Origin::Outdated } else { Origin::Current },
+        };
+        if !follows && !says_the_same(self.merged, in_force) {
+            Origin::Outdated
+        } else if is_behind || !says_the_same(self.written, self.merged) {
+            Origin::Inherits
+        } else {
+            Origin::Current
+        }
+    }
+}
+
+impl Checkout<'_> {
     /// Returns the commit to record for `file`. An old one is not recorded, because its successors would undo the return
     /// to it without notice.
     pub fn source_of(&self, file: &Manifest, history: &History) -> Option<Commit> {

@@ -1,7 +1,7 @@
-//! A whole cluster that the last release has set up changes to this tree and back. This file switches the machines;
+//! A whole cluster that release 0.4.0 has set up changes to this tree and back. This file switches the machines;
 //! tests/kube/upgrade has the administrator's commands and the checks.
 
-use super::LAST;
+use super::FOURTH;
 use crate::harness::daemon::Daemon;
 use crate::harness::network::{BRIDGE, VIP};
 use crate::harness::whole::{self, NEW, Whole};
@@ -25,7 +25,7 @@ fn reboot(lab: &mut Lab, desk: &mut Workstation, site: &Whole, step: &str, numbe
 
 pub fn a_whole_cluster_of_the_last_release_is_freed_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, desk| {
-        let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(LAST).join("quorate");
+        let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(FOURTH).join("quorate");
         let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
         site.install(lab, desk, &old)?;
         desk.use_program(&old);

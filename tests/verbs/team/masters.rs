@@ -112,7 +112,7 @@ impl Masters {
         self.ever_installed.lock().unwrap().extend(self.installed(name).map(|set| set.issued()).unwrap_or_default());
         let voters = manifest.masters.len();
         json!({
-            "at": now, "host": name, "phase": if is_converged { "converged" } else { "waiting" },
+            "version": "0.5.0", "at": now, "host": name, "phase": if is_converged { "converged" } else { "waiting" },
             "manifest": { "digest": manifest.digest }, "masters": vec![json!({ "member": "voter" }); voters],
             "etcd": { "state": "quorate", "clusterId": "00000000000000ab", "voters": voters },
         })

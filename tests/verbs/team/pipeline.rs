@@ -48,6 +48,9 @@ fn a_pipeline_that_commits_nothing_applies_change_after_change_and_undoes_none()
     world.must("a", "quorate fetch");
     world.commit("s/name: prod/name: other/");
     assert_eq!(world.job(DEPLOY, "HEAD").0, 0);
+    world.must("a", "quorate fetch fix.yaml --from 10.20.0.11; sed -i 's/name: other/name: fixed/' fix.yaml");
+    world.must("a", &format!("{COMMIT}; {APPLY} fix.yaml"));
+    assert_eq!(world.job(DEPLOY, "HEAD").0, 3, "the commit is included, but its change is in another file");
 }
 
 #[test]
@@ -74,6 +77,7 @@ fn a_generated_json_manifest_stays_json_and_follows_its_base() {
     for (base, name, code) in [("one", "two", 0), ("one", "three", 3), ("two", "three", 0)] {
         generate(&world, "base.json", base);
         generate(&world, "manifest.yaml", name);
+        world.must("a", r#"sed -i 's/"generation":1/"generation":50/' manifest.yaml"#);
         assert_eq!(world.run("a", &format!("{APPLY} --base base.json")).0, code);
     }
     (0..3).for_each(|_| world.replace_ca("a"));

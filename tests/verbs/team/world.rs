@@ -233,6 +233,17 @@ impl World {
         self.dead = Some(name.into());
     }
 
+    /// Brings a master that is back up to date.
+    pub fn welcome(&mut self, folder: &'static str, name: &str) {
+        self.refresh(folder);
+        if self.ordered.get(&self.masters.installed(name).unwrap().node.key) == Some(&true) {
+            assert!(!self.apply(folder), "law: a stolen machine gets no key unasked");
+            self.replace_keys(folder, Some(name));
+        } else {
+            self.change(folder, "true");
+        }
+    }
+
     /// Replaces the keys of a master that is `stolen`, or else of all.
     pub fn replace_keys(&mut self, folder: &'static str, stolen: Option<&str>) {
         self.refresh(folder);
