@@ -178,6 +178,11 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         let why = desk.issue(&manifest, master, force)?;
         if !is_enrolled && (force == Force::Keys || is_shortened) {
             desk.ca_directory.keep_order(&master.name, if is_stolen { Reason::Stolen } else { Reason::Renewed })?;
+        } else if !args.anew.is_empty() {
+            let has = desk.ca_directory.current(&master.name)?;
+            if has.iter().all(|new| had.iter().all(|old| old.key != new.key)) {
+                desk.ca_directory.keep_as_by_product(&master.name)?;
+            }
         }
         let path = desk.ca_directory.bundle(&master.name);
         let word = if why.is_some() { "issued" } else { "kept" };

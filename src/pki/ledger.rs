@@ -149,6 +149,20 @@ impl CaDirectory {
         Ok(durable::replace(&self.bundle(master).with_file_name(ORDERS), text.as_bytes(), 0o644, None)?)
     }
 
+    /// Records that the keys in the bundle of `master` were made in passing, by a request for another master's.
+    pub fn keep_as_by_product(&self, master: &NodeName) -> Result {
+        self.current(master)?.iter().try_for_each(|it| Ok(durable::replace(&self.by_product(it), &[], 0o644, None)?))
+    }
+
+    /// Returns whether `issued` has that record. If a master installs it after all, the cluster learns of it there.
+    pub fn is_by_product(&self, issued: &Issued) -> bool {
+        self.by_product(issued).exists()
+    }
+
+    fn by_product(&self, issued: &Issued) -> PathBuf {
+        self.place.join("issued").join(issued.master.as_str()).join(format!("{}.unused", issued.serial))
+    }
+
     /// Returns whether the keys under this master's name were made for a machine with another identity.
     ///
     /// # Errors
