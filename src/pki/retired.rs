@@ -111,7 +111,7 @@ impl Facts<'_> {
             && retirements.all(|it| it.before <= certificate.not_before)
     }
 
-    /// A certificate that is newer than the installed one may be on its way to the master.
+    /// Returns whether the master is done with a key. A certificate newer than its own may still be on its way.
     fn is_superseded(&self, certificate: &Issued, usage: &Usage) -> bool {
         let own = || self.history.of(&certificate.master);
         let newest = own().filter(|it| it.key == certificate.key).map(|it| it.not_before).max();

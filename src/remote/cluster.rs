@@ -118,7 +118,8 @@ impl Cluster {
     /// Returns the usage of each master whose certificates are known.
     pub fn usage(&self) -> BTreeMap<NodeName, Usage> {
         let usage = |host: &Host| {
-            let (set, certificates) = (host.installed()?, host.answer.as_ref().ok()?.keys.in_use.clone());
+            let set = host.installed()?;
+            let certificates = [set.issued(), host.answer.as_ref().ok()?.keys.copies.clone()].concat();
             Some(Usage { since: set.node.not_before, has_client: set.client.is_some(), certificates })
         };
         self.hosts.iter().filter_map(|host| Some((host.master.name.clone(), usage(host)?))).collect()

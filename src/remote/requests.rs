@@ -57,8 +57,8 @@ pub struct InForce {
 pub struct Keys {
     /// The installed certificates.
     pub installed: Option<CertificateSet>,
-    /// Those that open etcd, and the copies that its member and its API server read.
-    pub in_use: Vec<Issued>,
+    /// The copies that its member and its API server read.
+    pub copies: Vec<Issued>,
     /// True when the installed certificates came without keys.
     pub is_marked_enrolled: bool,
     /// The digest and date of the last manifest that a workstation began to deliver.
@@ -112,7 +112,10 @@ impl Connection {
         let [installed, copies, marker, claim, history] = [(); 5].map(|()| parts.next().unwrap_or_default());
         Ok(Keys {
             installed: CertificateSet::read(installed, &self.name),
-            in_use: Issued::all_in(&[installed, copies].concat(), &self.name),
+            copies: copies
+                .split_inclusive("-----END CERTIFICATE-----")
+                .flat_map(|it| Issued::all_in(it, &self.name))
+                .collect(),
             is_marked_enrolled: !marker.is_empty(),
             claimed: claim.trim().split_once(' ').and_then(|(digest, date)| digest.parse().ok().zip(date.parse().ok())),
             history: History::read(history),

@@ -125,7 +125,7 @@ impl Summary {
     pub fn restarts_after(&self, masters: &[crate::ident::NodeName]) -> bool {
         let is_named = |word: &str| masters.iter().any(|name| name.as_str() == word);
         let waits = |it: &Blocked| it.code == "restart-pending" && it.why.split([' ', ',', ':', '\'']).any(is_named);
-        self.phase == "waiting"
+        matches!(self.phase.as_str(), "waiting" | "converging")
             && self.host_settings.as_ref().is_none_or(|it| it.state != "pending")
             && !self.blocked.is_empty()
             && self.blocked.iter().all(waits)

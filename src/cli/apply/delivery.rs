@@ -130,12 +130,13 @@ impl Claim {
         }
         // A master publishes its generation at the end of a run and reads the others' in the next. Without these two
         // rounds, status would lag until the timers have fired.
-        for target in masters.iter().chain(&masters) {
+        let awaits_restart = exits.contains(&Exit::Pending);
+        for target in masters.iter().chain(&masters).filter(|_| !awaits_restart) {
             let _or_by_its_timer = target.moved.as_ref().unwrap_or(&target.connection).reconcile();
         }
         let (count, all) = (masters.len(), manifest.masters.len());
         sayln!("generation {generation} ({digest}) is in force on {count} of {all} masters");
-        Ok(exits.contains(&Exit::Pending))
+        Ok(awaits_restart)
     }
 
     /// Lets only one of two operators go on. Both claim in the order of the addresses, so the first claim decides.

@@ -154,7 +154,7 @@ impl Keys<'_> {
         }
     }
 
-    /// A certificate that outlasts `--days` would stay valid for the same key.
+    /// Returns whether a certificate outlasts `--days`. It would stay valid for the same key.
     fn is_too_long(&self, set: &CertificateSet) -> bool {
         let lifetime = Lifetime { ca_ends: Timestamp::MAX, days: self.folder.days, is_renewed: false };
         lifetime.is_exceeded(set.node.validity(), self.now)
@@ -165,7 +165,7 @@ impl Keys<'_> {
         before.is_some_and(|was| was.identity != master.identity)
     }
 
-    /// Where masters make their own keys, a new one gets none from here.
+    /// Returns whether a master makes its own keys. A new one does if any other does.
     fn is_enrolled(&self, host: &Host) -> bool {
         let made_own = |host: &Host| {
             let offered = self.folder.pki.bundles.get(&host.master.name).map(|offer| offer.is_enrolled);
@@ -174,7 +174,7 @@ impl Keys<'_> {
         made_own(host).unwrap_or_else(|| self.cluster.hosts.iter().any(|other| made_own(other) == Some(true)))
     }
 
-    /// Clients would no longer trust an API server. That is meant only when all masters get new keys or a new CA.
+    /// Returns whether an API server would get another CA, although some master keeps its keys and the cluster CA.
     fn changes_serving_ca(&self, supplies: &Supplies) -> bool {
         let pki = &self.folder.pki;
         let installed = || self.cluster.hosts.iter().filter_map(Host::installed);
