@@ -37,6 +37,8 @@ fn a_ca_of_another_tool_issues_bundles_that_openssl_verifies() {
         shell(&desk, &format!("{make}; \"$Q\" pki issue --dir .; {verify}"));
         let again = transcript(&desk.quorate(&["pki", "issue", "--dir", "."]));
         assert_eq!(again.matches("kept ").count(), 3, "{make}: {again}");
+        // 'init' pins only a CA that no cluster uses.
+        shell(&desk, "rm -r cluster nodes issued");
         shell(&desk, "\"$Q\" init --dir . >pinned.yaml; \"$Q\" pki issue pinned.yaml --dir .");
     }
 }
