@@ -41,6 +41,9 @@ pub struct InitArgs {
     /// Directory of the cluster CA; if it exists, the manifest pins that CA
     #[arg(long, value_name = "DIR", default_value = "pki")]
     dir: PathBuf,
+    /// The masters will run kubeadm's API servers: give them etcd certificates, and let the VIP follow their health
+    #[arg(long)]
+    kubernetes: bool,
     #[command(flatten)]
     site: site::Site,
 }
@@ -64,7 +67,12 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
         return Err(anyhow::anyhow!("{why}: {instead}")).context(Exit::Refused);
     }
     let ca = pinned(CaDirectory::at(&args.dir))?;
-    let text = starter(name.as_str(), masters, args.site.spec()?, environment, ca, &random_uuid()?, &now());
+    let spec = args.site.spec(args.kubernetes)?;
+    let api = site::api(None).filter(|_| args.kubernetes && spec.is_none());
+    let mut text = starter(name.as_str(), masters, spec, environment, ca, &random_uuid()?, &now());
+    text.extend(
+        api.map(|api| format!("  {api}\n  networks: {{ pods: [10.244.0.0/16] }}   # as in your CNI plugin's file\n")),
+    );
     match parse("", text.as_bytes()) {
         Ok(parsed) => advice::print(&parsed.advice),
         Err(findings) => {

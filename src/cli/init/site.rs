@@ -57,9 +57,6 @@ pub(super) struct Site {
     /// The MTU [default: 1500]
     #[arg(long, value_name = "BYTES")]
     mtu: Option<u16>,
-    /// The masters will run kubeadm's API servers: give them etcd certificates, and let the VIP follow their health
-    #[arg(long)]
-    kubernetes: bool,
     /// A DNS name that resolves to the VIP, for kubeconfigs and the API's certificate
     #[arg(long, value_name = "NAME", requires = "kubernetes", value_parser = scalar::<HostName>)]
     api_endpoint: Option<HostName>,
@@ -110,6 +107,14 @@ fn master(text: &str) -> Result<Master, String> {
     if master.ports.is_empty() { Err(usage.into()) } else { Ok(master) }
 }
 
+/// Returns `spec.api` for a new cluster with kubeadm.
+pub(super) fn api(endpoint: Option<&HostName>) -> Option<String> {
+    let endpoint = endpoint.map(|name| format!("endpoint: {}", json!(name.0)));
+    let [port, renew, hardened, service] =
+        ["port: 6443", "renew: true", "hardened: true", "service: vip"].map(|it| Some(it.into()));
+    mapping("api", [port, endpoint, renew, hardened, service])
+}
+
 /// Returns a YAML list of quoted texts.
 fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     json!(items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>()).to_string()
@@ -129,7 +134,7 @@ fn mapping<const N: usize>(key: &str, entries: [Option<String>; N]) -> Option<St
 
 impl Site {
     /// Returns the lines of `spec` for these servers; none when no flag was given.
-    pub(super) fn spec(&self) -> Result<Option<String>> {
+    pub(super) fn spec(&self, kubernetes: bool) -> Result<Option<String>> {
         let Some(first) = self.master.first().map(|master| master.addresses[0].ip) else { return Ok(None) };
         let vips = list(self.vip.iter().map(|vip| vip.ip));
         let mut lines = vec![format!("vip: {{ addresses: {vips}, interface: auto }}")];
@@ -155,11 +160,8 @@ impl Site {
             lines.extend(super::keys::read(file)?.iter().map(|key| format!("    - {}", json!(key))));
         }
         lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
-        if self.kubernetes {
-            let endpoint = self.api_endpoint.as_ref().map(|name| format!("endpoint: {}", json!(name.0)));
-            let [port, renew, hardened, service] =
-                ["port: 6443", "renew: true", "hardened: true", "service: vip"].map(|it| Some(it.into()));
-            lines.extend(mapping("api", [port, endpoint, renew, hardened, service]));
+        if kubernetes {
+            lines.extend(api(self.api_endpoint.as_ref()));
             lines.push(format!("health: [{}]", super::API_PROBE));
         }
         lines.extend(mapping("networks", [entry("pods", &self.pods), entry("services", &self.services)]));
