@@ -210,8 +210,8 @@ pub fn read(path: &Path) -> Result<Status> {
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => bail!(
-            "there is no '{}': reconcile has not run since boot; see 'systemctl status quorate-firstboot \
-             quorate-reconcile.timer', or run 'quorate reconcile'",
+            "there is no '{}'. On the workstation, run 'quorate status --all'. On a master, reconcile has not run since \
+             boot; see 'systemctl status quorate-firstboot quorate-reconcile.timer', or run 'quorate reconcile'",
             path.display()
         ),
         Err(error) => return Err(error).with_context(|| format!("cannot read '{}'", path.display())),

@@ -33,7 +33,7 @@ pub(super) fn finding(status: &Status, now: Timestamp) -> Option<Finding> {
     let link = vip.link.as_deref().unwrap_or("LINK");
     let remedy = format!(
         "'journalctl -u quorate-vrrpd -n 50' names each cause. If probes time out, reduce the load or raise their \
-         'interval'. 'ip -s link show {link}' shows packet loss, and 'tcpdump -eni {link} proto 112' other senders"
+         'interval'. 'ip -s link show {link}' shows packet loss"
     );
     let last = vip.transitions.last().map(|last| elapsed::words(elapsed::seconds(last.at, now)));
     let last = last.map_or_else(String::new, |ago| format!("the last one {ago} ago"));
@@ -102,7 +102,7 @@ mod tests {
             assert_eq!(found.len(), 1, "{found:?}");
             assert_eq!(found[0].what, "this host changed its VRRP state 5065 times within 15 min");
             assert_eq!(found[0].why, format!("the last one 3 s ago; mostly because {cause}"));
-            assert!(found[0].remedy.contains("tcpdump -eni eth0 proto 112"), "{found:?}");
+            assert!(found[0].remedy.contains("ip -s link show eth0"), "{found:?}");
             assert_eq!(verdict(&status, at(3)), Verdict::Degraded);
         }
     }

@@ -219,7 +219,8 @@ pub(super) fn certificates(status: &Status, now: Timestamp, found: &mut Vec<Find
             ),
             Certificate::Node => (
                 "this master's certificate",
-                "'quorate pki issue' where the cluster CA is kept, then drop the new node.pem here",
+                "run 'quorate apply --key KEY' on the workstation; without SSH, run 'quorate pki issue' there, and drop the new \
+                 node.pem here",
             ),
             Certificate::ClusterCa => ("the cluster CA", "plan its replacement: 'quorate help trust'"),
         };
