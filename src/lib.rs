@@ -27,7 +27,6 @@ pub mod downtime;
 #[cfg(target_os = "linux")]
 pub mod etcd;
 mod gitignore;
-#[cfg(target_os = "linux")]
 pub mod hashing;
 #[cfg(target_os = "linux")]
 pub mod host;

@@ -74,7 +74,7 @@ const AFTER_HELP: &str = "After an interruption, run the same command again.\n\n
     7 a network change was reverted, 8 a step failed, 75 --wait is over.";
 
 /// One change to a cluster.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Change {
     file: PathBuf,
     pki: PathBuf,
@@ -99,7 +99,7 @@ enum Mode {
 }
 
 /// The things that the operator has accepted beforehand.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Accepts {
     risks: bool,
     overwriting: bool,

@@ -44,7 +44,7 @@ pub fn run(args: &ReportArgs) -> Result<Exit> {
     let paths = Paths::below(&args.root);
     entries.extend(gather::files(&paths, &args.root));
     if args.root == Path::new("/") {
-        entries.push(journal::journal());
+        entries.extend(journal::journals());
         // It can take long, and a person at a terminal should know why.
         if std::io::stderr().is_terminal() {
             warnln!("collecting unit states and the plan; this takes up to {} s", PATIENCE.as_secs());

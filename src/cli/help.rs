@@ -1,7 +1,7 @@
 //! `quorate help [COMMAND|TOPIC|CODE]`: explains a command, a topic or the code of a finding.
 //!
-//! The topics are plain text files beside this one, so that whoever corrects one needs no Rust; `quorate man` makes
-//! manual pages of the same texts.
+//! The topics are plain text files beside this one, or pages of the manual; `quorate man` makes manual pages of the same
+//! texts.
 
 use super::Exit;
 use crate::code::{Code, RULE_REMEDY, RULES};
@@ -10,6 +10,7 @@ use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use quorate_base::{say, sayln};
 use std::ffi::OsStr;
 use std::fmt::Write;
+use std::sync::LazyLock;
 
 /// Arguments of `quorate help`.
 #[derive(Debug, clap::Args)]
@@ -50,12 +51,19 @@ pub struct Topic {
 }
 
 /// All of them, in the order in which a newcomer meets them.
-pub const TOPICS: [Topic; 4] = [
-    Topic { name: "tolerance", text: include_str!("topics/tolerance.txt") },
-    Topic { name: "trust", text: include_str!("topics/trust.txt") },
-    Topic { name: "genesis", text: include_str!("topics/genesis.txt") },
-    Topic { name: "recovery", text: include_str!("topics/recovery.txt") },
-];
+pub static TOPICS: LazyLock<[Topic; 4]> = LazyLock::new(|| {
+    [
+        Topic { name: "tolerance", text: include_str!("topics/tolerance.txt") },
+        Topic { name: "trust", text: include_str!("topics/trust.txt") },
+        Topic { name: "genesis", text: include_str!("topics/genesis.txt") },
+        Topic { name: "recovery", text: &RECOVERY },
+    ]
+});
+
+static RECOVERY: LazyLock<String> = LazyLock::new(|| {
+    let pages = [include_str!("../../docs/emergencies.md"), include_str!("../../docs/lost-quorum.md")];
+    format!("What to do when a master, or the quorum, is gone\n\n{}", super::markdown::plain(&pages.join("\n")))
+});
 
 /// Prints the explanation. A word that is both is the topic: `quorate tolerance --help` has the verb.
 ///
@@ -66,7 +74,7 @@ pub fn run(args: &HelpArgs) -> Result<Exit> {
     let Some(about) = &args.about else {
         super::shown(&command.render_help());
         sayln!("\nTopics ('quorate help TOPIC'):");
-        for topic in &TOPICS {
+        for topic in TOPICS.iter() {
             sayln!("  {:<12} {}", topic.name, topic.title());
         }
         sayln!("\n'quorate help CODE' explains a code that 'status', 'plan' or 'check' shows in brackets.");
@@ -146,7 +154,7 @@ mod tests {
 
     #[test]
     fn no_line_of_a_topic_is_broader_than_a_page() {
-        for topic in &TOPICS {
+        for topic in TOPICS.iter() {
             for line in topic.shown().lines() {
                 assert!(line.chars().count() <= WIDTH, "{}: {line}", topic.name);
             }
@@ -160,7 +168,7 @@ mod tests {
 
     #[test]
     fn a_topic_is_found_before_a_verb_of_its_name_and_nonsense_is_a_usage_error() {
-        for topic in &TOPICS {
+        for topic in TOPICS.iter() {
             assert!(!topic.title().is_empty() && topic.body().lines().count() > 10, "{}", topic.name);
         }
         let error = run(&HelpArgs { about: Some("quorom".into()) }).unwrap_err();
@@ -171,7 +179,7 @@ mod tests {
     #[test]
     fn every_verb_that_a_topic_names_exists() {
         let command = Cli::command();
-        for topic in &TOPICS {
+        for topic in TOPICS.iter() {
             let quoted = topic.text.split("'quorate ").skip(1);
             let shown = topic.text.lines().filter_map(|line| line.strip_prefix("    quorate "));
             for named in quoted.chain(shown) {

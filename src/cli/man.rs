@@ -59,7 +59,7 @@ pub fn pages() -> Result<Vec<Page>> {
     let mut pages = Vec::new();
     verb(command, &mut pages)?;
     pages.push(Page { name: "quorate-manifest.5".into(), content: manifest()? });
-    for topic in &TOPICS {
+    for topic in TOPICS.iter() {
         pages.push(Page { name: format!("quorate-{}.7", topic.name), content: explained(topic)? });
     }
     pages.push(Page { name: "quorate-vrrpd.8".into(), content: daemon()? });
@@ -190,7 +190,7 @@ mod tests {
         for verb in Cli::command().get_subcommands().filter(|verb| !verb.is_hide_set()) {
             assert!(has(&format!("quorate-{}.1", verb.get_name())), "{}", verb.get_name());
         }
-        for topic in &TOPICS {
+        for topic in TOPICS.iter() {
             assert!(has(&format!("quorate-{}.7", topic.name)), "{}", topic.name);
         }
         assert!(has("quorate.1"));

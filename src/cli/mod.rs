@@ -21,6 +21,7 @@ pub mod completions;
 mod configure;
 #[cfg(target_os = "linux")]
 mod confirm;
+mod consent;
 #[cfg(target_os = "linux")]
 mod console;
 pub mod diff;
@@ -49,6 +50,7 @@ mod kubernetes;
 pub mod maintenance;
 #[cfg(target_os = "linux")]
 pub mod man;
+mod markdown;
 #[cfg(target_os = "linux")]
 mod migrate;
 #[cfg(target_os = "linux")]
@@ -59,6 +61,7 @@ mod on;
 pub mod pki;
 #[cfg(target_os = "linux")]
 pub mod plan;
+mod poweroff;
 #[cfg(target_os = "linux")]
 mod preflight;
 #[cfg(target_os = "linux")]
@@ -118,8 +121,10 @@ pub enum Verb {
     Apply(apply::ApplyArgs),
     /// Replace the manifest file by the one in force
     Fetch(fetch::FetchArgs),
-    /// After a lost quorum, ask the survivors and draft the recovery in the manifest
+    /// After a lost quorum, draft the recovery from a survivor, a snapshot or a backup
     Recover(recover::RecoverArgs),
+    /// Shut the whole site down in order, as for a power failure
+    Poweroff(poweroff::PoweroffArgs),
     /// Print the manifest of an existing cluster, or of its keepalived.conf; changes nothing
     Import(import::ImportArgs),
     #[cfg(target_os = "linux")]
@@ -267,6 +272,7 @@ impl Cli {
             Verb::Apply(args) => apply::run(&args),
             Verb::Fetch(args) => fetch::run(&args),
             Verb::Recover(args) => recover::run(&args),
+            Verb::Poweroff(args) => poweroff::run(&args),
             #[cfg(target_os = "linux")]
             Verb::Receive(args) => receive::run(&args),
             #[cfg(target_os = "linux")]

@@ -4,7 +4,7 @@
 //! would be sent to this master until its lease had expired, and would keep their connections for longer.
 
 use crate::kubernetes::master::api_server;
-use crate::kubernetes::presence::Presence;
+use crate::kubernetes::relief;
 use crate::kubernetes::{Error, Result};
 use crate::paths::Paths;
 use crate::process::{self, Process};
@@ -49,17 +49,11 @@ pub async fn end() -> Option<String> {
     })
 }
 
-/// Stops the server until [`restore`], if the Service lists it.
+/// Stops the server until [`restore`].
 ///
 /// # Errors
-/// None of the `others` has a ready server, its static pod cannot be changed, or its process cannot be ended.
-pub async fn withdraw(paths: &Paths, others: impl Iterator<Item = IpAddr>) -> Result {
-    if api_server::presence(paths) != Presence::Listed {
-        return Ok(());
-    }
-    if !api_server::has_relief(paths, others).await {
-        return Err(Error::Refused("no other master has a ready one".into()));
-    }
+/// Its static pod cannot be changed, or its process cannot be ended.
+pub async fn stop(paths: &Paths) -> Result {
     let (server, has_kubelet) = (find(), api_server::stop(paths)?);
     let Some(server) = server else { return Ok(()) };
     let signalled = |result| match result {
@@ -81,7 +75,7 @@ pub async fn withdraw(paths: &Paths, others: impl Iterator<Item = IpAddr>) -> Re
 pub async fn restore(paths: &Paths, address: IpAddr) -> Result {
     api_server::start(paths)?;
     let answered = async {
-        while api_server::is_ready(paths, address).await != Some(true) {
+        while api_server::observe(paths, address).await != relief::Server::Ready {
             sleep(ASK_EVERY).await;
         }
     };
@@ -92,7 +86,9 @@ pub async fn restore(paths: &Paths, address: IpAddr) -> Result {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kubernetes::presence::Presence;
     use quorate_testkit::server::{Answer, Server};
+    use relief::Server::{Ready, Slow, Unreachable, Unready};
     use std::net::{Ipv4Addr, TcpListener};
 
     const UP: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
@@ -133,18 +129,22 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_that_is_down_or_not_ready_is_no_relief() {
-        for (code, relieves) in [(403, false), (500, false), (401, true), (200, true)] {
+    async fn a_server_that_is_down_or_starting_is_not_ready() {
+        for (code, expected) in [(403, Unready), (500, Unready), (401, Ready), (200, Ready)] {
             let server = server(&[code]);
             let (_root, paths) = master(server.address.port());
-            assert_eq!(api_server::has_relief(&paths, [DOWN, UP].into_iter()).await, relieves, "{code}");
+            let seen = [api_server::observe(&paths, UP).await, api_server::observe(&paths, DOWN).await];
+            assert_eq!(seen, [expected, Unready], "{code}");
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_server_is_relief() {
+    async fn a_server_that_accepts_connections_is_slow_and_one_that_drops_them_is_unreachable() {
         let silent = TcpListener::bind((UP, 0)).unwrap();
         let (_root, paths) = master(silent.local_addr().unwrap().port());
-        assert!(api_server::has_relief(&paths, [UP].into_iter()).await);
+        assert_eq!(api_server::observe(&paths, UP).await, Slow);
+        // With its backlog full, the kernel drops connection requests as a dead host does.
+        nix::sys::socket::listen(&silent, nix::sys::socket::Backlog::new(0).unwrap()).unwrap();
+        assert_eq!(api_server::observe(&paths, UP).await, Unreachable);
     }
 }

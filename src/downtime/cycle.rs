@@ -166,7 +166,7 @@ impl<H: Host> Absence<H> {
         }
         drain(&self.host, owner, &turn.reason).await?;
         if !reboots {
-            self.host.withdraw_api(&self.desired).await;
+            super::relief::withdraw_api(&self.host, &self.desired).await;
         }
         self.confirm(owner).await
     }

@@ -2,12 +2,13 @@
 
 use super::AbsenceError;
 use crate::durable;
-use crate::etcd;
 use crate::etcd::task::node::Node;
 use crate::foreign;
 use crate::journal::chain;
 use crate::kubernetes;
-use crate::kubernetes::master::{roll, work};
+use crate::kubernetes::master::{api_server, roll, work};
+use crate::kubernetes::presence::Presence;
+use crate::kubernetes::relief::Server;
 use crate::lock::{self, Lock, LockError};
 use crate::paths::Paths;
 use crate::systemd::bus::Bus;
@@ -17,6 +18,7 @@ use crate::turn::{BootId, Maintenance, Owner};
 use crate::version::ImageVersion;
 use std::fs;
 use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// Longer than the daemon's `TimeoutStopSec=`.
@@ -34,9 +36,12 @@ pub trait Host: Node {
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError>;
     /// Stops the VRRP daemon, which hands the VIP over.
     fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
-    /// Takes the API server away from pods, if another master's can serve them. The next run that finds no work under way
-    /// starts it again. A failure is only logged: it costs pods time, and must not keep a master from being repaired.
-    fn withdraw_api(&self, desired: &etcd::Desired) -> impl Future<Output = ()>;
+    /// Observes the API server of the master at `address`.
+    fn api_server(&self, address: IpAddr) -> impl Future<Output = Server>;
+    /// Returns the part that its own API server has for pods.
+    fn api_presence(&self) -> Presence;
+    /// Stops that server. The next run that finds no work under way starts it again.
+    fn stop_api_server(&self) -> impl Future<Output = kubernetes::Result>;
     /// Returns the version of the running image, and whether it is still on trial.
     fn image(&self) -> (Option<ImageVersion>, bool);
     /// Removes the note of maintenance.
@@ -94,10 +99,16 @@ impl Host for Paths {
         async { Bus::connect().await?.execute(stop, STOPS_WITHIN).await }.await.map_err(|error| chain(&error))
     }
 
-    async fn withdraw_api(&self, desired: &etcd::Desired) {
-        if let Err(error) = super::api_server::withdraw(self, desired.peers().map(|(_, address)| *address)).await {
-            quorate_base::warnln!("pods may stay connected to this master's API server: {error}");
-        }
+    async fn api_server(&self, address: IpAddr) -> Server {
+        api_server::observe(self, address).await
+    }
+
+    fn api_presence(&self) -> Presence {
+        api_server::presence(self)
+    }
+
+    async fn stop_api_server(&self) -> kubernetes::Result {
+        super::api_server::stop(self).await
     }
 
     async fn leave_node(&self, evicts: bool) {

@@ -9,7 +9,9 @@ pub mod facts;
 pub mod fleetlock;
 pub mod host;
 pub mod inhibitor;
+pub mod member;
 mod release;
+pub mod relief;
 pub mod roll;
 pub mod shutdown;
 pub mod system;
@@ -78,6 +80,12 @@ pub enum AbsenceError {
     #[error("the VIP has not left this master: {why}")]
     VipStays {
         /// systemd's error.
+        why: String,
+    },
+    /// etcd did not stop or start.
+    #[error("cannot stop or start etcd: {why}; see 'journalctl -u quorate-etcd'")]
+    Member {
+        /// The cause.
         why: String,
     },
     /// systemd refuses the reboot.

@@ -37,6 +37,8 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
     let data = data_directory(paths);
     // Reading the whole log costs a second on a large one: only a start that failed is worth it.
     let damage = matches!(unit, UnitState::Failed { .. }).then(|| storage::damage(paths, &data)).flatten();
+    let disk_bytes = storage::size_bytes(paths);
+    let record = crate::untrusted::read_file(&places.run.join(RECORD), 1 << 20).unwrap_or_default();
     let mut seen = Observed {
         measured: measured(desired, paths),
         programs: programs_here(paths, &data, &unit),
@@ -46,7 +48,8 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
         fragmented: BTreeSet::new(),
         serving: BTreeSet::new(),
         defragmented_ago: rest::ago(paths),
-        disk_bytes: storage::size_bytes(paths),
+        disk_bytes,
+        running_quota: super::service::settings::recorded_quota(&record, disk_bytes),
         database_bytes: storage::database_bytes(paths),
         damage,
         stamp: stamp(&places.data),

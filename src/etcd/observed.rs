@@ -37,6 +37,9 @@ pub struct Observed {
     pub disk_bytes: Option<u64>,
     /// The size of the database file, in bytes, if there is one.
     pub database_bytes: Option<u64>,
+    /// The quota that the member was started with, in bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub running_quota: Option<u64>,
     /// The listed members with so much free space that they should be defragmented; asked only with the conditions.
     pub fragmented: BTreeSet<u64>,
     /// The listed members that answer and follow the leader; asked only with the conditions.

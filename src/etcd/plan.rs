@@ -24,7 +24,9 @@ use super::service::material::Material;
 use super::service::step::Refusal;
 use super::service::version::{self, Soundness};
 use super::service::{Start, environment, key_files, revoked, settings};
-use super::{Action, DataDirectory, Desired, Local, LocalStatus, Observed, RecoveryStep, Role, care, recovery};
+use super::{
+    Action, CareStep, DataDirectory, Desired, Local, LocalStatus, Observed, RecoveryStep, Role, care, recovery,
+};
 use crate::code::Code;
 use crate::file::RenderedFile;
 use crate::manifest::EtcdPhase;
@@ -399,7 +401,12 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
     }
     // It answers nothing then, and would look like a cluster without a quorum.
     if let Some(corrupt) = alarms(status).find(|alarm| alarm.kind == alarm::Kind::Corrupt) {
-        plan.block(alarmed(&corrupt, seen.view.as_ref()));
+        if matches!(marker, Some(Marker::Recovering { .. })) && corrupt.member != status.member {
+            let clear = Action::Care(CareStep::ClearCorrupt { member: corrupt.member });
+            plan.step(clear, "the restored database has kept an alarm of the lost cluster");
+        } else {
+            plan.block(alarmed(&corrupt, seen.view.as_ref()));
+        }
         return plan;
     }
     let Some(view) = &seen.view else {
@@ -428,7 +435,8 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         return changing(desired, seen, view, wanted, "it joined as a learner");
     }
     let formed = Marker::Formed { cluster: desired.cluster.clone(), etcd: status.cluster, member: status.member };
-    if marker != Some(&formed) {
+    // The record of a recovery is a write, and a restored database keeps its alarms.
+    if marker != Some(&formed) && care::space::full(status).is_empty() {
         plan.step(record(status, marker), "it was seen as a voter of a working cluster");
         return plan;
     }

@@ -93,6 +93,8 @@ pub struct Edit {
     pub restarts_kubelet: bool,
     /// True if the master's address changes.
     pub renumbers: bool,
+    /// True if it only restarts or readdresses a control plane that cannot serve as it is.
+    pub is_repair: bool,
     /// The same in words.
     pub difference: Difference,
 }
@@ -144,17 +146,44 @@ pub fn compare(name: &str, running: &Fields, wanted: &Fields, known: &[&Fields],
     Ok(())
 }
 
+/// Checks the flags by which an API server would certainly reject pods' present tokens. [`super::proof`] finds the rest.
+///
+/// # Errors
+/// The `new` server lacks their audience, or all of the `old` one's public keys.
+pub fn check_tokens(old: &Value, new: &Value) -> Result {
+    fn values<'a>(server: &'a Value, flag: &str) -> Vec<&'a str> {
+        let given = pod::flags(server).filter(|(name, _)| *name == flag);
+        given.flat_map(|(_, list)| list.split(',')).filter(|value| !value.is_empty()).collect()
+    }
+    let issuers = values(old, "service-account-issuer");
+    for (flag, default) in [("api-audiences", issuers), ("service-account-key-file", Vec::new())] {
+        let [before, after] = [old, new]
+            .map(|it| Some(values(it, flag)).filter(|all| !all.is_empty()).unwrap_or_else(|| default.clone()));
+        // Tokens from before the list was set have only the default.
+        let dropped = before.iter().find(|value| default.contains(value) && !after.contains(value));
+        if let Some(value) = dropped.or(before.first().filter(|_| before.iter().all(|it| !after.contains(it)))) {
+            let value = foreign::line(value);
+            return Err(Error::Refused(format!(
+                "pods' tokens would get 401, because --{flag} loses {value}; list that flag once more, with this value"
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Returns the path on a master of the file with this `name` that a flag of the settings names.
 pub fn named_path(settings: &Settings, name: &std::ffi::OsStr) -> Option<PathBuf> {
     let cluster = settings.of(CLUSTER);
     SECTIONS.iter().find_map(|(_, section)| {
         let mut values = items(&cluster[section]["extraArgs"]).filter_map(|flag| flag["value"].as_str()).map(Path::new);
         let path = values.find(|path| path.is_absolute() && path.file_name() == Some(name))?;
-        let on_host = items(&cluster[section]["extraVolumes"]).find_map(|volume| {
-            let rest = path.strip_prefix(volume["mountPath"].as_str()?).ok()?;
-            Some(Path::new(volume["hostPath"].as_str()?).iter().chain(rest).collect())
-        });
-        Some(on_host.unwrap_or_else(|| path.to_owned()))
+        let volumes = items(&cluster[section]["extraVolumes"]);
+        let volumes = volumes.filter_map(|it| it["mountPath"].as_str().zip(it["hostPath"].as_str()));
+        // The innermost mount counts, and kubeadm has one of its own.
+        let mounts = volumes.chain((*section != "scheduler").then_some((PKI, PKI)));
+        let mounts = mounts.filter_map(|(mount, host)| Some((Path::new(host), path.strip_prefix(mount).ok()?)));
+        let innermost = mounts.min_by_key(|(_, rest)| rest.iter().count());
+        Some(innermost.map_or_else(|| path.to_owned(), |(host, rest)| host.iter().chain(rest).collect()))
     })
 }
 

@@ -5,11 +5,15 @@ use super::service::RECONCILER;
 use super::settings::{CLUSTER, Settings};
 use super::state::{ClosedBy, Drift};
 use super::{encryption, endpoint, items};
+use crate::ident::{Digest, NodeName};
 use crate::manifest::host::joined;
 use crate::manifest::{Manifest, Master, api};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+
+/// The digests of the keys that all API servers have to share, by their names.
+pub type KeyDigests = BTreeMap<String, Digest>;
 
 /// The files of one master.
 #[derive(Debug, Default)]
@@ -66,7 +70,7 @@ pub fn find(manifest: &Manifest, me: &Master, found: &Found) -> Vec<Drift> {
     if let Some(stored) = found.stored.endpoint() {
         let wanted = endpoint::wanted(manifest, &found.stored);
         if !endpoint::is_same(stored, &wanted) {
-            let is_gone = endpoint::split(stored).0.parse().is_ok_and(|it| !manifest.vip.addresses.contains(&it));
+            let is_gone = endpoint::is_gone(manifest, stored);
             add(
                 ClosedBy::Apply,
                 is_gone,
@@ -86,6 +90,7 @@ pub fn find(manifest: &Manifest, me: &Master, found: &Found) -> Vec<Drift> {
         );
     } else if found.stored.0.contains_key(CLUSTER) {
         flags(found).into_iter().for_each(|what| add(ClosedBy::Configure, false, what));
+        unstored_encryption(server, &found.stored).into_iter().for_each(|what| add(ClosedBy::Configure, true, what));
     }
     fixed(manifest, server, &found.stored).into_iter().for_each(|what| add(ClosedBy::Hand, false, what));
     all
@@ -104,15 +109,24 @@ fn flags(found: &Found) -> Vec<String> {
         if !absent.is_empty() && found.stored.patches().is_none() {
             all.push(format!("{name} runs without the stored value of --{}", absent.join(", --")));
         }
-        let encrypts = pod::flag(running, encryption::FLAG).is_some();
-        if encrypts && found.stored.api_flag(encryption::FLAG).is_none() && found.stored.patches().is_none() {
-            all.push(format!(
-                "the stored settings lack --{}, so a new master could not read Secrets",
-                encryption::FLAG
-            ));
-        }
     }
     all
+}
+
+/// Finds an encryption configuration that an edit by hand has given the API `server`. Patches may hold it too.
+pub fn unstored_encryption(server: &Value, stored: &Settings) -> Option<String> {
+    let flag = encryption::FLAG;
+    let is_missing = pod::flag(server, flag).is_some_and(|value| stored.api_flag(flag) != Some(value));
+    (is_missing && stored.patches().is_none())
+        .then(|| format!("the stored settings lack this --{flag}, so a new master could not read Secrets"))
+}
+
+/// Names each of the `own` keys of which a peer has another.
+pub fn differing_keys<'a>(own: &KeyDigests, peers: impl Iterator<Item = (&'a NodeName, KeyDigests)>) -> Vec<String> {
+    let differs = |(key, digest): &(String, Digest)| own.get(key).is_some_and(|own| own != digest);
+    peers
+        .flat_map(|(peer, keys)| keys.into_iter().filter(differs).map(move |(key, _)| format!("{key} on {peer}")))
+        .collect()
 }
 
 /// Finds the manifest's values that apply only to a new cluster.

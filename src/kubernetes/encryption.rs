@@ -1,6 +1,7 @@
 //! Decides from an `EncryptionConfiguration` what an API server can read. One that lacks a key still passes its probes.
 
 use super::{Error, Result, document, items};
+use crate::ident::Digest;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -77,6 +78,18 @@ pub fn check_change(old: &str, new: &str) -> Result {
     Ok(())
 }
 
+/// Returns a digest of the keys in this file, whatever its layout and their order.
+///
+/// # Errors
+/// It is no YAML.
+pub fn digest(config: &str) -> Result<Digest> {
+    let mut all = BTreeSet::new();
+    for (resource, [keys, _]) in both(config, "")? {
+        all.extend(keys.iter().map(|key| format!("{resource} {} {}\n", key.name, key.secret)));
+    }
+    Ok(Digest::of(String::from_iter(all).as_bytes()))
+}
+
 /// Returns the name of the key that encrypts a value in etcd, from its start `k8s:enc:PROVIDER:VERSION:NAME:`.
 pub fn key_of(value: &[u8]) -> Option<String> {
     let mut parts = value.strip_prefix(MARK.as_bytes())?.split(|byte| *byte == b':').map(String::from_utf8_lossy);
@@ -127,6 +140,17 @@ mod tests {
         }
         assert!(check_change(&config("secrets", "ai"), &config("*.*", "ai")).is_err());
         assert_eq!(check_change(&config("*.", "a"), &config("*.", "ab")), Ok(()));
+    }
+
+    #[test]
+    fn masters_differ_in_their_keys_but_not_in_order_or_layout() {
+        let keys = |text: String| [("keys".to_owned(), digest(&text).unwrap())].into();
+        let peer = "m2".parse().unwrap();
+        for (providers, differs) in [("ab", false), ("ba", false), ("a", true), ("Ab", true), ("", true)] {
+            let theirs = [(&peer, keys(config("secrets", providers) + "\n# edited")), (&peer, [].into())];
+            let found = crate::kubernetes::drift::differing_keys(&keys(config("secrets", "ab")), theirs.into_iter());
+            assert_eq!(found, Vec::from_iter(differs.then_some("keys on m2")), "{providers}");
+        }
     }
 
     #[test]

@@ -56,3 +56,8 @@ pub fn replacement(server: &str, endpoint: &str, own: Option<(IpAddr, IpAddr)>) 
         _ => Some(format!("https://{endpoint}")),
     }
 }
+
+/// Returns whether `endpoint` is an address that is no VIP of the manifest.
+pub fn is_gone(manifest: &Manifest, endpoint: &str) -> bool {
+    split(endpoint).0.parse().is_ok_and(|address| !manifest.vip.addresses.contains(&address))
+}

@@ -10,6 +10,11 @@ pub fn movable(pods: &Value) -> Vec<&Value> {
     items(&pods["items"]).filter(|pod| moves(pod) && !has_ended(pod)).collect()
 }
 
+/// Returns a pod in this list that would be lost with its node.
+pub fn unmanaged(pods: &Value) -> Option<&Value> {
+    items(&pods["items"]).find(|pod| controller(pod).is_none() && !has_ended(pod) && !is_leaving(pod))
+}
+
 /// Returns whether `pod`, one of those `here`, may be evicted now. While no replica on another node is ready, only one
 /// goes: CoreDNS has no disruption budget, and both of its pods may be here.
 pub fn may_go(pod: &Value, here: &[&Value], elsewhere: &[&Value]) -> bool {

@@ -4,6 +4,7 @@
 //! SSH. `master` carries it out with kubeadm and kubectl.
 
 pub mod change;
+pub mod cni;
 pub mod drift;
 pub mod encryption;
 pub mod endpoint;
@@ -17,6 +18,8 @@ mod older;
 pub mod plan;
 pub mod pod;
 pub mod presence;
+pub mod proof;
+pub mod relief;
 pub mod service;
 pub mod settings;
 pub mod state;
@@ -188,8 +191,12 @@ pub enum Step {
     Restore(Keys),
     /// Join the running cluster.
     Join(Keys),
+    /// Restart the control plane after a recovery of etcd.
+    Restart,
+    /// Evict the pods from the Node of a master that is about to leave.
+    Drain(String),
     /// Archive and delete the Node of a former master.
-    RemoveNode(NodeName),
+    RemoveNode(String),
     /// Let ordinary pods run on this master, or keep them off.
     Schedule(bool),
     /// Apply the objects in this YAML text.

@@ -31,23 +31,41 @@ pub struct Plan {
     pub change: Option<Change>,
     /// True if its API server has to restart with the reconciler switched.
     pub restarts: bool,
+    /// The manifest's endpoint, if the API does not answer there.
+    pub unheld: Option<SocketAddr>,
 }
 
-/// Plans for a master whose API server `is_listed`. `vip` is the manifest's endpoint, and `slices` are the Service's.
-pub fn plan(vip: Option<SocketAddr>, is_listed: bool, slices: &Value, masters: usize) -> Plan {
-    let slice = |name: &str| items(&slices["items"]).find(|slice| slice["metadata"]["name"] == name);
-    let endpoints = |name| slice(name).map(endpoints).unwrap_or_default();
-    match vip {
+/// Plans for a master whose API server `is_listed`. `wanted` is the manifest's endpoint, `held` the first VIP at which the
+/// API answers, and `slices` are the Service's.
+pub fn plan(
+    wanted: Option<SocketAddr>,
+    held: Option<SocketAddr>,
+    is_listed: bool,
+    slices: &Value,
+    masters: usize,
+) -> Plan {
+    let servers = slice(slices, SERVICE).map(endpoints).unwrap_or_default();
+    let (change, restarts) = match held {
         Some(vip) => {
-            let is_published = endpoints(OWN_SLICE) == [vip] && (is_listed || endpoints(SERVICE) == [vip]);
-            Plan { change: (!is_published).then_some(Change::Publish(vip)), restarts: is_listed }
+            let is_published = published(slices) == [vip] && (is_listed || servers == [vip]);
+            ((!is_published).then_some(Change::Publish(vip)), is_listed)
         }
-        None if slice(OWN_SLICE).is_none() => Plan::default(),
+        None if wanted.is_some() || slice(slices, OWN_SLICE).is_none() => (None, false),
         None => {
-            let listed = endpoints(SERVICE).into_iter().filter(|it| !endpoints(OWN_SLICE).contains(it)).count();
-            Plan { change: (is_listed && listed >= masters).then_some(Change::Retract), restarts: !is_listed }
+            let listed = servers.iter().filter(|it| !published(slices).contains(it)).count();
+            ((is_listed && listed >= masters).then_some(Change::Retract), !is_listed)
         }
-    }
+    };
+    Plan { change, restarts, unheld: wanted.filter(|_| wanted != held) }
+}
+
+/// Returns the endpoints in quorate's own slice.
+pub fn published(slices: &Value) -> Vec<SocketAddr> {
+    slice(slices, OWN_SLICE).map(endpoints).unwrap_or_default()
+}
+
+fn slice<'a>(slices: &'a Value, name: &str) -> Option<&'a Value> {
+    items(&slices["items"]).find(|slice| slice["metadata"]["name"] == name)
 }
 
 fn endpoints(slice: &Value) -> Vec<SocketAddr> {
@@ -153,7 +171,20 @@ mod tests {
             ("an older cluster", None, true, slices(None, &[1, 2, 3]), None, false),
             ("an administrator's own endpoints", None, false, slices(None, &[100]), None, false),
         ] {
-            assert_eq!(plan(wanted, is_listed, &seen, 3), Plan { change, restarts }, "{case}");
+            assert_eq!(plan(wanted, wanted, is_listed, &seen, 3), Plan { change, restarts, unheld: None }, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_vip_that_no_master_holds_is_not_published() {
+        let [old, new] = ["10.0.0.100:6443", "10.0.0.200:6443"].map(|vip| vip.parse().unwrap());
+        for (held, is_listed, seen, change) in [
+            (None, true, slices(None, &[1, 2, 3]), None),
+            (None, false, objects(old), None),
+            (Some(old), false, objects(old), None),
+            (Some(old), false, objects(new), Some(Change::Publish(old))),
+        ] {
+            assert_eq!(plan(Some(new), held, is_listed, &seen, 3), Plan { change, restarts: false, unheld: Some(new) });
         }
     }
 

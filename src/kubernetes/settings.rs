@@ -98,6 +98,13 @@ impl Settings {
         self.0.get(CLUSTER)?["controlPlaneEndpoint"].as_str().filter(|endpoint| !endpoint.is_empty())
     }
 
+    /// Returns the pod ranges, as a list with commas.
+    pub fn pod_ranges(&self) -> Option<&str> {
+        let cluster = self.0.get(CLUSTER)?;
+        let flag = items(&cluster["controllerManager"]["extraArgs"]).find(|flag| flag["name"] == "cluster-cidr");
+        flag.map_or(&cluster["networking"]["podSubnet"], |flag| &flag["value"]).as_str().filter(|it| !it.is_empty())
+    }
+
     /// Returns the further names of the API servers' certificates.
     pub fn names(&self) -> Vec<String> {
         items(&self.of(CLUSTER)["apiServer"]["certSANs"]).filter_map(Value::as_str).map(str::to_owned).collect()

@@ -39,6 +39,9 @@ pub struct ControlPlane {
     /// The reason why the `kubernetes` Service is not yet as the manifest says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_service: Option<String>,
+    /// The shared keys of which other masters have other versions, such as `sa.pub on m2`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differing_keys: Vec<String>,
     /// Its differences from the manifest and from kubeadm's stored settings.
     #[serde(default)]
     pub drift: Vec<Drift>,

@@ -55,7 +55,12 @@ pub fn moves(before: &Manifest, after: &Manifest) -> bool {
 
 /// Returns the VIP that is the only endpoint of the `kubernetes` Service, if the manifest asks for that.
 pub fn service_vip(manifest: &Manifest) -> Option<IpAddr> {
-    manifest.api.as_ref().filter(|api| api.service == ApiService::Vip)?;
-    let master = manifest.masters.first()?.address;
-    manifest.vip.addresses.iter().copied().find(|vip| vip.is_ipv4() == master.is_ipv4())
+    service_vips(manifest).next()
+}
+
+/// Returns that VIP, and those that stand in while no master holds it.
+pub fn service_vips(manifest: &Manifest) -> impl Iterator<Item = IpAddr> {
+    let is_wanted = manifest.api.as_ref().is_some_and(|api| api.service == ApiService::Vip);
+    let is_ipv4 = manifest.masters.first().filter(|_| is_wanted).map(|master| master.address.is_ipv4());
+    manifest.vip.addresses.iter().copied().filter(move |vip| Some(vip.is_ipv4()) == is_ipv4)
 }

@@ -9,9 +9,12 @@ use crate::durable::{self, DurableError};
 use crate::etcd::measure::stalls;
 use crate::foreign;
 use crate::journal::chain;
+use crate::kubernetes::drift;
+use crate::kubernetes::master::keys;
 use crate::paths::Paths;
 use crate::plan::Blocked;
 use crate::status::compose::{Cluster, Known, Seen, compose};
+use crate::status::notice::Notice;
 use crate::status::{Activity, FailedStep, Phase, RefusedDrop, Status, Warning, metrics};
 use crate::systemd::UnitState;
 use jiff::Timestamp;
@@ -75,6 +78,9 @@ impl Account<'_> {
         status.host_settings = crate::host::store::report(self.paths);
         let place = cluster.and_then(|cluster| Some((cluster.manifest, cluster.me?)));
         status.kubernetes = foreign::document(crate::kubernetes::master::observe(self.paths, place));
+        if let Some((plane, cluster)) = status.kubernetes.as_mut().zip(cluster) {
+            plane.differing_keys = differing_keys(self.paths, cluster);
+        }
         status.warnings.extend(stalls::recorded(self.paths).advice(status.at).map(Warning::from));
         // A status is a tree of strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(&status).unwrap_or_default();
@@ -179,6 +185,16 @@ impl<'a> Follower<'a> {
         let cluster = self.observed.as_ref().map(|observed| cluster(self.desired, observed));
         self.account.write(phase, cluster, news).map(Some)
     }
+}
+
+/// Compares this master's keys of Kubernetes with those in its peers' notices.
+fn differing_keys(paths: &Paths, cluster: Cluster<'_>) -> Vec<String> {
+    let peers = cluster.manifest.masters.iter().filter(|master| cluster.me.is_some_and(|me| me.name != master.name));
+    let told = peers.filter_map(|peer| {
+        let notice: Notice = serde_json::from_slice(cluster.seen?.etcd.notices.get(&peer.name)?).ok()?;
+        Some((&peer.name, notice.kubernetes_keys))
+    });
+    drift::differing_keys(&keys::digests(paths), told)
 }
 
 fn failed_step(failure: &Failure) -> FailedStep {

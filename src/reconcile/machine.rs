@@ -95,7 +95,8 @@ impl Machine {
         let secret = etcd::local::highwater::mark::secret(&self.paths)?;
         let asked = desired.manifest().image.as_ref();
         let image = asked.map(|asked| here::told(&self.paths, &asked.version));
-        let notice = serde_json::to_vec(&Notice { image, certificates, ..notice })?;
+        let kubernetes_keys = crate::kubernetes::master::keys::digests(&self.paths);
+        let notice = serde_json::to_vec(&Notice { image, certificates, kubernetes_keys, ..notice })?;
         let member = etcd::survey::publish(&desired.etcd(), &material, &secret, notice).await?;
         if let Some(papers) = consult::papers(&self.paths) {
             etcd::survey::publish_signed(&desired.etcd(), &material, papers).await?;
@@ -328,7 +329,7 @@ impl Host for Machine {
                     .map_err(|error| StepError::here(format!("could not {action}"), error))
             }
             Action::ApiServer(ApiStep::Withdraw) => {
-                downtime::host::Host::withdraw_api(&self.paths, &desired.etcd()).await;
+                downtime::relief::withdraw_api(&self.paths, &desired.etcd()).await;
                 Ok(())
             }
             Action::ApiServer(ApiStep::Restore) => {

@@ -250,6 +250,7 @@ impl SimHost {
         };
         let notice = |role: &VrrpRole| Notice {
             certificates: Vec::new(),
+            kubernetes_keys: [].into(),
             at: jiff::Timestamp::from_second(self.told_at).unwrap(),
             phase: Phase::Converged,
             generation: Generation(1),
@@ -388,6 +389,7 @@ impl Host for SimHost {
                 fragmented: Default::default(),
                 serving: Default::default(),
                 defragmented_ago: None,
+                running_quota: None,
                 vanished: None,
                 denied: None,
                 disk_bytes: Some(1 << 40),

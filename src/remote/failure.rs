@@ -74,7 +74,7 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
 }
 
 /// Returns `text` as one word of a shell command.
-fn word(text: &str) -> String {
+pub fn word(text: &str) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-".contains(letter);
     text.chars().flat_map(|letter| (!is_plain(letter)).then_some('\\').into_iter().chain([letter])).collect()
 }

@@ -9,8 +9,11 @@ pub mod plan;
 pub mod poll;
 pub mod progress;
 pub mod requests;
+mod shutdown;
 pub mod ssh;
 pub mod status;
+
+pub use failure::word;
 
 use crate::ident::NodeName;
 use jiff::Timestamp;

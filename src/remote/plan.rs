@@ -15,7 +15,7 @@ use crate::pki::history::History;
 use crate::pki::retired::Facts;
 use crate::pki::undone::Undone;
 use folder::Pki;
-use follow::{can_take, follow_ups, left_undone};
+use follow::{follow_ups, left_undone};
 use jiff::Timestamp;
 use keys::{Keys, Supplies, Supply, is_unchanged};
 use std::fmt;
@@ -70,10 +70,16 @@ pub enum Step {
     Trust,
     /// Write the seeds of these masters, which do not answer yet, and stop.
     Seed(Vec<NodeName>),
+    /// Evict the pods from these running masters, which the manifest removes.
+    Drain(Vec<NodeName>),
     /// Deliver the manifest and the bundles, and wait.
     Deliver,
     /// Deliver a generation with the id of the new etcd cluster.
     Seal,
+    /// Stop the containers on the drained masters, and remove their Nodes.
+    StopNodes(Vec<NodeName>),
+    /// Restart these control planes, whose caches describe a lost etcd cluster.
+    Restart(Vec<NodeName>),
     /// Give Kubernetes the manifest's names, addresses and endpoint.
     Configure,
     /// Join these masters to Kubernetes.
@@ -87,7 +93,7 @@ pub enum Step {
 impl Step {
     /// Returns whether it works on Kubernetes. If such a step fails, the retired certificates are still revoked.
     pub fn is_kubernetes(&self) -> bool {
-        matches!(self, Step::Configure | Step::Join(_) | Step::RemoveNodes(_))
+        matches!(self, Step::StopNodes(_) | Step::Restart(_) | Step::Configure | Step::Join(_) | Step::RemoveNodes(_))
     }
 }
 
@@ -103,6 +109,9 @@ impl fmt::Display for Step {
             Step::Sign => f.write_str("sign the manifest"),
             Step::Trust => f.write_str("deliver the trust file"),
             Step::Seed(names) => write!(f, "write a seed for {}", joined(names, ", ")),
+            Step::Drain(names) => write!(f, "drain {}", joined(names, ", ")),
+            Step::StopNodes(names) => write!(f, "stop the containers on {}", joined(names, ", ")),
+            Step::Restart(names) => write!(f, "restart the control plane on {}", joined(names, ", ")),
             Step::Deliver => f.write_str("deliver the manifest and wait for the masters"),
             Step::Seal => f.write_str("seal the new etcd cluster"),
             Step::Configure => f.write_str("update Kubernetes' certificates, addresses and endpoint"),
@@ -228,9 +237,9 @@ pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Pl
     let facts = Facts { history: &history, manifest: file, ca, usage: keys.usage_after(&supplies), now };
     let mut undone = Vec::new();
     if unseeded.is_empty() {
+        steps.extend(follow::running_former(file, cluster).map(Step::Drain));
         steps.push(Step::Deliver);
-        let (taken, omitted): (Vec<_>, Vec<_>) =
-            follow_ups(cluster, &facts).into_iter().partition(|step| can_take(step, folder, cluster));
+        let (taken, omitted) = follow::split(follow_ups(cluster, &facts), folder, cluster);
         steps.extend(taken);
         undone = left_undone(&steps, &omitted, &supplies, &facts);
     } else {
@@ -261,7 +270,10 @@ fn is_new(master: &Master, manifest: &Manifest, cluster: &Cluster) -> bool {
     let is_forming = match manifest.etcd {
         EtcdPhase::Genesis => cluster.etcd_ids().is_empty(),
         EtcdPhase::Recovery(_) => true,
-        EtcdPhase::Formed { .. } => false,
+        // It was lost before the recovery.
+        EtcdPhase::Formed { .. } => {
+            manifest.follows.is_some() && cluster.statuses().any(|status| status.lacks_member(master.name.as_str()))
+        }
     };
     is_forming || cluster.oldest().is_some_and(|before| before.masters.iter().all(|it| it.identity != master.identity))
 }
@@ -271,12 +283,21 @@ pub fn may_skip_first_generation(manifest: &Manifest, cluster: &Cluster) -> bool
     manifest.etcd == EtcdPhase::Genesis && manifest.generation.0 > 1 && cluster.newest().is_none()
 }
 
+/// Returns whether the master that restores a lost cluster can do so before the others have booted. A blank one cannot.
+pub fn can_recover_alone(manifest: &Manifest, cluster: &Cluster) -> bool {
+    let EtcdPhase::Recovery(order) = &manifest.etcd else { return false };
+    cluster
+        .in_force()
+        .any(|(host, found)| host.master.name == order.from && !matches!(found.manifest.etcd, EtcdPhase::Recovery(_)))
+}
+
 /// Returns `Raise` or `Keep`, or nothing if the file is delivered as it is.
 fn source(folder: &Folder<'_>, cluster: &Cluster) -> Option<Step> {
     let file = folder.manifest;
     let Some((_, newest)) = cluster.newest() else {
-        // Masters that do not answer may have booted from a seed with the signed text.
-        return (folder.signature == Signature::Outdated && file.etcd == EtcdPhase::Genesis).then_some(Step::Raise);
+        // Masters that do not answer may have booted from a seed with the signed text. But blank ones need generation 1.
+        return (folder.signature == Signature::Outdated && may_skip_first_generation(file, cluster))
+            .then_some(Step::Raise);
     };
     if file.generation > newest.manifest.generation {
         return (folder.signature != Signature::Current).then_some(Step::Raise);

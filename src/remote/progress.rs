@@ -68,6 +68,11 @@ pub fn has_only_listed_members(status: &Summary, manifest: &Manifest) -> bool {
     runs(status, manifest) && voters == manifest.masters.len() && status.etcd.voters == Some(voters)
 }
 
+/// Returns whether a host has `manifest` in force, and finds itself among its masters.
+pub fn is_master_of(status: &Summary, manifest: &Manifest) -> bool {
+    runs(status, manifest) && manifest.masters.iter().any(|it| Some(it.name.as_str()) == status.host.as_deref())
+}
+
 /// Returns whether a master has `manifest` in force.
 pub fn runs(status: &Summary, manifest: &Manifest) -> bool {
     status.manifest.as_ref().is_some_and(|accepted| accepted.digest == manifest.digest.to_string())

@@ -36,6 +36,11 @@ const KEYS: &str = r#"part() { for file; do [ ! -e "$file" ] || cat "$file"; ech
     part "$1.date"; part "$0""#;
 /// Prints the stored manifests, each ended by a null byte.
 const EARLIER: &str = r#"for file in /var/lib/quorate/manifests/*/manifest.yaml; do cat "$file"; printf '\0'; done"#;
+const HAS_DATA: &str = r#"member=/var/lib/etcd/member; [ -e $member ] || member=/var/lib/quorate-etcd/member
+    set -- $member/wal/*.wal; [ -s "$1" ] && [ -s $member/snap/db ] && echo true || echo false"#;
+const NEWEST_SNAPSHOT: &str = r#"file=$(ls -dt /var/lib/quorate/etcd/snapshots/*.db 2>/dev/null | head -n 1)
+    [ -n "$file" ] || exec echo null
+    sum=$(sha256sum <"$file"); date -u -r "$file" "+[\"${sum%% *}\", \"%FT%TZ\"]""#;
 /// Takes a generation, a digest, seconds and a date. Prints the seconds that are left of a claim in its way, or null.
 const CLAIM: &str = r#"exec 9>>"$0"; flock 9
     read -r now _ </proc/uptime; now=${now%.*}
@@ -133,9 +138,26 @@ impl Connection {
         Ok(output.split(|byte| *byte == 0).filter_map(|text| Some(parse_in_force("", text).ok()?.manifest)).collect())
     }
 
-    /// Returns the position of the etcd member; none if the host has never been one.
+    /// Returns the position of the etcd member. That record outlives the data.
     pub fn reached(&self) -> Result<Option<Reached>> {
         self.read_json("/var/lib/quorate/etcd/reached.json")
+    }
+
+    /// Returns whether etcd's data directory has a database and a log.
+    pub fn has_data(&self) -> Result<bool> {
+        self.answer(&["sh", "-c", HAS_DATA], &[])
+    }
+
+    /// Returns the digest and the date of the master's newest snapshot.
+    pub fn newest_snapshot(&self) -> Result<Option<(Digest, Timestamp)>> {
+        self.answer(&["sh", "-ec", NEWEST_SNAPSHOT], &[])
+    }
+
+    /// Restarts a full member with the raised quota. Returns false if it needs no restart.
+    pub fn raise_quota(&self, accepts_pause: bool) -> Result<bool> {
+        let words =
+            [&["quorate", "etcd", "raise-quota", "--json"], accepts_pause.then_some("--yes").as_slice()].concat();
+        Ok(self.answer::<serde_json::Value>(&words, &[])?["restarted"] == true)
     }
 
     /// Keeps other workstations from delivering a rival of `manifest` for `time`, or with zero, ends that. Returns the
@@ -293,7 +315,7 @@ impl Connection {
         serde_json::from_slice(&self.output(words, input)?).map_err(|_| self.unreadable("unknown JSON"))
     }
 
-    fn output(&self, words: &[&str], input: &[u8]) -> Result<Vec<u8>> {
+    pub(super) fn output(&self, words: &[&str], input: &[u8]) -> Result<Vec<u8>> {
         self.succeeded(self.run(words, input)?)
     }
 

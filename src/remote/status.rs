@@ -1,6 +1,7 @@
 //! The part of a master's status document that the workstation decides by. Every field is optional, because the master
 //! may run any release.
 
+use crate::code::Code;
 use crate::ident::Generation;
 use jiff::Timestamp;
 use serde::Deserialize;
@@ -64,6 +65,7 @@ pub(super) struct Etcd {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Member {
+    pub name: String,
     pub member: Value,
 }
 
@@ -109,6 +111,21 @@ impl Summary {
     /// Returns whether the master has a quorum and no step under way. One in maintenance never converges.
     pub fn is_back(&self) -> bool {
         self.etcd.state == "quorate" && self.phase != "converging"
+    }
+
+    /// Returns whether its plan is blocked with this code.
+    pub fn is_blocked_by(&self, code: Code) -> bool {
+        self.blocked.iter().any(|it| it.code.as_str().and_then(Code::named) == Some(code))
+    }
+
+    /// Returns whether etcd's member list, read with quorum, lacks this master.
+    pub fn lacks_member(&self, name: &str) -> bool {
+        self.masters.iter().any(|master| master.name == name && master.member == "absent")
+    }
+
+    /// Returns whether the master itself may be an etcd member.
+    pub fn is_member(&self) -> bool {
+        self.host.as_ref().is_some_and(|name| !self.lacks_member(name))
     }
 
     /// Returns whether it has this finding.

@@ -3,6 +3,7 @@
 use super::Entry;
 use crate::foreign;
 use crate::journal::chain;
+use crate::kubernetes::master::logs;
 use crate::paths::Paths;
 use crate::untrusted::{self, Place};
 use std::path::Path;
@@ -51,6 +52,10 @@ pub fn files(paths: &Paths, root: &Path) -> Vec<Entry> {
     ];
     let mut entries: Vec<Entry> = own.iter().map(|(name, path)| file(name, path)).collect();
     entries.extend(SYSTEM.iter().map(|place| file(&format!("system/{place}"), &root.join(place))));
+    entries.extend(logs::recent(paths).map(|(name, path)| match logs::tail(&path, MOST_BYTES / 2) {
+        Ok(text) => Entry::new(format!("pods/{name}"), text.as_bytes()),
+        Err(why) => Entry::missing(&format!("pods/{name}"), &why),
+    }));
     entries.push(listing(paths));
     entries
 }

@@ -4,8 +4,9 @@ use super::Entry;
 use systemd_zbus::ManagerProxy;
 use zbus::Connection;
 
-/// quorate's own, and those that take links and addresses away from it.
-const PATTERNS: [&str; 4] = ["quorate*", "etcd*", "systemd-networkd*", "NetworkManager*"];
+/// quorate's own, Kubernetes', and those that take links and addresses away from it.
+const PATTERNS: [&str; 7] =
+    ["quorate*", "etcd*", "kubelet*", "containerd*", "crio.*", "systemd-networkd*", "NetworkManager*"];
 
 /// Returns one line per unit.
 pub async fn units() -> Entry {

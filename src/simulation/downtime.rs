@@ -18,6 +18,7 @@ use crate::migration::plan::Direction;
 use crate::reconcile::apply::Ending;
 use crate::reconcile::host::Host as _;
 use crate::reconcile::{Desired, Observed};
+use crate::status::Volume;
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::notice::Notice;
 use crate::status::{Phase, Status};
@@ -47,6 +48,11 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
         (own.map(|notice| (name, notice.vrrp)).into_iter().collect(), crate::systemd::UnitState::Active);
     let seen = host.observe(desired).await;
     let (seat, mut status) = (Seat::new(world.clone(), me), status(world, desired, &seen, phase, blocked));
+    if seat.with(|machine| machine.work.disk_full) {
+        let (path, size_bytes) = ("/var/lib/etcd".into(), 1 << 40);
+        status.storage =
+            vec![Volume { path, size_bytes, available_bytes: 0, available_files: None, mount: None, usage: None }];
+    }
     let Some(notice) = Notice::of(&status).filter(|_| !desired.is_leaving()) else { return };
     let fresh = world.with(|state| [state.chance.draw(); 4]).map(u64::to_be_bytes).concat();
     let secret = seat.with(|machine| machine.kept.secret.get_or_insert(Secret::of(fresh.try_into().unwrap())).clone());

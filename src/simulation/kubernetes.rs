@@ -3,7 +3,6 @@
 use super::State;
 use super::laws::Law;
 use super::seat::Seat;
-use crate::ident::NodeName;
 use crate::kubernetes::change::Edit;
 use crate::kubernetes::master::Kubeadm;
 use crate::kubernetes::presence::Presence;
@@ -33,6 +32,10 @@ pub(super) struct Plane {
     /// The node never becomes Ready again.
     pub(super) kubelet_fails: bool,
     pub(super) restarting: bool,
+    /// The API server has been put back, and is not ready yet.
+    starting: bool,
+    /// The former settings cannot be written back.
+    pub(super) undo_fails: bool,
     pub(super) begun: Vec<Work>,
     pub(super) working: Arc<Mutex<()>>,
     /// Lets one `quorate kubernetes` process run at a time.
@@ -71,7 +74,7 @@ impl State {
     fn has_api_server(&self, at: usize) -> bool {
         let plane = &self.machines[at].plane;
         let starts = !(plane.configured && plane.bad_settings);
-        self.machines[at].on && starts && !plane.restarting && plane.presence() != Presence::Stopped
+        self.machines[at].on && starts && !plane.restarting && !plane.starting && plane.presence() != Presence::Stopped
     }
 
     /// Returns whether the Service leads to the API server of `me`, although another master's could serve its pods.
@@ -111,11 +114,14 @@ impl Seat {
         fails_if(self.with(|machine| machine.plane.drain_fails), "a pod cannot be evicted")
     }
 
-    pub(super) async fn stop_api_server(&self) {
-        if self.world.with(|state| state.keeps_pods(self.me)) {
-            self.change(|machine| machine.plane.presence = Some(Presence::Stopped));
-            self.world.pause(self.me, 3_000, 10_000).await;
-        }
+    /// Puts the static pod back. kubelet takes a while to start it.
+    pub(super) fn restore_api_server(&self) {
+        self.change(|machine| (machine.plane.presence, machine.plane.starting) = (None, true));
+        let seat = self.clone();
+        tokio::task::spawn_local(async move {
+            seat.world.delay(seat.me, 5_000, 20_000).await;
+            seat.change(|machine| machine.plane.starting = false);
+        });
     }
 
     /// Runs kubeadm, and has kubelet replace the pods.
@@ -140,10 +146,6 @@ impl Kubeadm for Seat {
 
     fn check_ca(&self) -> Result {
         Ok(())
-    }
-
-    fn is_ready(&self, master: &NodeName) -> bool {
-        self.world.with(|state| state.machine_of(master).is_some_and(|at| state.serves_api(at)))
     }
 
     fn running(&self) -> Vec<&'static str> {
@@ -195,6 +197,7 @@ impl Kubeadm for Seat {
     }
 
     fn restore(&self) -> Result {
+        fails_if(self.with(|machine| machine.plane.undo_fails), "no space left on device")?;
         self.change(|it| (it.plane.restarting, it.plane.configured) = (it.plane.configured, false));
         Ok(())
     }

@@ -93,12 +93,16 @@ impl Intent {
 }
 
 /// The key and certificate of each machine, made once for all worlds: no decision rests on their bytes.
-pub(super) static BUNDLES: LazyLock<Vec<Bundle>> = LazyLock::new(|| {
-    let authority = Authority::create(&profile::authority(sim::now())).unwrap();
-    let bundle = |machine: usize| {
-        let manifest = Intent::naming(machine).manifest();
-        let master = manifest.get().master(&name(machine)).unwrap();
-        authority.issue(&profile::node(manifest.get(), master, sim::now())).unwrap()
-    };
-    (0..MACHINES).map(bundle).collect()
-});
+pub(super) static BUNDLES: LazyLock<Vec<Bundle>> =
+    LazyLock::new(|| (0..MACHINES).map(|machine| issue(machine, sim::now())).collect());
+
+pub(super) fn expired_bundle(machine: usize) -> Bundle {
+    issue(machine, sim::now() - SignedDuration::from_hours(24 * 365 * 6))
+}
+
+fn issue(machine: usize, at: Timestamp) -> Bundle {
+    static AUTHORITY: LazyLock<Authority> =
+        LazyLock::new(|| Authority::create(&profile::authority(sim::now())).unwrap());
+    let manifest = Intent::naming(machine).manifest();
+    AUTHORITY.issue(&profile::node(manifest.get(), manifest.get().master(&name(machine)).unwrap(), at)).unwrap()
+}

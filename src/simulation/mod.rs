@@ -15,17 +15,19 @@
 //! | [`work`], [`interrupted`] | migrations and network trials, and a fault after each of their steps |
 //! | [`recovery`] | a quorum that is lost for good, and what its administrators sign then |
 //! | [`returned`] | lost masters that return with their disks after the recovery |
+//! | [`pairs`], [`database`] | two troubles at once, and a full database as one of them |
 //! | [`faults`] | what happens to them; each seed draws which kinds there are |
 //! | [`laws`] | what must never be |
 //! | [`explored`] | few masters, and every order of what happens to them |
 //! | [`wire`] | the virtual router of each, on their link |
 //! | [`story`] | one seed from beginning to end, and the shortest one that breaks the same law |
 //!
-//! Not simulated: signatures, a full database, alarms. A host whose last look has changed nothing looks again once
+//! Not simulated: signatures, corruption, a raised quota. A host whose last look has changed nothing looks again once
 //! something did, or later and later: that is how a month passes in a second.
 
 #![allow(clippy::unwrap_used, clippy::panic, clippy::disallowed_methods)]
 
+mod database;
 mod downtime;
 mod explored;
 mod faults;
@@ -37,6 +39,7 @@ mod manifests;
 mod network;
 mod node;
 mod operator;
+mod pairs;
 mod progress;
 mod recovery;
 mod returned;
@@ -181,6 +184,7 @@ impl Drop for Watchman {
 
 struct State {
     etcd: Etcd,
+    database: database::Database,
     wire: Wire,
     machines: Vec<Machine>,
     chance: Chance,
@@ -236,6 +240,7 @@ impl World {
         }
         let state = State {
             etcd,
+            database: Default::default(),
             wire: Wire::new(),
             machines: (0..manifests::MACHINES).map(machine).collect(),
             chance: Chance::of(seed, 1),

@@ -42,7 +42,9 @@ impl Seat {
 #[async_trait(?Send)]
 impl Network for Seat {
     async fn connect(&self, name: &NodeName, address: SocketAddr) -> Result<Endpoint, String> {
-        if *name == manifests::name(self.me) && self.with(|machine| machine.work.own_port_closed) {
+        if *name == manifests::name(self.me)
+            && self.with(|machine| machine.work.own_port_closed || machine.work.expired)
+        {
             return Err("no answer".into());
         }
         Ok(Endpoint::new(name, address, Link { from: self.clone(), at: self.reach(name).await? }))
@@ -130,7 +132,9 @@ impl State {
         }
         self.judge_call(me, request);
         let said = self.etcd.status(at)?;
-        let header = Some(m::ResponseHeader { cluster_id: said.cluster, member_id: said.member, revision: 0 });
+        self.check_quota(request)?;
+        let revisions = 1000 * i64::from(self.database.has_history);
+        let header = Some(m::ResponseHeader { cluster_id: said.cluster, member_id: said.member, revision: revisions });
         let lock = |lease: i64, value: Option<Value>| vec![(LOCK.into(), value.clone()), (lease.to_string(), value)];
         let response = match request {
             Request::Status(_) => Response::Status(m::StatusResponse {
@@ -140,7 +144,7 @@ impl State {
                 raft_term: said.term,
                 raft_applied_index: entries(said.applied),
                 is_learner: said.learns,
-                ..Default::default()
+                ..self.database.status(at)
             }),
             Request::MemberList(_) => {
                 let members = self.etcd.shown(at).unwrap().1.members.values().map(message).collect();
@@ -148,7 +152,11 @@ impl State {
             }
             Request::Range(read) => {
                 let agreed = if read.serializable { self.etcd.shown(at).unwrap().1 } else { self.etcd.read(at)? };
-                let end = if read.range_end.is_empty() { text(&read.key) + "\0" } else { text(&read.range_end) };
+                let end = match read.range_end[..] {
+                    [] => text(&read.key) + "\0",
+                    [0] => char::MAX.to_string(),
+                    _ => text(&read.range_end),
+                };
                 let kvs = agreed.values.range(text(&read.key)..end).map(|(key, Value { text, .. })| m::KeyValue {
                     key: key.clone().into(),
                     mod_revision: revision(Some(text)),
@@ -184,7 +192,7 @@ impl State {
             }
             Request::MemberPromote(it) => self.etcd.promote(at, it.id).map(|()| Response::MemberPromote(Done {}))?,
             Request::MoveLeader(it) => self.etcd.move_leader(at, it.to).map(|()| Response::MoveLeader(Done {}))?,
-            _ => unreachable!("no simulated database is full or corrupt"),
+            _ => self.maintain(at, request)?,
         };
         self.judge_answer(me, &response);
         Ok(response)

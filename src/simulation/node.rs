@@ -1,9 +1,9 @@
 //! The disk and clock of a simulated machine, behind the traits that the shipped drivers use.
 
-use super::State;
 use super::network::entries;
 use super::seat::Seat;
 use super::unit::unit;
+use super::{State, manifests};
 use crate::downtime::AbsenceError;
 use crate::downtime::host::Host;
 use crate::etcd::change::watch::Watched;
@@ -20,6 +20,8 @@ use crate::etcd::task::node::Node;
 use crate::etcd::{DataDirectory, Desired, EtcdError, Local, Observed, Recent};
 use crate::ident::ClusterId;
 use crate::kubernetes;
+use crate::kubernetes::presence::Presence;
+use crate::kubernetes::relief::Server;
 use crate::lock::LockError;
 use crate::systemd::UnitState;
 use crate::turn::backoff::Failure;
@@ -27,6 +29,7 @@ use crate::turn::{BootId, Maintenance, Owner};
 use crate::version::ImageVersion;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -112,8 +115,23 @@ impl Host for Seat {
         Ok(())
     }
 
-    async fn withdraw_api(&self, _: &crate::etcd::Desired) {
-        self.stop_api_server().await;
+    async fn api_server(&self, address: IpAddr) -> Server {
+        let at = (0..manifests::MACHINES).find(|at| manifests::address(*at) == address).unwrap();
+        self.world.with(|state| match (state.etcd.reach(self.me, at), state.serves_api(at)) {
+            (false, _) => Server::Unreachable,
+            (true, false) => Server::Unready,
+            (true, true) => Server::Ready,
+        })
+    }
+
+    fn api_presence(&self) -> Presence {
+        self.with(|machine| machine.plane.presence())
+    }
+
+    async fn stop_api_server(&self) -> kubernetes::Result {
+        self.change(|machine| machine.plane.presence = Some(Presence::Stopped));
+        self.world.pause(self.me, 3_000, 10_000).await;
+        Ok(())
     }
 
     async fn leave_node(&self, evicts: bool) {
@@ -145,9 +163,11 @@ impl Host for Seat {
     }
 
     fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result {
+        // kubelet reports to its own master's API server.
+        let reports = self.world.with(|state| state.serves_api(self.me));
         self.with(|machine| {
             let is_broken = machine.plane.kubelet_fails || (machine.plane.bad_image && machine.kept.image.0 > 1);
-            machine.plane.cordoned &= boot.is_some() && is_broken
+            machine.plane.cordoned &= boot.is_some() && (is_broken || !reports)
         });
         if self.has_left_node() { Err(kubernetes::Error::Waiting("it is not Ready".into())) } else { Ok(()) }
     }
@@ -196,6 +216,7 @@ pub(super) fn local(state: &State, me: usize, now_ms: u64, before: Observed) -> 
         stamp: Some(Stamp { device: 1, inode: 2, modified_s: 3, modified_ns: kept.touched }),
         measured: kept.measured_ms.map(|since| (measured, counts(since))),
         damage,
+        room: if state.machines[me].work.disk_full { Err("no space".into()) } else { Ok(()) },
         held: kept.held.clone(),
         formers: kept.formers.clone(),
         unit,

@@ -1,6 +1,7 @@
 //! An operator who runs the commands that status prints, and knows no others.
 
 use super::seat::Seat;
+use crate::code::Code;
 use crate::downtime::host::Host as _;
 use crate::status::findings::findings;
 
@@ -20,4 +21,24 @@ pub(super) async fn attend(seat: &Seat) {
         _ => seat.end_maintenance(),
     };
     seat.tell(format_args!("'quorate {command}': {outcome:?}"));
+}
+
+/// Follows those remedies of this master's status that free space, or that deliver from the workstation.
+pub(super) fn repair(seat: &Seat) {
+    let Some(status) = seat.with(|machine| machine.status.clone()) else { return };
+    let world = &seat.world;
+    for finding in findings(&status, world.now()) {
+        let text = format!("{}; {}", finding.why, finding.remedy);
+        if finding.code == Code::DiskFull {
+            seat.change(|machine| machine.work.disk_full = false);
+        } else if text.contains("delete what is not needed") {
+            world.change(|state| state.database.has_data = false);
+        } else if text.contains("'quorate apply") {
+            seat.change(|machine| (machine.host.bundle, machine.news) = (machine.work.expired, true));
+            world.drop_manifest(seat.me, &world.with(|state| state.newest.clone()).unwrap().1);
+        } else {
+            continue;
+        }
+        seat.tell(format_args!("the operator follows: {text}"));
+    }
 }

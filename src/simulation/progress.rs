@@ -221,6 +221,18 @@ fn settings_that_break_the_api_server_are_undone_and_good_ones_reach_every_maste
 }
 
 #[test]
+fn an_undo_that_fails_is_repeated_by_the_timer() {
+    scenario(3, 0, async |all| {
+        all[0].with(|it| (it.plane.bad_settings, it.plane.undo_fails) = (true, true));
+        ends(all, 10, all[0].attempt(KubernetesConfiguration)).await;
+        assert_eq!(configured(all), [true, false, false]);
+        all[0].with(|it| it.plane.undo_fails = false);
+        ends(all, 10, all[0].attempt(KubernetesRenewal)).await;
+        assert_eq!(configured(all), [false; 3]);
+    });
+}
+
+#[test]
 fn the_timer_undoes_settings_after_a_power_cut_whether_or_not_they_work() {
     for is_bad in [false, true] {
         scenario(3, 0, async |all| {

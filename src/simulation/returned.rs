@@ -9,7 +9,7 @@ use tokio::time::sleep;
 /// Long enough for a delivery, and for a recovery or the joins that follow it.
 const SETTLES: Duration = Duration::from_secs(900);
 /// Not the first master by name, so that peers ask a member of the old cluster first.
-const SURVIVOR: usize = 1;
+pub(super) const SURVIVOR: usize = 1;
 
 fn cluster_of(world: &Shared, machine: usize) -> Option<u64> {
     world.with(|state| state.etcd.hosts[machine].disk.as_ref().map(|disk| disk.cluster))
@@ -17,10 +17,19 @@ fn cluster_of(world: &Shared, machine: usize) -> Option<u64> {
 
 /// Seals the cluster, switches `lost` off and recovers from the survivor. Returns the id of the lost cluster.
 async fn recover_without(world: &Shared, lost: &[usize]) -> u64 {
+    seal(world).await;
+    recover(world, lost).await
+}
+
+pub(super) async fn seal(world: &Shared) {
     let old = cluster_of(world, SURVIVOR).unwrap();
     let (newest, _) = world.with(|state| state.newest.clone()).unwrap();
     faults::publish(world, &Intent { generation: newest.generation + 1, formed: Some(old), ..newest }, 1_000);
     sleep(SETTLES).await;
+}
+
+pub(super) async fn recover(world: &Shared, lost: &[usize]) -> u64 {
+    let old = cluster_of(world, SURVIVOR).unwrap();
     lost.iter().for_each(|machine| life::power_off(world, *machine));
     recovery::order(world, old, SURVIVOR);
     sleep(SETTLES).await;
@@ -31,7 +40,7 @@ async fn recover_without(world: &Shared, lost: &[usize]) -> u64 {
 }
 
 /// Boots `machines` with the manifest that they had.
-fn boot(world: &Shared, machines: &[usize]) {
+pub(super) fn boot(world: &Shared, machines: &[usize]) {
     for machine in machines {
         life::switch_on(world, *machine);
         life::run(world, *machine);

@@ -101,11 +101,11 @@ impl Host for Seat {
         match action {
             Action::Etcd(action) => self.etcd(desired, action, deadline).await,
             Action::ApiServer(ApiStep::Withdraw) => {
-                self.stop_api_server().await;
+                crate::downtime::relief::withdraw_api(self, &desired.etcd()).await;
                 Ok(())
             }
             Action::ApiServer(ApiStep::Restore) => {
-                self.change(|machine| machine.plane.presence = None);
+                self.restore_api_server();
                 Ok(())
             }
             Action::Vrrp(virtual_router::Action::Unit(_)) if self.with(|machine| machine.work.vrrp_fails) => {
@@ -128,6 +128,9 @@ impl Host for Seat {
                     host.effect(desired, action);
                     // What was taken over is cleared away: reading certificates is most of the work of this world.
                     host.bundle &= !matches!(action, Action::Pki(_));
+                    if matches!(action, Action::Pki(crate::pki::Action::Install { .. })) {
+                        state.set_expired(self.me, false);
+                    }
                 });
                 Ok(())
             }

@@ -94,7 +94,7 @@ pub(super) fn start(state: &mut State, me: usize) -> Result<(), String> {
     let had_data = state.etcd.hosts[me].disk.is_some();
     let is_marked =
         matches!(state.machines[me].kept.held, Held::Marker(Marker::Executed { .. } | Marker::Joining { .. }));
-    let started = state.etcd.start(me, &start);
+    let started = if state.machines[me].work.disk_full { Err("no space".into()) } else { state.etcd.start(me, &start) };
     if !had_data && !is_marked && started.is_ok() {
         state.laws.break_it(Law::MarkedFirst, format!("machine {me} holds {:?}", state.machines[me].kept.held));
     }

@@ -35,6 +35,10 @@ pub(super) struct Work {
     pub(super) systemd_fails: bool,
     /// True while the VRRP daemon does not start.
     pub(super) vrrp_fails: bool,
+    /// True while etcd's file system takes no write.
+    pub(super) disk_full: bool,
+    /// True while no member accepts its certificate.
+    pub(super) expired: bool,
 }
 
 impl State {
@@ -56,6 +60,12 @@ impl State {
             };
         }
         self.etcd.changed();
+    }
+
+    pub(super) fn set_expired(&mut self, me: usize, expired: bool) {
+        if std::mem::replace(&mut self.machines[me].work.expired, expired) != expired {
+            self.connect(me, !expired);
+        }
     }
 
     pub(super) fn end_trial(&mut self, me: usize) {

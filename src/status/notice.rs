@@ -6,6 +6,7 @@
 use super::findings::ails;
 use super::{Phase, Status, VrrpRole};
 use crate::ident::{Digest, Generation};
+use crate::kubernetes::drift::KeyDigests;
 use crate::turn::roll::Told;
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +36,9 @@ pub struct Notice {
     /// Its certificates that open etcd, so that they can be revoked after its death.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<crate::pki::ledger::Issued>,
+    /// The digests of its API server's shared keys.
+    #[serde(default, skip_serializing_if = "KeyDigests::is_empty")]
+    pub kubernetes_keys: KeyDigests,
 }
 
 impl Notice {
@@ -53,6 +57,7 @@ impl Notice {
             ails: ails(status, status.at),
             image: None,
             certificates: Vec::new(),
+            kubernetes_keys: KeyDigests::new(),
         })
     }
 }

@@ -95,6 +95,11 @@ impl Owner {
         matches!(self, Self::KubernetesRenewal | Self::KubernetesService | Self::KubernetesConfiguration)
     }
 
+    /// Returns whether the timer repeats it, with growing pauses after each failure.
+    pub fn backs_off(self) -> bool {
+        matches!(self, Self::KubernetesRenewal | Self::KubernetesService)
+    }
+
     /// Returns whether it has to wait for `other` on the same master. An operator may repair a master that a network
     /// trial has left unhealthy.
     pub fn waits_for(self, other: Self) -> bool {

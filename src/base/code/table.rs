@@ -74,6 +74,10 @@ codes! {
             "Wait, or fix the cause that status shows. The change needs all masters to be healthy."
         KubernetesDrift "kubernetes-drift" "This master's control plane differs from the manifest or from kubeadm's stored settings."
             "Run 'quorate kubernetes configure --dry-run' on the workstation to see the difference, and then without '--dry-run'."
+        KubernetesKeysDiffer "kubernetes-keys-differ"
+            "The masters have different CAs, service account keys or encryption keys, so clients can fail after a failover."
+            "Give 'quorate kubernetes configure --file FILE' an encryption configuration with every master's keys. Copy any \
+             other file and its key from /etc/kubernetes/pki of a good master, then run 'quorate kubernetes renew'."
         KubernetesWorkUnfinished "kubernetes-work-unfinished" "A set-up, change, renewal or upgrade has begun and not ended."
             "Repeat the 'quorate kubernetes' command that status names."
         RebootLockHeld "reboot-lock-held" "A master holds the reboot lock, so no other may reboot."
@@ -153,7 +157,7 @@ codes! {
         ApiCertificateExpiry "api-certificate-expiry" "The API server's certificate has expired or expires soon."
             "Run 'quorate kubernetes renew', or 'quorate pki issue' with 'spec.api.serving'."
         ApiCertificateLacksVip "api-certificate-lacks-vip" "The API server's certificate does not list the VIP."
-            "Reissue it with the certSANs that 'quorate kubeadm' prints."
+            "Run 'quorate kubernetes configure'. Without kubeadm, reissue it with the certSANs of 'quorate kubeadm'."
         ApiCertificateForeign "api-certificate-foreign"
             "The API server's certificate is not from the CA that clients trust."
             "Start it with the certificate and key in /run/quorate/apiserver."
@@ -271,10 +275,12 @@ codes! {
         EtcdAlarm "etcd-alarm" "etcd has raised an alarm other than NOSPACE."
             "Run 'quorate etcd health'. For CORRUPT, see 'quorate help recovery'."
         DatabaseFull "database-full" "etcd's database has reached its quota and refuses writes."
-            "quorate compacts it once all members answer. If it stays full, see 'quorate etcd size' and raise \
+            "quorate compacts it by itself. If it stays full, see 'quorate etcd size' and raise \
              'spec.etcd.quota'."
         QuotaTooSmall "quota-too-small" "The database is larger than the quota in the manifest."
             "Raise 'spec.etcd.quota', or enlarge the disk."
+        QuotaNeedsRestart "quota-needs-restart" "The database is full, and this member has yet to restart with the raised quota."
+            "Run 'quorate apply --key KEY', or 'quorate etcd raise-quota' on each master in turn."
         RestartPending "restart-pending" "This member must restart for new settings. Members restart one at a time."
             "Wait, and bring back any unhealthy member."
         DefragmentPending "defragment-pending"

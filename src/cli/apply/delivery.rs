@@ -2,7 +2,9 @@
 
 use super::Change;
 use crate::cli::Exit;
+use crate::cli::cluster::patiently;
 use crate::cli::signed::Signed;
+use crate::code::Code;
 use crate::ident::NodeName;
 use crate::manifest::Manifest;
 use crate::pki::history::History;
@@ -13,8 +15,10 @@ use crate::remote::poll::{Poll, poll};
 use crate::remote::progress::{Progress, progress, runs};
 use crate::remote::ssh::{Connection, together};
 use anyhow::{Context, Result, anyhow};
+use jiff::Timestamp;
 use quorate_base::{sayln, warnln};
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 const PAUSE: Duration = Duration::from_secs(2);
@@ -33,6 +37,8 @@ pub(super) struct Claim {
     manifest: Manifest,
     masters: Vec<Target>,
     former: Vec<Target>,
+    /// True when the operator skips a master, or replaces one that does not answer.
+    lacks_master: bool,
 }
 
 struct Target {
@@ -104,8 +110,15 @@ impl Claim {
     pub(super) fn take(cluster: &Cluster, signed: &Signed) -> Result<Self> {
         // The check comes first, so that an interruption of it leaves no claim. A rival explains a refusal better.
         let checked = check(cluster, signed);
-        let mut claim =
-            Self { manifest: signed.manifest.clone(), masters: targets(cluster, signed), former: Vec::new() };
+        let answering = cluster.in_force().count() + cluster.former.iter().filter(|was| was.answer.is_ok()).count();
+        let lacks_master =
+            answering < signed.manifest.masters.len() || cluster.former.iter().any(|was| was.answer.is_err());
+        let mut claim = Self {
+            manifest: signed.manifest.clone(),
+            masters: targets(cluster, signed),
+            former: Vec::new(),
+            lacks_master,
+        };
         claim.exclude_rivals(cluster)?;
         let leaves = |connection| Target { connection, moved: None, delivery: without_master(signed) };
         claim.former = checked?.into_iter().map(leaves).collect();
@@ -120,7 +133,18 @@ impl Claim {
         }
         // All at once: the first master to get a network change may leave the network.
         let all: Vec<_> = masters.iter().chain(&self.former).collect();
-        let exits = together(&all, |target| target.follow(manifest, change));
+        let delivered: Vec<_> = all.iter().zip(together(&all, |target| target.deliver())).collect();
+        let follow = |is_full: Option<&AtomicBool>| {
+            together(&delivered, |(target, at)| {
+                at.map_or(Exit::Failed, |at| target.follow(manifest, change, at, is_full))
+            })
+        };
+        let is_full = AtomicBool::new(false);
+        let mut exits = follow(Some(&is_full));
+        if is_full.into_inner() {
+            raise_quota(&all, change, self.lacks_master)?;
+            exits = follow(None);
+        }
         let (generation, digest) = (manifest.generation, manifest.digest.short());
         if let Some(exit) = [Exit::Reverted, Exit::Failed, Exit::Waiting].into_iter().find(|exit| exits.contains(exit))
         {
@@ -166,6 +190,17 @@ impl Claim {
     }
 }
 
+/// Restarts the members of a full database one at a time, and stops at the first that does not come back.
+fn raise_quota(all: &[&Target], change: &Change, lacks_master: bool) -> Result<()> {
+    for Target { connection, .. } in all.iter().copied().filter(|target| target.delivery.master.is_some()) {
+        let is_member = connection.status()?.summary.is_member();
+        if is_member && patiently(change.wait, || Ok(connection.raise_quota(lacks_master)?))? {
+            sayln!("{}  restarted etcd with the raised quota", connection.name);
+        }
+    }
+    Ok(())
+}
+
 fn without_master(signed: &Signed) -> Delivery {
     Delivery {
         master: None,
@@ -177,25 +212,35 @@ fn without_master(signed: &Signed) -> Delivery {
 }
 
 impl Target {
-    /// Returns `Pending` if only a restart is left, which waits for a skipped master.
-    fn follow(&self, manifest: &Manifest, change: &Change) -> Exit {
-        let name = &self.connection.name;
-        let delivered = match self.connection.deliver(&self.delivery) {
-            Ok(at) => at,
-            Err(error) => {
-                warnln!("quorate: {error}; repeat this command");
-                return Exit::Failed;
-            }
-        };
+    /// Returns the master's time of the delivery.
+    fn deliver(&self) -> Option<Timestamp> {
+        let delivered = self.connection.deliver(&self.delivery);
+        let at = delivered.inspect_err(|error| warnln!("quorate: {error}; repeat this command")).ok()?;
         if self.delivery.master.is_none() {
-            sayln!("{name}  delivered; this master leaves the cluster");
+            sayln!("{}  delivered; this master leaves the cluster", self.connection.name);
+        }
+        Some(at)
+    }
+
+    /// Returns `Pending` if only a restart is left, which waits for a skipped master. It ends early once any master has
+    /// set `is_full`, which means that it needs [`raise_quota`].
+    fn follow(&self, manifest: &Manifest, change: &Change, delivered: Timestamp, is_full: Option<&AtomicBool>) -> Exit {
+        let name = &self.connection.name;
+        if self.delivery.master.is_none() {
             return Exit::Fine;
         }
         let (mut last_moved, mut last_free) = (Duration::ZERO, Duration::ZERO);
         let ask = |elapsed: Duration| {
             let moved = self.moved.as_ref().and_then(|moved| moved.status().ok());
             let report = moved.map_or_else(|| self.connection.status(), Ok);
-            if !report.as_ref().is_ok_and(|it| runs(&it.summary, manifest) && it.summary.restarts_after(&change.skip)) {
+            let current = report.as_ref().ok().filter(|it| runs(&it.summary, manifest));
+            if let Some((is_full, report)) = is_full.zip(current) {
+                is_full.fetch_or(report.summary.is_blocked_by(Code::QuotaNeedsRestart), Ordering::Relaxed);
+                if is_full.load(Ordering::Relaxed) {
+                    return Poll::Ready(Exit::Waiting);
+                }
+            }
+            if !current.is_some_and(|it| it.summary.restarts_after(&change.skip)) {
                 last_free = elapsed;
             }
             let (state, line) = match report {

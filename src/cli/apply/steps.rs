@@ -4,30 +4,34 @@ use super::delivery::{self, Bundles, Claim};
 use super::prepare::Prepared;
 use super::{Change, Mode};
 use crate::cli::draft::{Draft, refuse_outdated};
+use crate::cli::kubernetes::{self, Masters, retire};
 use crate::cli::sign::Signer;
 use crate::cli::signed::{Signed, covers, signature_of};
-use crate::cli::{Exit, cluster, kubernetes, pki, report, retired, seed};
+use crate::cli::{Exit, cluster, consent, pki, report, retired, seed};
 use crate::clock::now;
 use crate::ident::NodeName;
 use crate::manifest::host::joined;
-use crate::manifest::{EtcdPhase, signature_file};
+use crate::manifest::{EtcdPhase, Master, signature_file};
 use crate::pki::history::Record;
 use crate::pki::set::CertificateSet;
 use crate::pki::undone::Undone;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::Supply;
-use crate::remote::plan::{Obstacle, Step, may_skip_first_generation};
+use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_generation};
 use crate::remote::ssh::Login;
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{out, sayln, warnln};
-use std::io::{self, IsTerminal};
+use quorate_base::{sayln, warnln};
 use std::path::Path;
 
 impl Change {
     /// Makes the whole change with `key`. Without one, it delivers the signed file.
     pub(in crate::cli) fn make(&self, key: Option<&Path>) -> Result<()> {
         let mode = if key.is_some() { Mode::Sign } else { Mode::Deliver };
+        self.run(mode, &mut Signer::new(key))
+    }
+
+    fn run(&self, mode: Mode, signer: &mut Signer<'_>) -> Result<()> {
         let mut state = self.prepare(mode).inspect_err(|_| warnln!("quorate: nothing was delivered"))?;
         state.show();
         if state.needs_consent() && !self.accepts.risks {
@@ -36,39 +40,38 @@ impl Change {
         if state.needs_ca() {
             state.directory = pki::unlock(state.directory.clone(), state.manifest())?;
         }
-        let mut signer = Signer::new(key);
         let signed = state.signed.take().map_or_else(|| signer.sign(&state.draft), Ok)?;
         let hosts = state.cluster.hosts.iter();
         let moves = hosts.filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
         let login = Login { moves: moves.collect(), ..self.login.clone() };
-        Run { change: self, login, signer, state, signed, awaits_restart: false }.finish()
+        let former = state.cluster.former.iter().map(|was| was.master.clone()).collect();
+        Run { change: self, login, signer, state, signed, former, awaits_restart: false }.finish()
     }
 }
 
 fn confirm() -> Result<()> {
-    if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
+    if !consent::has_terminal() {
         return Err(anyhow!("the change has the risks shown above; add --yes to accept them")).context(Exit::Refused);
     }
-    out::warn(format_args!("Accept the risks above? [y/N] "));
-    let answer = io::stdin().lines().next().transpose()?.unwrap_or_default();
-    let is_yes = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
-    is_yes.then_some(()).context("nothing was changed").context(Exit::Refused)
+    consent::ask("Accept the risks above?")
 }
 
 /// The state between the steps.
-struct Run<'a> {
+struct Run<'a, 'key> {
     change: &'a Change,
     /// The login for the steps after delivery, when a renumbered master has its new address.
     login: Login,
-    signer: Signer<'a>,
+    signer: &'a mut Signer<'key>,
     state: Prepared,
     /// The manifest of the current or last delivery.
     signed: Signed,
+    /// The hosts that the change removes.
+    former: Vec<Master>,
     /// True when the members wait for a skipped master before they restart.
     awaits_restart: bool,
 }
 
-impl Run<'_> {
+impl Run<'_, '_> {
     fn finish(mut self) -> Result<()> {
         let steps = self.state.plan.steps.clone();
         let (mut result, mut may_revoke) = (Ok(()), false);
@@ -94,7 +97,7 @@ impl Run<'_> {
     }
 
     fn take(&mut self, step: &Step) -> Result<()> {
-        let (change, manifest) = (self.change, self.signed.manifest.clone());
+        let change = self.change;
         match step {
             // These are done in memory, or by `commit`.
             Step::CreateCa | Step::Raise | Step::Keep | Step::Sign => {}
@@ -107,8 +110,14 @@ impl Run<'_> {
             Step::Seed(names) => self.seed(names)?,
             Step::Deliver => self.deliver()?,
             Step::Seal => self.seal()?,
-            Step::Configure => kubernetes::readdress(&manifest, &self.login, change.wait)?,
-            Step::Join(_) => kubernetes::join(&manifest, &self.login, change.wait)?,
+            Step::Drain(names) => {
+                delivery::check(&self.state.cluster, &self.signed)?;
+                self.on_former(names, retire::drain)?;
+            }
+            Step::StopNodes(names) => self.on_former(names, retire::stop)?,
+            Step::Restart(names) => kubernetes::restart_recovered(&self.masters(), names)?,
+            Step::Configure => kubernetes::readdress(self.masters())?,
+            Step::Join(_) => kubernetes::join(&self.masters())?,
             Step::RemoveNodes(names) => self.remove_nodes(names)?,
             Step::Revoke(_) => self.revoke()?,
         }
@@ -167,6 +176,8 @@ impl Run<'_> {
     fn seed(&mut self, names: &[NodeName]) -> Result<()> {
         delivery::check(&self.state.cluster, &self.signed)?;
         self.state.plan.supplies.retain(|name, _| names.contains(name));
+        let earlier = signature_of(&self.change.file)?;
+        let is_corrected = !earlier.is_empty() && !covers(&earlier, &self.signed.text);
         let mut bundles = self.commit()?;
         let Prepared { cluster, draft, .. } = &self.state;
         // The change may never be delivered, so the cluster learns only of its commit and of the keys that leave this folder.
@@ -192,8 +203,23 @@ impl Run<'_> {
                 foreign::path(&signature_file(&draft.path))
             );
         }
+        let manifest = &self.signed.manifest;
+        if is_corrected && manifest.generation.0 == 1 && cluster.newest().is_none() {
+            warnln!(
+                "note: a server that has booted with an earlier seed needs 'generation: 2' to accept a corrected one"
+            );
+        }
+        let mut advice = String::new();
+        if can_recover_alone(manifest, cluster) {
+            sayln!("\nthe recovery goes on without {}", joined(names, ", "));
+            let mut alone = Change { skip: [&self.change.skip, names].concat(), ..self.change.clone() };
+            alone.accepts.risks = true;
+            alone.run(Mode::Sign, self.signer)?;
+        } else if manifest.follows.is_some() || matches!(manifest.etcd, EtcdPhase::Recovery(_)) {
+            advice = "; to go on without one of them, add '--skip NAME'".into();
+        }
         let names = joined(names, ", ");
-        Err(anyhow!("boot {names} with the seeds above, then repeat this command")).context(Exit::Waiting)
+        Err(anyhow!("boot {names} with the seeds above, then repeat this command{advice}")).context(Exit::Waiting)
     }
 
     fn seal(&mut self) -> Result<()> {
@@ -207,17 +233,25 @@ impl Run<'_> {
             return Err(anyhow!("no master reports the new etcd cluster; repeat this command")).context(Exit::Waiting);
         }
         self.sign_and_deliver("seal the etcd cluster")?;
-        if matches!(phase, EtcdPhase::Recovery(_)) {
+        let is_managed = self.state.cluster.runs_kubeadm() && self.signed.manifest.api.is_some();
+        if matches!(phase, EtcdPhase::Recovery(_)) && !is_managed {
             sayln!(
-                "Restart the API servers, controller managers and schedulers: their caches describe the lost cluster."
+                "Restart any API server, controller manager or scheduler that ran: its cache describes the lost cluster."
             );
-            sayln!("Then repeat this command, which joins new masters to Kubernetes and revokes retired certificates.");
         }
         Ok(())
     }
 
+    fn masters(&self) -> Masters {
+        Masters::of(&self.signed.manifest, &self.login, self.change.wait, &self.change.skip)
+    }
+
+    fn on_former(&self, names: &[NodeName], act: fn(&Masters, &Master) -> Result<()>) -> Result<()> {
+        self.former.iter().filter(|was| names.contains(&was.name)).try_for_each(|was| act(&self.masters(), was))
+    }
+
     fn remove_nodes(&mut self, names: &[NodeName]) -> Result<()> {
-        let left = kubernetes::remove_nodes(&self.signed.manifest, &self.login, self.change.wait, names)?;
+        let left = retire::remove_nodes(&self.masters(), names)?;
         let plan = &mut self.state.plan;
         let gone = plan.history.left_nodes(&self.signed.manifest).filter(|(name, _)| !left.contains(name));
         let gone: Vec<_> = gone.map(|(name, generation)| Record::NodeRemoved(name.clone(), generation)).collect();

@@ -14,7 +14,7 @@ use std::time::Duration;
 const DROPPED: &str = "trust.yaml";
 
 /// A valid trust file with its signatures.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct TrustFile {
     version: u64,
     text: String,

@@ -350,7 +350,11 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
     }
     sayln!("'{}': {} bytes, sha256 {}", path.display(), written.bytes, written.digest);
     sayln!("it holds every secret of the cluster: remove it when the cluster is back");
-    sayln!("drop it with '{}' beside the manifest on the master that 'from' names; the manifest has:", dropped::LABEL);
+    let file = crate::remote::word(&path.to_string_lossy());
+    match record {
+        Some(_) => sayln!("to restore it, run 'quorate recover --backup {file}', which writes this into the manifest:"),
+        None => sayln!("to restore it, raise 'generation', set 'issuedAt' to now, and write this into the manifest:"),
+    }
     directive(record.as_ref(), &written);
     Ok(Exit::Fine)
 }

@@ -1,7 +1,7 @@
 //! `quorate etcd archive` and `reset`: the remedies for data that cannot be used and a bootstrap that cannot finish.
 
-use super::move_data::STOPS_WITHIN;
 use crate::cli::{Exit, status};
+use crate::downtime::member::STOPS_WITHIN;
 use crate::etcd::driver::{Account, Driver};
 use crate::etcd::marker::{Held, store};
 use crate::etcd::plan::reset;

@@ -57,6 +57,12 @@ enum Verb {
     Get(upkeep::GetArgs),
     /// Defragment this master's member; it serves no requests meanwhile
     Defrag,
+    /// Restart this master's full member with the raised 'spec.etcd.quota'; 'quorate apply' does this for you
+    RaiseQuota {
+        /// Accept that reads pause for some seconds, because another member is down
+        #[arg(long)]
+        yes: bool,
+    },
     /// Clear the CORRUPT alarm of a member whose data is archived
     Disarm(disarm::DisarmArgs),
     /// Turn off etcd's own authentication; reads the password of etcd's user root
@@ -104,6 +110,7 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
             Verb::Reset(how) => archive::run(&paths, how, archive::Scope::Bootstrap, args.json).await,
             Verb::LockMemory { database } => lock_memory::run(database).await,
             Verb::Defrag => upkeep::defrag(&paths, &inspector().await?, args.json).await,
+            Verb::RaiseQuota { yes } => upkeep::raise_quota(&paths, *yes, args.json).await,
             Verb::Disarm(disarm) => disarm::run(&inspector().await?, disarm, args.json).await,
             Verb::DisableAuth => {
                 let password = disable_auth::password()?;

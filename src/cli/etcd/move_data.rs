@@ -3,8 +3,7 @@
 use crate::cli::turn::{classed, exit_of, in_words};
 use crate::cli::{Exit, duration};
 use crate::delivery::here;
-use crate::downtime::Asked;
-use crate::downtime::host::Host as _;
+use crate::downtime::{Asked, member};
 use crate::etcd::local::location::Move;
 use crate::etcd::local::storage;
 use crate::lock;
@@ -12,15 +11,11 @@ use crate::out;
 use crate::paths::Paths;
 use crate::reconcile::observe;
 use crate::systemd::bus::Bus;
-use crate::systemd::{Unit, UnitAction, Verb};
 use crate::turn::Owner;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 use std::path::Path;
 use std::time::Duration;
-
-/// Longer than `TimeoutStopSec=` of both units.
-pub(super) const STOPS_WITHIN: Duration = Duration::from_secs(30);
 
 /// Arguments of `quorate etcd move-data`.
 #[derive(Debug, clap::Args)]
@@ -83,14 +78,6 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
             }
         }
     };
-    // That run waits for the lock. However this ends, it starts both units and gives the turn back.
-    bus.queue("quorate-reconcile.service").await.context(Exit::Failed)?;
-    let stop = |unit| bus.execute(UnitAction { unit, verb: Verb::Stop }, STOPS_WITHIN);
-    stop(Unit::Vrrpd).await.context(Exit::Failed)?;
-    if let Some(absence) = absence {
-        paths.withdraw_api(&absence.desired).await;
-        absence.confirm(Owner::Maintenance).await.map_err(classed)?;
-    }
-    stop(Unit::Etcd).await.context(Exit::Failed)?;
+    member::stop(paths, &bus, absence.as_ref()).await.map_err(classed)?;
     checked.execute(paths).context(Exit::Failed)
 }

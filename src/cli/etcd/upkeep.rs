@@ -1,25 +1,19 @@
-//! `quorate etcd get`, `defrag` and `snapshot`.
+//! `quorate etcd get`, `defrag`, `raise-quota` and `snapshot`.
 
 use super::mib;
 use crate::cli::Exit;
-use crate::downtime::Absence;
-use crate::downtime::host::Host as _;
+use crate::cli::turn::classed;
 use crate::etcd::care::defragment;
 use crate::etcd::recovery::snapshot;
 use crate::etcd::survey::inspect::Inspector;
-use crate::kubernetes::master::api_server;
-use crate::lock::Lock;
 use crate::out;
 use crate::paths::Paths;
 use crate::reconcile::observe;
-use anyhow::{Context, Result};
+use crate::systemd::bus::Bus;
+use anyhow::{Context, Result, anyhow};
 use quorate_base::sayln;
 use serde_json::json;
 use std::path::PathBuf;
-use std::time::Duration;
-
-/// The longest wait for a run of reconcile to end.
-const RUN_PATIENCE: Duration = Duration::from_secs(90);
 
 /// Arguments of `quorate etcd get`.
 #[derive(Debug, clap::Args)]
@@ -68,23 +62,26 @@ async fn may_defragment(inspector: &Inspector) -> Result<Result<(), String>> {
     Ok(defragment::by_hand(&inspector.me, &look.turn, &look.claimed, look.leader.as_ref().ok().copied(), &others))
 }
 
-/// Sends the clients of this master's API server to the others, until the returned run lock is dropped.
-async fn send_clients_away(paths: &Paths) -> Result<Option<Lock>> {
-    let Ok(Absence { desired, .. }) = observe::absence(paths).await else { return Ok(None) };
-    if !api_server::has_relief(paths, desired.peers().map(|(_, address)| *address)).await {
-        return Ok(None);
+pub(super) async fn raise_quota(paths: &Paths, accepts_pause: bool, json: bool) -> Result<Exit> {
+    if *paths != Paths::default() {
+        return Err(anyhow!("only the running system's member can restart")).context(Exit::Usage);
     }
-    let runs = paths.lock_runs(RUN_PATIENCE).await.context(Exit::Waiting)?;
-    // That run waits for the lock, and starts both again however this command ends.
-    paths.queue_run().await;
-    paths.stop_vrrp().await.map_err(anyhow::Error::msg).context(Exit::Failed)?;
-    paths.withdraw_api(&desired).await;
-    Ok(Some(runs))
+    let bus = Bus::connect().await.context(Exit::Failed)?;
+    let absence = observe::absence(paths).await.map_err(classed)?;
+    match absence.raise_quota(&bus, accepts_pause).await.map_err(classed)? {
+        restarted if json => out::json(&json!({ "restarted": restarted })),
+        true => sayln!("this member runs with the raised quota; go on with the next master"),
+        false => sayln!("this member is not full, or the manifest in force gives it no larger quota; it keeps running"),
+    }
+    Ok(Exit::Fine)
 }
 
 pub(super) async fn defrag(paths: &Paths, inspector: &Inspector, json: bool) -> Result<Exit> {
     let mut ruling = may_defragment(inspector).await?;
-    let runs = if ruling.is_ok() { send_clients_away(paths).await? } else { None };
+    let runs = match observe::absence(paths).await {
+        Ok(absence) if ruling.is_ok() => absence.send_clients_away().await.map_err(classed)?,
+        _ => None,
+    };
     if runs.is_some() {
         ruling = may_defragment(inspector).await?;
     }

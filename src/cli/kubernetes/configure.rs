@@ -67,8 +67,12 @@ pub(super) fn configure(masters: &mut Masters, reach: Reach, files: &FileArgs, o
     let differences = members.iter().map(compare).collect::<Result<Vec<_>>>()?;
     let all = || members.iter().map(|master| &master.name).zip(&differences);
     all().for_each(|(name, difference)| show(name, difference));
-    let records: Vec<String> = masters.ask(source, Step::Publish { reach, is_dry_run: true })?;
-    records.iter().for_each(|line| sayln!("cluster  {line}"));
+    match masters.ask::<Vec<String>>(source, Step::Publish { reach, is_dry_run: true }) {
+        Err(error) if members.iter().all(|master| master.unhealthy.is_some()) => {
+            warnln!("warning: the API is down, so this plan rests on {source}'s copy of the settings ({error:#})");
+        }
+        records => records?.iter().for_each(|line| sayln!("cluster  {line}")),
+    }
     if !overwrites && differences.iter().any(|difference| !difference.lost.is_empty()) {
         let remedy = format!("put them into '--config', or into the 'patches' of its {INIT}, or add '--overwrite'");
         return Err(anyhow!("edits by hand would be lost; {remedy}")).context(Exit::Refused);

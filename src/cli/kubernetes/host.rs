@@ -5,8 +5,8 @@ use crate::downtime::control_plane::is_renewal_due;
 use crate::downtime::host::Host as _;
 use crate::etcd::survey::inspect::Inspector;
 use crate::kubernetes::change::{Change, Reach};
-use crate::kubernetes::master::keys::{Scope, collect};
 use crate::kubernetes::master::{Local, nodes, track_nodes, work};
+use crate::kubernetes::service::Plan;
 use crate::kubernetes::settings::{Settings, Site};
 use crate::kubernetes::{Error, Request, Step, Work};
 use crate::lock::{self, Lock, LockError};
@@ -75,13 +75,16 @@ pub(super) fn tend() -> Result<()> {
 }
 
 /// Switches this master's API server if that is due, and keeps status informed.
-async fn tend_service(local: &Local<'_>, switches: Result<bool, Error>) -> Result<()> {
+async fn tend_service(local: &Local<'_>, switches: Result<Plan, Error>) -> Result<()> {
     let outcome = match switches {
-        Ok(true) if local.is_member()? => {
+        Ok(Plan { restarts: true, .. }) if local.is_member()? => {
             local.note_pending_service(Some("its API server restarts as soon as it has the reboot lock"))?;
             let switched = observe::absence(local.paths).await?.switch_service(local).await;
             switched.inspect(|()| sayln!("restarted the API server for 'spec.api.service'"))
         }
+        Ok(Plan { unheld: Some(vip), .. }) => Err(Error::Waiting(format!(
+            "the API does not answer at {vip}, so pods are not moved there; see 'quorate plan'"
+        ))),
         Ok(_) => Ok(()),
         // Nothing is known to be pending, and status has its own findings for a server that is down.
         Err(error) if service_vip(local.site.manifest).is_none() => {
@@ -106,10 +109,7 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         }
         Step::Nodes => return Ok(json!(nodes(paths)?)),
         Step::Kubeconfig => return Ok(json!(local.kubeconfig()?)),
-        Step::Keys => {
-            local.refresh()?;
-            return Ok(json!(collect(paths, &local.site.manifest.cluster_id, Scope::All)?));
-        }
+        Step::Keys => return Ok(json!(local.keys_for_join()?)),
         Step::Verify => local.verify()?,
         Step::Validate => local.validate()?,
         Step::Place(files) => local.place(&files)?,
@@ -127,6 +127,8 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         }
         Step::Schedule(is_schedulable) => local.schedule(is_schedulable)?,
         Step::Apply(objects) => local.apply(&objects)?,
+        Step::Restart => restart(local).await?,
+        Step::Drain(name) => local.drain(&name)?,
         Step::RemoveNode(name) => local.remove_node(&name)?,
         Step::Ready => local.check_ready()?,
         Step::SpreadDns => local.spread_dns()?,
@@ -157,6 +159,20 @@ async fn configure(local: &Local<'_>, change: &Change) -> Result<()> {
         if change.reach == Reach::Settings {
             local.note_ahead()?;
         }
+        if edit.is_repair {
+            local.verify_serving()?;
+        }
+    }
+    Ok(())
+}
+
+async fn restart(local: &Local<'_>) -> Result<()> {
+    let absence = observe::absence(local.paths).await?;
+    absence.undo_interrupted(local, STEP_PATIENCE).await?;
+    let edit = local.plan_restart()?;
+    if !edit.is_empty() {
+        absence.configure(local, &edit, STEP_PATIENCE).await?;
+        local.verify_serving()?;
     }
     Ok(())
 }

@@ -32,8 +32,9 @@ pub(super) struct CommonArgs {
 }
 
 /// The masters of a manifest.
-pub(super) struct Masters {
-    login: Login,
+pub(in crate::cli) struct Masters {
+    pub(super) skip: Vec<NodeName>,
+    pub(super) login: Login,
     wait: Duration,
     pub(super) is_dry_run: bool,
     pub(super) manifest: Manifest,
@@ -48,8 +49,9 @@ pub(super) fn read(file: &Path) -> Result<Vec<u8>> {
 
 impl Masters {
     /// Returns the masters with the settings that they have stored.
-    pub(super) fn of(manifest: &Manifest, login: &Login, wait: Duration) -> Self {
+    pub(in crate::cli) fn of(manifest: &Manifest, login: &Login, wait: Duration, skip: &[NodeName]) -> Self {
         Self {
+            skip: skip.to_vec(),
             login: login.clone(),
             wait,
             is_dry_run: false,
@@ -62,11 +64,12 @@ impl Masters {
     pub(super) fn open(args: &CommonArgs) -> Result<Self> {
         let manifest = cluster::listing(&cluster::manifest(&args.manifest)?.1, &args.login.login(), &[])?.manifest;
         super::generated(&manifest)?;
-        Ok(Self { is_dry_run: args.dry_run, ..Self::of(&manifest, &args.login.login(), args.wait) })
+        Ok(Self { is_dry_run: args.dry_run, ..Self::of(&manifest, &args.login.login(), args.wait, &[]) })
     }
 
     pub(super) fn survey(&self) -> Result<Vec<Survey>> {
-        self.manifest.masters.iter().map(|master| self.ask(&master.name, Step::Survey)).collect()
+        let asked = self.manifest.masters.iter().filter(|master| !self.skip.contains(&master.name));
+        asked.map(|master| self.ask(&master.name, Step::Survey)).collect()
     }
 
     pub(super) fn to(&self, name: &NodeName) -> Result<Connection> {

@@ -8,10 +8,12 @@ mod host;
 mod kubeconfig;
 mod masters;
 mod renew;
+pub(super) mod retire;
 mod up;
 mod upgrade;
 
-pub(super) use follow::{join, readdress, remove_nodes, restart};
+pub(super) use follow::{join, readdress, restart, restart_recovered};
+pub(super) use masters::Masters;
 
 use super::Exit;
 use crate::kubernetes::Error;
@@ -84,7 +86,7 @@ fn classed(error: anyhow::Error) -> anyhow::Error {
 fn generated(manifest: &Manifest) -> Result<Settings, Error> {
     if manifest.api.is_none() {
         return Err(Error::Refused(
-            "the manifest has no 'spec.api'; add 'api: { renew: true }', then run 'quorate apply --key KEY'".into(),
+            "the manifest has no 'spec.api'; add 'api: { renew: true, hardened: true, service: vip }', then run 'quorate apply --key KEY'".into(),
         ));
     }
     Settings::read(&super::kubeadm::configuration(manifest, None))

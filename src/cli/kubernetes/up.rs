@@ -4,7 +4,7 @@ use super::config::{self, Checker, FileArgs};
 use super::masters::{CommonArgs, Masters, read};
 use crate::cli::Exit;
 use crate::foreign;
-use crate::kubernetes::{Keys, Node, Step, plan};
+use crate::kubernetes::{Error, Keys, Node, Step, Work, cni, plan};
 use crate::manifest::Manifest;
 use crate::manifest::host::Host;
 use anyhow::{Context, Result};
@@ -53,6 +53,7 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
         warnln!("{warning}");
     }
     let first = &plan.first.name;
+    args.cni.iter().zip(&plugin).try_for_each(|(file, objects)| check_ranges(&masters, &plan, file, objects))?;
     if plan.start.is_some() {
         masters.ask::<()>(first, Step::Validate)?;
         if !files.0.is_empty() {
@@ -107,6 +108,25 @@ pub(super) fn join_all(masters: &Masters, plan: &plan::Up<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Refuses a plugin with another pod range while the cluster's can still be chosen. Later it only warns.
+fn check_ranges(masters: &Masters, plan: &plan::Up<'_>, file: &Path, objects: &str) -> Result<()> {
+    let generated = super::generated(&masters.manifest)?;
+    let known = match plan.start {
+        Some(_) => masters.settings.clone(),
+        None => masters.ask(&plan.first.name, Step::Settings)?,
+    };
+    let pods = known.pod_ranges().or(generated.pod_ranges()).unwrap_or_default();
+    let Some(why) = cni::contradiction(objects, pods, &masters.manifest) else { return Ok(()) };
+    let why = format!("pods would have no network with '{}': {why}; correct that file", foreign::path(file));
+    if plan.start == Some(Work::Init) && !plan.first.etcd_has_cluster {
+        return Err(
+            Error::Refused(format!("{why}, or set 'spec.networks.pods' and run 'quorate apply --key KEY'")).into()
+        );
+    }
+    warnln!("warning: {why}");
+    Ok(())
+}
+
 /// Reads a file of Kubernetes objects. Only the API server can check them; this catches a failed download early.
 fn objects(file: &Path) -> Result<String> {
     let (bytes, file) = (read(file)?, foreign::path(file));
@@ -137,6 +157,8 @@ fn advise(manifest: &Manifest, nodes: &[Node]) {
     );
     let is_listed = |node: &Node| manifest.masters.iter().any(|it| node.addresses.contains(&it.address));
     for Node { name, .. } in nodes.iter().filter(|node| node.is_master && !is_listed(node)) {
-        sayln!("  - {name} has no address of the manifest. If it was replaced: 'kubectl delete node {name}'.");
+        sayln!(
+            "  - {name} has no address of the manifest. If it was replaced and is off: 'kubectl delete node {name}'."
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! Defragmentation, which writes a member's database anew without what was freed in it: one member at a time, the
 //! leader last and as a follower by then, and only where that gives the disk back enough. Pure.
 
-use super::may_begin;
+use super::{may_begin, space};
 use crate::code::Code;
 use crate::etcd::change::Facts;
 use crate::etcd::cluster::claim::{Claim, Claimed, Work};
@@ -77,8 +77,8 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
     plan
 }
 
-/// Judges whether `me` may defragment its own member because a person there says so. A full database is no reason
-/// against it, so the others need not be free of alarms: they have to answer and to follow the leader.
+/// Judges whether `me` may defragment its own member because a person there says so. The others have to answer
+/// and to follow the leader, unless the database is full.
 ///
 /// # Errors
 /// What is in the way, and what to do first.
@@ -89,6 +89,10 @@ pub fn by_hand(
     leader: Option<u64>,
     members: &[(&str, Role, Option<&LocalStatus>)],
 ) -> Result<(), String> {
+    let is_full = members.iter().any(|(.., status)| status.is_some_and(|status| !space::full(status).is_empty()));
+    if is_full && leader.is_some() {
+        return Ok(());
+    }
     if let Claimed::By(claim) = claimed
         && claim.holder != *me
     {

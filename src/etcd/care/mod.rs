@@ -11,6 +11,7 @@
 pub mod attend;
 pub mod daily;
 pub mod defragment;
+pub mod quota;
 pub mod rest;
 pub mod restart;
 pub mod room;

@@ -1,19 +1,19 @@
 //! Making room in a full database: compact, write every database anew, end the alarm; or say what fills it.
 
 use super::space::{self, behind, compacted_up_to, has_room, largest, order, prefix_of};
+use crate::etcd::EtcdError;
 use crate::etcd::client::{ClientError, Endpoint, poll};
 use crate::etcd::cluster::View;
 use crate::etcd::local::storage;
 use crate::etcd::service::settings::quota_bytes;
 use crate::etcd::task::PAUSE;
 use crate::etcd::task::Task;
-use crate::etcd::{EtcdError, Role};
 use crate::foreign;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 impl Task<'_> {
-    /// Makes room on every member.
+    /// Makes room on every voter that serves. One that returns with a full database raises the alarm again.
     ///
     /// # Errors
     /// A member does not answer, or nothing can be freed: then what fills the database.
@@ -32,16 +32,22 @@ impl Task<'_> {
         let members = self.open_all(&view).await.map_err(failed)?;
         if let Err(why) = self.freed(&members, quota).await.map_err(failed)? {
             let fills = largest(prefixes(&own).await.map_err(failed)?);
-            let instead = "delete what is not needed, or write a larger 'spec.etcd.quota' in the next generation";
+            let instead = "delete what is not needed, or raise 'spec.etcd.quota' and run 'quorate apply --key KEY'";
             return Err(EtcdError::Refused { what: self.what.to_owned(), why: format!("{why}; {fills}: {instead}") });
         }
         for (name, id, endpoint) in &members {
             let before = endpoint.status().await.map_err(failed)?;
+            // After a raised quota there is nothing to gain.
+            if !space::is_nearly_full(before.database_bytes, quota)
+                && space::is_nearly_full(before.in_use_bytes, before.database_bytes)
+            {
+                continue;
+            }
             // It leads, so it is the last: all others are done.
             if before.leader == Some(*id)
-                && let Some(next) = view.members.iter().find(|listed| listed.role == Role::Voter && listed.id != *id)
+                && let Some((_, next, _)) = members.iter().find(|(_, other, _)| other != id)
             {
-                endpoint.move_leader(next.id).await.map_err(failed)?;
+                endpoint.move_leader(*next).await.map_err(failed)?;
             }
             endpoint.defragment().await.map_err(failed)?;
             let after = endpoint.status().await.map_err(failed)?;
@@ -69,10 +75,10 @@ impl Task<'_> {
         }
     }
 
-    /// Returns every member's endpoint, the leader's last.
+    /// Returns each serving voter's endpoint, the leader's last.
     async fn open_all(&self, view: &View) -> Result<Vec<(String, u64, Endpoint)>, ClientError> {
         let mut opened = Vec::new();
-        for listed in order(view) {
+        for listed in order(view, &poll::poll(view, self.network).await.serving) {
             if let Some((name, address)) = poll::endpoint_of(listed) {
                 let endpoint = Endpoint::open(&name, address, self.network).await?;
                 opened.push((listed.name.clone(), listed.id, endpoint));

@@ -11,6 +11,7 @@ use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
 use crate::ident::NodeName;
 use crate::manifest::scalar::Size;
 use crate::plan::Plan;
+use std::collections::BTreeSet;
 
 /// Revisions that a compaction leaves: a watch that is this little behind goes on, and one that is further behind
 /// begins anew, as after each compaction of an API server.
@@ -28,20 +29,19 @@ pub fn full(status: &LocalStatus) -> Vec<Alarm> {
 pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> Plan<etcd::Action> {
     let mut plan = Plan::default();
     let (what, _) = alarm.in_words(Some(view));
-    let voters = || view.members.iter().filter(|listed| listed.role == Role::Voter);
-    // A member that is defragmented answers no client: with one silent already that could be the quorum.
-    if let Some(silent) = voters().find(|listed| !seen.serving.contains(&listed.id)) {
-        let until = format!("{} answering; every member is defragmented, one after another", silent.name);
-        plan.block(Code::DatabaseFull.waiting(WHAT, what, until));
+    if super::quota::is_raised(desired, seen) {
+        let why = format!("{what}; this member runs with its old quota, and no claim to restart can be written");
+        plan.block(Code::QuotaNeedsRestart.waiting(WHAT, why, super::quota::REMEDY));
         return plan;
     }
-    match actor(desired, voters()) {
+    // A member keeps voting while it is defragmented, and writes are refused anyway, so a dead master is no obstacle.
+    match actor(desired, order(view, &seen.serving).into_iter()) {
         Some(actor) if actor == desired.me => {
             let why = format!("{what}; what a compaction frees is given back to the disk");
             plan.step(etcd::Action::Care(CareStep::MakeRoom { margin: MARGIN_REVISIONS }), why);
         }
         Some(actor) => plan.block(Code::DatabaseFull.waiting(WHAT, what, format!("{actor} making room"))),
-        None => plan.block(Code::DatabaseFull.refused(WHAT, what, "a manifest that names one of the members")),
+        None => plan.block(Code::DatabaseFull.waiting(WHAT, what, "a member that the manifest names answering")),
     }
     plan
 }
@@ -61,13 +61,17 @@ pub fn compacted_up_to(newest: i64, margin: i64) -> Option<i64> {
     Some(newest - margin).filter(|revision| *revision > 2)
 }
 
+/// Returns whether a database of this size would be full again in a moment.
+pub fn is_nearly_full(bytes: u64, quota_bytes: u64) -> bool {
+    bytes >= quota_bytes - quota_bytes / ROOM
+}
+
 /// Judges whether the members have room, after a compaction, by what of their databases is in use.
 ///
 /// # Errors
 /// Which has none.
 pub fn has_room(quota_bytes: u64, in_use: &[(String, u64)]) -> Result<(), String> {
-    let most = quota_bytes - quota_bytes / ROOM;
-    match in_use.iter().find(|(_, used)| *used >= most) {
+    match in_use.iter().find(|(_, used)| is_nearly_full(*used, quota_bytes)) {
         None => Ok(()),
         Some((name, used)) => Err(format!(
             "the database of {name} has {} MiB in use without its history, of a quota of {}",
@@ -77,9 +81,10 @@ pub fn has_room(quota_bytes: u64, in_use: &[(String, u64)]) -> Result<(), String
     }
 }
 
-/// Returns in which order members are defragmented: the leader last.
-pub fn order(view: &View) -> Vec<&Listed> {
-    let mut order: Vec<&Listed> = view.members.iter().filter(|listed| listed.has_run()).collect();
+/// Returns the voters that are `serving`, in the order of their defragmentation: the leader last.
+pub fn order<'a>(view: &'a View, serving: &BTreeSet<u64>) -> Vec<&'a Listed> {
+    let mut order: Vec<_> =
+        view.members.iter().filter(|it| it.role == Role::Voter && serving.contains(&it.id)).collect();
     order.sort_by_key(|listed| (listed.id == view.leader, listed.name.clone()));
     order
 }
@@ -139,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_database_is_given_room_by_one_master_while_all_serve() {
+    fn a_full_database_is_given_room_by_the_first_master_that_serves() {
         let outline_of = |me, change: &dyn Fn(&mut Observed)| {
             let (desired, mut seen) = full(me);
             change(&mut seen);
@@ -149,10 +154,11 @@ mod tests {
         for other in [2, 3] {
             assert_eq!(outline_of(other, &|_| ()), "WAIT", "m{other}: m1 does it for all");
         }
-        for silent in [1, 2, 3] {
+        for (silent, actor) in [(1, 2), (2, 1), (3, 1)] {
             let silence = |seen: &mut Observed| seen.serving.retain(|id| *id != silent);
-            assert_eq!(outline_of(1, &silence), "WAIT", "m{silent} does not serve");
+            assert_eq!(outline_of(actor, &silence), "room", "m{silent} does not serve");
         }
+        assert_eq!(outline_of(1, &|seen| seen.running_quota = Some(1 << 20)), "WAIT", "it needs a restart");
         let corrupt = |seen: &mut Observed| {
             if let Local::Answers(status) = &mut seen.local {
                 status.alarms.push("memberID:3 alarm:CORRUPT".into());
@@ -164,7 +170,7 @@ mod tests {
     #[test]
     fn the_leader_is_last_and_a_margin_of_the_history_stays() {
         let view = View { leader: 2, ..view([voter(1), voter(2), voter(3)]).unwrap() };
-        assert_eq!(order(&view).iter().map(|listed| listed.id).collect::<Vec<_>>(), [1, 3, 2]);
+        assert_eq!(order(&view, &[1, 2, 3].into()).iter().map(|listed| listed.id).collect::<Vec<_>>(), [1, 3, 2]);
         for (newest, up_to) in [
             (1, None),
             (MARGIN_REVISIONS + 1, None),

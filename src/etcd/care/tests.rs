@@ -255,6 +255,9 @@ fn by_hand_a_member_is_defragmented_only_while_the_others_serve() {
     assert_eq!(ask(&mine, Some(1), Some(&serves)), Ok(()));
     assert!(ask(&claimed(2), Some(1), Some(&serves)).unwrap_err().starts_with("m2 restarts its member"));
     assert!(ask(&Claimed::Free, None, Some(&serves)).unwrap_err().contains("quorum"));
+    let full = LocalStatus { alarms: vec!["alarm:NOSPACE".into()], ..serves.clone() };
+    let beside_dead = [("m1", Role::Voter, Some(&full)), ("m2", Role::Voter, None)];
+    assert_eq!(defragment::by_hand(&name(1), &crate::turn::Held::Free, &claimed(2), Some(1), &beside_dead), Ok(()));
     for silent in [None, Some(&lost)] {
         assert!(ask(&Claimed::Free, Some(1), silent).unwrap_err().starts_with("m2 does not serve"));
     }

@@ -7,7 +7,7 @@ use crate::etcd::cluster::claim::{Claim, Claimed};
 use crate::turn::OVERDUE_AFTER_S;
 
 /// The key of the claim.
-const CLAIM_KEY: &str = "/quorate/care";
+pub(super) const CLAIM_KEY: &str = "/quorate/care";
 
 impl Endpoint {
     /// Returns the claim, as far as this member knows; after the caller's linearizable read on it.

@@ -36,7 +36,13 @@ impl Endpoint {
     /// There is no quorum or no answer.
     pub async fn record_recovery(&self, record: &Recovered) -> Result<(), ClientError> {
         let value = serde_json::to_vec(record).unwrap_or_default();
-        let then = [RequestOp::put(RECOVERY_KEY, value), RequestOp::delete(GENESIS_KEY)];
+        // A lock or a claim in the recovered data belongs to the lost cluster, and its owner may never return.
+        let then = [
+            RequestOp::put(RECOVERY_KEY, value),
+            RequestOp::delete(GENESIS_KEY),
+            RequestOp::delete(super::away::TURN_KEY),
+            RequestOp::delete(super::claim::CLAIM_KEY),
+        ];
         self.write_if("recovery record", [], then).await.map(drop)
     }
 

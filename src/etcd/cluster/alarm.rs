@@ -62,13 +62,13 @@ impl Alarm {
         match &self.kind {
             Kind::NoSpace => (
                 format!("NOSPACE: the database of {who} has reached its quota, and etcd refuses writes"),
-                "wait: once every member answers, quorate compacts, defragments and clears the alarm; 'quorate etcd \
-                 size' shows what fills the database",
+                "wait: quorate compacts, defragments and clears the alarm; if it stays, 'quorate etcd size' shows what \
+                 fills the database",
             ),
             Kind::Corrupt => (
                 format!("CORRUPT: the data of {who} differs from that of the others, and etcd refuses everything"),
-                "archive the data on that master, then run 'quorate etcd disarm' on another; 'quorate help recovery' \
-                 has each command",
+                "run 'quorate etcd archive --yes' on that master, then 'quorate etcd disarm' on another; see 'quorate \
+                 help recovery'",
             ),
             Kind::Other(text) => (
                 format!("etcd has an alarm: {text}"),

@@ -2,9 +2,10 @@
 
 use super::plan;
 use crate::code::Code;
+use crate::etcd::cluster::alarm::{Alarm, Kind};
 use crate::etcd::cluster::{Evidence, evidence};
 use crate::etcd::marker::{Held, Marker};
-use crate::etcd::{DataDirectory, Desired, Observed};
+use crate::etcd::{DataDirectory, Desired, Local, Observed};
 use crate::manifest::EtcdPhase;
 use crate::systemd::UnitState;
 
@@ -22,7 +23,9 @@ pub fn may_archive(desired: &Desired, seen: &Observed) -> Result<(), String> {
                     quorate-etcd' here and repeat this command"
             .into());
     }
-    if plan(desired, seen).blocked.iter().any(|blocked| ENDED_BY_ARCHIVING.contains(&blocked.code)) {
+    let is_corrupt = matches!(&seen.local, Local::Answers(status)
+        if status.alarms.iter().any(|text| Alarm::read(text) == Alarm { member: status.member, kind: Kind::Corrupt }));
+    if is_corrupt || plan(desired, seen).blocked.iter().any(|blocked| ENDED_BY_ARCHIVING.contains(&blocked.code)) {
         return Ok(());
     }
     Err("this master's etcd data needs no archiving; 'quorate status' shows what to do".into())

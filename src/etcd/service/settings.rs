@@ -10,6 +10,7 @@ use crate::etcd::{METRICS_PORT, Places, metrics_url};
 use crate::file::{Owner, RenderedFile};
 use crate::manifest::scalar::{Keeping, Size};
 use crate::manifest::settings::EtcdSettings;
+use crate::yaml::read::Scalar as _;
 use std::net::{IpAddr, SocketAddr};
 
 /// The name of the record.
@@ -91,6 +92,12 @@ pub fn record(settings: &EtcdSettings, places: &Places, material: Option<&Materi
          autoCompaction: {auto_compaction}\nmaxRequestBytes: {max_request}\n{trust}{refuses}{metrics}{memory}"
     );
     RenderedFile { path: places.run.join(RECORD), mode: 0o644, owner: Owner::Root, content: text.into_bytes() }
+}
+
+/// Returns the quota that the content of a [`record`] stands for.
+pub fn recorded_quota(record: &[u8], disk_bytes: Option<u64>) -> Option<u64> {
+    let wanted = std::str::from_utf8(record).ok()?.lines().next()?.strip_prefix("quota: ")?;
+    Some(quota_bytes(Size::from_text(wanted).ok(), disk_bytes))
 }
 
 #[cfg(test)]

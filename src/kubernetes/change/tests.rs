@@ -129,3 +129,35 @@ fn drift_names_each_difference_and_the_command_that_closes_it() {
         assert_eq!(drift.iter().map(|it| (it.closed_by, it.is_harmful)).collect::<Vec<_>>(), expected, "{drift:?}");
     }
 }
+
+#[test]
+fn tokens_keep_an_audience_and_a_key() {
+    let server = |flags: &str| {
+        let flags = flags.replace("aud", "--api-audiences").replace("key", "--service-account-key-file");
+        let command: Vec<_> = flags.split(' ').chain(["--service-account-issuer=own"]).collect();
+        json!({ "spec": { "containers": [{ "command": command }] } })
+    };
+    for (old, new, is_safe) in [
+        ("", "aud=vault", false),
+        ("", "aud=vault aud=own", true),
+        ("aud=own,vault", "aud=vault", false),
+        ("aud=own,vault", "", true),
+        ("aud=vault", "", false),
+        ("key=a", "key=b", false),
+        ("key=a", "key=b key=a", true),
+    ] {
+        assert_eq!(check_tokens(&server(old), &server(new)).is_ok(), is_safe, "{old} to {new}");
+    }
+}
+
+#[test]
+fn a_file_goes_to_the_innermost_mount() {
+    let volumes = [("/etc/kubernetes", "/outer"), ("/etc/kubernetes/audit", "/inner")];
+    let volumes = volumes.map(|(mount, host)| json!({ "mountPath": mount, "hostPath": host }));
+    for (folder, expected) in [("pki", "/etc/kubernetes/pki/f"), ("audit", "/inner/f"), ("else", "/outer/else/f")] {
+        let server =
+            json!({ "extraArgs": [{ "value": format!("/etc/kubernetes/{folder}/f") }], "extraVolumes": volumes });
+        let settings = Settings([(CLUSTER.into(), json!({ "apiServer": server }))].into());
+        assert_eq!(named_path(&settings, "f".as_ref()), Some(expected.into()));
+    }
+}

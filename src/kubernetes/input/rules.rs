@@ -2,6 +2,7 @@
 
 use super::{Input, Weight};
 use crate::kubernetes::older::FLAG_LISTS;
+use crate::kubernetes::service::RECONCILER;
 use crate::kubernetes::settings::{CLUSTER, INIT, JOIN, PKI, Settings, UPGRADE};
 use crate::manifest::{Manifest, api, ranges};
 use ipnet::IpNet;
@@ -57,6 +58,11 @@ pub(super) fn check(input: &mut Input, manifest: &Manifest, generated: &Settings
     decided(input, CLUSTER, "controlPlaneEndpoint", |value| is_ours(&value.to_ascii_lowercase()), &remedy);
     decided(input, CLUSTER, "certificatesDir", |value| value.trim_end_matches('/') == PKI, "remove it");
     api_flags(input, &port);
+    let reconciler = format!("apiServer/extraArgs/{RECONCILER}");
+    if api::service_vip(manifest).is_some() && input.get(CLUSTER, &reconciler).is_some_and(|it| text(it) != "none") {
+        input.take(CLUSTER, &reconciler);
+        input.remark(Weight::Note, CLUSTER, &reconciler, "is not used: 'spec.api.service: vip' sets it to 'none'");
+    }
     etcd(input, generated);
     networks(input, manifest, generated);
 }
@@ -106,7 +112,11 @@ fn api_flags(input: &mut Input, port: &str) {
         ("etcd-cafile", &["/run/quorate/apiserver/ca.crt"], ETCD_FILES),
         ("etcd-certfile", &["/run/quorate/apiserver/apiserver-etcd-client.crt"], ETCD_FILES),
         ("etcd-keyfile", &["/run/quorate/apiserver/apiserver-etcd-client.key"], ETCD_FILES),
-        ("anonymous-auth", &["true"], "the probes are anonymous, so limit that access with 'authentication-config'"),
+        (
+            "anonymous-auth",
+            &["true", "True", "TRUE", "t", "T", "1"],
+            "the probes are anonymous, so limit that access with 'authentication-config'",
+        ),
     ] {
         let path = format!("apiServer/extraArgs/{name}");
         if input.get(CLUSTER, &path).is_some_and(|flag| !harmless.contains(&text(flag).as_str())) {

@@ -3,17 +3,20 @@
 use super::kubelet::Kubelet;
 use super::{files, pods, programs};
 use crate::kubernetes::presence::{self, Presence};
+use crate::kubernetes::relief::Server;
 use crate::kubernetes::{Result, service};
 use crate::paths::Paths;
-use crate::pki::handshake;
-use reqwest::StatusCode;
+use crate::pki::{bundle, handshake};
 use reqwest::redirect::Policy;
+use reqwest::tls::TlsInfo;
+use reqwest::{Response, StatusCode};
 use std::error::Error;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 const READYZ_LIMIT: Duration = Duration::from_secs(3);
+pub(super) const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 
 /// Returns its part for pods. Status reports a file that cannot be read.
 pub fn presence(paths: &Paths) -> Presence {
@@ -50,34 +53,38 @@ fn edit(paths: &Paths, change: fn(&str) -> Result<String>) -> Result {
     files::write(&file, &change(&files::required(&file)?)?)
 }
 
-/// Returns whether the server of the master at `address` is ready; none if it is slow or cannot be reached.
+/// Observes the server of the master at `address`.
 ///
 /// A starting server accepts TLS early, and answers 403 until it has loaded its roles (kubernetes/kubernetes#101422).
-/// One that refuses anonymous requests always answers 401, which has to do.
-pub async fn is_ready(paths: &Paths, address: IpAddr) -> Option<bool> {
+/// One that refuses anonymous requests always answers 401, so kubectl repeats the request where there is an admin.conf.
+pub async fn observe(paths: &Paths, address: IpAddr) -> Server {
     let own = pods::read(paths, pods::API_SERVER).ok().flatten().as_ref().and_then(pods::probed);
     let server = SocketAddr::new(address, own.map_or(crate::manifest::parse::API_PORT, |own| own.port()));
-    // The request holds no secret, and the certificate may have expired or name a former address.
-    let client = reqwest::Client::builder().tls_backend_preconfigured(handshake::unverified().ok()?);
-    let client = client.no_proxy().redirect(Policy::none()).timeout(READYZ_LIMIT).build().ok()?;
-    match client.get(format!("https://{server}/readyz")).send().await {
-        Ok(answer) => Some(matches!(answer.status(), StatusCode::OK | StatusCode::UNAUTHORIZED)),
-        Err(error) => is_refused(&error).then_some(false),
+    let is_ready_for_admin = || {
+        !paths.kubernetes().join("admin.conf").exists()
+            || programs::kubectl(paths, &["get", "--raw=/readyz", &format!("--server=https://{server}")]).is_ok()
+    };
+    match readyz(server).await {
+        Ok(answer) if has_expired(&answer) => Server::Unready,
+        Ok(answer) if answer.status() == StatusCode::OK => Server::Ready,
+        Ok(answer) if answer.status() == StatusCode::UNAUTHORIZED && is_ready_for_admin() => Server::Ready,
+        Ok(_) => Server::Unready,
+        Err(error) => match TcpStream::connect_timeout(&server, CONNECT_LIMIT) {
+            Ok(_) if error.downcast_ref().is_some_and(reqwest::Error::is_timeout) => Server::Slow,
+            Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => Server::Unreachable,
+            _ => Server::Unready,
+        },
     }
 }
 
-fn is_refused(error: &(dyn Error + 'static)) -> bool {
-    error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
-        || error.source().is_some_and(is_refused)
+/// Sends the request without verifying the server: it holds no secret, and the certificate may name a former address.
+async fn readyz(server: SocketAddr) -> std::result::Result<Response, Box<dyn Error>> {
+    let client = reqwest::Client::builder().tls_backend_preconfigured(handshake::unverified()?).tls_info(true);
+    let client = client.no_proxy().redirect(Policy::none()).timeout(READYZ_LIMIT).build()?;
+    Ok(client.get(format!("https://{server}/readyz")).send().await?)
 }
 
-/// Returns whether one of the `others` may serve this master's clients. A slow server counts: that is better for them
-/// than one without its etcd.
-pub async fn has_relief(paths: &Paths, others: impl Iterator<Item = IpAddr>) -> bool {
-    for address in others {
-        if is_ready(paths, address).await != Some(false) {
-            return true;
-        }
-    }
-    false
+fn has_expired(answer: &Response) -> bool {
+    let certificate = answer.extensions().get::<TlsInfo>().and_then(|tls| bundle::parsed(tls.peer_certificate()?).ok());
+    certificate.is_some_and(|certificate| bundle::Validity::of(&certificate).not_after < crate::clock::now())
 }

@@ -40,8 +40,12 @@ impl Local<'_> {
         }
         let mut after = before.clone();
         let mut restarts = self.plan_addresses(&mut after, &mut edit)?;
+        edit.is_repair = after != before;
         if change.reach == Reach::Settings {
-            restarts.extend(self.plan_settings(change, &mut after, &mut edit)?);
+            let readdressed = after.clone();
+            let readers = self.plan_settings(change, &mut after, &mut edit)?;
+            edit.is_repair &= readers.is_empty() && after == readdressed;
+            restarts.extend(readers);
         }
         for name in pods::ALL {
             let pod = after.remove(name).filter(|pod| restarts.contains(&name) || Some(pod) != before.get(name));
@@ -49,6 +53,19 @@ impl Local<'_> {
             edit.pods.extend(pod.map(|pod| (name, pod)));
         }
         Ok(edit)
+    }
+
+    /// Returns the restart that drops the caches of a lost etcd cluster. A renumbered master restarts with its addresses.
+    ///
+    /// # Errors
+    /// A static pod cannot be read.
+    pub fn plan_restart(&self) -> Result<Edit> {
+        let pods = pods::all(self.paths)?;
+        let (old, new) =
+            drift::addresses(self.site.manifest, self.site.me, pods.get(API_SERVER), &pods::host_addresses());
+        let is_stopped = pods.get(API_SERVER).is_some_and(|server| Presence::of(server) == Presence::Stopped);
+        let pods = pods.into_iter().filter(|_| old == new && !is_stopped).collect();
+        Ok(Edit { pods, is_repair: true, ..Edit::default() })
     }
 
     /// Checks what only matters when `edit` is carried out.
@@ -59,7 +76,8 @@ impl Local<'_> {
         if let Some(line) = edit.difference.lost.first().filter(|_| !change.overwrites) {
             return Err(Error::Refused(format!("an edit by hand would be lost ({line}); see '--dry-run'")));
         }
-        if edit.files.0.contains_key(&self.paths.kubernetes().join("admin.conf")) && self.serves(self.site.me).is_ok() {
+        let old_endpoint_works = || programs::kubectl(self.paths, &["get", "--raw=/version"]).is_ok();
+        if edit.files.0.contains_key(&self.paths.kubernetes().join("admin.conf")) && old_endpoint_works() {
             let url = format!("https://{}", endpoint::wanted(self.site.manifest, &self.settings()?));
             programs::kubectl(self.paths, &["get", "--raw=/version", "--server", &url]).map_err(|error| {
                 Error::Refused(format!("the new endpoint {url} does not work from here; check its DNS record: {error}"))
@@ -143,6 +161,7 @@ impl Local<'_> {
         let stored = self.render(&self.stored()?, &Files::default())?;
         let ahead: BTreeMap<String, Fields> = files::load(&self.paths.kubernetes_ahead())?;
         if let Some((old, new)) = pods.get(API_SERVER).zip(wanted.get(API_SERVER)) {
+            change::check_tokens(old, new)?;
             let old = self.encryption(old, &Files::default())?;
             encryption::check_change(&old, &self.encryption(new, &change.files)?)?;
         }

@@ -50,7 +50,7 @@ pub(super) fn list(paths: &Paths, scope: &str, node: &str, labels: &str) -> Resu
     programs::json(&programs::kubectl_unscoped(paths, &["get", "pods", scope, &fields, &labels, "--output=json"])?)
 }
 
-fn id(pod: &Value) -> (&str, &str) {
+pub(super) fn id(pod: &Value) -> (&str, &str) {
     let field = |name| pod["metadata"][name].as_str().unwrap_or_default();
     (field("namespace"), field("name"))
 }

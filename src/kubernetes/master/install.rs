@@ -35,6 +35,9 @@ impl Local<'_> {
     /// Installs `edit`, and waits for each restarted component before it restarts the next.
     pub(super) fn install_edit(&self, edit: &Edit) -> Result {
         let before: Before = files::load(&work::record(self.paths, Work::Configure))?;
+        // A repair changes no flag or key, so undoing it would mend no token or Secret.
+        let needs_proof = edit.restarts_api_server() && !edit.is_repair;
+        let witness = if needs_proof { self.witness()? } else { None };
         edit.files.0.iter().try_for_each(|(path, text)| files::write(path, text))?;
         if edit.restarts_kubelet {
             programs::run("systemctl", &["restart", "kubelet"])?;
@@ -48,6 +51,9 @@ impl Local<'_> {
             let crashes = || logs::crashes(self.paths, name, &earlier);
             programs::wait_unless(|| self.health_of(&names), crashes)
                 .map_err(|error| logs::explain(self.paths, error))?;
+            if needs_proof && *name == API_SERVER {
+                self.prove(witness.as_ref(), || Ok(()))?;
+            }
             required.push(name);
         }
         if !edit.pods.is_empty() || edit.restarts_kubelet {

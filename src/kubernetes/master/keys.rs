@@ -1,13 +1,19 @@
 //! The files that all masters share. A master's own keys, such as its etcd client key, are never among them.
 
 use super::{files, pods};
-use crate::ident::ClusterId;
+use crate::ident::{ClusterId, Digest};
+use crate::kubernetes::drift::KeyDigests;
 use crate::kubernetes::settings::Settings;
 use crate::kubernetes::{Error, Keys, Result, encryption, pod};
 use crate::paths::Paths;
 use std::path::{Path, PathBuf};
 
 const SHARED: [&str; 6] = ["ca.crt", "ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.key", "sa.pub"];
+
+/// The operating system's CA stores, which kubeadm mounts. Their content differs between releases.
+const CA_STORES: [&str; 4] = ["/etc/ssl", "/etc/pki", "/etc/ca-certificates", "/usr/share/ca-certificates"];
+const CA_BUNDLES: [&str; 5] =
+    ["ca-certificates.crt", "ca-bundle.crt", "ca-bundle.pem", "tls-ca-bundle.pem", "cert.pem"];
 
 /// The choice of files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +46,12 @@ pub fn collect(paths: &Paths, cluster: &ClusterId, scope: Scope) -> Result<Optio
         let is_own = flag.starts_with("--tls-") || flag.starts_with("--proxy-client-");
         scope == Scope::All && pods::is_input(flag) && !is_own
     };
-    wanted.extend(pods::host_files(&pod).filter(|(flag, _)| is_shared(flag)).map(|(_, path)| path));
+    wanted.extend(
+        pods::host_files(&pod)
+            .filter(|(flag, _)| is_shared(flag))
+            .map(|(_, path)| path)
+            .filter(|path| !is_ca_bundle(path)),
+    );
     let delivered = settings.files().map(PathBuf::from);
     wanted.extend(delivered.filter(|path| scope == Scope::All && paths.at(path).exists()));
     if let Some(directory) = settings.patches().map(Path::new).filter(|_| scope == Scope::All) {
@@ -53,6 +64,22 @@ pub fn collect(paths: &Paths, cluster: &ClusterId, scope: Scope) -> Result<Optio
     Ok(Some(Keys { cluster: cluster.clone(), files: files.collect::<Result<_>>()?, settings }))
 }
 
+fn is_ca_bundle(path: &Path) -> bool {
+    CA_STORES.iter().any(|store| path.starts_with(store)) && CA_BUNDLES.iter().any(|name| path.ends_with(name))
+}
+
+/// Returns the digests for other masters to compare. Status reports a file that cannot be read.
+pub fn digests(paths: &Paths) -> KeyDigests {
+    let Ok(Some(server)) = pods::read(paths, pods::API_SERVER) else { return KeyDigests::new() };
+    let public = ["ca.crt", "front-proxy-ca.crt", "sa.pub"].into_iter().filter_map(|name| {
+        let text = files::read(&paths.kubernetes().join("pki").join(name)).ok()??;
+        Some((name.to_owned(), Digest::of(String::from_iter(text.split_whitespace()).as_bytes())))
+    });
+    let config = pods::encryption_file(&server).map_or(Ok(String::new()), |path| files::required(&paths.at(&path)));
+    let secret = config.and_then(|text| encryption::digest(&text)).map(|digest| ("the encryption keys".into(), digest));
+    public.chain(secret).collect()
+}
+
 /// Writes the shared files that are missing, and the settings.
 ///
 /// # Errors
@@ -62,7 +89,7 @@ pub fn install(paths: &Paths, keys: &Keys) -> Result {
     for (path, text) in &keys.files {
         match files::read(&paths.at(path))? {
             None => missing.push((paths.at(path), text)),
-            Some(found) if found == *text => {}
+            Some(found) if found == *text || is_ca_bundle(path) => {}
             Some(_) => return Err(Error::Refused(format!("'{}' is not the cluster's; move it away", path.display()))),
         }
     }

@@ -2,7 +2,6 @@
 
 use super::{Local, certificates, work};
 use crate::clock::now;
-use crate::ident::NodeName;
 use crate::kubernetes::change::Edit;
 use crate::kubernetes::state::Urgency;
 use crate::kubernetes::{Error, Result, Upgrade, Work};
@@ -13,8 +12,6 @@ pub(crate) trait Kubeadm {
     fn urgency(&self) -> Urgency;
     /// Checks that kubeadm can sign.
     fn check_ca(&self) -> Result;
-    /// Returns whether that master's API server is ready.
-    fn is_ready(&self, master: &NodeName) -> bool;
     /// Returns the components that have to run after a renewal, because they do now.
     fn running(&self) -> Vec<&'static str>;
     fn has_begun(&self, work: Work) -> Result<bool>;
@@ -45,10 +42,6 @@ impl Kubeadm for Local<'_> {
     fn check_ca(&self) -> Result {
         let missing = || Error::Refused("/etc/kubernetes/pki/ca.key is missing; renew with your external CA".into());
         self.paths.kubernetes().join("pki/ca.key").exists().then_some(()).ok_or_else(missing)
-    }
-
-    fn is_ready(&self, master: &NodeName) -> bool {
-        self.site.manifest.master(master).is_some_and(|master| self.serves(master).is_ok())
     }
 
     fn running(&self) -> Vec<&'static str> {

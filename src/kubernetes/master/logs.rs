@@ -1,10 +1,11 @@
 //! Reads the logs that kubelet keeps of the static pods.
 
 use super::{files, health, pods};
-use crate::foreign;
+use crate::journal::chain;
 use crate::kubernetes::Error;
 use crate::paths::Paths;
-use std::fs::{self, File};
+use crate::{foreign, untrusted};
+use std::fs;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
@@ -45,16 +46,44 @@ pub(super) fn explain(paths: &Paths, error: Error) -> Error {
     }
 }
 
+/// Returns the logs of each static pod's last two runs, with names for the support bundle.
+pub fn recent(paths: &Paths) -> impl Iterator<Item = (String, PathBuf)> {
+    pods::ALL
+        .into_iter()
+        .flat_map(|name| [format!("{name}.txt"), format!("{name}-before.txt")].into_iter().zip(newest(paths, name)))
+}
+
+fn newest(paths: &Paths, name: &str) -> Vec<PathBuf> {
+    let mut all: Vec<_> = logs(folders(paths, name).into_iter()).map(|(_, log)| log).collect();
+    all.retain(|log| fs::metadata(log).is_ok_and(|it| it.len() > 0));
+    all.sort_by_cached_key(|log| std::cmp::Reverse(files::modified(log)));
+    all
+}
+
+/// Returns the component's whole lines among the last `bytes` of a log, so that redaction sees each secret with its name.
+///
+/// # Errors
+/// It is a link, or cannot be read.
+pub fn tail(log: &Path, bytes: u64) -> Result<String, String> {
+    let mut file = untrusted::open_file(log).map_err(|error| chain(&error))?;
+    let start = file.metadata().map_err(|error| error.to_string())?.len().saturating_sub(bytes);
+    let mut tail = Vec::new();
+    file.seek(SeekFrom::Start(start))
+        .and_then(|_| file.take(bytes).read_to_end(&mut tail))
+        .map_err(|it| it.to_string())?;
+    let mut text = String::new();
+    // Each record begins with the runtime's time, stream and tag. The tag P marks a part of a long line.
+    for record in String::from_utf8_lossy(&tail).lines().skip(usize::from(start > 0)) {
+        if let [_, _, tag, part] = record.splitn(4, ' ').collect::<Vec<_>>()[..] {
+            text.extend([part, if tag == "P" { "" } else { "\n" }]);
+        }
+    }
+    Ok(text)
+}
+
 fn last_lines(paths: &Paths, name: &str) -> Option<String> {
-    let written =
-        logs(folders(paths, name).into_iter()).filter(|(_, log)| fs::metadata(log).is_ok_and(|it| it.len() > 0));
-    let (mut file, mut tail) = (File::open(written.max_by_key(|(_, log)| files::modified(log))?.1).ok()?, Vec::new());
-    file.seek(SeekFrom::Start(file.metadata().ok()?.len().saturating_sub(TAIL_BYTES))).ok()?;
-    file.take(TAIL_BYTES).read_to_end(&mut tail).ok()?;
-    // Each line begins with the runtime's time, stream and tag.
-    let tail = String::from_utf8_lossy(&tail);
-    let lines: Vec<_> =
-        tail.lines().filter_map(|line| line.splitn(4, ' ').nth(3)).filter(|it| !it.trim().is_empty()).collect();
+    let tail = tail(newest(paths, name).first()?, TAIL_BYTES).ok()?;
+    let lines: Vec<_> = tail.lines().filter(|line| !line.trim().is_empty()).collect();
     let last: Vec<_> =
         lines[lines.len().saturating_sub(LINES)..].iter().map(|line| foreign::line(line.trim())).collect();
     Some(last.join(" | "))

@@ -11,15 +11,17 @@ pub mod keys;
 mod kubeadm;
 mod kubelet;
 mod kubelet_access;
-mod logs;
+pub mod logs;
 mod pods;
 mod programs;
 mod publish;
 mod renew;
+mod retire;
 pub mod roll;
 mod service;
 mod set_up;
 mod upgrade;
+mod witness;
 pub mod work;
 mod workloads;
 
@@ -92,12 +94,17 @@ impl Local<'_> {
         })
     }
 
-    /// Returns kubeadm's settings as the cluster has them now.
+    /// Returns kubeadm's settings as the cluster has them now. While the API is down, the stored copy serves to repair it.
     ///
     /// # Errors
-    /// The API does not answer.
+    /// There is neither.
     pub fn current_settings(&self) -> Result<Settings> {
-        self.refresh().and_then(|()| self.stored())
+        let refreshed = self.refresh();
+        let stored = self.stored()?;
+        match refreshed {
+            Err(error) if !stored.0.contains_key(CLUSTER) || self.serves(self.site.me).is_ok() => Err(error),
+            _ => Ok(stored),
+        }
     }
 
     fn sign_admin(&self) -> Result<String> {
@@ -109,10 +116,10 @@ impl Local<'_> {
     /// # Errors
     /// The API does not answer.
     pub fn refresh(&self) -> Result {
-        let (mut settings, own) = (self.stored()?, self.site.server(self.site.me));
-        // admin.conf may name a VIP that the manifest has replaced.
-        let words = ["configmap", "kubeadm-config", "kubelet-config", "--server", &own];
-        let maps = programs::get(self.paths, &words).or_else(|_| programs::get(self.paths, &words[..3]))?;
+        let mut settings = self.stored()?;
+        let words = ["get", "configmap", "kubeadm-config", "kubelet-config", "--output=json"];
+        let maps =
+            programs::json(&self.ask("kube-system", &words).or_else(|_| programs::kubectl(self.paths, &words))?)?;
         for (at, key, kind) in [(0, CLUSTER, CLUSTER), (1, "kubelet", KUBELET)] {
             if let Some(text) = maps["items"][at]["data"][key].as_str() {
                 settings.0.insert(kind.into(), document(text)?);

@@ -66,9 +66,14 @@ pub(super) fn kubectl(paths: &Paths, words: &[&str]) -> Result<String> {
 
 /// Does the same for objects that name their own namespaces.
 pub(super) fn kubectl_unscoped(paths: &Paths, words: &[&str]) -> Result<String> {
-    let admin = format!("--kubeconfig={}", paths.kubernetes().join("admin.conf").display());
+    kubectl_with(paths, &paths.kubernetes().join("admin.conf"), words)
+}
+
+/// Does the same as the user of another `kubeconfig`.
+pub(super) fn kubectl_with(paths: &Paths, kubeconfig: &Path, words: &[&str]) -> Result<String> {
+    let user = format!("--kubeconfig={}", kubeconfig.display());
     let cache = format!("--cache-dir={}", paths.run().join("kubectl").display());
-    run("kubectl", &[words, &[&admin, &cache, "--request-timeout=15s"]].concat())
+    run("kubectl", &[words, &[&user, &cache, "--request-timeout=15s"]].concat())
 }
 
 pub(super) fn get(paths: &Paths, words: &[&str]) -> Result<Value> {

@@ -26,7 +26,8 @@ impl Local<'_> {
         {
             let (map, mut config) = self.read_map(namespace, name, key)?;
             let Some(server) = config.pointer_mut("/clusters/0/cluster/server") else { continue };
-            let url = endpoint::replacement(server.as_str().unwrap_or_default(), &wanted, None);
+            let old = server.as_str().unwrap_or_default().to_owned();
+            let url = endpoint::replacement(&old, &wanted, None);
             if let Some(url) = &url {
                 lines.push(format!("{name}: use {url}"));
                 *server = url.as_str().into();
@@ -37,6 +38,10 @@ impl Local<'_> {
             let is_marked = url.is_some() || map["metadata"]["annotations"][ENDPOINT] == *wanted;
             if name == "kube-proxy" && is_marked && !is_dry_run {
                 self.restart_proxy(&mark)?;
+                // A rolling update stops at the first node that has lost the API with the old endpoint.
+                if url.is_some() && endpoint::is_gone(self.site.manifest, old.trim_start_matches("https://")) {
+                    self.ask(SYSTEM, &["delete", "pods", "--selector=k8s-app=kube-proxy", "--wait=false"])?;
+                }
             }
         }
         let (map, stored) = self.read_map(SYSTEM, "kubeadm-config", CLUSTER)?;
@@ -55,6 +60,7 @@ impl Local<'_> {
         let describe = |path| foreign::line(&format!("kubeadm-config: {}", pod::describe(path, &old, &new)));
         lines.extend(pod::differing(&old, &new).map(describe));
         if !is_dry_run {
+            self.keep_endpoints()?;
             if old != new {
                 self.write_map(&map, CLUSTER, &cluster, &json!({}))?;
             }

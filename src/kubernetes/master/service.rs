@@ -1,24 +1,29 @@
 //! Keeps the `kubernetes` Service as `spec.api.service` says.
 
-use super::{Local, files, pods, programs};
+use super::api_server::CONNECT_LIMIT;
+use super::{Local, certificates, files, pods, programs};
 use crate::kubernetes::Result;
-use crate::kubernetes::service::{self, Change, OWN_SLICE, SERVICE};
+use crate::kubernetes::service::{self, Change, OWN_SLICE, Plan, SERVICE};
 use crate::kubernetes::settings::CLUSTER;
-use crate::manifest::api::service_vip;
+use crate::manifest::api;
 use serde_json::json;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 
 impl Local<'_> {
-    /// Updates the Service's endpoints. Returns whether this master's API server still has to be switched.
+    /// Updates the Service's endpoints. Returns the plan, of which the restart is left to do.
     ///
     /// # Errors
     /// That server does not answer, or refuses the change.
-    pub fn keep_endpoints(&self) -> Result<bool> {
-        let Some(pod) = pods::read(self.paths, pods::API_SERVER)? else { return Ok(false) };
+    pub fn keep_endpoints(&self) -> Result<Plan> {
+        let Some(pod) = pods::read(self.paths, pods::API_SERVER)? else { return Ok(Plan::default()) };
         let selector = format!("--selector=kubernetes.io/service-name={SERVICE}");
         let slices = programs::json(&self.ask("default", &["get", "endpointslices", &selector, "--output=json"])?)?;
+        let manifest = self.site.manifest;
+        let vips: Vec<_> = api::service_vips(manifest).map(|vip| SocketAddr::new(vip, api::port(manifest))).collect();
+        let published = service::published(&slices);
+        let held = vips.iter().copied().find(|vip| self.is_held(*vip, published.contains(vip)));
         let plan =
-            service::plan(self.service_endpoint(), service::is_listed(&pod), &slices, self.site.manifest.masters.len());
+            service::plan(vips.first().copied(), held, service::is_listed(&pod), &slices, manifest.masters.len());
         match plan.change {
             Some(Change::Publish(vip)) => {
                 let file = programs::private_file(self.paths, &service::objects(vip).to_string())?;
@@ -33,7 +38,7 @@ impl Local<'_> {
             }
             None => {}
         }
-        Ok(plan.restarts)
+        Ok(plan)
     }
 
     /// Records for status why the Service is not yet as the manifest says, or that it is.
@@ -49,10 +54,10 @@ impl Local<'_> {
     /// to repair.
     pub(super) fn switch_reconciler(&self) -> Result {
         // A master that still had the last generation may have retracted the VIP.
-        if !self.keep_endpoints()? {
+        if !self.keep_endpoints()?.restarts {
             return Ok(());
         }
-        let is_listed = self.service_endpoint().is_none();
+        let is_listed = api::service_vip(self.site.manifest).is_none();
         self.switch_stored_settings(is_listed)?;
         pods::restart_with(self.paths, pods::API_SERVER, |pod| service::switch_pod(pod, is_listed))?;
         programs::wait(|| self.health_of(&[pods::API_SERVER]))?;
@@ -65,13 +70,22 @@ impl Local<'_> {
         self.write_map(&map, CLUSTER, &cluster, &json!({}))
     }
 
-    fn service_endpoint(&self) -> Option<SocketAddr> {
-        Some(SocketAddr::new(service_vip(self.site.manifest)?, self.site.manifest.api.as_ref()?.port))
+    /// Returns whether this cluster's API answers at `vip`. For one that `is_published`, an open port is enough.
+    fn is_held(&self, vip: SocketAddr, is_published: bool) -> bool {
+        TcpStream::connect_timeout(&vip, CONNECT_LIMIT).is_ok()
+            && (is_published || self.ask_at(&format!("https://{vip}"), &["get", "--raw=/version"]).is_ok())
     }
 
     /// Runs kubectl against this master's own server: admin.conf may name a VIP that the manifest has replaced.
     pub(super) fn ask(&self, namespace: &str, words: &[&str]) -> Result<String> {
-        let server = self.site.server(self.site.me);
-        programs::kubectl_unscoped(self.paths, &[words, &["--namespace", namespace, "--server", &server]].concat())
+        self.ask_at(&self.site.server(self.site.me), &[words, &["--namespace", namespace]].concat())
+    }
+
+    /// Runs kubectl against `server`. kubeadm's certificates always have the Service's name, but may lack a new address.
+    fn ask_at(&self, server: &str, words: &[&str]) -> Result<String> {
+        let pod = pods::read(self.paths, pods::API_SERVER)?;
+        let names = certificates::served_names(self.paths, pod.as_ref()).ok().flatten().unwrap_or_default();
+        let name = names.iter().any(|name| name == SERVICE).then_some("--tls-server-name=kubernetes");
+        programs::kubectl_unscoped(self.paths, &[words, &["--server", server], name.as_slice()].concat())
     }
 }

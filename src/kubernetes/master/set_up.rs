@@ -4,7 +4,7 @@
 use super::{Local, files, keys, kubelet_access, logs, nodes, pods, programs, work};
 use crate::kubernetes::change::{self, Files};
 use crate::kubernetes::settings::{CLUSTER, Settings};
-use crate::kubernetes::{Error, Keys, Result, Work, encryption, hardening};
+use crate::kubernetes::{Error, Keys, Result, Work, drift, encryption, hardening};
 use serde_json::Value;
 use std::path::Path;
 use zeroize::Zeroizing;
@@ -43,6 +43,7 @@ impl Local<'_> {
         keys::install(self.paths, keys)?;
         self.remember()?;
         self.start(Work::Restore, &["upload-config", "bootstrap-token", "addon"], true)?;
+        self.prove(None, || self.withdraw())?;
         kubelet_access::grant(self.paths)?;
         // Before 1.34 this phase also notes the runtime's socket on the Node, which an upgrade needs.
         self.refresh()?;
@@ -71,8 +72,32 @@ impl Local<'_> {
             programs::kubectl(self.paths, &["patch", "node", name, "--subresource=status", "--patch", NOT_READY])?;
         }
         kubelet_access::grant(self.paths)?;
+        let witness = self.witness()?;
         self.kubeadm(&["join"], &configuration(&["preflight"])).map_err(|error| logs::explain(self.paths, error))?;
+        self.prove(witness.as_ref(), || self.withdraw())?;
         self.finish()
+    }
+
+    /// Stops an unfit API server, which would otherwise take the VIP and pods' requests. The next attempt writes it anew.
+    fn withdraw(&self) -> Result {
+        let pod = pods::file(self.paths, pods::API_SERVER);
+        files::write(&self.paths.kubernetes_work().join("unfit-kube-apiserver.yaml"), &files::required(&pod)?)?;
+        files::remove(&pod).and_then(|()| files::sync(&pod))
+    }
+
+    /// Returns the shared files for a master that joins.
+    ///
+    /// # Errors
+    /// kubeadm would give that master an API server without this one's encryption.
+    pub fn keys_for_join(&self) -> Result<Option<Keys>> {
+        self.refresh()?;
+        if let Some(server) = pods::read(self.paths, pods::API_SERVER)?
+            && let Some(why) = drift::unstored_encryption(&server, &self.stored()?)
+        {
+            let remedy = "put the flag and its volume into your kubeadm file, and run 'quorate kubernetes configure --config FILE'";
+            return Err(Error::Refused(format!("{why}; {remedy}")));
+        }
+        keys::collect(self.paths, &self.site.manifest.cluster_id, keys::Scope::All)
     }
 
     /// Has kubeadm check the request's settings for each of its uses; `init` only warns of a misspelt field.

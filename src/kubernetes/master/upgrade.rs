@@ -49,6 +49,7 @@ impl Local<'_> {
             true => Ok(()),
             false => Err(Error::Failed(format!("the node {name} is not Ready"))),
         })?;
+        let witness = self.witness()?;
         self.run_upgrade(
             upgrade,
             if upgrade.is_first { &["upgrade", "apply", "--yes"] } else { &["upgrade", "node"] },
@@ -58,6 +59,7 @@ impl Local<'_> {
             let check = "check kubernetesVersion in the ConfigMap kubeadm-config, and your patches";
             return Err(Error::Failed(format!("kubeadm did not write static pods of {}; {check}", upgrade.to)));
         }
+        self.prove(witness.as_ref(), || work::restore_pods(self.paths, Work::Upgrade))?;
         self.verify()?;
         self.remember()?;
         self.refresh()?;

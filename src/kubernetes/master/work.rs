@@ -76,6 +76,13 @@ pub fn begin(paths: &Paths, work: Work) -> Result {
     files::save(&record(paths, work), &before)
 }
 
+/// Puts back the static pods from before `work`, as kubeadm does when one does not start.
+pub(super) fn restore_pods(paths: &Paths, work: Work) -> Result {
+    let mut before: BTreeMap<PathBuf, String> = files::load(&record(paths, work))?;
+    before.retain(|path, _| pods::ALL.iter().any(|name| pods::file(paths, name) == *path));
+    before.iter().try_for_each(|(path, text)| files::write(path, text))
+}
+
 /// Makes kubeadm's files durable.
 pub(super) fn sync(paths: &Paths) -> Result {
     touched(paths).chain(files::list(&paths.kubernetes().join("pki"))?).try_for_each(|path| files::sync(&path))

@@ -3,7 +3,6 @@
 use super::kubelet::{Kubelet, flags_file};
 use super::{Local, certificates, eviction, files, nodes, programs};
 use crate::etcd::service::settings::quota_bytes;
-use crate::ident::NodeName;
 use crate::kubernetes::settings::Settings;
 use crate::kubernetes::{Error, Result, items, workloads};
 use serde_json::{Value, json};
@@ -68,19 +67,6 @@ impl Local<'_> {
         let path = file.path().to_string_lossy();
         let applied = programs::kubectl_unscoped(self.paths, &["apply", "--server-side", "--filename", &path]);
         applied.map(drop).map_err(|error| workloads::refusal(&error.to_string().replace(&*path, "the file"), objects))
-    }
-
-    /// Saves the Node of a former master among this master's records, and deletes it.
-    ///
-    /// # Errors
-    /// The API does not answer.
-    pub fn remove_node(&self, name: &NodeName) -> Result {
-        let node = programs::get(self.paths, &["node", name.as_str(), "--ignore-not-found"])?;
-        if node.is_null() {
-            return Ok(());
-        }
-        files::save(&self.paths.kubernetes_work().join("removed").join(format!("{name}.json")), &node)?;
-        programs::kubectl(self.paths, &["delete", "node", name.as_str(), "--wait=false"]).map(drop)
     }
 
     /// Has one CoreDNS pod scheduled anew. All start on the first node to become Ready, whose reboot would stop DNS.

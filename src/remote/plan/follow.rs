@@ -2,6 +2,7 @@
 
 use super::keys::{Supplies, Supply};
 use super::{Folder, Step, supplied};
+use crate::ident::NodeName;
 use crate::kubernetes::state::ClosedBy;
 use crate::manifest::{EtcdPhase, Manifest, api};
 use crate::pki::retired::{Facts, Fate};
@@ -19,11 +20,11 @@ pub(super) fn follow_ups(cluster: &Cluster, facts: &Facts<'_>) -> Vec<Step> {
     let Some(before) = cluster.oldest() else { return steps };
     let retired = facts.masters(Fate::Revoke);
     if cluster.runs_kubeadm() && file.api.is_some() {
+        steps.extend(running_former(file, cluster).map(Step::StopNodes));
+        steps.extend(on_lost_cluster(file, cluster).map(Step::Restart));
         // A joining master uses the new endpoint.
         steps.extend(needs_configure(before, file, cluster).then_some(Step::Configure));
-        let joiners = cluster.hosts.iter().filter(|host| lacks_control_plane(host));
-        let joiners: Vec<_> = joiners.map(|host| host.master.name.clone()).collect();
-        steps.extend((!joiners.is_empty()).then_some(Step::Join(joiners)));
+        steps.extend(names(cluster.hosts.iter().filter(|host| lacks_control_plane(host))).map(Step::Join));
         let mut former = retired.clone();
         former.extend(facts.history.left_nodes(file).map(|(name, _)| name.clone()));
         former.retain(|name| file.master(name).is_none());
@@ -33,17 +34,52 @@ pub(super) fn follow_ups(cluster: &Cluster, facts: &Facts<'_>) -> Vec<Step> {
     steps
 }
 
-/// Returns whether this run can take a step of [`follow_ups`].
-pub(super) fn can_take(step: &Step, folder: &Folder<'_>, cluster: &Cluster) -> bool {
+/// Returns the masters that `file` removes while they run Kubernetes. Without a quorum, no pod can be evicted.
+pub(super) fn running_former(file: &Manifest, cluster: &Cluster) -> Option<Vec<NodeName>> {
+    let is_managed = file.api.is_some() && file.migration.is_none() && !matches!(file.etcd, EtcdPhase::Recovery(_));
+    names(cluster.former.iter().filter(|host| is_managed && has_control_plane(host)))
+}
+
+/// Returns the control planes that have run on the cluster which `file` gives up.
+fn on_lost_cluster(file: &Manifest, cluster: &Cluster) -> Option<Vec<NodeName>> {
+    let is_lost = |had: &Manifest| match &file.etcd {
+        EtcdPhase::Recovery(_) => true,
+        phase => file.follows.is_some() && had.etcd != *phase,
+    };
+    let stale = cluster.in_force().filter(|(host, found)| is_lost(&found.manifest) && has_control_plane(host));
+    names(stale.map(|(host, _)| host).filter(|host| !lacks_control_plane(host)))
+}
+
+fn has_control_plane(host: &Host) -> bool {
+    host.status().is_some_and(|status| status.kubernetes.is_some())
+}
+
+fn names<'a>(hosts: impl Iterator<Item = &'a Host>) -> Option<Vec<NodeName>> {
+    Some(hosts.map(|host| host.master.name.clone()).collect::<Vec<_>>()).filter(|names| !names.is_empty())
+}
+
+/// Splits the steps of [`follow_ups`] into those that this run takes and those that it leaves.
+pub(super) fn split(steps: Vec<Step>, folder: &Folder<'_>, cluster: &Cluster) -> (Vec<Step>, Vec<Step>) {
     let masters = folder.manifest.masters.len();
-    match step {
+    // A skipped master would return without the new names. That is worth it only if the API is broken already.
+    let mut drift = cluster.statuses().filter_map(|status| status.kubernetes.as_ref()?.drift.as_ref()).flatten();
+    let is_broken = drift.any(|it| it.is_harmful && it.closed_by == ClosedBy::Apply);
+    let can_configure = cluster.hosts.len() == masters || is_broken || !steps.contains(&Step::Configure);
+    steps.into_iter().partition(|step| match step {
+        Step::StopNodes(_) | Step::Restart(_) => true,
         _ if !folder.has_key => false,
-        Step::Seal => true,
-        // The API servers have to restart first.
-        _ if matches!(folder.manifest.etcd, EtcdPhase::Recovery(_)) => false,
+        Step::Configure | Step::Join(_) => can_configure,
+        // After a recovery, a skipped master is no voter, and the revocation would wait for it.
+        Step::Revoke(_) if lacks_voter(folder.manifest, cluster) => false,
         Step::Revoke(_) => cluster.hosts.len() >= quorum(masters),
-        _ => cluster.hosts.len() == masters,
-    }
+        _ => true,
+    })
+}
+
+fn lacks_voter(file: &Manifest, cluster: &Cluster) -> bool {
+    let mut skipped = file.masters.iter().filter(|it| cluster.hosts.iter().all(|host| host.master.name != it.name));
+    let is_recovering = matches!(file.etcd, EtcdPhase::Recovery(_));
+    skipped.any(|it| is_recovering || cluster.statuses().any(|status| status.lacks_member(it.name.as_str())))
 }
 
 pub(super) fn left_undone(taken: &[Step], omitted: &[Step], supplies: &Supplies, facts: &Facts<'_>) -> Vec<Undone> {

@@ -212,17 +212,32 @@ fn the_ca_changes_only_beside_the_one_in_use() {
 fn a_recovery_starts_from_the_newest_survivor_of_a_minority() {
     let mut five = manifest(&[FORMED]);
     five.masters.extend_from_within(..2);
-    let choose = |status: &Value, members: &[(u64, u64)]| {
-        let reached = members.iter().map(|&(cluster, applied)| Reached { cluster, applied });
-        let members: Vec<_> = names("m1 m2 m3").into_iter().zip(reached).collect();
-        recovery::choose(&five, &cluster(&five, [Some(&five); 3], status), &members)
-            .map(|(id, from)| format!("{id:x} {from}"))
-    };
     let down = json!({ "etcd": { "state": "noQuorum" } });
-    assert_eq!(choose(&down, &[(0xab, 5), (0xab, 7), (0xcd, 9)]).unwrap(), "ab m2");
-    assert!(choose(&healthy(), &[(0xab, 5)]).unwrap_err().contains("has a quorum"));
-    assert!(choose(&down, &[(0xab, 5); 3]).unwrap_err().contains("majority"));
-    assert!(choose(&down, &[(0xcd, 5)]).unwrap_err().contains("restore a backup"));
+    let digest = crate::ident::Digest::of(b"");
+    let backup = recovery::Source::Backup { digest, taken_at: Timestamp::UNIX_EPOCH, cluster: 0xab };
+    let member = recovery::Source::Member;
+    let (lost, intact) = ((0xab, 9, false), (0xab, 5, true));
+    for (status, members, named, source, expected) in [
+        (&down, &[intact, (0xab, 7, true), (0xcd, 9, true)][..], "", member, "00ab\", from: \"m2\", expiresAt"),
+        (&down, &[lost, lost, intact], "", member, "from: \"m3\""),
+        (&healthy(), &[intact], "", member, "has a quorum"),
+        (&down, &[intact; 3], "m1", member, "majority"),
+        (&down, &[(0xcd, 5, true)], "", member, "restore a backup"),
+        (&down, &[lost], "", member, "--from m1 --snapshot e3b0"),
+        (&down, &[lost, intact], "m1", member, "m1 has no usable data"),
+        (&down, &[lost, intact], "", backup, "m2 has newer data"),
+        (&down, &[], "", backup, "from: \"m1\", backup: {"),
+    ] {
+        let disk = |(name, &(cluster, applied, has_data)): (_, &(_, _, bool))| {
+            let snapshot = (!has_data).then_some((digest, Timestamp::UNIX_EPOCH));
+            recovery::Disk { name, has_data, reached: Some(Reached { cluster, applied }), snapshot }
+        };
+        let disks: Vec<_> = names("m1 m2 m3").into_iter().zip(members).map(disk).collect();
+        let cluster = cluster(&five, [Some(&five); 3], status);
+        let chosen = recovery::choose(&five, &cluster, &disks, named.parse().ok().as_ref(), source);
+        let said = chosen.map_or_else(|why| why, |choice| choice.entry(Timestamp::UNIX_EPOCH));
+        assert!(said.contains(expected), "{expected}: {said}");
+    }
 }
 
 #[test]

@@ -56,8 +56,8 @@ pub(super) fn shown(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
             }
             if !lacks.is_empty() {
                 let vips: Vec<_> = lacks.iter().map(ToString::to_string).collect();
-                let names = "'quorate kubeadm' prints the names that it needs (certSANs); 'kubeadm init phase certs \
-                             apiserver' makes it anew when the old one is moved away";
+                let names = "run 'quorate kubernetes configure' on the workstation; without kubeadm, reissue it with \
+                             the certSANs that 'quorate kubeadm' prints";
                 add(
                     Code::ApiCertificateLacksVip,
                     Verdict::Degraded,

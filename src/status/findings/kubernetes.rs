@@ -128,6 +128,11 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         let verdict = if *is_harmful { Verdict::Degraded } else { Verdict::Fine };
         add(Code::KubernetesDrift, verdict, "Kubernetes differs from the manifest or its stored settings", why, remedy);
     }
+    if !seen.differing_keys.is_empty() {
+        let why = format!("this master's differ from {}", seen.differing_keys.join(", "));
+        let code = Code::KubernetesKeysDiffer;
+        add(code, Verdict::Degraded, "the masters' API servers have different keys", &why, code.explanation().1);
+    }
     if let Some(why) = &seen.pending_service {
         let what = "this master has yet to apply or check 'spec.api.service'";
         let remedy = "the master tries again by itself; 'journalctl -u quorate-kubernetes' shows each attempt";

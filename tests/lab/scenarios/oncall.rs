@@ -140,7 +140,7 @@ pub fn status_names_an_expired_certificate(lab: &mut Lab) -> anyhow::Result<()> 
     Says {
         first: "this master's certificate has expired",
         why: "valid until ",
-        action: "'quorate pki issue' where the cluster CA is kept, then drop the new node.pem here",
+        action: "run 'quorate apply --key KEY' on the workstation",
     }
     .shown_on(master)?;
     let bundle = lab.desk.bundle_valid_for(master, Duration::from_secs(86_400))?;

@@ -1,0 +1,19 @@
+//! Asks the operator at the terminal to accept a risk.
+
+use super::Exit;
+use anyhow::{Context, Result};
+use quorate_base::out;
+use std::io::{self, IsTerminal};
+
+/// Returns whether a person can answer.
+pub(super) fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
+}
+
+/// Fails unless the answer to `question` is yes.
+pub(super) fn ask(question: &str) -> Result<()> {
+    out::warn(format_args!("{question} [y/N] "));
+    let answer = io::stdin().lines().next().transpose()?.unwrap_or_default();
+    let is_yes = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    is_yes.then_some(()).context("nothing was changed").context(Exit::Refused)
+}

@@ -1,0 +1,156 @@
+//! The driver of all work that stops an API server: lock, hand-over, work, return. [`decide`] has the rule.
+
+use super::cycle::drain;
+use super::host::Host;
+use super::{Absence, AbsenceError, Asked};
+use crate::etcd::Desired;
+use crate::journal::chain;
+use crate::kubernetes::presence::Presence;
+use crate::kubernetes::relief::{Relief, Stop, decide};
+use crate::kubernetes::{Error, Result};
+use crate::turn::Owner;
+use crate::turn::owner::Waiver;
+use futures_util::future::{join, join_all};
+use std::net::IpAddr;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const NO_RELIEF: &str = "no other master has a ready API server and can take the VIP; see 'quorate status --all'";
+/// The longest wait for reconcile to release the lock.
+const RELEASED_WITHIN: Duration = Duration::from_secs(180);
+const PAUSE: Duration = Duration::from_secs(4);
+
+/// One piece of work on the control plane.
+#[derive(Clone, Copy)]
+pub(super) struct Job {
+    pub owner: Owner,
+    pub reason: &'static str,
+    /// None if the API server keeps running.
+    pub stop: Option<Stop>,
+    pub locking: Locking,
+}
+
+/// A job's use of the reboot lock.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Locking {
+    /// It waits this long for the lock.
+    Take(Duration),
+    /// Its interrupted attempt has kept the lock.
+    Held,
+    /// It goes on without the lock, and so without moving the VIP.
+    Skip,
+}
+
+impl From<AbsenceError> for Error {
+    fn from(error: AbsenceError) -> Self {
+        if error.is_transient() { Self::Waiting(chain(&error)) } else { Self::Failed(chain(&error)) }
+    }
+}
+
+async fn observe(host: &impl Host, stop: Stop, own: IpAddr, peers: impl Iterator<Item = &IpAddr>) -> Relief {
+    let (own, peers) = join(host.api_server(own), join_all(peers.map(|address| host.api_server(*address)))).await;
+    decide(stop, own, &peers)
+}
+
+/// Returns whether another master can serve the clients while this one's member pauses.
+pub(super) async fn can_send_clients_away(host: &impl Host, desired: &Desired) -> bool {
+    observe(host, Stop::BeforeMember, desired.address, desired.peers().map(|(_, address)| address)).await
+        == Relief::HandOver
+}
+
+/// Takes a listed API server away from pods before its member pauses, if another master's can serve them. A failure is
+/// only logged: it costs pods time, and must not keep a master from being repaired.
+pub async fn withdraw_api(host: &impl Host, desired: &Desired) {
+    if host.api_presence() == Presence::Listed
+        && can_send_clients_away(host, desired).await
+        && let Err(error) = host.stop_api_server().await
+    {
+        quorate_base::warnln!("pods may stay connected to this master's API server: {error}");
+    }
+}
+
+impl<H: Host> Absence<H> {
+    /// Runs `work` under the lock, after another master has taken the VIP. Afterwards this master returns to service,
+    /// unless the work failed and its owner outlives the process.
+    pub(super) async fn relieved(&self, job: Job, work: impl AsyncFnOnce() -> Result) -> Result {
+        let job = if self.desired.members.len() == 1 { Job { locking: Locking::Skip, ..job } } else { job };
+        self.hands_over(job).await?;
+        let runs = match job.locking {
+            Locking::Take(patience) => Some(self.lock(job, patience).await?),
+            Locking::Held | Locking::Skip => None,
+        };
+        let outcome = self.work_drained(job, runs, work).await;
+        if job.locking == Locking::Skip || self.is_drained(job.owner) {
+            return outcome;
+        }
+        outcome.and(self.await_release(job.owner).await)
+    }
+
+    async fn work_drained(&self, job: Job, runs: Option<H::Lock>, work: impl AsyncFnOnce() -> Result) -> Result {
+        let owner = job.owner;
+        // The last holder's work may have broken its API server.
+        let drains = self.hands_over(job).await? && self.host.in_maintenance().is_none_or(|it| it.owner() == owner);
+        let _working = self.host.begin_work().await.map_err(AbsenceError::from)?;
+        let mut outcome = async {
+            if job.locking != Locking::Held {
+                // The note of an interrupted attempt would count again.
+                self.undrain(owner)?;
+            }
+            if drains {
+                drain(&self.host, owner, job.reason).await?;
+            }
+            drop(runs);
+            work().await
+        }
+        .await;
+        if outcome.is_ok() || owner.ends_with_process() {
+            outcome = outcome.and(self.undrain(owner));
+        }
+        if owner.backs_off() { self.host.record(owner, outcome) } else { outcome }
+    }
+
+    /// Returns whether the VIP leaves, or ends as waiting.
+    async fn hands_over(&self, job: Job) -> Result<bool> {
+        let Some(stop) = job.stop.filter(|_| job.locking != Locking::Skip) else { return Ok(false) };
+        let facts = self.facts().await;
+        let routers = facts.routers().filter_map(|name| self.desired.members.get(name));
+        match observe(&self.host, stop, self.desired.address, routers).await {
+            Relief::HandOver => Ok(true),
+            // Only the drain's note keeps the lock of an owner that outlives the process.
+            Relief::InPlace => Ok(!job.owner.ends_with_process()),
+            Relief::Keep => Err(Error::Waiting(NO_RELIEF.into())),
+        }
+    }
+
+    async fn lock(&self, job: Job, patience: Duration) -> Result<H::Lock> {
+        match self.ask(job.owner, job.reason, patience, &mut |_| {}).await? {
+            Asked::Taken(_, runs) => Ok(runs),
+            Asked::Ruled(ruling) => Err(AbsenceError::from(ruling).into()),
+        }
+    }
+
+    pub(super) fn is_drained(&self, owner: Owner) -> bool {
+        self.host.in_maintenance().is_some_and(|note| note.owner() == owner)
+    }
+
+    pub(super) fn undrain(&self, owner: Owner) -> Result {
+        if self.is_drained(owner) { Ok(self.host.end_maintenance()?) } else { Ok(()) }
+    }
+
+    /// Has reconcile start the VRRP daemon and release the lock. Work that began on an unhealthy master may end on one.
+    async fn await_release(&self, owner: Owner) -> Result {
+        let until = Instant::now() + RELEASED_WITHIN;
+        while Instant::now() < until {
+            self.host.queue_run().await;
+            if self.holds(owner).await.is_ok_and(|holds| !holds) {
+                return Ok(());
+            }
+            sleep(PAUSE).await;
+        }
+        if !owner.waivers().contains(&Waiver::Health) {
+            return Err(Error::Failed("it keeps the reboot lock; 'quorate turn' there says why".into()));
+        }
+        let _or_by_the_next_run = self.finish(owner).await;
+        Ok(())
+    }
+}

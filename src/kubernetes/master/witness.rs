@@ -1,0 +1,108 @@
+//! Gets a token and Secrets from a working API server before a change, and tries them on this master's afterwards.
+
+use super::{Local, files, logs, programs};
+use crate::kubernetes::proof::{Answers, Fitness, judge};
+use crate::kubernetes::{Error, Result, document};
+use crate::manifest::Master;
+use serde_json::json;
+use std::cell::RefCell;
+use zeroize::Zeroizing;
+
+const SECRET: &str = "quorate-proof";
+/// Stored Secrets may need older keys than a new one.
+const STORED: &str = "/api/v1/secrets?limit=20";
+
+/// The things that worked before a change.
+pub(super) struct Witness {
+    /// A token of the service account `kube-public/default`, which has no role.
+    token: Zeroizing<String>,
+    /// The API paths of Secrets.
+    secrets: Vec<String>,
+}
+
+impl Local<'_> {
+    /// Takes a witness from the first server that is ready, this master's last. Returns none if the API is down.
+    pub(super) fn witness(&self) -> Result<Option<Witness>> {
+        let peers = self.site.manifest.masters.iter().filter(|master| master.name != self.site.me.name);
+        let mut taken = Ok(None);
+        for master in peers.chain([self.site.me]).filter(|master| self.serves(master).is_ok()) {
+            taken = self.witness_at(master).map(Some);
+            if taken.is_ok() {
+                break;
+            }
+        }
+        taken.map_err(|error| Error::Failed(format!("cannot get a token to check the API server with: {error}")))
+    }
+
+    fn witness_at(&self, master: &Master) -> Result<Witness> {
+        let server = format!("--server={}", self.site.server(master));
+        let run = |words: &[&str]| programs::kubectl(self.paths, &[words, &[&server]].concat());
+        let data = json!({ "written": format!("by {} at {}", master.name, crate::clock::now()) });
+        let secret =
+            json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": SECRET }, "stringData": data });
+        let file = programs::private_file(self.paths, &secret.to_string())?;
+        let file = format!("--filename={}", file.path().display());
+        // An admission webhook may refuse it. The stored Secrets then have to do.
+        let _written = run(&["apply", "--server-side", "--force-conflicts", "--validate=false", &file]);
+        let mut secrets = vec![format!("/api/v1/namespaces/kube-system/secrets/{SECRET}"), STORED.into()];
+        secrets.retain(|path| run(&["get", "--raw", path]).is_ok());
+        Ok(Witness { token: self.token(master)?, secrets })
+    }
+
+    fn token(&self, master: &Master) -> Result<Zeroizing<String>> {
+        let words = ["create", "token", "default", "--namespace=kube-public", "--server", &self.site.server(master)];
+        programs::kubectl_unscoped(self.paths, &words).map(Zeroizing::new)
+    }
+
+    /// Waits until this master's server is fit for clients, and calls `withdraw` if it is ready and unfit. Without a
+    /// `witness`, as after a restore, it has to read the stored Secrets and accept a new token.
+    pub(super) fn prove(&self, witness: Option<&Witness>, withdraw: impl FnOnce() -> Result) -> Result {
+        let rounds = RefCell::new(Vec::new());
+        let check = || {
+            rounds.borrow_mut().push(self.try_out(witness));
+            match judge(&rounds.borrow()) {
+                Fitness::Fit => Ok(()),
+                Fitness::NotYet(why) | Fitness::Unfit(why) => Err(Error::Failed(why)),
+            }
+        };
+        let unfit = || if let Fitness::Unfit(why) = judge(&rounds.borrow()) { Some(Error::Failed(why)) } else { None };
+        let proven = programs::wait_unless(check, unfit).map_err(|error| logs::explain(self.paths, error));
+        if let Some(cause) = unfit() {
+            withdraw().map_err(|error| Error::Failed(format!("{cause}; then, while stopping it: {error}")))?;
+        }
+        proven
+    }
+
+    /// Waits until this master's server is fit for clients, and leaves it running either way.
+    ///
+    /// # Errors
+    /// It is not.
+    pub fn verify_serving(&self) -> Result {
+        self.prove(self.witness()?.as_ref(), || Ok(()))
+    }
+
+    fn try_out(&self, witness: Option<&Witness>) -> Answers {
+        let read = |path: &str| self.ask("default", &["get", "--raw", path]).map(drop);
+        let ready = self.serves(self.site.me);
+        match witness {
+            Some(Witness { token, secrets }) => {
+                Answers { ready, token: self.log_in(token), secrets: secrets.iter().try_for_each(|path| read(path)) }
+            }
+            None => Answers {
+                ready,
+                token: self.token(self.site.me).and_then(|it| self.log_in(&it)),
+                secrets: read(STORED),
+            },
+        }
+    }
+
+    fn log_in(&self, token: &str) -> Result {
+        let mut config = document(&files::required(&self.paths.kubernetes().join("admin.conf"))?)?;
+        // With the administrator's certificate, the server would not look at the token.
+        let users = config["users"].as_array_mut().into_iter().flatten();
+        users.filter_map(|entry| entry.get_mut("user")).for_each(|user| *user = json!({ "token": token.trim() }));
+        let file = programs::private_file(self.paths, &config.to_string())?;
+        let words = ["get", "--raw=/api", "--server", &self.site.server(self.site.me)];
+        programs::kubectl_with(self.paths, file.path(), &words).map(drop)
+    }
+}

@@ -1,0 +1,59 @@
+//! The requests that stop a host's pods or the host itself. They need only a shell, so they reach workers too.
+
+use super::ssh::Connection;
+use super::{Error, Result};
+use std::time::Duration;
+
+const STOP_CONTAINERS: &str = include_str!("stop-containers.sh");
+/// Without these files, kubelet starts no pod and registers no Node after a boot.
+const ARCHIVE: &str = r#"cd /etc/kubernetes; folder=retired-$(date -u +%Y%m%dT%H%M%SZ); mkdir -p "$folder"
+    for file in kubelet.conf admin.conf manifests/kube-apiserver.yaml manifests/kube-controller-manager.yaml \
+        manifests/kube-scheduler.yaml; do [ ! -e "$file" ] || mv "$file" "$folder"; done; sync . manifests "$folder""#;
+/// Unlike `systemctl poweroff`, this passes inhibitors.
+const POWER_OFF: [&str; 5] = ["systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "poweroff.target"];
+/// Keeps quorate from restarting anything until the next boot, and the shutdown from taking the reboot lock.
+const REST: &str = "systemctl mask --runtime --quiet quorate-reconcile.service quorate-kubernetes.service
+    systemctl stop 'quorate-*.timer' 'quorate-*.path'
+    systemctl stop 'quorate-reconcile.*' 'quorate-firstboot.*' 'quorate-kubernetes.*'
+    systemctl stop 'quorate-handover.*'";
+
+impl Connection {
+    /// Stops kubelet and the pods' containers for good.
+    pub fn retire_node(&self) -> Result {
+        self.limited(120, &["sh", "-c", STOP_CONTAINERS])?;
+        self.limited(30, &["sh", "-ec", ARCHIVE])
+    }
+
+    /// Stops them until the next boot, if kubelet runs.
+    pub fn stop_pods(&self) -> Result {
+        self.limited(55, &["sh", "-c", &format!("systemctl --quiet is-active kubelet || exit 0\n{STOP_CONTAINERS}")])
+    }
+
+    /// Has the host power off after `delay`, whatever becomes of this process.
+    pub fn power_off_after(&self, delay: Duration) -> Result {
+        let timer = format!("--on-active={}", delay.as_secs());
+        self.limited(
+            10,
+            &[&["systemd-run", "--quiet", "--timer-property=AccuracySec=1", &timer], &POWER_OFF[..]].concat(),
+        )
+    }
+
+    /// Ends quorate's own work on a master that is about to power off.
+    pub fn stop_reconciling(&self) -> Result {
+        self.limited(15, &["sh", "-ec", REST])
+    }
+
+    /// Stops the VRRP daemon and etcd.
+    pub fn stop_member(&self) -> Result {
+        self.limited(20, &["systemctl", "stop", "quorate-vrrpd", "quorate-etcd"])
+    }
+
+    fn limited(&self, seconds: u32, words: &[&str]) -> Result {
+        match self.output(&[&["timeout", "--kill-after=2", &seconds.to_string()], words].concat(), &[]) {
+            Err(Error::Failed { master, code: code @ (124 | 137), .. }) => {
+                Err(Error::Failed { master, code, cause: format!("it has not finished within {seconds} s") })
+            }
+            ended => ended.map(drop),
+        }
+    }
+}
