@@ -47,7 +47,7 @@ enum PkiVerb {
     Issue(IssueArgs),
     /// Sign the requests of masters that made their own keys ('quorate enrol' prints them there)
     Sign(sign::SignArgs),
-    /// Edit the manifest for the next of the three generations that replace the cluster CA, also a lost one
+    /// Take the next of three steps that replace the cluster CA, also a lost one; step 2 restarts each control plane
     Replace(replace::ReplaceArgs),
 }
 

@@ -2,7 +2,7 @@
 
 use crate::cli::cluster::LoginArgs;
 use crate::cli::draft::Draft;
-use crate::cli::{Exit, folder, kubernetes};
+use crate::cli::{Exit, consent, folder, kubernetes};
 use crate::foreign;
 use crate::ident::Digest;
 use crate::manifest::authority::CaCertificate;
@@ -28,6 +28,12 @@ pub(super) struct ReplaceArgs {
     /// Encrypt the new CA's private key with a passphrase
     #[arg(long)]
     passphrase: bool,
+    /// Say what the next step does; change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Restart the control planes without asking at the terminal
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     login: LoginArgs,
 }
@@ -42,6 +48,18 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
         cluster.in_force().map(|(host, _)| host.connection.earlier()).collect::<Result<Vec<_>, _>>()?.concat();
     let own = directory.fingerprint(successor(&manifest, &earlier).or(cluster.ca(&manifest)))?;
     let next = stage(&manifest, &earlier, own, &cluster).map_err(anyhow::Error::msg).context(Exit::Refused)?;
+    let restarts = cluster.runs_kubeadm() && manifest.api.is_some();
+    if args.dry_run {
+        match next {
+            Stage::TrustBoth(_) => sayln!("step 1 of 3 would list a new CA beside the old in '{file}'"),
+            Stage::Pin(_) if restarts => {
+                sayln!("step 2 of 3 would restart each control plane, and pin the new CA in '{file}'")
+            }
+            Stage::Pin(_) => sayln!("step 2 of 3 would pin the new CA in '{file}'"),
+            Stage::DropOld => sayln!("step 3 of 3 would drop the old CA from '{file}'"),
+        }
+        return Ok(Exit::Fine);
+    }
     let (ca, trust, what) = match next {
         Stage::TrustBoth(old) => {
             let mut history = cluster.history(crate::clock::now());
@@ -57,7 +75,10 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
             // In a clone, ca.crt may be newer than ca.key.
             super::unlock(directory, &crate::manifest::Manifest { ca: Some(new), ..manifest.clone() })?;
             // An API server reads the CAs only when it starts, and would refuse etcd's new certificates.
-            if cluster.runs_kubeadm() && manifest.api.is_some() {
+            if restarts {
+                if !args.yes && consent::has_terminal() {
+                    consent::ask("Restart the control planes now, one at a time?")?;
+                }
                 kubernetes::restart(&manifest, &login)?;
             } else {
                 sayln!("If API servers use this etcd, restart each with both CAs before you go on.");
