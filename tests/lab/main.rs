@@ -47,11 +47,14 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         _ if harness::packages::Packaged::asked().is_some() => scenarios::PACKAGES,
         _ if harness::releases::built().is_some() => UPGRADES,
         "servers" => scenarios::SERVERS,
+        "drills" => scenarios::DRILLS,
         "lifecycle" => scenarios::LIFECYCLE,
         "chaos" => scenarios::CHAOS,
         "core" => scenarios::CORE,
         "operations" => scenarios::OPERATIONS,
         "" => &both,
-        other => anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers lifecycle chaos migration"),
+        other => {
+            anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers drills lifecycle chaos migration")
+        }
     })
 }

@@ -18,6 +18,8 @@ block() {
         here && /^ *```/ { fences++; next } here && fences == 2 * wanted - 1' "$CLONE/docs/$1.md" | grep .
 }
 manual() { local text && text=$(block "$@") && bash -ec "$text"; }
+# The same, with a yes to the last command's question.
+confirmed() { local text && text=$(block "$@") && bash -ec "$text --yes"; }
 on() { ssh -l root -- "10.20.0.1$1" "${@:2}"; }
 masters() { sed -n 's/.*name: "\?m\([0-9]\).*/\1/p' manifest.yaml; }
 everywhere() { for n in $(masters); do on "$n" "$@" || return; done; }
@@ -31,7 +33,7 @@ says() {
     tr -s ' \n' ' ' <said | grep -qF -- "$1" || { echo "expected '$1' from '${*:2}':" && cat said && false; } >&2
 }
 # fails CODE TEXT COMMAND...
-fails() { says "${@:2}" && [ "$code" = "$1" ]; }
+fails() { says "${@:2}" && { [ "$code" = "$1" ] || { echo "exit code $code:" && cat said && false; } >&2; }; }
 # await COMMAND...: repeats a check that changes nothing.
 await() {
     local limit=$((SECONDS + 900))

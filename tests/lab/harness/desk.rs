@@ -148,17 +148,7 @@ impl Desk {
 
     /// Returns a new bundle for one master that is valid for so much longer: nothing that 'pki issue' would make.
     pub fn bundle_valid_for(&self, master: &Master, left: Duration) -> anyhow::Result<Vec<u8>> {
-        let text = fs::read(self.directory.join("manifest.yaml"))?;
-        let manifest = parse("manifest.yaml", &text).map_err(|findings| anyhow::anyhow!("{findings}"))?.manifest;
-        let master = manifest.master(&master.name.parse()?).context("the manifest has no such master")?;
-        let now = jiff::Timestamp::now();
-        let profile = Profile { not_after: now.checked_add(left)?, ..profile::node(&manifest, master, now) };
-        Ok(CaDirectory::at(&self.directory.join("pki"))
-            .authority(Signs::Cluster)?
-            .issue(&profile)?
-            .to_pem()
-            .as_bytes()
-            .to_vec())
+        bundle_valid_for(&self.directory, master, left)
     }
 
     /// Returns a bundle for one master as 'pki issue' would have made it so long ago, with what its API server shows.
@@ -254,4 +244,14 @@ impl Lab {
 /// Returns the part of a manifest that a reader looks at first.
 fn spec_of(manifest: &str) -> String {
     manifest.lines().skip_while(|line| !line.starts_with("spec:")).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns a master's bundle from the CA of the site in `folder`, which expires after `left`.
+pub fn bundle_valid_for(folder: &Path, master: &Master, left: Duration) -> anyhow::Result<Vec<u8>> {
+    let text = fs::read(folder.join("manifest.yaml"))?;
+    let manifest = parse("manifest.yaml", &text).map_err(|findings| anyhow::anyhow!("{findings}"))?.manifest;
+    let master = manifest.master(&master.name.parse()?).context("the manifest has no such master")?;
+    let now = jiff::Timestamp::now();
+    let profile = Profile { not_after: now.checked_add(left)?, ..profile::node(&manifest, master, now) };
+    Ok(CaDirectory::at(&folder.join("pki")).authority(Signs::Cluster)?.issue(&profile)?.to_pem().as_bytes().to_vec())
 }

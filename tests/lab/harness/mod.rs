@@ -100,6 +100,11 @@ impl Lab {
             .try_for_each(|master| master.boot(&self.inside, &self.image))
     }
 
+    /// Boots the master at this place alone.
+    pub fn boot(&mut self, at: usize) -> anyhow::Result<()> {
+        self.masters[at].boot(&self.inside, &self.image)
+    }
+
     /// Returns an operating system tree without quorate, to be written to.
     pub fn bare_tree(&self, name: &str) -> anyhow::Result<PathBuf> {
         tree::lay(&tree::ensure()?, &self.work, name)

@@ -1,15 +1,18 @@
 //! `quorate kubernetes` with real kubeadm and kubelet. This file switches the machines; tests/kube/lifecycle has the
 //! administrator's commands and the checks.
 
+use super::drills::power_down;
 use super::migration::admit;
 use super::safety::eventually;
 use super::servers::seeded;
 use super::turn::gone_down;
+use crate::harness::daemon::Daemon;
 use crate::harness::master::Fittings;
 use crate::harness::whole::{self, NEW, OLD, STEPS, Whole, writer};
-use crate::harness::workstation::Workstation;
+use crate::harness::workstation::{Workstation, blocks};
 use crate::harness::{Lab, checkout};
 use anyhow::ensure;
+use std::process::Command;
 use std::time::Duration;
 
 fn steps(desk: &Workstation, steps: &[&str]) -> anyhow::Result<()> {
@@ -83,6 +86,11 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
                 Ok(())
             })?;
             steps(desk, &["check_drained"])?;
+            // Any reboot evicts, but only a drain has to succeed.
+            for master in lab.masters.iter().filter(|master| !master.is_on()) {
+                let record = std::fs::read(master.var().join("lib/quorate/kubernetes/roll.json"))?;
+                ensure!(serde_json::from_slice::<serde_json::Value>(&record)?["drains"] == true, "no drain");
+            }
             site.boot(lab, desk, NEW)?;
         }
         steps(desk, &["finish_roll", "check", "check_blessing"])
@@ -120,18 +128,51 @@ pub fn a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restor
             ],
         )?;
         let writing = writer(desk, "10.20.0.10")?;
-        steps(desk, &["configure_from_cluster", "renew_under_writes", "drop_kubelet_binding"])?;
-        lab.masters[2].wipe()?;
-        lab.masters[2] = lab.new_master(4)?;
+        steps(desk, &["configure_from_cluster", "renew_under_writes", "lock_pods_out"])?;
+        steps(desk, &["drop_kubelet_binding", "start_stateful"])?;
+        let count = "while sleep 0.3; do pgrep -cf 'httpd -f -p 777[7]'; done >copies";
+        let counting = Daemon::start(Command::new("sh").args(["-c", count]).current_dir(&desk.folder))?;
+        // m3 keeps running.
+        let fourth = lab.new_master(4)?;
+        lab.workers.push(std::mem::replace(&mut lab.masters[2], fourth));
         steps(desk, &["list_m4"])?;
         site.boot(lab, desk, NEW)?;
-        steps(desk, &["join_m4"])?;
-        drop(writing);
+        steps(desk, &["join_m4", "check_stateful"])?;
+        drop((writing, counting));
+        lab.workers.drain(1..).try_for_each(|mut former| former.wipe())?;
         steps(desk, &["check", "drop_kubelet_binding", "fetch_backup"])?;
         lab.wipe_all()?;
         steps(desk, &["order_recovery"])?;
         site.boot(lab, desk, NEW)?;
         steps(desk, &["restore", "check_writes"])
+    })
+}
+
+pub fn a_whole_site_is_repaired_recovered_powered_down_and_renumbered(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        let drill = |desk: &Workstation, steps: &[&str]| whole::steps(desk, "emergencies", steps);
+        let site = Whole::new(lab, desk, NEW)?;
+        steps(desk, &["write_seeds"])?;
+        site.boot(lab, desk, NEW)?;
+        steps(desk, &["form", "start_kubernetes", "join_worker", "deploy_without_probes"])?;
+        drill(desk, &["read_bundle", "reset_master", "check_pods"])?;
+
+        [0, 2].into_iter().try_for_each(|at| lab.masters[at].cut_power())?;
+        drill(desk, &["recover_alone"])?;
+        site.boot(lab, desk, NEW)?;
+        drill(desk, &["welcome_back", "check_pods"])?;
+
+        power_down(lab, desk, &blocks("lost-quorum.md", "Renumber")?[0], 0)?;
+        drill(desk, &["draft_addresses"])?;
+        lab.masters.iter_mut().zip(21..).for_each(|(master, host)| master.address = [10, 20, 0, host].into());
+        site.boot(lab, desk, NEW)?;
+        drill(desk, &["finish_renumbering", "check_pods"])?;
+
+        power_down(lab, desk, &blocks("emergencies.md", "Power the site down")?[0], 0)?;
+        lab.boot(2)?;
+        std::thread::sleep(Duration::from_secs(30));
+        lab.boot_all()?;
+        drill(desk, &["check_pods"])
     })
 }
 

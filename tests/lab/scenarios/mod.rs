@@ -10,6 +10,7 @@ mod chaos;
 mod converge;
 mod current;
 mod dhcp;
+mod drills;
 mod enrol;
 mod faults;
 mod haproxy;
@@ -64,7 +65,6 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     workstation::of_two_administrators_one_wins_and_the_other_fetches,
     team::two_administrators_take_turns_and_etcd_refuses_every_retired_certificate,
     workstation::a_lost_folder_gets_a_new_ca_under_writes,
-    workstation::a_lost_quorum_is_recovered_from_the_draft,
     servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,
     servers::a_new_network_is_kept_and_an_interrupted_trial_is_not,
     servers::a_wrong_name_and_wrong_addresses_in_the_first_seeds_need_no_reinstall,
@@ -75,6 +75,16 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     site::one_manifest_describes_a_whole_site_and_a_wrong_route_is_reverted,
     dhcp::masters_outlast_their_leases_and_boot_without_the_dhcp_server,
     dhcp::ipv6_masters_with_dhcp_hold_the_vip_without_router_advertisements,
+];
+
+/// The emergency pages: `make test-drills`.
+pub const DRILLS: &[Named<Lab>] = scenarios![
+    drills::a_full_database_gets_room_and_a_larger_quota_also_beside_a_dead_master,
+    drills::a_full_disk_expired_certificates_and_a_held_lock_are_repaired_also_beside_a_dead_master,
+    drills::a_corrupt_member_is_replaced_also_beside_a_dead_master,
+    drills::a_survivor_serves_alone_and_then_lost_masters_return_or_new_ones_join,
+    drills::a_snapshot_is_recovered_when_no_data_is_left,
+    drills::a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order,
 ];
 
 /// Clusters that other software runs: `make test-migration`.
@@ -93,6 +103,7 @@ pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::a_running_control_plane_follows_its_settings_and_the_manifest,
     lifecycle::the_previous_release_is_upgraded_under_a_writing_client,
     lifecycle::a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restored,
+    lifecycle::a_whole_site_is_repaired_recovered_powered_down_and_renumbered,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
 

@@ -1,6 +1,6 @@
 //! `quorate apply --key` and its neighbours, typed as the manual has them.
 
-use super::servers::{HEALTHY, form, generation, init, seeded, until};
+use super::servers::{HEALTHY, form, generation, init, seeded};
 use crate::harness::Lab;
 use crate::harness::master::Master;
 use crate::harness::workstation::{Workstation, blocks};
@@ -124,24 +124,5 @@ pub fn a_lost_folder_gets_a_new_ca_under_writes(lab: &mut Lab) -> Result<()> {
         let new = ca(lab)?;
         ensure!(new != old && new.matches("BEGIN").count() == 1, "etcd does not trust the new CA alone: {new}");
         desk.expect("quorate status --all", 0, HEALTHY)
-    })
-}
-
-pub fn a_lost_quorum_is_recovered_from_the_draft(lab: &mut Lab) -> Result<()> {
-    seeded(lab, |lab, desk| {
-        form(lab, desk)?;
-        lab.masters[1].etcdctl(&["put", "witness", "kept"])?;
-        desk.expect("quorate recover", 3, "has a quorum")?;
-        [0, 2].into_iter().try_for_each(|at| lab.masters[at].wipe())?;
-        until("the loss of the quorum", || Ok(desk.ask("quorate status --on m2")?.status.code() == Some(10)))?;
-        let steps = blocks("lost-quorum.md", "Steps")?;
-        desk.expect(&steps[0], 0, "recovers etcd from m2")?;
-        desk.expect(&format!("{} --yes", steps[2]), 75, "boot m1, m3")?;
-        desk.run("ssh-keygen -R 10.20.0.11; ssh-keygen -R 10.20.0.13")?;
-        install(lab, desk, &[0, 2])?;
-        desk.expect(&steps[2], 0, "will seal the etcd cluster")?;
-        desk.expect("grep follows manifest.yaml; quorate status --all", 0, HEALTHY)?;
-        ensure!(lab.masters[0].etcdctl(&["get", "witness"])?.contains("kept"));
-        Ok(())
     })
 }
