@@ -198,7 +198,9 @@ impl State {
         let (name, it) = (super::manifests::name(machine), &self.machines[machine]);
         let is_admitted = self.reboot_lock().is_some_and(|turn| turn.holder == name)
             || self.claimed().of(&name).is_some()
-            || self.laws.locked.contains_key(&machine);
+            || self.laws.locked.contains_key(&machine)
+            // A full database takes no claim.
+            || self.database.alarm;
         let is_out = it.stopping
             || it.work.struck
             || it.kept.maintenance.as_ref().is_some_and(|note| !note.owner().is_kubernetes());

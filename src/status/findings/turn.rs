@@ -2,9 +2,13 @@
 
 use super::{Finding, Verdict};
 use crate::code::Code;
-use crate::status::{Status, elapsed};
+use crate::status::{Health, Status, elapsed};
 use crate::turn::OVERDUE_AFTER_S;
 use jiff::Timestamp;
+
+fn is_healthy(status: &Status, name: &str) -> bool {
+    status.masters.iter().any(|it| it.name.as_str() == name && it.health == Health::Healthy)
+}
 
 pub(super) fn turn(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let Some(turn) = &status.turn else { return };
@@ -16,6 +20,10 @@ pub(super) fn turn(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let named = if reason.is_empty() { String::new() } else { format!(", for: {reason}") };
     let who = if here { "this master" } else { name.as_str() };
     let (what, remedy) = match turn.owner().ended_by() {
+        Some(command) if !here && !is_healthy(status, name.as_str()) => (
+            format!("{who} is in maintenance"),
+            format!("'{command}' on {name} ends it; if that master is lost, run 'quorate turn release {name} --yes'"),
+        ),
         Some(command) => (
             format!("{who} is in maintenance"),
             format!("'{command}' on {name} ends it; until then no other master may reboot"),
