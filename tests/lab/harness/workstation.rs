@@ -60,7 +60,8 @@ impl Workstation {
         let new = Self::new(&home.context("too many workstations")?, key, quorate)?;
         let own = User::from_uid(geteuid())?.context("no such user")?.dir.join(".ssh");
         fs::create_dir_all(&own)?;
-        fs::write(new.home.join(".ssh/config"), "BatchMode yes\n")?;
+        // Debian 12's default key exchange takes 0.3 s of processor time, which all hosts share here.
+        fs::write(new.home.join(".ssh/config"), "BatchMode yes\nKexAlgorithms curve25519-sha256\n")?;
         must(Command::new("mount").arg("--bind").arg(new.home.join(".ssh")).arg(own))?;
         Ok(new)
     }
