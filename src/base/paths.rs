@@ -187,6 +187,8 @@ paths! {
     kubernetes_nodes: "var/lib/quorate/kubernetes/nodes.json",
     /// Held by the process that runs kubeadm.
     kubernetes_lock: "run/quorate/kubernetes.lock",
+    /// Present while the control plane needs a restart after a recovery. A boot settles that too.
+    kubernetes_stale: "run/quorate/restart-pending",
     /// The reason why the `kubernetes` Service is not yet as the manifest says.
     kubernetes_service: "run/quorate/service-pending",
     /// Locked while a renewal or upgrade changes the control plane.

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 /// Each host powers off by itself after this time, since the workstation may lose its power first.
 const AT_THE_LATEST: Duration = Duration::from_secs(200);
+const LISTED_WITHIN_S: u32 = 20;
 const SILENT_WITHIN: Duration = Duration::from_secs(40);
 /// Long enough for the answer to arrive before sshd stops.
 const MOMENT: Duration = Duration::from_secs(2);
@@ -77,6 +78,16 @@ pub fn run(args: &PoweroffArgs) -> Result<Exit> {
             _ => masters.push(login.to(master)),
         }
     }
+    // The file may be outdated, and an address reused.
+    let mut is_blank = together(&masters, |master| matches!(master.in_force(), Ok(None))).into_iter();
+    for host in masters.extract_if(.., |_| is_blank.next() == Some(true)) {
+        failures
+            .add(format!("the host at {} stays on: it has no manifest, so it may not be {}", host.address, host.name));
+    }
+    if !args.dry_run {
+        let latest = format!("power off in {} s at the latest", AT_THE_LATEST.as_secs());
+        failures.stage(&mut masters, &latest, |master| arm(master).and_then(|()| master.stop_reconciling()));
+    }
     let workers = if args.workers { workers(&listing.manifest, &masters, &mut failures) } else { Vec::new() };
     if args.dry_run {
         for host in workers.iter().chain(&masters) {
@@ -94,10 +105,13 @@ pub fn run(args: &PoweroffArgs) -> Result<Exit> {
 
 /// Returns the Nodes that are no masters, as the first master with a working API lists them.
 fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures) -> Vec<Connection> {
+    if masters.is_empty() {
+        failures.add("the workers stay on, because no master can list them");
+    }
     let lists = together(masters, |master| {
         let cluster = manifest.cluster_id.clone();
         let request = Request { cluster, master: master.name.clone(), settings: Default::default(), step: Step::Nodes };
-        master.kubernetes::<Vec<Node>>(&request)
+        master.kubernetes_within::<Vec<Node>>(LISTED_WITHIN_S, &request)
     });
     let nodes = lists.into_iter().reduce(Result::or).transpose().unwrap_or_else(|error| {
         failures.add(format!("the workers stay on, because the API does not list them: {error}"));
@@ -111,16 +125,20 @@ fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures)
     };
     let mut workers = Vec::new();
     for node in nodes.into_iter().flatten().filter(is_worker) {
-        connect(&node)
-            .map_or_else(|| failures.add(format!("the node {} has no address", node.name)), |it| workers.push(it));
+        // The address of a silent kubelet may belong to another host by now.
+        match connect(&node).filter(|_| node.is_ready) {
+            Some(worker) => workers.push(worker),
+            None => failures.add(format!("the node {} is left out: it is not Ready, or has no address", node.name)),
+        }
     }
     workers
 }
 
+fn arm(host: &Connection) -> remote::Result {
+    host.power_off_after(AT_THE_LATEST)
+}
+
 fn shut_down(mut masters: Vec<Connection>, mut workers: Vec<Connection>, failures: &mut Failures) {
-    let arm = |host: &Connection| host.power_off_after(AT_THE_LATEST);
-    let latest = format!("power off in {} s at the latest", AT_THE_LATEST.as_secs());
-    failures.stage(&mut masters, &latest, |master| arm(master).and_then(|()| master.stop_reconciling()));
     failures.stage(&mut workers, "stop the pods", |worker| arm(worker).and_then(|()| worker.stop_pods()));
     failures.stage(&mut workers, "power off", |worker| worker.power_off_after(MOMENT));
     failures.stage(&mut masters, "stop the pods", Connection::stop_pods);

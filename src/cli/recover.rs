@@ -11,6 +11,7 @@ use crate::manifest::host::joined;
 use crate::manifest::next::{successor, with_phase};
 use crate::manifest::{EtcdPhase, Manifest};
 use crate::remote::cluster::{Cluster, Host};
+use crate::remote::plan::knows_lost_cluster;
 use crate::remote::plan::recovery::{Choice, Disk, Source, choose, refuses_data};
 use crate::remote::{self, word};
 use anyhow::{Context, Result, anyhow, ensure};
@@ -165,7 +166,9 @@ fn next_steps(args: &RecoverArgs, cluster: &Cluster, from: &NodeName) -> Vec<Str
         cluster.hosts.iter().filter(|host| host.answer.is_err()).map(|host| &host.master.name).collect();
     let mut steps = Vec::new();
     let mut skip = String::new();
-    if silent.contains(&from) {
+    // A blank master restores a backup only once it sees that no other runs etcd.
+    let needs_all = args.backup.is_some() && !knows_lost_cluster(from, cluster);
+    if silent.contains(&from) || (needs_all && !silent.is_empty()) {
         steps.push(format!(
             "Run '{apply}', which writes the seeds. Boot the masters with them, and accept their host keys."
         ));

@@ -60,6 +60,9 @@ impl From<crate::durable::DurableError> for Error {
 /// A result with this module's error.
 pub type Result<T = ()> = std::result::Result<T, Error>;
 
+/// The unfinished work, in status, of a control plane that has run on a given-up etcd cluster.
+pub const RESTART: &str = "restart";
+
 /// A change to one master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {

@@ -286,9 +286,15 @@ pub fn may_skip_first_generation(manifest: &Manifest, cluster: &Cluster) -> bool
 /// Returns whether the master that restores a lost cluster can do so before the others have booted. A blank one cannot.
 pub fn can_recover_alone(manifest: &Manifest, cluster: &Cluster) -> bool {
     let EtcdPhase::Recovery(order) = &manifest.etcd else { return false };
+    // The operator copies a backup to the master first.
+    order.backup.is_none() && knows_lost_cluster(&order.from, cluster)
+}
+
+/// Returns whether this master answers with a manifest from before the recovery.
+pub fn knows_lost_cluster(name: &NodeName, cluster: &Cluster) -> bool {
     cluster
         .in_force()
-        .any(|(host, found)| host.master.name == order.from && !matches!(found.manifest.etcd, EtcdPhase::Recovery(_)))
+        .any(|(host, found)| host.master.name == *name && !matches!(found.manifest.etcd, EtcdPhase::Recovery(_)))
 }
 
 /// Returns `Raise` or `Keep`, or nothing if the file is delivered as it is.

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 const IN_FORCE: &str = "/var/lib/quorate/manifests/current/manifest.yaml";
 const DROP: &str = "/run/quorate/drop";
+const RESTART_PENDING: &str = "/run/quorate/restart-pending";
 const CLAIM_FILE: &str = "/run/quorate-delivery";
 
 const READ: &str = r#"[ ! -e "$0" ] || cat "$0""#;
@@ -255,6 +256,19 @@ impl Connection {
             }
             answer => answer,
         }
+    }
+
+    /// Does the same, but gives up after so many seconds.
+    pub fn kubernetes_within<T: DeserializeOwned>(&self, seconds: u32, request: &Request) -> Result<T> {
+        self.answer(
+            &["timeout", "--verbose", "--kill-after=1", &seconds.to_string(), "quorate", "kubernetes", "step"],
+            &self.json(request)?,
+        )
+    }
+
+    /// Has the master's status ask for a restart of its control plane, until that has happened.
+    pub fn owe_restart(&self) -> Result {
+        self.output(&["sh", "-c", WRITE, RESTART_PENDING], &[]).map(drop)
     }
 
     /// Stores the kubeadm that an upgrade brings along.

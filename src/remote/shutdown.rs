@@ -12,7 +12,8 @@ const ARCHIVE: &str = r#"cd /etc/kubernetes; folder=retired-$(date -u +%Y%m%dT%H
 /// Unlike `systemctl poweroff`, this passes inhibitors.
 const POWER_OFF: [&str; 5] = ["systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "poweroff.target"];
 /// Keeps quorate from restarting anything until the next boot, and the shutdown from taking the reboot lock.
-const REST: &str = "systemctl mask --runtime --quiet quorate-reconcile.service quorate-kubernetes.service
+const REST: &str =
+    "systemctl mask --runtime --quiet quorate-reconcile.service quorate-kubernetes.service quorate-fallback.service
     systemctl stop 'quorate-*.timer' 'quorate-*.path'
     systemctl stop 'quorate-reconcile.*' 'quorate-firstboot.*' 'quorate-kubernetes.*'
     systemctl stop 'quorate-handover.*'";

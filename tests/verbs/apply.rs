@@ -65,11 +65,13 @@ fn a_change_takes_one_command_with_masters_of_every_release() {
 }
 
 #[test]
-fn seeds_that_skip_generation_1_get_a_warning_whose_remedy_works() {
+fn a_correction_keeps_generation_1_and_seeds_that_skip_it_get_a_warning() {
     let site = Site::new();
     site.run("rmdir m?; ssh-keygen -q -t ed25519 -N '' -f key");
     site.fails(75, APPLY, "seeds/m1.iso  generation 1");
     site.run("sed -i 's/renew: true/renew: false/' manifest.yaml");
+    site.fails(75, APPLY, "seeds/m1.iso  generation 1");
+    site.run("sed -i 's/generation: 1/generation: 2/' manifest.yaml");
     site.fails(75, APPLY, "set 'generation: 1' in 'manifest.yaml', remove 'manifest.yaml.sig'");
     site.run("sed -i 's/generation: 2/generation: 1/' manifest.yaml; rm manifest.yaml.sig");
     let said = site.run(&format!("{APPLY} || test $? = 75"));
@@ -145,4 +147,11 @@ fn an_image_build_lists_the_files_of_its_own_version() {
     assert_eq!(checked, "bareos_2.efi: OK\nbareos_2.root.a.raw: OK\nbareos_2.verity.b.raw: OK\n");
     site.write("lines", said.split_once('\n').unwrap().1);
     site.run("cat lines >>manifest.yaml; quorate check manifest.yaml; grep $(sha256sum <bareos_2.SHA256SUMS | cut -c1-64) lines");
+}
+
+#[test]
+fn poweroff_leaves_out_a_host_without_a_manifest() {
+    let site = sealed("d64ad06d");
+    let said = site.run("rm -r m2/var; quorate poweroff --dry-run && exit 1; test $? = 8");
+    assert!(said.contains("may not be m2") && said.matches("would power off").count() == 2, "{said}");
 }

@@ -45,7 +45,9 @@ impl Change {
         let moves = hosts.filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
         let login = Login { moves: moves.collect(), ..self.login.clone() };
         let former = state.cluster.former.iter().map(|was| was.master.clone()).collect();
-        Run { change: self, login, signer, state, signed, former, awaits_restart: false }.finish()
+        let restarts = |step: &Step| if let Step::Restart(names) = step { names.clone() } else { Vec::new() };
+        let stale = state.plan.steps.iter().flat_map(restarts).collect();
+        Run { change: self, login, signer, state, signed, former, stale, awaits_restart: false }.finish()
     }
 }
 
@@ -67,6 +69,8 @@ struct Run<'a, 'key> {
     signed: Signed,
     /// The hosts that the change removes.
     former: Vec<Master>,
+    /// The masters that have yet to learn that their control plane needs a restart.
+    stale: Vec<NodeName>,
     /// True when the members wait for a skipped master before they restart.
     awaits_restart: bool,
 }
@@ -152,6 +156,13 @@ impl Run<'_, '_> {
         let claim = Claim::take(&self.state.cluster, &self.signed)?;
         let bundles = self.commit()?;
         self.record()?;
+        // After this delivery, nothing else would tell a repeated command of these restarts.
+        for host in &self.state.cluster.hosts {
+            if self.stale.contains(&host.master.name) {
+                host.connection.owe_restart()?;
+            }
+        }
+        self.stale.clear();
         self.awaits_restart = claim.deliver(self.change, &bundles)?;
         let mut supplied = std::mem::take(&mut self.state.plan.supplies);
         supplied.retain(|_, supply| supply.changes());
@@ -209,13 +220,19 @@ impl Run<'_, '_> {
                 "note: a server that has booted with an earlier seed needs 'generation: 2' to accept a corrected one"
             );
         }
+        if is_corrected && matches!(manifest.etcd, EtcdPhase::Recovery(_)) && cluster.newest().is_none() {
+            let generation = manifest.generation;
+            warnln!(
+                "note: if a master has booted with other seeds of generation {generation}, raise 'generation' by one and repeat this"
+            );
+        }
         let mut advice = String::new();
         if can_recover_alone(manifest, cluster) {
             sayln!("\nthe recovery goes on without {}", joined(names, ", "));
             let mut alone = Change { skip: [&self.change.skip, names].concat(), ..self.change.clone() };
             alone.accepts.risks = true;
             alone.run(Mode::Sign, self.signer)?;
-        } else if manifest.follows.is_some() || matches!(manifest.etcd, EtcdPhase::Recovery(_)) {
+        } else if manifest.follows.is_some() {
             advice = "; to go on without one of them, add '--skip NAME'".into();
         }
         let names = joined(names, ", ");

@@ -2,7 +2,7 @@
 
 use super::config::FileArgs;
 use super::masters::Masters;
-use super::{classed, configure, up};
+use super::{classed, configure, retire, up};
 use crate::cli::Exit;
 use crate::ident::NodeName;
 use crate::kubernetes::change::Reach;
@@ -24,6 +24,7 @@ pub(in crate::cli) fn join(masters: &Masters) -> Result<()> {
         sayln!("Kubernetes is not set up on any master; run 'quorate kubernetes up'");
         return Ok(());
     }
+    surveys.iter().filter(|it| !it.is_member()).try_for_each(|it| retire::free_name(masters, &it.name))?;
     up::join_all(masters, &plan)
 }
 

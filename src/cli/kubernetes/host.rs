@@ -174,7 +174,10 @@ async fn restart(local: &Local<'_>) -> Result<()> {
         absence.configure(local, &edit, STEP_PATIENCE).await?;
         local.verify_serving()?;
     }
-    Ok(())
+    match std::fs::remove_file(local.paths.kubernetes_stale()) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
+        _ => Ok(()),
+    }
 }
 
 async fn is_upgrading(paths: &Paths) -> Result<bool> {

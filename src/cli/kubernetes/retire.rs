@@ -86,7 +86,8 @@ pub(in crate::cli) fn drain(masters: &Masters, host: &Master) -> Result<()> {
             warnln!("warning: the masters' release cannot drain {name}, so its pods are stopped without eviction");
             Ok(())
         }
-        ended => ended.inspect_err(|_| warnln!("quorate: if {name} cannot be drained, switch it off and repeat this")),
+        ended => ended.inspect_err(|_| warnln!("quorate: {name} is still a master, and may be cordoned. Fix the cause below and repeat this, or call it off \
+             with 'kubectl uncordon'. '--skip {name}' replaces it without a drain, and leaves its pods running")),
     }
 }
 
@@ -101,6 +102,19 @@ pub(in crate::cli) fn stop(masters: &Masters, host: &Master) -> Result<()> {
         return Err(anyhow!(why).context(Exit::Failed));
     }
     Ok(())
+}
+
+/// Does the same for a master that is about to join, if an interrupted run has left the Node of its predecessor.
+pub(super) fn free_name(masters: &Masters, name: &NodeName) -> Result<()> {
+    let Some(now) = masters.manifest.master(name) else { return Ok(()) };
+    let others = masters.manifest.masters.iter().filter(|it| it.name != *name && !masters.skip.contains(&it.name));
+    let mut earlier = Vec::new();
+    for other in others {
+        earlier.extend(masters.to(&other.name)?.earlier()?);
+    }
+    earlier.sort_by_key(|manifest| manifest.generation);
+    let was = earlier.iter().filter_map(|it| it.master(name)).rfind(|was| was.address != now.address);
+    was.map_or(Ok(()), |was| stop(masters, was))
 }
 
 /// Removes the Nodes of these former masters, and returns those that it leaves because they may run pods.

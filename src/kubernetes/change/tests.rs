@@ -118,7 +118,7 @@ fn drift_names_each_difference_and_the_command_that_closes_it() {
         (|_, it| it.is_ahead = true, &[(ClosedBy::Configure, false)]),
         (
             |_, it| drop(it.pods.insert(pod::API_SERVER, server("--encryption-provider-config=/e"))),
-            &[(ClosedBy::Configure, false); 2],
+            &[(ClosedBy::Configure, false), (ClosedBy::Configure, true)],
         ),
         (|it, _| it.api.as_mut().unwrap().hardened = true, &[(ClosedBy::Hand, false)]),
     ];

@@ -44,6 +44,7 @@ pub fn observe(paths: &Paths, place: Option<(&Manifest, &Master)>) -> Option<Con
         Ok(unfinished) => seen.unfinished = unfinished.iter().map(ToString::to_string).collect(),
         Err(error) => seen.unreadable.push(error.to_string()),
     }
+    seen.unfinished.extend(paths.kubernetes_stale().exists().then(|| crate::kubernetes::RESTART.to_owned()));
     let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(crate::clock::now()));
     (seen.failed_renewal, seen.failed_drain) = (recent(Owner::KubernetesRenewal), recent(Owner::Image));
     let is_unfinished = seen.unfinished.contains(&Work::Configure.to_string());

@@ -3,6 +3,7 @@
 use super::keys::{Supplies, Supply};
 use super::{Folder, Step, supplied};
 use crate::ident::NodeName;
+use crate::kubernetes::RESTART;
 use crate::kubernetes::state::ClosedBy;
 use crate::manifest::{EtcdPhase, Manifest, api};
 use crate::pki::retired::{Facts, Fate};
@@ -46,7 +47,14 @@ fn on_lost_cluster(file: &Manifest, cluster: &Cluster) -> Option<Vec<NodeName>> 
         EtcdPhase::Recovery(_) => true,
         phase => file.follows.is_some() && had.etcd != *phase,
     };
-    let stale = cluster.in_force().filter(|(host, found)| is_lost(&found.manifest) && has_control_plane(host));
+    let is_owed = |host: &Host| {
+        host.status()
+            .and_then(|it| it.kubernetes.as_ref())
+            .is_some_and(|it| it.unfinished.iter().any(|it| it == RESTART))
+    };
+    let stale = cluster
+        .in_force()
+        .filter(|(host, found)| is_owed(host) || (is_lost(&found.manifest) && has_control_plane(host)));
     names(stale.map(|(host, _)| host).filter(|host| !lacks_control_plane(host)))
 }
 

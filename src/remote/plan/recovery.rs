@@ -131,6 +131,8 @@ pub fn choose(
     };
     let lost =
         lost.ok_or("the manifest has no 'spec.etcd.formed', so the lost cluster is unknown; use its newest version")?;
+    // A mere draft must not turn off a blank master's check for a second cluster.
+    let earlier = earlier.filter(|it| in_force.is_some() || it.from == *from || matches!(source, Source::Member));
     let instead_of =
         earlier.and_then(|it| if it.from == *from { it.instead_of.clone() } else { Some(it.from.clone()) });
     Ok(Choice { lost, from: from.clone(), instead_of, source })

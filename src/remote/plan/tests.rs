@@ -83,8 +83,8 @@ fn a_new_cluster_gets_seeds_and_then_its_seal() {
     assert_eq!(plan(&empty, &off), Ok(vec![CreateCa, Sign, NewKeys(all.clone()), Seed(all.clone())]));
     assert_eq!(
         plan(&folder(&file), &off),
-        Ok(vec![Raise, Sign, NewKeys(all.clone()), Seed(all)]),
-        "a correction after the first seeds"
+        Ok(vec![Sign, NewKeys(all.clone()), Seed(all)]),
+        "a correction keeps generation 1"
     );
     let booted = cluster(&file, [Some(&file); 3], &healthy());
     assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Seal]));
@@ -125,7 +125,7 @@ fn a_replacement_gets_a_seed_and_then_joins() {
     let mut booted = cluster(&file, [Some(&before), Some(&before), Some(&file)], &status);
     booted.hosts[2].answer.as_mut().unwrap().status.as_mut().unwrap().kubernetes = None;
     let m3 = before.masters[2].name.clone();
-    assert_eq!(undone(&folder(&file), &booted), [Undone::Unrecorded(m3.clone())]);
+    assert_eq!(undone(&folder(&file), &booted), [Undone::Unrecorded(m3)]);
     booted.hosts[1]
         .answer
         .as_mut()
@@ -134,13 +134,10 @@ fn a_replacement_gets_a_seed_and_then_joins() {
         .history
         .add_installed(issued(&CA, &before, &before.masters[2]).issued());
     let all = vec![Keep, Deliver, Join(m4.clone()), RemoveNodes(names("m3")), Revoke(names("m3"))];
-    assert_eq!((plan(&folder(&file), &booted), undone(&folder(&file), &booted)), (Ok(all), vec![]));
+    assert_eq!((plan(&folder(&file), &booted), undone(&folder(&file), &booted)), (Ok(all.clone()), vec![]));
     let skipped = booted.hosts.remove(0).master.name;
-    assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Revoke(names("m3"))]));
-    assert_eq!(
-        undone(&folder(&file), &booted),
-        [Undone::Skipped(skipped), Undone::Step(Join(m4).to_string()), Undone::Node(m3)]
-    );
+    assert_eq!(plan(&folder(&file), &booted), Ok(all));
+    assert_eq!(undone(&folder(&file), &booted), [Undone::Skipped(skipped)]);
 }
 
 #[test]
@@ -256,4 +253,12 @@ fn kubernetes_is_configured_for_a_new_name_and_until_no_master_reports_drift() {
         let steps = plan(&folder(file), &cluster(file, [Some(&before); 3], &status)).unwrap();
         assert_eq!(steps.contains(&Configure), expected, "{status}");
     }
+}
+
+#[test]
+fn a_repeated_apply_makes_up_for_the_restart_after_a_recovery() {
+    let (file, mut status) = (manifest(&[FORMED]), healthy());
+    status["kubernetes"] = json!({ "unfinished": ["restart"] });
+    let sealed = cluster(&file, [Some(&file); 3], &status);
+    assert_eq!(plan(&folder(&file), &sealed), Ok(vec![Keep, Deliver, Step::Restart(names("m1 m2 m3"))]));
 }

@@ -110,6 +110,17 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         }
     }
     for work in seen.unfinished.iter().filter(|work| *work != "renew" || seen.failed_renewal.is_none()) {
+        if work == crate::kubernetes::RESTART {
+            let (what, why) = ("the control plane needs a restart", "its caches describe the given-up etcd cluster");
+            add(
+                Code::KubernetesWorkUnfinished,
+                Verdict::Degraded,
+                what,
+                why,
+                "repeat 'quorate apply' on the workstation",
+            );
+            continue;
+        }
         let verb = if matches!(work.as_str(), "renew" | "upgrade" | "configure") { work } else { "up" };
         let what = format!("'quorate kubernetes {verb}' has not finished on this master");
         let why = format!("its step '{work}' failed or was interrupted");

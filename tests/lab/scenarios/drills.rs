@@ -82,7 +82,7 @@ pub fn a_full_database_gets_room_and_a_larger_quota_also_beside_a_dead_master(la
                 fill_database(&lab.masters[0], &jiff::Timestamp::now().to_string(), usize::MAX)?;
                 Ok(desk.run("quorate status --on m1 || true")?.contains("spec.etcd.quota"))
             })?;
-            desk.expect(&page[0], 0, "/fill/")?;
+            desk.expect(&page[0], 9, "/fill/")?;
             desk.edit(old, new)?;
             desk.expect(&format!("{} {skip}", page[1]), 0, "m2  restarted etcd with the raised quota")?;
             await_service(&lab.masters[1])?;
@@ -98,6 +98,11 @@ pub fn a_full_disk_expired_certificates_and_a_held_lock_are_repaired_also_beside
     seeded(lab, |lab, _| {
         lab.masters[1].give_disk()?;
         let desk = set_up(lab)?;
+        // The seeds' certificates would not expire with the others.
+        lab.masters.iter_mut().try_for_each(Master::cut_power)?;
+        lab.masters.iter_mut().for_each(|master| master.fittings.volumes.clear());
+        lab.boot_all()?;
+        await_health(lab, &desk)?;
         for skip in ["", "--skip m3"] {
             if !skip.is_empty() {
                 desk.run("quorate maintenance begin --on m3 --reason drill")?;
