@@ -73,7 +73,7 @@ fn a_correction_keeps_generation_1_and_seeds_that_skip_it_get_a_warning() {
     site.fails(75, APPLY, "seeds/m1.iso  generation 1");
     site.run("sed -i 's/generation: 1/generation: 2/' manifest.yaml");
     site.fails(75, APPLY, "set 'generation: 1' in 'manifest.yaml', remove 'manifest.yaml.sig'");
-    site.run("sed -i 's/generation: 2/generation: 1/' manifest.yaml; rm manifest.yaml.sig");
+    site.run("sed -i 's/generation: [23]/generation: 1/' manifest.yaml; rm manifest.yaml.sig");
     let said = site.run(&format!("{APPLY} || test $? = 75"));
     assert!(said.contains("seeds/m1.iso  generation 1") && !said.contains("earlier seed"), "{said}");
 }
