@@ -5,7 +5,7 @@ use crate::code::Code;
 use crate::etcd::CareStep;
 use crate::etcd::cluster::claim::Claimed;
 use crate::file::ObservedFile;
-use crate::manifest::{Master, Transport};
+use crate::manifest::{EtcdPhase, Master, Transport};
 use crate::plan::{Blocked, Hold, Part, Plan, Step};
 use crate::systemd::{self, Unit, UnitAction, UnitState, Verb};
 use crate::turn::{Maintenance, Owner};
@@ -66,6 +66,12 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
             "it was stopped during maintenance",
             "'quorate maintenance end' on this host",
         ));
+    } else if awaits_renumbering(desired, observed) {
+        plan.block(Code::AddressChangePending.waiting(
+            "etcd is not started",
+            "the manifest recovers its cluster at new addresses",
+            "this host having its new address",
+        ));
     } else if pki::plan::usable(&desired.pki(), &observed.pki) {
         plan.extend(member(&desired.etcd(), &observed.etcd, VipRole::of(observed)).map(Action::Etcd));
     } else {
@@ -76,6 +82,13 @@ fn by_the_manifest(desired: &Desired, observed: &Observed) -> Plan<Action> {
         ));
     }
     plan
+}
+
+/// Returns whether etcd stays stopped until the address has changed. Masters that boot together would otherwise take writes
+/// at their old addresses, and the one that is to recover could fall behind.
+fn awaits_renumbering(desired: &Desired, observed: &Observed) -> bool {
+    let is_given_up = |own: u64| matches!(&desired.manifest().etcd, EtcdPhase::Recovery(order) if order.lost == own);
+    desired.kept.as_ref().is_some_and(|(_, own)| is_given_up(*own)) && observed.etcd.unit == UnitState::Inactive
 }
 
 /// Returns whether an administrator has this host in maintenance; a network trial or a renewal is none.

@@ -34,6 +34,9 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
     }
     // A failing probe never delays convergence, and every new master has one until Kubernetes is set up.
     let first = status.findings.iter().find(|it| it.verdict != "fine" && it.code != "probe-failing");
+    // During a recovery, the lost quorum comes first in status, and would hide a refusal.
+    let is_stuck = matches!(status.phase.as_str(), "refused" | "failed");
+    let first = status.findings.iter().find(|it| is_stuck && it.verdict == status.phase).or(first);
     let has_settings = manifest.host.is_some() || status.host_settings.is_some();
     let settings = status.host_settings.clone().unwrap_or_default();
     if has_settings && settings.digest != Some(digest) {
@@ -97,6 +100,18 @@ mod tests {
         });
         let shown = progress(&serde_json::from_value(status).unwrap(), &manifest, at.parse().unwrap());
         assert_eq!(shown, (Progress::Pending, "start etcd (m1 has not formed a cluster)".into()));
+    }
+
+    #[test]
+    fn a_lost_quorum_does_not_hide_why_its_recovery_is_refused() {
+        let manifest = parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        let (digest, at) = (manifest.digest, "2026-12-01T00:00:00Z");
+        let status = json!({
+            "at": at, "phase": "refused", "manifest": { "digest": digest }, "hostSettings": { "digest": digest },
+            "findings": [{ "verdict": "down", "what": "no quorum" }, { "verdict": "refused", "what": "newer data" }],
+        });
+        let (_, line) = progress(&serde_json::from_value(status).unwrap(), &manifest, at.parse().unwrap());
+        assert!(line.starts_with("newer data"), "{line}");
     }
 
     #[test]

@@ -237,3 +237,33 @@ pub fn a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order(lab
         Ok(())
     })
 }
+
+pub fn a_site_is_renumbered_also_beside_a_dead_master(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let (mut desk, page) = (set_up(lab)?, recovery("Renumber")?);
+        for (first, skip) in [(21, ""), (31, "--skip m3")] {
+            if !skip.is_empty() {
+                lab.masters[2].wipe()?;
+            }
+            power_down(lab, &desk, &page[0].replace(" --workers", ""), if skip.is_empty() { 0 } else { 8 })?;
+            for (master, host) in lab.masters.iter_mut().zip(first..) {
+                let old = std::mem::replace(&mut master.address, [10, 20, 0, host].into());
+                desk.edit(&old.to_string(), &master.address.to_string())?;
+            }
+            desk.expect(&format!("{} --yes {skip}", page[1]), 75, "seeds/m2.iso")?;
+            lab.masters.truncate(if skip.is_empty() { 3 } else { 2 });
+            for master in &mut lab.masters {
+                desk.attach(master, &format!("seeds/{}.iso", master.name))?;
+            }
+            lab.boot_all()?;
+            lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 240).map(drop))?;
+            for master in &lab.masters {
+                let log = master.must("journalctl", &["--boot", "--unit=quorate-firstboot"])?;
+                ensure!(log.contains("recovers its cluster at new addresses"), "etcd did not wait:\n{log}");
+            }
+            desk.run(&format!("{} --yes {skip}", page[2]))?;
+            lab.masters.iter().try_for_each(await_service)?;
+        }
+        Ok(())
+    })
+}
