@@ -40,7 +40,12 @@ pub(in crate::cli) fn restart_recovered(masters: &Masters, names: &[NodeName]) -
         Err(error) if Exit::of(&error) == Exit::Usage => masters.ask(name, Step::Renew),
         ended => ended,
     };
-    names.iter().try_for_each(|name| masters.change(name, "restart the control plane", || restart(name)))
+    for name in names {
+        masters.change(name, "restart the control plane", || restart(name))?;
+        // Until its next run, status would ask for another restart.
+        let _or_by_its_timer = masters.to(name)?.reconcile();
+    }
+    Ok(())
 }
 
 /// Restarts the control planes one at a time, by renewing their certificates.

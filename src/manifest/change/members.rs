@@ -87,6 +87,14 @@ fn one_at_a_time(before: &Manifest, after: &Manifest, effects: &mut Effects) {
 
 fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     second_recovery(before, after, effects);
+    let is_recovered = |was: &EtcdPhase| match was {
+        EtcdPhase::Recovery(_) => true,
+        // A lost master has missed the generation that ordered the recovery.
+        EtcdPhase::Formed { cluster_id } => {
+            after.follows == Some(*cluster_id) && after.generation.0.saturating_sub(before.generation.0) > 1
+        }
+        EtcdPhase::Genesis => false,
+    };
     match (&before.etcd, &after.etcd) {
         (EtcdPhase::Genesis, EtcdPhase::Formed { cluster_id }) => effects.add(
             Part::Etcd,
@@ -106,7 +114,7 @@ fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             ),
             Some("writes that only the other masters had are gone"),
         ),
-        (EtcdPhase::Recovery(_), EtcdPhase::Formed { cluster_id }) => effects.add(
+        (was, EtcdPhase::Formed { cluster_id }) if is_recovered(was) => effects.add(
             Part::Etcd,
             format!("the etcd cluster is {cluster_id:016x}"),
             "the recovery is over; data of the lost cluster is archived wherever it turns up",
