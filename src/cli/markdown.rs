@@ -26,10 +26,9 @@ fn is_item(line: &str) -> bool {
 fn paragraph(markdown: &str) -> String {
     let mut text = markdown.replace("**", "").replace('`', "'");
     while let Some((head, tail)) = text.split_once("](")
-        && let Some(((before, label), (target, after))) = head.rsplit_once('[').zip(tail.split_once(')'))
+        && let Some(((before, label), (_, after))) = head.rsplit_once('[').zip(tail.split_once(')'))
     {
-        let page = target.split('#').next().filter(|page| !["", "emergencies.md", "lost-quorum.md"].contains(page));
-        text = [before, label, &page.map(|page| format!(" (docs/{page})")).unwrap_or_default(), after].concat();
+        text = [before, label, after].concat();
     }
     if text.starts_with('#') { text.trim_start_matches(['#', ' ']).to_uppercase() } else { text }
 }
@@ -39,9 +38,6 @@ mod tests {
     #[test]
     fn code_stays_as_it_is_and_markup_goes() {
         let page = "## Steps\n\n1. Run `this`\n   [now](a.md#b).\n2. **Then:**\n\n   ```yaml\n   a: `[b](c)`\n     d\n   ```\n";
-        assert_eq!(
-            super::plain(page),
-            "STEPS\n\n1. Run 'this' now (docs/a.md).\n\n2. Then:\n\n    a: `[b](c)`\n      d\n"
-        );
+        assert_eq!(super::plain(page), "STEPS\n\n1. Run 'this' now.\n\n2. Then:\n\n    a: `[b](c)`\n      d\n");
     }
 }
