@@ -142,6 +142,20 @@ fn a_member_that_starts_anyway_takes_the_new_settings_with_it() {
 }
 
 #[test]
+fn a_member_above_its_old_quota_names_the_remedy_and_tries_no_claim() {
+    let raised =
+        Desired { settings: EtcdSettings { quota: Some(Size(2 << 30)), ..EtcdSettings::default() }, ..desired() };
+    let Local::Answers(status) = behind().local else { unreachable!() };
+    let seen = |database_bytes| {
+        let local = Local::Answers(LocalStatus { database_bytes, ..status.clone() });
+        Observed { local, running_quota: Some(1 << 30), ..behind() }
+    };
+    assert!(outline(&raised, &seen(1 << 29)).contains("take stop"));
+    assert!(!outline(&raised, &seen(1 << 30)).contains("take"));
+    assert_eq!(crate::etcd::plan::plan(&raised, &seen(1 << 30)).blocked[0].code, crate::code::Code::QuotaNeedsRestart);
+}
+
+#[test]
 fn a_quota_below_what_the_database_has_restarts_nobody() {
     let small =
         Desired { settings: EtcdSettings { quota: Some(Size(1 << 30)), ..EtcdSettings::default() }, ..desired() };

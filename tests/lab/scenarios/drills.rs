@@ -88,6 +88,8 @@ pub fn a_full_database_gets_room_and_a_larger_quota_also_beside_a_dead_master(la
             await_service(&lab.masters[1])?;
         }
         lab.boot_all()?;
+        desk.accept_host_key(lab.masters[2].address, 90)?;
+        desk.run(&page[1])?;
         await_health(lab, &desk)
     })
 }
@@ -125,7 +127,9 @@ pub fn a_full_disk_expired_certificates_and_a_held_lock_are_repaired_also_beside
             for master in running() {
                 desk.await_output(&format!("! quorate status --on {}", master.name), "has expired", 120)?;
             }
-            desk.run(&format!("{} {skip}", emergency("A certificate has expired")?[0]))?;
+            // The short certificates came with new keys, and the revocation of the old ones waits for m3.
+            let renew = format!("{} {skip}", emergency("A certificate has expired")?[0]);
+            desk.expect(&renew, if skip.is_empty() { 0 } else { 75 }, "m2  converged")?;
             running().try_for_each(await_service)?;
         }
         lab.boot_all()?;
