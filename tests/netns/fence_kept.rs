@@ -36,7 +36,8 @@ fn who_answers(asker: &Host, address: IpAddr, times: u32) -> BTreeSet<String> {
 /// Returns the rules as they stand, without what changes by itself.
 fn rules(host: &Host) -> String {
     let text = host.sh("nft -s list ruleset");
-    let own = |line: &&str| !(line.contains("elements") && line.contains(" timeout "));
+    // nft continues a list of leases on further lines.
+    let own = |line: &&str| !((line.contains("elements") || line.starts_with("\t\t\t ")) && line.contains(" timeout "));
     text.lines().filter(own).collect::<Vec<_>>().join("\n")
 }
 
