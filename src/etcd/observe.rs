@@ -47,6 +47,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
         room: storage::room(paths),
         fragmented: BTreeSet::new(),
         serving: BTreeSet::new(),
+        roomy: BTreeSet::new(),
         defragmented_ago: rest::ago(paths),
         disk_bytes,
         running_quota: super::service::settings::recorded_quota(&record, disk_bytes),

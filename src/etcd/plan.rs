@@ -448,13 +448,11 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         plan.block(alarmed(&alarm, Some(view)));
         return plan;
     }
+    if let Some(plan) = care::quota::plan(desired, seen, status, view) {
+        return plan;
+    }
     if let Some(full) = care::space::full(status).first() {
         return care::space::plan(desired, seen, full, view);
-    }
-    // Another master has cleared the alarm. The write of a claim would only raise it again.
-    if care::quota::is_raised(desired, seen) && seen.running_quota <= Some(status.database_bytes) {
-        let full = alarm::Alarm { member: status.member, kind: alarm::Kind::NoSpace };
-        return care::space::plan(desired, seen, &full, view);
     }
     match change::due(facts(desired, seen, view), &seen.watched) {
         // One after the other: a member that restarts anyway reads its database anew, and is judged then.

@@ -388,6 +388,7 @@ impl Host for SimHost {
                 programs: Default::default(),
                 fragmented: Default::default(),
                 serving: Default::default(),
+                roomy: Default::default(),
                 defragmented_ago: None,
                 running_quota: None,
                 vanished: None,

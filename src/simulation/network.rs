@@ -69,6 +69,10 @@ impl Network for Seat {
         unreachable!("no simulated site is renumbered")
     }
 
+    async fn quota(&self, _: &NodeName, _: IpAddr) -> Option<u64> {
+        unreachable!("no simulated quota is raised")
+    }
+
     async fn agent(&self, _: IpAddr, name: &NodeName, _: IpAddr, request: hyper::Request<Bytes>) -> Reply {
         let other = Seat::new(self.world.clone(), self.reach(name).await?);
         let desired = other.with(|machine| machine.agent.clone()).ok_or("connection refused")?;

@@ -25,6 +25,11 @@ pub enum CareStep {
         /// So many revisions of the history stay.
         margin: i64,
     },
+    /// End the NOSPACE alarm of a member that has restarted with a raised quota.
+    ClearNoSpace {
+        /// Its id.
+        member: u64,
+    },
     /// End the CORRUPT alarm of a member of the cluster that this one was restored from.
     ClearCorrupt {
         /// Its id.
@@ -38,6 +43,7 @@ impl fmt::Display for CareStep {
             CareStep::Take { claim } => ("claim", claim),
             CareStep::Give { claim } => ("give back", claim),
             CareStep::Defragment => return f.write_str("defragment this master's member"),
+            CareStep::ClearNoSpace { .. } => return f.write_str("clear this member's NOSPACE alarm"),
             CareStep::ClearCorrupt { member } => return write!(f, "clear the alarm of the former member {member:x}"),
             CareStep::MakeRoom { margin } => {
                 return write!(

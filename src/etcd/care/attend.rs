@@ -22,6 +22,7 @@ impl Task<'_> {
             CareStep::Give { claim } => self.retry(async |own| own.give_claim(claim).await).await,
             CareStep::Defragment => self.retry(async |own| self.defragment(own).await).await,
             CareStep::ClearCorrupt { member } => self.retry(async |own| own.disarm_corrupt(*member).await).await,
+            CareStep::ClearNoSpace { member } => self.retry(async |own| own.disarm_no_space(*member).await).await,
             CareStep::MakeRoom { margin } => self.make_room(*margin).await,
         }
     }

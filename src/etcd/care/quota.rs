@@ -1,14 +1,16 @@
 //! Decides when a full member restarts with a raised quota. A full database takes no claim, so `quorate apply` or the
-//! operator orders these restarts, one at a time.
+//! operator orders these restarts, one at a time, until a quorum has room. The remaining members restart by themselves.
 
-use super::space;
+use super::{restart, space};
+use crate::code::Code;
+use crate::etcd::cluster::View;
 use crate::etcd::service::settings::quota_bytes;
-use crate::etcd::{Desired, Local, Observed, Role};
+use crate::etcd::{Action, CareStep, Desired, Local, LocalStatus, Observed, Role};
+use crate::plan::Plan;
 use crate::quorum::quorum;
 use crate::turn::permission::may_change_members;
 
-/// The event that status names.
-pub const REMEDY: &str =
+const REMEDY: &str =
     "'quorate apply --key KEY' on the workstation, or 'quorate etcd raise-quota' on each master in turn";
 
 /// Returns whether the manifest gives this member a larger quota than it runs with.
@@ -16,7 +18,42 @@ pub fn is_raised(desired: &Desired, seen: &Observed) -> bool {
     seen.running_quota.is_some_and(|running| running < quota_bytes(desired.settings.quota, seen.disk_bytes))
 }
 
-/// Returns whether the member restarts now; false if there is no need. With `accepts_pause`, the others need be no quorum.
+fn is_nearly_full(seen: &Observed, status: &LocalStatus) -> bool {
+    seen.running_quota.is_some_and(|quota| space::is_nearly_full(status.database_bytes, quota))
+}
+
+fn voters(view: &View) -> usize {
+    view.members.iter().filter(|listed| listed.role == Role::Voter).count()
+}
+
+fn check_locks(desired: &Desired, view: &View) -> Result<(), String> {
+    may_change_members(&view.turn.among(desired.members.keys()), &desired.me).map_err(|(why, _)| why)?;
+    view.claimed.in_the_way(desired).map_or(Ok(()), Err)
+}
+
+/// Returns the plan of a member that runs with its old quota and cannot write the claim for a restart.
+pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &View) -> Option<Plan<Action>> {
+    // If another master has cleared the alarm, the write of a claim would raise it again.
+    let refuses_writes = !space::full(status).is_empty() || seen.running_quota <= Some(status.database_bytes);
+    if !is_raised(desired, seen) || !refuses_writes {
+        return None;
+    }
+    // Members with room never restart this way, so their quorum stays however many others do.
+    let staying = space::order(view, &seen.roomy).iter().filter(|listed| listed.id != status.member).count();
+    let mut plan = Plan::default();
+    if is_nearly_full(seen, status) && staying >= quorum(voters(view)) && check_locks(desired, view).is_ok() {
+        restart::add_steps(&mut plan, desired, seen);
+        plan.step(Action::Care(CareStep::ClearNoSpace { member: status.member }), "it runs with the raised quota");
+    } else {
+        let why =
+            "this member runs with its old quota, and etcd refuses the write that would claim a restart (NOSPACE)";
+        plan.block(Code::QuotaNeedsRestart.waiting(space::WHAT, why, REMEDY));
+    }
+    Some(plan)
+}
+
+/// Returns whether the member restarts on request; false if there is no need. With `accepts_pause`, the others need be
+/// no quorum.
 ///
 /// # Errors
 /// The obstacle and its remedy.
@@ -25,18 +62,15 @@ pub fn may_restart(desired: &Desired, seen: &Observed, accepts_pause: bool) -> R
         return Err("this member does not read with quorum; see 'quorate status'".into());
     };
     let has_alarm = !space::full(status).is_empty();
-    // The first member to restart clears the alarm, until the next write.
-    let is_full = has_alarm || seen.running_quota.is_some_and(|it| space::is_nearly_full(status.database_bytes, it));
-    if !is_full || !is_raised(desired, seen) {
+    // The first member to restart clears the alarm, until the next large write.
+    if !is_raised(desired, seen) || !(has_alarm || is_nearly_full(seen, status)) {
         return Ok(false);
     }
     if !has_alarm {
-        may_change_members(&view.turn.among(desired.members.keys()), &desired.me).map_err(|(why, _)| why)?;
-        view.claimed.in_the_way(desired).map_or(Ok(()), Err)?;
+        check_locks(desired, view)?;
     }
-    let voters = view.members.iter().filter(|listed| listed.role == Role::Voter).count();
     let others = space::order(view, &seen.serving).iter().filter(|listed| listed.id != status.member).count();
-    if others >= quorum(voters) || voters < 3 || accepts_pause {
+    if others >= quorum(voters(view)) || voters(view) < 3 || accepts_pause {
         return Ok(true);
     }
     Err("another member is down, so etcd would not even read during the restart; add '--yes' to accept that".into())

@@ -64,6 +64,11 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
     if own(desired, view).is_some_and(|own| own.id == view.leader && successor(facts, own).is_some()) {
         return plan;
     }
+    add_steps(&mut plan, desired, seen);
+    plan
+}
+
+pub(super) fn add_steps(plan: &mut Plan<etcd::Action>, desired: &Desired, seen: &Observed) {
     let unit = |verb| etcd::Action::Unit(UnitAction { unit: Unit::Etcd, verb });
     plan.step(unit(Verb::Stop), WHY);
     plan.step(
@@ -71,7 +76,6 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
         "it records the settings that the member runs with",
     );
     plan.step(unit(Verb::Start), WHY);
-    plan
 }
 
 /// Returns how long an API server may take to reach its member again after an `outage`. It has one gRPC connection for

@@ -29,11 +29,6 @@ pub fn full(status: &LocalStatus) -> Vec<Alarm> {
 pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> Plan<etcd::Action> {
     let mut plan = Plan::default();
     let (what, _) = alarm.in_words(Some(view));
-    if super::quota::is_raised(desired, seen) {
-        let why = format!("{what}; this member runs with its old quota, and no claim to restart can be written");
-        plan.block(Code::QuotaNeedsRestart.waiting(WHAT, why, super::quota::REMEDY));
-        return plan;
-    }
     // A member keeps voting while it is defragmented, and writes are refused anyway, so a dead master is no obstacle.
     match actor(desired, order(view, &seen.serving).into_iter()) {
         Some(actor) if actor == desired.me => {
@@ -120,7 +115,7 @@ pub fn largest(mut counts: Vec<(String, u64)>) -> String {
     if words.is_empty() { "it has no keys".to_owned() } else { format!("most keys begin with {}", words.join(", ")) }
 }
 
-const WHAT: &str = "the database of etcd is full";
+pub(super) const WHAT: &str = "the database of etcd is full";
 
 #[cfg(test)]
 mod tests {

@@ -142,7 +142,7 @@ fn a_member_that_starts_anyway_takes_the_new_settings_with_it() {
 }
 
 #[test]
-fn a_member_above_its_old_quota_names_the_remedy_and_tries_no_claim() {
+fn a_member_above_its_old_quota_restarts_without_a_claim_only_if_a_quorum_has_room() {
     let raised =
         Desired { settings: EtcdSettings { quota: Some(Size(2 << 30)), ..EtcdSettings::default() }, ..desired() };
     let Local::Answers(status) = behind().local else { unreachable!() };
@@ -153,6 +153,13 @@ fn a_member_above_its_old_quota_names_the_remedy_and_tries_no_claim() {
     assert!(outline(&raised, &seen(1 << 29)).contains("take stop"));
     assert!(!outline(&raised, &seen(1 << 30)).contains("take"));
     assert_eq!(crate::etcd::plan::plan(&raised, &seen(1 << 30)).blocked[0].code, crate::code::Code::QuotaNeedsRestart);
+    let beside = |roomy: &[u64], claim| {
+        outline(&raised, &Observed { roomy: roomy.iter().copied().collect(), view: of(claim), ..seen(1 << 30) })
+    };
+    assert_eq!(beside(&[1, 2], Claimed::Free), "env stop settings start disarm");
+    assert_eq!(beside(&[1, 2], claimed(3)), "env stop settings start disarm");
+    assert_eq!(beside(&[1, 2], claimed(1)), "env WAIT");
+    assert_eq!(beside(&[1, 3], Claimed::Free), "env WAIT");
 }
 
 #[test]

@@ -45,6 +45,10 @@ impl Network for Mixed {
         self.material.revision(name, address, cluster).await
     }
 
+    async fn quota(&self, name: &NodeName, address: IpAddr) -> Option<u64> {
+        self.material.quota(name, address).await
+    }
+
     async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply {
         self.material.agent(from, name, to, request).await
     }

@@ -23,6 +23,8 @@ pub trait Network: std::fmt::Debug {
     async fn members(&self, name: &NodeName, address: IpAddr) -> PeerSeen;
     /// Reads the revision of the member's data of `cluster` at the same port.
     async fn revision(&self, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64>;
+    /// Reads the quota that the member runs with, in bytes.
+    async fn quota(&self, name: &NodeName, address: IpAddr) -> Option<u64>;
     /// Sends a request to the bootstrap agent.
     async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply;
 }
@@ -59,6 +61,10 @@ impl Network for Material {
 
     async fn revision(&self, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64> {
         probe::revision(&self.client().ok()?, name, address, cluster).await
+    }
+
+    async fn quota(&self, name: &NodeName, address: IpAddr) -> Option<u64> {
+        probe::quota(&self.client().ok()?, name, address).await
     }
 
     async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply {

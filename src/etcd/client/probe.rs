@@ -6,7 +6,7 @@
 
 use crate::etcd::cluster::PeerSeen;
 use crate::etcd::cluster::list::Listed;
-use crate::etcd::{PEER_PORT, Role};
+use crate::etcd::{CLIENT_PORT, PEER_PORT, Role};
 use crate::foreign;
 use crate::http::{self, HttpError};
 use crate::ident::NodeName;
@@ -32,6 +32,7 @@ pub const EXCHANGE_DEADLINE: Duration = Duration::from_millis(2000);
 const HASH_DEADLINE: Duration = Duration::from_secs(120);
 /// An answer has a few hundred bytes per master; more than this is not one.
 pub const BODY_LIMIT_BYTES: usize = 64 * 1024;
+const METRICS_LIMIT_BYTES: usize = 4 << 20;
 
 /// The reason why an exchange gave no answer.
 #[derive(Debug, thiserror::Error)]
@@ -78,7 +79,7 @@ pub async fn exchange(
     address: SocketAddr,
     request: Request<Full<Bytes>>,
 ) -> Result<Response<Bytes>, ProbeError> {
-    talk(None, tls, name, address, request, EXCHANGE_DEADLINE).await.map(|(_, answer)| answer)
+    talk(None, tls, name, address, request, EXCHANGE_DEADLINE, BODY_LIMIT_BYTES).await.map(|(_, answer)| answer)
 }
 
 /// Does what [`exchange`] does, from the address that the manifest gives this master where the host has it: the other
@@ -93,7 +94,7 @@ pub async fn exchange_from(
     address: SocketAddr,
     request: Request<Full<Bytes>>,
 ) -> Result<Response<Bytes>, ProbeError> {
-    talk(Some(own), tls, name, address, request, EXCHANGE_DEADLINE).await.map(|(_, answer)| answer)
+    talk(Some(own), tls, name, address, request, EXCHANGE_DEADLINE, BODY_LIMIT_BYTES).await.map(|(_, answer)| answer)
 }
 
 /// Returns the certificate that the etcd of `name` shows at its peer port, once it accepted this master's: in TLS 1.3
@@ -110,7 +111,7 @@ pub async fn certificate(
     let broke_off = |why: String| ProbeError::Http { address, why };
     let request = Request::get("/raft/probing").header("host", address.to_string()).body(Full::default());
     let request = request.map_err(|error| broke_off(error.to_string()))?;
-    let (certificate, _) = talk(None, tls, name, address, request, EXCHANGE_DEADLINE).await?;
+    let (certificate, _) = talk(None, tls, name, address, request, EXCHANGE_DEADLINE, BODY_LIMIT_BYTES).await?;
     certificate.ok_or_else(|| broke_off("it showed no certificate".into()))
 }
 
@@ -134,6 +135,7 @@ async fn talk(
     address: SocketAddr,
     request: Request<Full<Bytes>>,
     deadline: Duration,
+    limit_bytes: usize,
 ) -> Result<(Option<CertificateDer<'static>>, Response<Bytes>), ProbeError> {
     let broke_off = |why: String| ProbeError::Http { address, why: foreign::line(&why) };
     let talk = async {
@@ -153,7 +155,7 @@ async fn talk(
         let shown = shown.map(CertificateDer::into_owned);
         let answer = http::exchange(stream, request, async |answer: Response<Incoming>| {
             let (parts, body) = answer.into_parts();
-            Ok::<_, HttpError>(Response::from_parts(parts, http::whole(body, BODY_LIMIT_BYTES).await?))
+            Ok::<_, HttpError>(Response::from_parts(parts, http::whole(body, limit_bytes).await?))
         });
         let answer = answer.await.map_err(|error| broke_off(error.to_string()))?;
         Ok((shown, answer))
@@ -182,9 +184,19 @@ pub async fn members(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) 
 pub async fn revision(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64> {
     let address = SocketAddr::new(address, PEER_PORT);
     let request = Request::get("/members/hashkv").header("host", address.to_string()).body(Full::from("{}")).ok()?;
-    let (_, answer) = talk(None, tls, name, address, request, HASH_DEADLINE).await.ok()?;
+    let (_, answer) = talk(None, tls, name, address, request, HASH_DEADLINE, BODY_LIMIT_BYTES).await.ok()?;
     answer.headers().get("x-etcd-cluster-id").filter(|id| **id == format!("{cluster:x}"))?;
     serde_json::from_slice::<serde_json::Value>(answer.body()).ok()?.pointer("/header/revision")?.as_i64()
+}
+
+/// Returns the quota that the member of `name` runs with, in bytes. etcd 3.5 has it only in its metrics.
+pub async fn quota(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) -> Option<u64> {
+    let address = SocketAddr::new(address, CLIENT_PORT);
+    let request = Request::get("/metrics").header("host", address.to_string()).body(Full::default()).ok()?;
+    let (_, answer) = talk(None, tls, name, address, request, EXCHANGE_DEADLINE, METRICS_LIMIT_BYTES).await.ok()?;
+    let mut lines = std::str::from_utf8(answer.body()).ok()?.lines();
+    let bytes: f64 = lines.find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?.parse().ok()?;
+    bytes.to_string().parse().ok()
 }
 
 /// Returns how many milliseconds the clock of `name` is ahead of this one's, as its etcd tells on the peer port; none

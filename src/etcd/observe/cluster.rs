@@ -4,7 +4,7 @@
 //! has replaced its cluster. It asks all peers at once, each with a deadline of about a second, so that dead peers do
 //! not add up.
 
-use crate::etcd::care::{daily, defragment};
+use crate::etcd::care::{daily, defragment, quota, space};
 use crate::etcd::client::network::Network;
 use crate::etcd::client::{ClientError, Endpoint, poll};
 use crate::etcd::cluster::compare::Comparison;
@@ -52,6 +52,9 @@ pub(crate) async fn look(
     }
     if let Some(view) = seen.view.as_ref().filter(|view| needs::members(desired, seen, view)) {
         let asked = poll::poll(view, network).await;
+        if quota::is_raised(desired, seen) {
+            seen.roomy = with_room(view, &asked, network).await;
+        }
         seen.conditions = asked.conditions;
         seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
         seen.serving = asked.serving;
@@ -60,6 +63,16 @@ pub(crate) async fn look(
         seen.watched.applied = asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect();
         seen.watched.answering = answering(desired, view, network).await;
     }
+}
+
+/// Returns the serving voters that have room below the quota that they run with.
+async fn with_room(view: &View, asked: &poll::Poll, network: &dyn Network) -> BTreeSet<u64> {
+    let roomy = space::order(view, &asked.serving).into_iter().map(|listed| async move {
+        let (name, address) = poll::endpoint_of(listed)?;
+        let quota = network.quota(&name, address).await?;
+        (!space::is_nearly_full(asked.answers.get(&listed.id)?.database_bytes, quota)).then_some(listed.id)
+    });
+    join_all(roomy).await.into_iter().flatten().collect()
 }
 
 /// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.
