@@ -38,6 +38,10 @@ const STALL: Duration = Duration::from_secs(5);
 /// No shorter silence counts as a freeze: a busy host can keep a process waiting for a good part of it.
 const LEAST_SILENCE: Duration = Duration::from_millis(300);
 
+/// The time of one attempt at a starting HTTPS server. An API server listens long before it accepts, and then signs a
+/// handshake for every attempt that was given up meanwhile.
+const STARTING: Duration = Duration::from_secs(10);
+
 /// The time limits of one attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Patience {
@@ -102,6 +106,8 @@ struct ProbeCount {
     stalled: Duration,
     /// True when the last failure was part of that stall.
     is_slow: bool,
+    /// True from a refused connection until the next answer.
+    is_starting: bool,
 }
 
 impl ProbeCount {
@@ -143,6 +149,7 @@ impl ProbeTable {
                     complaint: "it has not succeeded yet".into(),
                     stalled: Duration::ZERO,
                     is_slow: false,
+                    is_starting: false,
                 })
             })
             .collect();
@@ -153,6 +160,10 @@ impl ProbeTable {
     /// A healthy target gets the time of all but its last `fall` attempts in one piece, so that a late answer counts.
     /// The last attempt is brief: a target that hangs is given up as soon as one that refuses.
     pub fn patience(&self, probe: &Probe) -> Patience {
+        let starts = |count: &ProbeCount| count.probe == *probe && count.is_starting && count.failures >= probe.fall;
+        if matches!(probe.target, Target::Https(_)) && self.counts.iter().any(starts) {
+            return Patience { limit: STARTING, grace: Duration::ZERO, silence: STARTING };
+        }
         let interval = Duration::from_millis(u64::from(probe.interval_ms));
         let healthy = self.counts.iter().find(|count| count.probe == *probe && count.health == Health::Healthy);
         let silence = (interval * u32::from(probe.fall.saturating_sub(1)) / 2).max(LEAST_SILENCE);
@@ -170,6 +181,11 @@ impl ProbeTable {
     /// Counts one attempt of `probe`; a probe that was configured away meanwhile counts for nothing.
     pub fn record(&mut self, probe: &Probe, attempt: Attempt) {
         let Some(count) = self.counts.iter_mut().find(|count| count.probe == *probe) else { return };
+        count.is_starting = match attempt {
+            Attempt::Refused(_) => true,
+            Attempt::Passed | Attempt::Failed(_) => false,
+            Attempt::TimedOut | Attempt::Stalled | Attempt::Dead(_) => count.is_starting,
+        };
         let attempt = match attempt {
             Attempt::Refused(why) if !count.stalled.is_zero() => Attempt::Dead(why),
             attempt => attempt,
@@ -253,8 +269,12 @@ mod tests {
     /// Returns the table after these attempts: `+` passed, `-` failed, `r` refused, `x` dead, `f` frozen, `s` stalled,
     /// `t` timed out.
     pub(super) fn table_after(attempts: &str) -> ProbeTable {
+        table_of(&probe(1), attempts)
+    }
+
+    fn table_of(probe: &Probe, attempts: &str) -> ProbeTable {
         let mut table = ProbeTable::default();
-        table.reconfigure(&[probe(1)]);
+        table.reconfigure(std::slice::from_ref(probe));
         for attempt in attempts.chars() {
             let attempt = match attempt {
                 '+' => Attempt::Passed,
@@ -265,7 +285,7 @@ mod tests {
                 'r' => Attempt::Refused("refused".into()),
                 _ => Attempt::Failed("500".into()),
             };
-            table.record(&probe(1), attempt);
+            table.record(probe, attempt);
         }
         table
     }
@@ -275,6 +295,14 @@ mod tests {
         let fails = |attempts| table_after(attempts).fails(&probe(1).target);
         assert_eq!(["", "+", "t", "++--", "++ss", "++---+"].map(fails), [false; 6]);
         assert_eq!(["---", "++---", "++tt", "++f", "++ssss"].map(fails), [true; 5]);
+    }
+
+    #[test]
+    fn only_a_failed_server_that_starts_again_gets_long_attempts() {
+        let probe = Probe { target: Target::Https("https://127.0.0.1:1/livez".into()), ..probe(1) };
+        let is_long = |attempts| table_of(&probe, attempts).patience(&probe).limit == STARTING;
+        assert_eq!(["rrr", "++xr", "++rrrtfs"].map(is_long), [true; 3]);
+        assert_eq!(["", "++rr", "++f", "++ssss", "rrr-", "rrr+", "rrr++tt"].map(is_long), [false; 7]);
     }
 
     /// Returns the health after each of them.
