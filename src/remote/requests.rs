@@ -9,6 +9,7 @@ use crate::ident::Digest;
 use crate::kubernetes::{Request, UPLOADED_KUBEADM};
 use crate::manifest::parse::parse_in_force;
 use crate::manifest::{DROPPED_BUNDLE, Manifest};
+use crate::paths::Paths;
 use crate::pki::history::History;
 use crate::pki::ledger::Issued;
 use crate::pki::set::CertificateSet;
@@ -19,7 +20,6 @@ use std::time::Duration;
 
 const IN_FORCE: &str = "/var/lib/quorate/manifests/current/manifest.yaml";
 const DROP: &str = "/run/quorate/drop";
-const RESTART_PENDING: &str = "/run/quorate/restart-pending";
 const CLAIM_FILE: &str = "/run/quorate-delivery";
 
 const READ: &str = r#"[ ! -e "$0" ] || cat "$0""#;
@@ -268,7 +268,7 @@ impl Connection {
 
     /// Has the master's status ask for a restart of its control plane, until that has happened.
     pub fn owe_restart(&self) -> Result {
-        self.output(&["sh", "-c", WRITE, RESTART_PENDING], &[]).map(drop)
+        self.output(&["sh", "-c", WRITE, &Paths::default().kubernetes_stale().to_string_lossy()], &[]).map(drop)
     }
 
     /// Stores the kubeadm that an upgrade brings along.

@@ -38,7 +38,11 @@ pub(in crate::cli) fn restart_recovered(masters: &Masters, names: &[NodeName]) -
     let restart = |name| match masters.ask(name, Step::Restart) {
         // Releases up to 0.5.0 restart only for a renewal.
         Err(error) if Exit::of(&error) == Exit::Usage => masters.ask(name, Step::Renew),
-        ended => ended,
+        ended => ended.map(|has_restarted: bool| {
+            if !has_restarted {
+                sayln!("{name}  not restarted: it is stopped, or restarts when it gets its new address");
+            }
+        }),
     };
     for name in names {
         masters.change(name, "restart the control plane", || restart(name))?;

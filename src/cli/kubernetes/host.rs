@@ -127,7 +127,7 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         }
         Step::Schedule(is_schedulable) => local.schedule(is_schedulable)?,
         Step::Apply(objects) => local.apply(&objects)?,
-        Step::Restart => restart(local).await?,
+        Step::Restart => return Ok(restart(local).await?.into()),
         Step::Drain(name) => local.drain(&name)?,
         Step::RemoveNode(name) => local.remove_node(&name)?,
         Step::Ready => local.check_ready()?,
@@ -166,7 +166,8 @@ async fn configure(local: &Local<'_>, change: &Change) -> Result<()> {
     Ok(())
 }
 
-async fn restart(local: &Local<'_>) -> Result<()> {
+/// Returns whether it has restarted the control plane.
+async fn restart(local: &Local<'_>) -> Result<bool> {
     let absence = observe::absence(local.paths).await?;
     absence.undo_interrupted(local, STEP_PATIENCE).await?;
     let edit = local.plan_restart()?;
@@ -176,7 +177,7 @@ async fn restart(local: &Local<'_>) -> Result<()> {
     }
     match std::fs::remove_file(local.paths.kubernetes_stale()) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
-        _ => Ok(()),
+        _ => Ok(!edit.is_empty()),
     }
 }
 
