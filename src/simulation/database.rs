@@ -17,6 +17,8 @@ pub(super) struct Database {
     /// The machines whose file has yet to be defragmented.
     pub(super) full: BTreeSet<usize>,
     pub(super) alarm: bool,
+    /// The machine that makes room.
+    pub(super) compacted_by: Option<usize>,
 }
 
 impl Database {

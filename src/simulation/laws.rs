@@ -198,9 +198,7 @@ impl State {
         let (name, it) = (super::manifests::name(machine), &self.machines[machine]);
         let is_admitted = self.reboot_lock().is_some_and(|turn| turn.holder == name)
             || self.claimed().of(&name).is_some()
-            || self.laws.locked.contains_key(&machine)
-            // A full database takes no claim.
-            || self.database.alarm;
+            || self.laws.locked.contains_key(&machine);
         let is_out = it.stopping
             || it.work.struck
             || it.kept.maintenance.as_ref().is_some_and(|note| !note.owner().is_kubernetes());
@@ -248,6 +246,9 @@ impl State {
         }
         match request {
             Request::LeaseRevoke(_) => drop(self.laws.locked.remove(&machine)),
+            Request::Compaction(_) => self.database.compacted_by = Some(machine),
+            // A full database takes no claim, and its leader is defragmented too.
+            Request::MoveLeader(_) if self.database.alarm && self.database.compacted_by == Some(machine) => {}
             Request::MoveLeader(_) => self.moves(machine, "the leadership"),
             // Only `Endpoint::view` reads this key.
             Request::Range(read) if read.key == MEMBERS_KEY.as_bytes() => {

@@ -84,8 +84,13 @@ async fn cause(trouble: Trouble, seat: &Seat) {
             }
         }
         FullOfHistory | FullOfData => world.change(|state| {
-            state.database =
-                Database { has_data: trouble == FullOfData, has_history: true, full: (0..3).collect(), alarm: true };
+            state.database = Database {
+                has_data: trouble == FullOfData,
+                has_history: true,
+                full: (0..3).collect(),
+                alarm: true,
+                compacted_by: None,
+            };
         }),
         LostMastersReturn => {
             let survivor = Seat::new(world.clone(), returned::SURVIVOR);

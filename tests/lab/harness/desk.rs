@@ -253,5 +253,7 @@ pub fn bundle_valid_for(folder: &Path, master: &Master, left: Duration) -> anyho
     let master = manifest.master(&master.name.parse()?).context("the manifest has no such master")?;
     let now = jiff::Timestamp::now();
     let profile = Profile { not_after: now.checked_add(left)?, ..profile::node(&manifest, master, now) };
-    Ok(CaDirectory::at(&folder.join("pki")).authority(Signs::Cluster)?.issue(&profile)?.to_pem().as_bytes().to_vec())
+    let pki = CaDirectory::at(&folder.join("pki"));
+    let before = pki.issued(&master.name)?.transpose()?;
+    Ok(pki.authority(Signs::Cluster)?.reissue(&profile, before.as_ref())?.to_pem().as_bytes().to_vec())
 }

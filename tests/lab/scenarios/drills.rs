@@ -87,10 +87,22 @@ pub fn a_full_database_gets_room_and_a_larger_quota_also_beside_a_dead_master(la
             desk.expect(&format!("{} {skip}", page[1]), 0, "m2  restarted etcd with the raised quota")?;
             await_service(&lab.masters[1])?;
         }
+        // The database grows well past m3's old quota.
+        with_etcd(&lab.masters[0], async |etcd| {
+            for count in 0..16 {
+                etcd.put(format!("/more/{count}"), vec![b'x'; 1 << 20], None).await?;
+            }
+            Ok(())
+        })?;
+        let start = Instant::now();
         lab.boot_all()?;
-        desk.accept_host_key(lab.masters[2].address, 90)?;
-        desk.run(&page[1])?;
-        await_health(lab, &desk)
+        await_health(lab, &desk)?;
+        println!("  healthy {:.0?} after m3 was switched on", start.elapsed());
+        let log = lab.masters[2].must("journalctl", &["--boot", "--unit=quorate-*"])?;
+        let has_restarted = log.contains("done: stop quorate-etcd") && !log.contains("claim the lock for restarting");
+        ensure!(has_restarted, "m3 did not restart without a claim:\n{log}");
+        log.lines().filter(|line| line.contains("NOSPACE alarm")).for_each(|line| println!("  {line}"));
+        desk.run("quorate etcd hash --on m1").map(drop)
     })
 }
 
@@ -127,9 +139,8 @@ pub fn a_full_disk_expired_certificates_and_a_held_lock_are_repaired_also_beside
             for master in running() {
                 desk.await_output(&format!("! quorate status --on {}", master.name), "has expired", 120)?;
             }
-            // The short certificates came with new keys, and the revocation of the old ones waits for m3.
             let renew = format!("{} {skip}", emergency("A certificate has expired")?[0]);
-            desk.expect(&renew, if skip.is_empty() { 0 } else { 75 }, "m2  converged")?;
+            desk.expect(&renew, 0, "m2  converged")?;
             running().try_for_each(await_service)?;
         }
         lab.boot_all()?;
@@ -177,7 +188,11 @@ pub fn a_survivor_serves_alone_and_then_lost_masters_return_or_new_ones_join(lab
             [0, 2].into_iter().try_for_each(|at| lab.masters[at].cut_power())?;
             await_lost_quorum(&desk)?;
             desk.expect(&page[0], 0, "now recovers etcd from m2")?;
-            desk.run(&format!("{} --yes", page[1]))?;
+            if keep_disks {
+                desk.run(&format!("{} --yes", page[1]))?;
+            } else {
+                desk.expect(&format!("{APPLY} --yes"), 75, "the recovery goes on without m1, m3")?;
+            }
             await_service(&lab.masters[1])?;
             if keep_disks {
                 lab.boot_all()?;
