@@ -53,7 +53,11 @@ def measure(lock: str) -> None:
         if lock == "quorate":
             pid = stack.enter_context(running(sys.argv[2], "etcd", "lock-memory", str(DATABASE)))
         time.sleep(3)
-        times = grow(64, MIB // 8)
+        before = DATABASE.stat().st_size
+        times: list[float] = []
+        # Writes fill the free pages first.
+        while DATABASE.stat().st_size < before + 48 * MIB:
+            times = sorted(times + grow(16, MIB // 8))
         locked = int(Path(f"/proc/{pid}/status").read_text().split("VmLck:")[1].split()[0]) // 1024
         size, slowest = DATABASE.stat().st_size // MIB, [round(each) for each in times[-4:]]
         print(f"{lock}: {locked} of {size} MiB locked, median {times[len(times) // 2]:.0f} ms, slowest {slowest}")
