@@ -162,7 +162,7 @@ impl ProbeTable {
     pub fn patience(&self, probe: &Probe) -> Patience {
         let starts = |count: &ProbeCount| count.probe == *probe && count.is_starting && count.failures >= probe.fall;
         if matches!(probe.target, Target::Https(_)) && self.counts.iter().any(starts) {
-            return Patience { limit: STARTING, grace: Duration::ZERO, silence: STARTING };
+            return Patience { limit: STARTING, grace: Duration::ZERO, silence: STARTING / 2 };
         }
         let interval = Duration::from_millis(u64::from(probe.interval_ms));
         let healthy = self.counts.iter().find(|count| count.probe == *probe && count.health == Health::Healthy);
@@ -303,6 +303,8 @@ mod tests {
         let is_long = |attempts| table_of(&probe, attempts).patience(&probe).limit == STARTING;
         assert_eq!(["rrr", "++xr", "++rrrtfs"].map(is_long), [true; 3]);
         assert_eq!(["", "++rr", "++f", "++ssss", "rrr-", "rrr+", "rrr++tt"].map(is_long), [false; 7]);
+        let Patience { limit, silence, .. } = table_of(&probe, "rrrs").patience(&probe);
+        assert!(limit >= silence * 2, "too short to prove a freeze");
     }
 
     /// Returns the health after each of them.
