@@ -44,7 +44,7 @@ pub struct Observed {
     pub fragmented: BTreeSet<u64>,
     /// The listed members that answer and follow the leader; asked only with the conditions.
     pub serving: BTreeSet<u64>,
-    /// Those of them that have room below the quota that they run with; read only while this member's quota is old.
+    /// Those of them that have room below a larger quota; read only while this member's quota is old.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub roomy: BTreeSet<u64>,
     /// For how long this host's member has not been defragmented, in this boot; none when it was not at all.

@@ -154,6 +154,8 @@ pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, role: VipRole) -> 
 /// election for a restart too: a stopping member passes its probe for seconds, so that master could win the VIP.
 fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, role: VipRole) -> Plan<etcd::Action> {
     let claims = |step: &Step<etcd::Action>| matches!(step.action, etcd::Action::Care(CareStep::Take { .. }));
+    // A full member restarts without a claim, beside a quorum that has room.
+    let is_full = plan.steps.iter().any(|it| matches!(it.action, etcd::Action::Care(CareStep::ClearNoSpace { .. })));
     let goes = |step: &Step<etcd::Action>| super::api_server::interrupts(&step.action);
     let defragments = plan.steps.iter().any(|step| step.action == etcd::Action::Care(CareStep::Defragment));
     if let Some(before) = before.filter(|_| role.holds_vip && defragments) {
@@ -168,7 +170,7 @@ fn vip_first(mut plan: Plan<etcd::Action>, before: Option<&str>, role: VipRole) 
     }
     if let Some(at) = plan.steps.iter().position(goes)
         && (role.holds_vip || (role.is_backup && !defragments))
-        && plan.steps[..at].iter().any(claims)
+        && (is_full || plan.steps[..at].iter().any(claims))
     {
         let action = etcd::Action::Unit(UnitAction { unit: Unit::Vrrpd, verb: Verb::Stop });
         plan.steps.insert(at, Step { action, why: if role.holds_vip { VIP_FIRST } else { VIP_KEPT_AWAY }.to_owned() });
@@ -348,10 +350,12 @@ mod tests {
         let defragment = etcd::Action::Care(CareStep::Defragment);
         let (stop, start) = (unit(Unit::Etcd, Verb::Stop), unit(Unit::Etcd, Verb::Start));
         let vip = unit(Unit::Vrrpd, Verb::Stop);
+        let clear = etcd::Action::Care(CareStep::ClearNoSpace { member: 1, through: "m2".parse().unwrap() });
         // The steps on the member, and those of the master that holds the VIP.
         let table = [
             (vec![&take, &defragment], vec![&take, &vip, &defragment]),
             (vec![&take, &stop, &start], vec![&take, &vip, &stop, &start]),
+            (vec![&stop, &clear, &start], vec![&vip, &stop, &clear, &start]),
             // A leader hands leadership on first, and goes after another look.
             (vec![&take], vec![&take]),
             (vec![&give], vec![&give]),

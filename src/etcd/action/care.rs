@@ -1,6 +1,7 @@
 //! The steps that keep the members well, one at a time.
 
 use crate::etcd::cluster::claim::{Claim, Work};
+use crate::ident::NodeName;
 use serde::Serialize;
 use std::fmt;
 
@@ -25,10 +26,17 @@ pub enum CareStep {
         /// So many revisions of the history stay.
         margin: i64,
     },
-    /// End the NOSPACE alarm of a member that has restarted with a raised quota.
+    /// Hand leadership on without a claim, which a full database does not take.
+    MoveLeader {
+        /// The next leader's id.
+        to: u64,
+    },
+    /// End the NOSPACE alarm of a member that has stopped for a raised quota.
     ClearNoSpace {
         /// Its id.
         member: u64,
+        /// A master whose member runs.
+        through: NodeName,
     },
     /// End the CORRUPT alarm of a member of the cluster that this one was restored from.
     ClearCorrupt {
@@ -43,6 +51,7 @@ impl fmt::Display for CareStep {
             CareStep::Take { claim } => ("claim", claim),
             CareStep::Give { claim } => ("give back", claim),
             CareStep::Defragment => return f.write_str("defragment this master's member"),
+            CareStep::MoveLeader { to } => return write!(f, "hand leadership to member {to:x}"),
             CareStep::ClearNoSpace { .. } => return f.write_str("clear this member's NOSPACE alarm"),
             CareStep::ClearCorrupt { member } => return write!(f, "clear the alarm of the former member {member:x}"),
             CareStep::MakeRoom { margin } => {

@@ -6,6 +6,7 @@ use crate::etcd::client::{ClientError, Endpoint, poll};
 use crate::etcd::cluster::claim::Claim;
 use crate::etcd::task::Task;
 use crate::etcd::{CareStep, EtcdError};
+use crate::ident::NodeName;
 
 impl Task<'_> {
     /// Carries the step out.
@@ -22,9 +23,23 @@ impl Task<'_> {
             CareStep::Give { claim } => self.retry(async |own| own.give_claim(claim).await).await,
             CareStep::Defragment => self.retry(async |own| self.defragment(own).await).await,
             CareStep::ClearCorrupt { member } => self.retry(async |own| own.disarm_corrupt(*member).await).await,
-            CareStep::ClearNoSpace { member } => self.retry(async |own| own.disarm_no_space(*member).await).await,
+            CareStep::MoveLeader { to } => self.once(&self.desired.me, async |own| own.move_leader(*to).await).await,
+            CareStep::ClearNoSpace { member, through } => {
+                self.once(through, async |peer| peer.disarm_no_space(*member).await).await
+            }
             CareStep::MakeRoom { margin } => self.make_room(*margin).await,
         }
+    }
+
+    /// Makes one attempt at the member of `name`. If it fails, the next plan decides again.
+    async fn once(
+        &self,
+        name: &NodeName,
+        call: impl AsyncFnOnce(&Endpoint) -> Result<(), ClientError>,
+    ) -> Result<(), EtcdError> {
+        let address = self.desired.members.get(name).copied().unwrap_or(self.desired.address);
+        let called = async { call(&Endpoint::open(name, address, self.network).await?).await };
+        called.await.map_err(|source| EtcdError::Client { what: self.what.to_owned(), source })
     }
 
     /// Defragments, and remembers it whatever it came to: what fails is not tried every few seconds.

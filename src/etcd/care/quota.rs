@@ -4,6 +4,7 @@
 use super::{restart, space};
 use crate::code::Code;
 use crate::etcd::cluster::View;
+use crate::etcd::cluster::fit::{Fit, fit};
 use crate::etcd::service::settings::quota_bytes;
 use crate::etcd::{Action, CareStep, Desired, Local, LocalStatus, Observed, Role};
 use crate::plan::Plan;
@@ -16,6 +17,11 @@ const REMEDY: &str =
 /// Returns whether the manifest gives this member a larger quota than it runs with.
 pub fn is_raised(desired: &Desired, seen: &Observed) -> bool {
     seen.running_quota.is_some_and(|running| running < quota_bytes(desired.settings.quota, seen.disk_bytes))
+}
+
+/// Returns whether a peer runs with a larger `quota` than this member, and has room below it.
+pub fn is_roomy(seen: &Observed, peer: &LocalStatus, quota: u64) -> bool {
+    seen.running_quota.is_some_and(|own| own < quota) && !space::is_nearly_full(peer.database_bytes, quota)
 }
 
 fn is_nearly_full(seen: &Observed, status: &LocalStatus) -> bool {
@@ -38,16 +44,27 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
     if !is_raised(desired, seen) || !refuses_writes {
         return None;
     }
-    // Members with room never restart this way, so their quorum stays however many others do.
-    let staying = space::order(view, &seen.roomy).iter().filter(|listed| listed.id != status.member).count();
+    // These members have restarted already, so their quorum stays however many others restart now.
+    let mut staying = space::order(view, &seen.roomy);
+    staying.retain(|listed| listed.id != status.member);
+    let is_spared =
+        is_nearly_full(seen, status) && staying.len() >= quorum(voters(view)) && check_locks(desired, view).is_ok();
     let mut plan = Plan::default();
-    if is_nearly_full(seen, status) && staying >= quorum(voters(view)) && check_locks(desired, view).is_ok() {
-        restart::add_steps(&mut plan, desired, seen);
-        plan.step(Action::Care(CareStep::ClearNoSpace { member: status.member }), "it runs with the raised quota");
-    } else {
-        let why =
-            "this member runs with its old quota, and etcd refuses the write that would claim a restart (NOSPACE)";
-        plan.block(Code::QuotaNeedsRestart.waiting(space::WHAT, why, REMEDY));
+    match staying.first().filter(|_| is_spared).map(|peer| (peer.id, fit(desired, peer))) {
+        // The next look shows whether the others follow a leader that stays.
+        Some((to, _)) if view.leader == status.member => {
+            plan.step(Action::Care(CareStep::MoveLeader { to }), "it has to restart with the raised quota");
+        }
+        Some((_, Fit::Master(through))) => {
+            restart::stop(&mut plan);
+            let clear = CareStep::ClearNoSpace { member: status.member, through };
+            plan.step(Action::Care(clear), "the other members have room");
+            restart::start(&mut plan, desired, seen);
+        }
+        _ => {
+            let why = "this member runs with its old quota, and NOSPACE keeps it from claiming a restart";
+            plan.block(Code::QuotaNeedsRestart.waiting(space::WHAT, why, REMEDY));
+        }
     }
     Some(plan)
 }

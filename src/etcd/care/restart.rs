@@ -64,13 +64,20 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
     if own(desired, view).is_some_and(|own| own.id == view.leader && successor(facts, own).is_some()) {
         return plan;
     }
-    add_steps(&mut plan, desired, seen);
+    stop(&mut plan);
+    start(&mut plan, desired, seen);
     plan
 }
 
-pub(super) fn add_steps(plan: &mut Plan<etcd::Action>, desired: &Desired, seen: &Observed) {
-    let unit = |verb| etcd::Action::Unit(UnitAction { unit: Unit::Etcd, verb });
+fn unit(verb: Verb) -> etcd::Action {
+    etcd::Action::Unit(UnitAction { unit: Unit::Etcd, verb })
+}
+
+pub(super) fn stop(plan: &mut Plan<etcd::Action>) {
     plan.step(unit(Verb::Stop), WHY);
+}
+
+pub(super) fn start(plan: &mut Plan<etcd::Action>, desired: &Desired, seen: &Observed) {
     plan.step(
         etcd::Action::Render { file: record(&desired.settings, &seen.places, seen.material.as_ref().ok()) },
         "it records the settings that the member runs with",

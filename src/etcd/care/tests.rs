@@ -156,10 +156,16 @@ fn a_member_above_its_old_quota_restarts_without_a_claim_only_if_a_quorum_has_ro
     let beside = |roomy: &[u64], claim| {
         outline(&raised, &Observed { roomy: roomy.iter().copied().collect(), view: of(claim), ..seen(1 << 30) })
     };
-    assert_eq!(beside(&[1, 2], Claimed::Free), "env stop settings start disarm");
-    assert_eq!(beside(&[1, 2], claimed(3)), "env stop settings start disarm");
+    assert_eq!(beside(&[1, 2], Claimed::Free), "env stop disarm settings start");
+    assert_eq!(beside(&[1, 2], claimed(3)), "env stop disarm settings start");
     assert_eq!(beside(&[1, 2], claimed(1)), "env WAIT");
     assert_eq!(beside(&[1, 3], Claimed::Free), "env WAIT");
+    let view = of(Claimed::Free).map(|view| View { leader: 3, ..view });
+    assert_eq!(outline(&raised, &Observed { roomy: [1, 2].into(), view, ..seen(1 << 30) }), "env lead");
+    let is_roomy = |(database_bytes, bytes)| {
+        quota::is_roomy(&seen(1 << 30), &LocalStatus { database_bytes, ..status.clone() }, bytes)
+    };
+    assert_eq!([(1 << 30, 2 << 30), (1 << 20, 1 << 30), (2 << 30, 2 << 30)].map(is_roomy), [true, false, false]);
 }
 
 #[test]

@@ -53,7 +53,7 @@ pub(crate) async fn look(
     if let Some(view) = seen.view.as_ref().filter(|view| needs::members(desired, seen, view)) {
         let asked = poll::poll(view, network).await;
         if quota::is_raised(desired, seen) {
-            seen.roomy = with_room(view, &asked, network).await;
+            seen.roomy = with_room(seen, view, &asked, network).await;
         }
         seen.conditions = asked.conditions;
         seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
@@ -65,12 +65,12 @@ pub(crate) async fn look(
     }
 }
 
-/// Returns the serving voters that have room below the quota that they run with.
-async fn with_room(view: &View, asked: &poll::Poll, network: &dyn Network) -> BTreeSet<u64> {
+/// Returns the serving voters that have room below a larger quota than this member's.
+async fn with_room(seen: &Observed, view: &View, asked: &poll::Poll, network: &dyn Network) -> BTreeSet<u64> {
     let roomy = space::order(view, &asked.serving).into_iter().map(|listed| async move {
         let (name, address) = poll::endpoint_of(listed)?;
         let quota = network.quota(&name, address).await?;
-        (!space::is_nearly_full(asked.answers.get(&listed.id)?.database_bytes, quota)).then_some(listed.id)
+        quota::is_roomy(seen, asked.answers.get(&listed.id)?, quota).then_some(listed.id)
     });
     join_all(roomy).await.into_iter().flatten().collect()
 }

@@ -254,6 +254,7 @@ pub(in crate::etcd) fn outline(desired: &Desired, seen: &Observed) -> String {
             Action::Care(CareStep::Give { .. }) => "give",
             Action::Care(CareStep::Defragment) => "defragment",
             Action::Care(CareStep::ClearCorrupt { .. } | CareStep::ClearNoSpace { .. }) => "disarm",
+            Action::Care(CareStep::MoveLeader { .. }) => "lead",
             Action::Care(CareStep::MakeRoom { .. }) => "room",
             Action::Unit(action) if action.verb == systemd::Verb::Stop => "stop",
             Action::Unit(_) => "start",

@@ -99,9 +99,7 @@ pub fn a_full_database_gets_room_and_a_larger_quota_also_beside_a_dead_master(la
         await_health(lab, &desk)?;
         println!("  healthy {:.0?} after m3 was switched on", start.elapsed());
         let log = lab.masters[2].must("journalctl", &["--boot", "--unit=quorate-*"])?;
-        let has_restarted = log.contains("done: stop quorate-etcd") && !log.contains("claim the lock for restarting");
-        ensure!(has_restarted, "m3 did not restart without a claim:\n{log}");
-        log.lines().filter(|line| line.contains("NOSPACE alarm")).for_each(|line| println!("  {line}"));
+        ensure!(log.contains("done: clear this member's NOSPACE alarm"), "m3 did not restart for its quota:\n{log}");
         desk.run("quorate etcd hash --on m1").map(drop)
     })
 }
