@@ -17,8 +17,8 @@ pub(super) struct Database {
     /// The machines whose file has yet to be defragmented.
     pub(super) full: BTreeSet<usize>,
     pub(super) alarm: bool,
-    /// The machine that makes room.
-    pub(super) compacted_by: Option<usize>,
+    /// The machines that make room during this alarm. A master that returns may begin while another is at it.
+    pub(super) compacted_by: BTreeSet<usize>,
 }
 
 impl Database {
@@ -59,6 +59,7 @@ impl State {
             }
             Request::Alarm(_) => {
                 database.alarm = false;
+                database.compacted_by.clear();
                 Response::Alarm(Done {})
             }
             _ => unreachable!("no simulated database is corrupt"),

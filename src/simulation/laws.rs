@@ -246,9 +246,8 @@ impl State {
         }
         match request {
             Request::LeaseRevoke(_) => drop(self.laws.locked.remove(&machine)),
-            Request::Compaction(_) => self.database.compacted_by = Some(machine),
             // A full database takes no claim, and its leader is defragmented too.
-            Request::MoveLeader(_) if self.database.alarm && self.database.compacted_by == Some(machine) => {}
+            Request::MoveLeader(_) if self.database.alarm && self.database.compacted_by.contains(&machine) => {}
             Request::MoveLeader(_) => self.moves(machine, "the leadership"),
             // Only `Endpoint::view` reads this key.
             Request::Range(read) if read.key == MEMBERS_KEY.as_bytes() => {

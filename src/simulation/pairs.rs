@@ -89,7 +89,7 @@ async fn cause(trouble: Trouble, seat: &Seat) {
                 has_history: true,
                 full: (0..3).collect(),
                 alarm: true,
-                compacted_by: None,
+                compacted_by: [].into(),
             };
         }),
         LostMastersReturn => {

@@ -169,6 +169,9 @@ impl Seat {
             etcd::Action::NoteFormers { masters } => {
                 self.change(|machine| machine.kept.formers = Formers::Of { masters: masters.clone() });
             }
+            etcd::Action::Care(etcd::CareStep::MakeRoom { .. }) => {
+                world.with(|state| state.database.compacted_by.insert(me));
+            }
             etcd::Action::Measure => {
                 world.pause(me, 200, 2000).await;
                 self.change(|machine| machine.kept.measured_ms = Some(world.ms()));
