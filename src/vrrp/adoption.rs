@@ -19,23 +19,34 @@ pub const WAIT: Duration = Duration::from_millis(300);
 /// The time between two looks at the [`Evidence`].
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
+/// The time after which the first tickles count as lost, as when they leave before the VIP takes answers.
+const LOST_AFTER: Duration = Duration::from_millis(100);
+
 /// The proof that tickles reset clients: this host's kernel sends resets. A firewall on either side can prevent that.
 #[derive(Debug, Clone, Copy)]
 pub struct Evidence {
     /// The kernel's count of sent resets that is enough, if it can be read.
     enough: Option<u64>,
     began: Time,
+    /// The size of a second sample, until it is taken.
+    spare: Option<usize>,
 }
 
 impl Evidence {
     /// Starts counting before the first tickles go to so many `clients`. Some of those have left since they were listed.
     pub fn expect(clients: usize, now: Time) -> Self {
-        Self { enough: resets_sent().map(|sent| sent + clients as u64 / 2), began: now }
+        Self { enough: resets_sent().map(|sent| sent + clients as u64 / 2), began: now, spare: Some(clients) }
     }
 
     /// Returns whether enough resets were sent.
     pub fn is_in(self) -> bool {
         self.enough.zip(resets_sent()).is_some_and(|(enough, sent)| sent >= enough)
+    }
+
+    /// Returns, once, how many further clients to tickle if the first ones seem lost. Those ignore another tickle for
+    /// longer than the former holder waits.
+    pub fn second_sample(&mut self, now: Time) -> Option<usize> {
+        self.spare.take_if(|_| now.since(self.began) >= LOST_AFTER)
     }
 
     /// Returns when to look again, while the former holder still waits.

@@ -333,6 +333,8 @@ impl ClientWorker {
             send_to(&tickling.due(now), known.position.index);
             if known.awaited.take_if(|evidence| evidence.is_in()).is_some() {
                 send_list(&self.ports, &known.position, tickling.waiting(now));
+            } else if let Some(count) = known.awaited.as_mut().and_then(|evidence| evidence.second_sample(now)) {
+                tickling.hasten(count, now);
             }
             if tickling.next().is_none() {
                 known.tickling = None;

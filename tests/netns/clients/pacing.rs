@@ -25,8 +25,7 @@ fn await_resets(crowd: Vec<TcpStream>) {
     }
 }
 
-fn hand_over_is_paced(vip: &str) {
-    let mut scene = scene();
+fn hand_over_is_paced(mut scene: Scene, vip: &str) {
     let mut crowd = crowd(&scene, vip, 5);
     // A client that is too new for the list.
     crowd.push(connect(&scene.lab.hosts[CLIENT], vip).unwrap().0);
@@ -35,17 +34,31 @@ fn hand_over_is_paced(vip: &str) {
     assert_eq!(connections(&scene.lab.hosts[scene.active]), 0);
     scene.lab.hosts[scene.active].release();
     await_resets(crowd);
-    assert!(start.elapsed() > Duration::from_secs(3), "all were reset at once");
+    let (took, logs) = (start.elapsed(), [0, 1].map(|at| scene.lab.hosts[at].log()));
+    let [first, second] = logs.each_ref().map(|log| log.lines().rev().take(4).collect::<Vec<_>>().join("\n"));
+    assert!(took > Duration::from_secs(3), "all were reset within {took:?}; the logs, backwards: {first}\n{second}");
 }
 
 #[test]
 fn the_successor_paces_the_resets_after_the_old_daemon_has_exited() {
-    on_wires(|| hand_over_is_paced(VIP));
+    on_wires(|| hand_over_is_paced(scene(), VIP));
 }
 
 #[test]
 fn the_successor_paces_the_resets_over_ipv6() {
-    on_wires(|| hand_over_is_paced(VIP6));
+    on_wires(|| hand_over_is_paced(scene(), VIP6));
+}
+
+#[test]
+fn the_successor_paces_the_resets_although_its_first_tickles_are_lost() {
+    on_wires(|| {
+        let scene = scene();
+        // A tickle has 40 bytes.
+        let rule = format!("tcp sequence 0 quota until {} bytes drop", Pace::here().at_once() * 40);
+        scene.lab.hosts[CLIENT]
+            .sh(&format!("nft 'table inet host {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'"));
+        hand_over_is_paced(scene, VIP);
+    });
 }
 
 /// Hands over while `host` drops the incoming packets that match `rule`, and awaits every client's reset.
