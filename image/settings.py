@@ -6,7 +6,7 @@ from enum import Enum, auto
 # The variables that are stored. PROGRAMS and GO_ROOT are not: they would keep a site on old programs.
 NAMES = (
     "VERSION", "TRUST", "KEYS", "KUBERNETES", "KUBERNETES_MIRROR", "CRICTL", "CRICTL_MIRROR", "ETCD", "CONTAINERD",
-    "PACKAGES", "HTTPS_CA", "MANIFEST_URL", "PROFILE", "ARCHITECTURE",
+    "PACKAGES", "HTTPS_CA", "MANIFEST_URL", "PROFILE", "ARCHITECTURE", "ENCRYPT", "UNATTENDED",
 )
 NEW_ETCD = "3.6"
 # The only series in images of 0.5.0 and earlier.
@@ -17,6 +17,9 @@ FORMS = {
     "CONTAINERD": (r"\d+\.\d+(\.\d+)?", "2.3.9"),
     "ARCHITECTURE": (r"x86-64|arm64", "arm64"),
     "MANIFEST_URL": (r"https://\S+", "https://example.net/manifest.yaml"),
+    "ENCRYPT": (r"yes|no", "yes"),
+    # No kernel name such as /dev/sda: those change between boots.
+    "UNATTENDED": (r"auto|/dev/disk/by-(id|path)/[A-Za-z0-9#+.:=@_*?-]+", "auto or UNATTENDED='/dev/disk/by-id/nvme-Samsung*'"),
 }
 
 

@@ -1,0 +1,55 @@
+"""Runs the installer's choice of a disk on surveys, and its test for a blank disk on files."""
+
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+DISKS = Path(__file__).resolve().parents[2] / "image/mkosi.conf.d/disk/mkosi.extra/usr/lib/bareos/disks.sh"
+
+
+def call(*words, survey=""):
+    script = 'set -euo pipefail; . "$0"; "$@"'
+    ran = subprocess.run(["bash", "-c", script, DISKS, *words], input=survey, text=True, capture_output=True, check=False)
+    return ran.returncode, ran.stdout.strip()
+
+
+def disk(name, gib=40, holds="blank"):
+    return f"{name} {gib << 30} {holds} /dev/disk/by-path/pci-{name} /dev/disk/by-id/ata-{name} /dev/disk/by-id/wwn-{name}\n"
+
+
+class Choice(unittest.TestCase):
+    def test_it_takes_the_only_disk_that_fits(self):
+        for selector, others in [
+            ("auto", disk("sda", 39) + disk("sdc", holds="data")),
+            ("/dev/disk/by-path/pci-sdb", disk("sda")),
+            ("/dev/disk/by-id/*-sdb", disk("sda", holds="unreadable")),
+        ]:
+            self.assertEqual(call("choose", selector, "40", survey=others + disk("sdb")), (0, "sdb"))
+
+    def test_it_never_erases_or_guesses(self):
+        for selector, survey, reason in [
+            ("auto", "\n", "No blank disk"),
+            ("auto", disk("sda", 39) + disk("sdb", holds="data"), "No blank disk"),
+            ("auto", disk("sda") + disk("sdb"), "Several disks fit: sda sdb"),
+            ("auto", disk("sda", holds="unreadable") + disk("sdb"), "Several"),
+            ("auto", disk("sda", holds="unreadable"), "cannot be read"),
+            ("auto", disk("sda") + disk("sdb", holds="bareos"), "sdb holds BareOS"),
+            ("/dev/disk/by-id/nvme-*", disk("sda"), "No disk matches"),
+            ("/dev/disk/by-id/ata-*", disk("sda") + disk("sdb", holds="data"), "Several"),
+            ("/dev/disk/by-id/ata-sda", disk("sda", holds="data") + disk("sdb"), "sda holds data"),
+            ("/dev/disk/by-id/ata-sda", disk("sda", 39), "smaller than 40 GiB"),
+        ]:
+            code, said = call("choose", selector, "40", survey=survey)
+            self.assertEqual(code, 1, said)
+            self.assertIn(reason, said)
+
+    def test_data_without_a_signature_counts_at_both_ends(self):
+        size = 64 << 20
+        for offset, byte, expected in [(0, b"\0", "blank"), (1 << 20, b"x", "data"), (size - 1, b"x", "data")]:
+            with tempfile.NamedTemporaryFile(buffering=0) as file:
+                file.truncate(size)
+                file.seek(offset)
+                file.write(byte)
+                self.assertEqual(call("content", file.name, str(size)), (0, expected))
+        self.assertEqual(call("content", file.name, str(size)), (0, "unreadable"))
