@@ -49,6 +49,12 @@ impl Paths {
 }
 
 paths! {
+    /// Present if BareOS has an encrypted /var.
+    encrypted_var: "run/bareos/encrypted",
+    /// Present if only the recovery key opened that volume, and no TPM could be enrolled.
+    volume_without_tpm: "run/bareos/no-tpm",
+    /// Present once a workstation has stored that volume's recovery key.
+    recovery_key_saved: "var/lib/bareos/recovery-key.saved",
     /// The last decisions about the etcd member, with what they were made from, one JSON document a line.
     decisions: "run/quorate/decisions.jsonl",
     /// Those before, once that file was full.

@@ -12,8 +12,12 @@ pub(super) fn has_terminal() -> bool {
 
 /// Fails unless the answer to `question` is yes.
 pub(super) fn ask(question: &str) -> Result<()> {
-    out::warn(format_args!("{question} [y/N] "));
-    let answer = io::stdin().lines().next().transpose()?.unwrap_or_default();
-    let is_yes = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    let is_yes = matches!(answer(&format!("{question} [y/N]"))?.to_ascii_lowercase().as_str(), "y" | "yes");
     is_yes.then_some(()).context("nothing was changed").context(Exit::Refused)
+}
+
+/// Returns the line that the operator types after `prompt`.
+pub(super) fn answer(prompt: &str) -> Result<String> {
+    out::warn(format_args!("{prompt} "));
+    Ok(io::stdin().lines().next().transpose()?.unwrap_or_default().trim().into())
 }

@@ -10,6 +10,7 @@ use crate::remote::poll::{Poll, poll};
 use crate::remote::ssh::{Connection, together};
 use crate::remote::status::Report;
 use crate::status::Status;
+use crate::status::encryption::Encryption;
 use crate::status::human;
 use crate::{foreign, out, remote};
 use anyhow::{Context, Result, anyhow};
@@ -50,6 +51,7 @@ impl Targets {
     pub(super) fn remind_of_retired(&self) -> Result<()> {
         let Some(Listing { manifest, .. }) = self.listing.get().map(Box::as_ref) else { return Ok(()) };
         let cluster = Cluster::observe(&self.login.login(), manifest, &[]);
+        super::recovery_keys::remind(&self.manifest, &cluster);
         let directory = folder::directory(&self.manifest.with_file_name("pki"), manifest, &cluster)?;
         let history = folder::observe(&directory, manifest, &cluster)?.history(manifest, &cluster, crate::clock::now());
         let undone = Undone::all(&super::retired::facts(&history, manifest, &cluster));
@@ -106,11 +108,13 @@ fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overv
     };
     let exit = |report: &remote::Result<Report>| report.as_ref().map_or(Unexpected, |it| Exit::from_code(it.code));
     let (mut lines, mut errors, mut pages) = (Vec::new(), Vec::new(), Vec::new());
+    let any_encrypted = reports.iter().flatten().any(|report| encryption(report).starts_with("encrypted"));
     for (master, answer) in masters.iter().zip(reports) {
         match answer.as_ref().map_err(|error| anyhow!("{error}")).and_then(|report| Ok((report, page(report)?))) {
             Ok((report, page)) => {
                 let version = foreign::line(report.summary.version.as_deref().unwrap_or("<0.4"));
-                lines.push(format!("{}  {version:<5}  {}", master.name, page.lines().next().unwrap_or_default()));
+                let disk = if any_encrypted { format!("  [{}]", encryption(report)) } else { String::new() };
+                lines.push(format!("{}  {version:<5}  {}{disk}", master.name, page.lines().next().unwrap_or_default()));
                 pages.push((exit(answer), page));
             }
             Err(error) => errors.push(format!("{error:#}")),
@@ -119,6 +123,16 @@ fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overv
     let worst = pages.into_iter().min_by_key(|(exit, _)| rank(exit));
     let page = worst.map(|(_, page)| super::wrap::fitted(page)).unwrap_or_default();
     Overview { lines, errors, page, exit: reports.iter().map(exit).min_by_key(rank).unwrap_or(Unexpected) }
+}
+
+fn encryption(report: &Report) -> &'static str {
+    match serde_json::from_value::<Encryption>(report.document["protection"]["disk"].clone()) {
+        Err(_) => "encryption unknown",
+        Ok(disk) if !disk.encrypted => "not encrypted",
+        Ok(disk) if disk.recovery_key == Some(false) => "encrypted, no recovery key",
+        Ok(disk) if !disk.outside.is_empty() => "encrypted, but not etcd's data",
+        Ok(_) => "encrypted",
+    }
 }
 
 /// Prints a line for each master, then the page of the one that is worst off. With `json`, the documents by name.

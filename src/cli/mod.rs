@@ -71,6 +71,7 @@ mod receive;
 #[cfg(target_os = "linux")]
 pub mod reconcile;
 mod recover;
+mod recovery_keys;
 mod report;
 mod retired;
 pub mod schema;
@@ -89,6 +90,7 @@ pub mod varlink;
 pub mod verify;
 #[cfg(target_os = "linux")]
 mod watch;
+mod wipe;
 mod wrap;
 
 pub use exit::Exit;
@@ -125,6 +127,8 @@ pub enum Verb {
     Recover(recover::RecoverArgs),
     /// Shut the whole site down in order, as for a power failure
     Poweroff(poweroff::PoweroffArgs),
+    /// Destroy the keys and data on a server that has left the cluster
+    Wipe(wipe::WipeArgs),
     /// Print the manifest of an existing cluster, or of its keepalived.conf; changes nothing
     Import(import::ImportArgs),
     #[cfg(target_os = "linux")]
@@ -273,6 +277,7 @@ impl Cli {
             Verb::Fetch(args) => fetch::run(&args),
             Verb::Recover(args) => recover::run(&args),
             Verb::Poweroff(args) => poweroff::run(&args),
+            Verb::Wipe(args) => wipe::run(&args),
             #[cfg(target_os = "linux")]
             Verb::Receive(args) => receive::run(&args),
             #[cfg(target_os = "linux")]

@@ -64,6 +64,12 @@ pub fn run(args: &RecoverArgs) -> Result<Exit> {
     let cluster = Cluster::observe(&args.login.login(), &draft.manifest, &[]);
     draft.follow(&cluster, None, false)?;
     let disks = cluster.hosts.iter().filter_map(|host| inspect(host).transpose()).collect::<Result<Vec<_>, _>>()?;
+    if cluster.hosts.iter().any(|host| host.answer.is_err()) {
+        sayln!(
+            "\nA master with an encrypted disk does not answer while it is locked. If its console asks for a recovery key,\n\
+             unlock it with the key from 'recovery-keys' instead of recovering: that loses nothing."
+        );
+    }
     let choice = choose(&draft.manifest, &cluster, &disks, args.from.as_ref(), source);
     let choice = choice.map_err(anyhow::Error::msg).context(Exit::Refused)?;
     write(&mut draft, &cluster, &choice, backed_up)?;

@@ -28,7 +28,7 @@ pub fn install(paths: &Paths, image: &Image, tell: &mut dyn FnMut(&str)) -> Resu
         Err(error) => return accountant.end(Stage::Failed, Some(&error)).map(Some),
     }
     accountant.tell(Stage::Installs)?;
-    match check_services(&staging, &id, image).and_then(|()| update(paths, &staging, image, tell)) {
+    match check_services(paths, &staging, &id, image).and_then(|()| update(paths, &staging, image, tell)) {
         Ok(()) => {
             staging.clear()?;
             accountant.end(Stage::Installed, None).map(Some)
@@ -61,7 +61,7 @@ fn is_whole(staging: &Staging, id: &str, image: &Image) -> Result<bool, Delivery
     Ok(true)
 }
 
-fn check_services(staging: &Staging, id: &str, image: &Image) -> Result<(), DeliveryError> {
+fn check_services(paths: &Paths, staging: &Staging, id: &str, image: &Image) -> Result<(), DeliveryError> {
     let kernel = staging.path(&format!("{id}_{}.efi", image.version));
     // Another image than BareOS may name or compress its kernel differently.
     if !kernel.exists() {
@@ -69,7 +69,7 @@ fn check_services(staging: &Staging, id: &str, image: &Image) -> Result<(), Deli
     }
     let listed = os_release::value_in(&kernel, services::KEY).map_err(StagingError::from)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(failed("check", &kernel)).map_err(StagingError::from)?.block_on(services::check(listed))
+    runtime.map_err(failed("check", &kernel)).map_err(StagingError::from)?.block_on(services::check(paths, listed))
 }
 
 #[expect(clippy::disallowed_methods, reason = "a driver: it runs systemd-sysupdate, which has no other interface")]

@@ -71,6 +71,9 @@ pub enum DeliveryError {
         /// Their names.
         services: Vec<String>,
     },
+    /// The image is older than disk encryption.
+    #[error("the image cannot open this master's encrypted /var")]
+    CannotUnlock,
     /// The running services are unknown.
     #[error(transparent)]
     Systemd(#[from] Box<crate::systemd::bus::BusError>),
@@ -117,6 +120,7 @@ impl DeliveryError {
                 "put systemd-sysupdate into the image (Debian: systemd-container), or leave 'spec.image.source' out"
                     .into()
             }
+            DeliveryError::CannotUnlock => "build a higher version with this release of quorate, and apply that".into(),
             DeliveryError::Lacks { services } => services::remedy(services),
             DeliveryError::NotInstalled { .. } | DeliveryError::Systemd(_) => {
                 "'journalctl -u quorate-image' shows the full error".into()

@@ -4,6 +4,7 @@
 //! decided. It comes again before the reboot, for an image that was installed by hand.
 
 use super::DeliveryError;
+use crate::paths::Paths;
 use crate::systemd::bus::Bus;
 
 /// The key of os-release that lists an image's services, without their suffix.
@@ -12,12 +13,17 @@ pub const KEY: &str = "BAREOS_SERVICES";
 const UNLISTED: [&str; 2] = ["systemd-", "quorate-"];
 /// An image without these is never blessed on a master with Kubernetes, so stopping them is no remedy.
 const KUBERNETES: [&str; 2] = ["kubelet", "containerd"];
+/// The service that opens an encrypted /var.
+const UNLOCK: &str = "bareos-var";
 
 /// Checks an image with these `listed` services. An image without a list is checked only at its boot.
 ///
 /// # Errors
-/// It lacks a running service, or systemd does not answer.
-pub async fn check(listed: Option<String>) -> Result<(), DeliveryError> {
+/// It cannot open /var, it lacks a running service, or systemd does not answer.
+pub async fn check(paths: &Paths, listed: Option<String>) -> Result<(), DeliveryError> {
+    if paths.encrypted_var().exists() && !listed.iter().flat_map(|it| it.split_whitespace()).any(|it| it == UNLOCK) {
+        return Err(DeliveryError::CannotUnlock);
+    }
     let Some(listed) = listed else { return Ok(()) };
     let running = async { Bus::connect().await?.running_services_of_image().await };
     let services = lacking(&running.await.map_err(Box::new)?, &listed);
@@ -49,6 +55,17 @@ pub(super) fn remedy(lacking: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn an_encrypted_master_refuses_an_image_that_cannot_unlock_it() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::below(root.path());
+        assert!(check(&paths, None).await.is_ok());
+        std::fs::create_dir_all(paths.encrypted_var()).unwrap();
+        for listed in [None, Some("ssh".into())] {
+            assert!(matches!(check(&paths, listed).await, Err(DeliveryError::CannotUnlock)));
+        }
+    }
 
     #[test]
     fn only_running_services_count_and_no_remedy_stops_kubelet() {

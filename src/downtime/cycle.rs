@@ -20,7 +20,7 @@ use crate::etcd::client::ClientError;
 use crate::etcd::cluster::claim::Work;
 use crate::quorum::membership::Safety;
 use crate::turn::owner::Waiver;
-use crate::turn::permission::{Facts, hands_on, may_ask, may_stop};
+use crate::turn::permission::{Facts, hands_on, may_ask, may_stop, unattended};
 use crate::turn::{Held, Maintenance, Owner, Turn};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -100,6 +100,9 @@ impl<H: Host> Absence<H> {
     /// all leases, so waiters that did would keep an orphaned lock on the member list alive.
     pub(crate) async fn take(&self, turn: Turn) -> Result<std::result::Result<Turn, Safety>> {
         let owner = turn.owner();
+        if let Some(ruling) = unattended(owner, self.host.boot_needs_key()) {
+            return Ok(Err(ruling));
+        }
         let request = Request { turn, rule: &|facts| may_ask(facts, owner), beside: beside(owner) };
         let Grant { turn, facts, .. } = match self.take_turn(&request).await? {
             Ok(grant) => grant,

@@ -64,6 +64,11 @@ pub trait Host: Node {
     /// Stores or clears that.
     fn set_failure(&self, owner: Owner, failure: Option<Failure>);
 
+    /// Returns whether its next boot would wait for the disk's recovery key.
+    fn boot_needs_key(&self) -> bool {
+        false
+    }
+
     /// Records the outcome of `owner`'s work, and returns it.
     fn record(&self, owner: Owner, outcome: kubernetes::Result) -> kubernetes::Result {
         let why = outcome.as_ref().err().map(ToString::to_string);
@@ -88,6 +93,10 @@ impl Host for Paths {
         // A network on trial does not outlast the boot, so its note is in /run.
         let path = if note.owner() == Owner::Network { self.network_trial() } else { self.maintenance() };
         durable::replace(&path, &text, 0o644, None).map_err(|error| AbsenceError::Note { why: chain(&error) })
+    }
+
+    fn boot_needs_key(&self) -> bool {
+        self.volume_without_tpm().exists()
     }
 
     async fn stop_vrrp(&self) -> Result<(), String> {

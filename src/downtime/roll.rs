@@ -159,8 +159,8 @@ pub(crate) async fn depart(
 
 async fn lacking_services(paths: &Paths, version: &ImageVersion) -> Option<Next> {
     let why = match os_release::value(paths, version, services::KEY) {
-        Ok(listed) => match services::check(listed).await.err()? {
-            error @ DeliveryError::Lacks { .. } => {
+        Ok(listed) => match services::check(paths, listed).await.err()? {
+            error @ (DeliveryError::Lacks { .. } | DeliveryError::CannotUnlock) => {
                 return Some(Next::Stopped { why: error.to_string(), instead: error.remedy() });
             }
             error => chain(&error),

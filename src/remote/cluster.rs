@@ -46,9 +46,13 @@ pub struct Answer {
 }
 
 fn ask(master: &Connection, manifest: &Manifest) -> Result<Answer> {
-    let in_force = master.in_force()?.filter(|found| found.manifest.cluster_id == manifest.cluster_id);
-    if in_force.is_none() {
+    let in_force = master.in_force()?;
+    if in_force.as_ref().is_some_and(|found| found.manifest.cluster_id != manifest.cluster_id) {
         return Ok(Answer::default());
+    }
+    if in_force.is_none() {
+        let keys = Keys { recovery_key: master.keys()?.recovery_key, ..Keys::default() };
+        return Ok(Answer { keys, ..Answer::default() });
     }
     let status = match master.status() {
         Err(Error::Failed { .. }) => None,
@@ -199,6 +203,11 @@ impl Host {
     /// Returns its installed certificates, if it answers and has any.
     pub fn installed(&self) -> Option<&CertificateSet> {
         self.answer.as_ref().ok()?.keys.installed.as_ref()
+    }
+
+    /// Returns, for an encrypted BareOS disk, the digest of its recovery key once a workstation has stored that.
+    pub fn recovery_key(&self) -> Option<Option<Digest>> {
+        self.answer.as_ref().ok()?.keys.recovery_key
     }
 
     /// Returns its status, if that is known.

@@ -3,6 +3,7 @@
 //! [`cluster`] observes and [`plan`] decides. Every command that a master runs is spelled in `requests`.
 
 pub mod cluster;
+pub mod disk;
 mod failure;
 pub mod listing;
 pub mod plan;

@@ -6,6 +6,7 @@ mod follow;
 pub mod keys;
 pub mod origin;
 pub mod recovery;
+pub mod wipe;
 
 use super::cluster::{Cluster, Host};
 use crate::ident::NodeName;
@@ -68,6 +69,8 @@ pub enum Step {
     Sign,
     /// Deliver the trust file.
     Trust,
+    /// Copy the recovery keys of these masters' disks into the folder, and enrol those that are missing.
+    RecoveryKeys(Vec<NodeName>),
     /// Write the seeds of these masters, which do not answer yet, and stop.
     Seed(Vec<NodeName>),
     /// Evict the pods from these running masters, which the manifest removes.
@@ -108,6 +111,7 @@ impl fmt::Display for Step {
             Step::Install(names) => write!(f, "install this folder's keys and certificates on {}", joined(names, ", ")),
             Step::Sign => f.write_str("sign the manifest"),
             Step::Trust => f.write_str("deliver the trust file"),
+            Step::RecoveryKeys(names) => write!(f, "save the disk recovery key of {}", joined(names, ", ")),
             Step::Seed(names) => write!(f, "write a seed for {}", joined(names, ", ")),
             Step::Drain(names) => write!(f, "drain {}", joined(names, ", ")),
             Step::StopNodes(names) => write!(f, "stop the containers on {}", joined(names, ", ")),
@@ -202,7 +206,8 @@ pub struct Plan {
 impl Plan {
     /// Returns whether the cluster differs from the file, or has unfinished work.
     pub fn has_drift(&self, manifest: &Manifest, cluster: &Cluster) -> bool {
-        self.steps.iter().any(|step| !matches!(step, Step::Keep | Step::Deliver))
+        self.steps.iter().any(|step| !matches!(step, Step::Keep | Step::Deliver | Step::RecoveryKeys(_)))
+            || cluster.hosts.iter().any(|host| host.recovery_key() == Some(None))
             || self.undone.iter().any(|undone| !matches!(undone, Undone::Skipped(_)))
             || cluster.holders(manifest) < cluster.hosts.len()
     }
@@ -258,6 +263,9 @@ fn preparation(folder: &Folder<'_>, cluster: &Cluster, supplies: &Supplies) -> V
     steps.extend(names(&[Supply::NewKeys]).map(Step::NewKeys));
     steps.extend(names(&[Supply::Reissue, Supply::Certify]).map(Step::Issue));
     steps.extend(names(&[Supply::Bundle]).map(Step::Install));
+    let encrypted = cluster.hosts.iter().filter(|host| folder.has_key && host.recovery_key().is_some());
+    let encrypted: Vec<_> = encrypted.map(|host| host.master.name.clone()).collect();
+    steps.extend((!encrypted.is_empty()).then_some(Step::RecoveryKeys(encrypted)));
     steps
 }
 

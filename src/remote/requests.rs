@@ -34,6 +34,7 @@ const KEYS: &str = r#"part() { for file; do [ ! -e "$file" ] || cat "$file"; ech
     part /var/lib/quorate/pki/*.crt
     part /run/quorate/etcd/node.crt /run/quorate/apiserver/*.crt /etc/kubernetes/pki/apiserver-etcd-client.crt
     [ ! -e /var/lib/quorate/pki/enrolled ] || echo enrolled; part
+    if [ -e /run/bareos/encrypted ]; then echo encrypted; part /var/lib/bareos/recovery-key.saved; else part; fi
     part "$1.date"; part "$0""#;
 /// Prints the stored manifests, each ended by a null byte.
 const EARLIER: &str = r#"for file in /var/lib/quorate/manifests/*/manifest.yaml; do cat "$file"; printf '\0'; done"#;
@@ -67,6 +68,8 @@ pub struct Keys {
     pub copies: Vec<Issued>,
     /// True when the installed certificates came without keys.
     pub is_marked_enrolled: bool,
+    /// For an encrypted BareOS disk: the digest of its recovery key, once a workstation has stored that.
+    pub recovery_key: Option<Option<Digest>>,
     /// The digest and date of the last manifest that a workstation began to deliver.
     pub claimed: Option<(Digest, Timestamp)>,
     /// Its copy of the cluster's history.
@@ -114,8 +117,8 @@ impl Connection {
     pub fn keys(&self) -> Result<Keys> {
         let output = self.output(&["sh", "-ec", KEYS, HISTORY, CLAIM_FILE], &[])?;
         let text = String::from_utf8_lossy(&output);
-        let mut parts = text.splitn(5, '\0');
-        let [installed, copies, marker, claim, history] = [(); 5].map(|()| parts.next().unwrap_or_default());
+        let mut parts = text.splitn(6, '\0');
+        let [installed, copies, marker, disk, claim, history] = [(); 6].map(|()| parts.next().unwrap_or_default());
         Ok(Keys {
             installed: CertificateSet::read(installed, &self.name),
             copies: copies
@@ -123,6 +126,7 @@ impl Connection {
                 .flat_map(|it| Issued::all_in(it, &self.name))
                 .collect(),
             is_marked_enrolled: !marker.is_empty(),
+            recovery_key: disk.strip_prefix("encrypted").map(|rest| rest.split_whitespace().next()?.parse().ok()),
             claimed: claim.trim().split_once(' ').and_then(|(digest, date)| digest.parse().ok().zip(date.parse().ok())),
             history: History::read(history),
         })
@@ -325,7 +329,7 @@ impl Connection {
     }
 
     /// Returns the parsed output. An error leaves that out, because it may hold keys.
-    fn answer<T: DeserializeOwned>(&self, words: &[&str], input: &[u8]) -> Result<T> {
+    pub(super) fn answer<T: DeserializeOwned>(&self, words: &[&str], input: &[u8]) -> Result<T> {
         serde_json::from_slice(&self.output(words, input)?).map_err(|_| self.unreadable("unknown JSON"))
     }
 
@@ -350,7 +354,7 @@ impl Connection {
         Error::Failed { master: format!("{} ({})", self.name, self.address), code, cause }
     }
 
-    fn unreadable(&self, why: impl ToString) -> Error {
+    pub(super) fn unreadable(&self, why: impl ToString) -> Error {
         Error::Unreadable(self.name.clone(), why.to_string())
     }
 }

@@ -7,6 +7,7 @@
 mod api;
 mod backup;
 mod cluster;
+mod encryption;
 mod host;
 mod image;
 mod kubernetes;
@@ -154,6 +155,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     turn::turn(status, now, &mut found);
     found.extend(image::roll(status));
     found.extend(image::age(status, now));
+    encryption::disk(status, &mut found);
     found.extend(storm::finding(status, now));
     cluster::masters(status, &mut found);
     cluster::generations(status, &mut found);

@@ -58,7 +58,7 @@ pub struct Event {
 /// Returns `status` with what is local as it is `now`.
 pub fn overlay(mut status: Status, live: &Live, now: Timestamp) -> Status {
     status.units.clone_from(&live.units);
-    let protection = Protection { firewall: firewall(&live.vrrp, now), ..live.protection };
+    let protection = Protection { firewall: firewall(&live.vrrp, now), ..live.protection.clone() };
     status.protection = (protection != Protection::default()).then_some(protection);
     status.storage = room::renewed(std::mem::take(&mut status.storage), &live.storage);
     let Some(host) = status.host.clone() else { return status };

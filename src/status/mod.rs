@@ -11,6 +11,7 @@ pub mod changes;
 pub mod compose;
 pub(crate) mod earlier;
 pub mod elapsed;
+pub mod encryption;
 pub mod findings;
 pub mod hindrance;
 pub mod human;

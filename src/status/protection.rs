@@ -1,10 +1,11 @@
 //! The protection of this host against strangers, as far as it shows: for whoever has to know whether a trust that
 //! rests on it holds (spec/trust.md).
 
+use super::encryption::Encryption;
 use serde::{Deserialize, Serialize};
 
 /// Each is none where it is unknown: on a machine without that firmware, or in a container.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Protection {
     /// True when the firmware starts only what is signed.
@@ -16,17 +17,21 @@ pub struct Protection {
     /// True when the firewall of etcd's ports is known to be in force; nothing where the manifest asks for none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firewall: Option<bool>,
+    /// The encryption of the disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<Encryption>,
 }
 
 impl Protection {
     /// Returns it in words, each with whether it is as strict as it can be.
     pub fn words(&self) -> Vec<(&'static str, bool)> {
-        let Protection { secure_boot, verity, firewall } = *self;
+        let Protection { secure_boot, verity, firewall, ref disk } = *self;
         let word = |known: Option<bool>, yes, no| known.map(|known| (if known { yes } else { no }, known));
         let boot = word(secure_boot, "Secure Boot on", "Secure Boot off");
         let image = word(verity, "image verified by dm-verity", "image not verified");
         let ports = word(firewall, "etcd's ports firewalled", "firewall of etcd's ports not known to be in force");
-        boot.into_iter().chain(image).chain(ports).collect()
+        let disk = word(disk.as_ref().map(|disk| disk.encrypted), "/var encrypted", "/var not encrypted");
+        boot.into_iter().chain(image).chain(disk).chain(ports).collect()
     }
 }
 
@@ -53,7 +58,7 @@ mod tests {
             (Protection::default(), vec![]),
             (Protection { secure_boot: Some(true), ..Protection::default() }, vec![("Secure Boot on", true)]),
             (
-                Protection { secure_boot: Some(false), verity: Some(false), firewall: Some(false) },
+                Protection { secure_boot: Some(false), verity: Some(false), firewall: Some(false), disk: None },
                 vec![
                     ("Secure Boot off", false),
                     ("image not verified", false),

@@ -146,6 +146,14 @@ pub fn may_ask(facts: &Facts, owner: Owner) -> Safety {
     judge(facts, owner.waivers(), |list| busy(list, owner))
 }
 
+/// Holds back a reboot that would end at the prompt for the disk's recovery key. One in maintenance has a person at hand.
+pub fn unattended(owner: Owner, needs_key: bool) -> Option<Safety> {
+    (owner.reboots() && needs_key).then(|| Safety::NotNow {
+        why: "no TPM opens this master's encrypted /var".into(),
+        until: "'quorate maintenance begin' and a reboot with the recovery key at hand".into(),
+    })
+}
+
 /// Decides whether a shutdown or renewal on `me` goes on beside `turn`, under the claim. Neither can wait for weeks.
 ///
 /// The holder's own shutdown needs the claim well before any other may pass its lock, so the two exclude each other.

@@ -340,3 +340,12 @@ fn a_network_trial_keeps_the_lock_until_its_member_and_router_are_back() {
     assert!(is_kept(Here { unhealthy: Some("no leader".into()), ..here.clone() }));
     assert!(!is_kept(here));
 }
+
+#[test]
+fn a_master_that_needs_its_recovery_key_reboots_only_in_maintenance() {
+    use super::permission::unattended;
+    for owner in [Owner::Reboot, Owner::Image, Owner::FleetLock] {
+        assert!(unattended(owner, true).is_some() && unattended(owner, false).is_none());
+    }
+    assert_eq!(unattended(Owner::Maintenance, true), None);
+}

@@ -57,6 +57,7 @@ fn each_case_has_its_verdict() {
         ("converged", Verdict::Fine),
         ("database-full", Verdict::Degraded),
         ("disk-full", Verdict::Failed),
+        ("encrypted-neglected", Verdict::Degraded),
         ("failed-step", Verdict::Failed),
         ("genesis-one-silent", Verdict::Converging),
         ("image-old", Verdict::Fine),

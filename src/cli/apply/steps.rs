@@ -7,7 +7,7 @@ use crate::cli::draft::{Draft, refuse_outdated};
 use crate::cli::kubernetes::{self, Masters, retire};
 use crate::cli::sign::Signer;
 use crate::cli::signed::{Signed, covers, signature_of};
-use crate::cli::{Exit, cluster, consent, pki, report, retired, seed};
+use crate::cli::{Exit, cluster, consent, pki, recovery_keys, report, retired, seed};
 use crate::clock::now;
 use crate::ident::NodeName;
 use crate::manifest::host::joined;
@@ -79,8 +79,12 @@ impl Run<'_, '_> {
     fn finish(mut self) -> Result<()> {
         let steps = self.state.plan.steps.clone();
         let (mut result, mut may_revoke) = (Ok(()), false);
+        let mut keys = Ok(());
         for step in &steps {
-            if result.is_ok() {
+            if result.is_ok() && matches!(step, Step::RecoveryKeys(_)) {
+                // Its failure must not hold up a delivery, which may be a repair.
+                keys = self.take(step);
+            } else if result.is_ok() {
                 result = self.take(step);
                 may_revoke = step.is_kubernetes();
             } else if may_revoke && matches!(step, Step::Revoke(_)) {
@@ -91,7 +95,7 @@ impl Run<'_, '_> {
         }
         self.state.plan.undone.extend(self.awaits_restart.then_some(Undone::Restart));
         self.state.plan.undone.iter().for_each(|undone| warnln!("not done: {undone}"));
-        result?;
+        result.and(keys)?;
         let Draft { path, text, .. } = Draft::read(&self.change.file)?;
         if !covers(&signature_of(&path)?, &text) {
             let file = foreign::path(&path);
@@ -111,6 +115,7 @@ impl Run<'_, '_> {
                 let mut accepted = || save(draft, &self.signed);
                 change.trust.iter().try_for_each(|trust| trust.deliver(cluster, change.wait, &mut accepted))?;
             }
+            Step::RecoveryKeys(names) => recovery_keys::save_all(&change.file, &self.state.cluster, names)?,
             Step::Seed(names) => self.seed(names)?,
             Step::Deliver => self.deliver()?,
             Step::Seal => self.seal()?,

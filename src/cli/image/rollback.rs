@@ -47,6 +47,14 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
         ];
     }
     obstacles.extend(unfinished(&paths)?);
+    // The first release with this verb is the first whose image opens an encrypted disk.
+    if paths.encrypted_var().exists() && !has_verb(&["wipe"]) {
+        sayln!(
+            "do not roll back to '{shown}': its image cannot open this master's encrypted /var.\n\
+             To go back, reinstall this master without encryption."
+        );
+        return Ok(Exit::Refused);
+    }
     if obstacles.is_empty() {
         sayln!("'{shown}' reads what this master has stored: the rollback can go ahead");
         if paths.kubernetes().join("admin.conf").exists() {

@@ -262,3 +262,47 @@ fn a_repeated_apply_makes_up_for_the_restart_after_a_recovery() {
     let sealed = cluster(&file, [Some(&file); 3], &status);
     assert_eq!(plan(&folder(&file), &sealed), Ok(vec![Keep, Deliver, Step::Restart(names("m1 m2 m3"))]));
 }
+
+#[test]
+fn each_folder_gets_the_recovery_keys_but_only_a_missing_one_is_drift() {
+    let file = manifest(&[FORMED]);
+    for is_saved in [false, true] {
+        let mut cluster = cluster(&file, [Some(&file); 3], &healthy());
+        cluster.hosts[1].answer.as_mut().unwrap().keys.recovery_key = Some(is_saved.then_some(file.digest));
+        let planned = super::plan(&folder(&file), &cluster, NOW.parse().unwrap()).unwrap();
+        assert_eq!(planned.steps, [Keep, RecoveryKeys(names("m2")), Deliver]);
+        assert_eq!(planned.has_drift(&file, &cluster), !is_saved);
+        assert_eq!(plan(&Folder { has_key: false, ..folder(&file) }, &cluster), Ok(vec![Deliver]));
+    }
+}
+
+#[test]
+fn only_a_host_that_both_the_manifest_and_etcd_lack_may_be_wiped() {
+    use super::wipe::{Refusal::*, Target, permit};
+    let (before, after) = (manifest(&[FORMED]), manifest(&[&REPLACED[..], &[SECOND]].concat()));
+    let renumbered = manifest(&[FORMED, SECOND, REPLACED[2]]);
+    let target = |in_force: &Manifest, address: &str| Target {
+        in_force: Some(in_force.clone()),
+        earlier: vec![before.clone()],
+        addresses: vec!["10.20.0.100".parse().unwrap(), address.parse().unwrap()],
+        ..Target::default()
+    };
+    let name = |text: &str| text.parse().unwrap();
+    let m3 = || target(&before, "10.20.0.13");
+    for (target, cluster, quorum, member, expected) in [
+        (m3(), &after, true, "10.20.0.14", Ok(name("m3"))),
+        (target(&after, "10.20.0.13"), &after, true, "[fd00::1]", Ok(name("m3"))),
+        (m3(), &before, true, "10.20.0.11", Err(Listed(name("m3")))),
+        (m3(), &renumbered, true, "10.20.0.11", Err(Listed(name("m3")))),
+        (target(&after, "10.20.0.12"), &after, true, "10.20.0.11", Err(Listed(name("m2")))),
+        (m3(), &after, true, "10.20.0.13", Err(Unfinished)),
+        (m3(), &after, true, "a.name", Err(Unfinished)),
+        (m3(), &after, false, "10.20.0.14", Err(NoQuorum)),
+        (Target { has_seed: true, ..m3() }, &after, true, "10.20.0.14", Err(Seeded)),
+        (Target { in_force: None, ..m3() }, &after, true, "10.20.0.14", Err(Stranger)),
+        (target(&after, "10.20.0.77"), &after, true, "10.20.0.14", Err(Stranger)),
+    ] {
+        let list = json!({ "quorum": quorum, "members": [{ "peerUrls": [format!("https://{member}:2380")] }] });
+        assert_eq!(permit(&target, cluster, &[serde_json::from_value(list).unwrap()]), expected, "{member}");
+    }
+}

@@ -317,7 +317,7 @@ fn what_guards_this_host_is_told_as_the_daemon_says_it_now() {
         assert_eq!(seen.protection.and_then(|protection| protection.firewall), expected);
     }
     let protection = Protection { secure_boot: Some(true), ..Protection::default() };
-    let seen = overlay(document(), &Live { protection, ..live() }, at(41));
+    let seen = overlay(document(), &Live { protection: protection.clone(), ..live() }, at(41));
     assert_eq!(seen.protection, Some(protection));
 }
 

@@ -63,6 +63,7 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::apply_is_all_or_nothing_and_an_absent_master_catches_up_from_its_peers,
     servers::the_manual_works_with_ipv6_alone,
     workstation::of_two_administrators_one_wins_and_the_other_fetches,
+    workstation::a_master_that_missed_its_replacement_is_wiped_and_a_member_is_not,
     team::two_administrators_take_turns_and_etcd_refuses_every_retired_certificate,
     workstation::a_lost_folder_gets_a_new_ca_under_writes,
     servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,

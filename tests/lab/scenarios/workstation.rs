@@ -2,7 +2,7 @@
 
 use super::servers::{HEALTHY, form, generation, init, seeded};
 use crate::harness::Lab;
-use crate::harness::master::Master;
+use crate::harness::master::{Fittings, Master};
 use crate::harness::workstation::{Workstation, blocks};
 use anyhow::{Result, ensure};
 use std::time::{Duration, Instant};
@@ -56,6 +56,50 @@ pub fn the_manual_forms_a_cluster_and_replaces_a_dead_master(lab: &mut Lab) -> R
         desk.run(APPLY)?;
         ensure!(generation(&lab.masters[0])? == 4, "the manifest was signed with nothing to do");
         lab.await_converged()
+    })
+}
+
+pub fn a_master_that_missed_its_replacement_is_wiped_and_a_member_is_not(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        lab.masters[2].etcdctl(&["put", "witness", "a-secret-value"])?;
+        let wipe = &blocks("encryption.md", "Wipe a server")?[0];
+        desk.expect(&format!("{wipe} --name m3"), 3, "it is m3, a member")?;
+        desk.accept_host_key("10.20.0.100", 30)?;
+        desk.expect("quorate wipe 10.20.0.100 --name m3", 3, "a member")?;
+
+        desk.run("cp manifest.yaml outdated.yaml")?;
+        let (third, fourth) =
+            (desk.run("grep 'name: \"m3\"' manifest.yaml")?, blocks("masters.md", "Replace a master")?);
+        desk.edit(third.trim(), &fourth[0])?;
+        desk.expect(&format!("{wipe} --name m3"), 3, "it is m3, a member")?;
+        lab.masters[2].cut_power()?;
+        desk.expect(&format!("{APPLY} --yes"), 75, "seeds/m4.iso")?;
+        let new = lab.new_master(4)?;
+        let mut old = std::mem::replace(&mut lab.masters[2], new);
+        install(lab, desk, &[2])?;
+        desk.run(APPLY)?;
+        old.fit(Fittings { bare: true, ..Fittings::default() });
+        let secrets = format!("grep -rlE 'a-secret-value|BEGIN CERTIFICATE' '{}'/lib/quorate*", old.var().display());
+        lab.masters.push(old);
+        lab.boot_all()?;
+        desk.accept_host_key("10.20.0.13", 90)?;
+
+        lab.masters[0].cut_power()?;
+        desk.expect(wipe, 3, "add '--name m3'")?;
+        desk.expect(&format!("{wipe} --name m2"), 3, "nothing was wiped")?;
+        desk.expect(&secrets, 0, ".wal")?;
+        desk.expect(&format!("{wipe} --name m3 --manifest outdated.yaml"), 0, "may remain")?;
+        lab.masters[3].await_off(Duration::from_secs(90))?;
+        desk.expect(&secrets, 1, "")?;
+
+        desk.edit(desk.run("grep 'name: \"m1\"' manifest.yaml")?.trim(), &third.trim().replace("m3", "m5"))?;
+        desk.expect(&format!("{APPLY} --yes"), 75, "seeds/m5.iso")?;
+        lab.masters.remove(0).wipe()?;
+        desk.attach(&mut lab.masters[2], "seeds/m5.iso")?;
+        lab.boot_all()?;
+        desk.accept_host_key("10.20.0.13", 90)?;
+        desk.expect(&format!("{APPLY}; quorate status --on m5"), 0, HEALTHY)
     })
 }
 

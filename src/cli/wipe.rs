@@ -1,0 +1,107 @@
+//! `quorate wipe`: destroys the keys and data on a server that has left the cluster.
+
+use super::cluster::{self, LoginArgs};
+use super::{Exit, consent};
+use crate::ident::NodeName;
+use crate::manifest::Manifest;
+use crate::remote::Error;
+use crate::remote::disk::Wiped;
+use crate::remote::plan::wipe::{Target, permit};
+use crate::remote::ssh::{Connection, together};
+use anyhow::{Context, Result, anyhow};
+use quorate_base::sayln;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+/// Arguments of `quorate wipe`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Nothing is archived. On BareOS, all of /var goes, with the pods' local volumes.\n\n\
+    Exit codes: 0 wiped, 3 refused and nothing changed, 8 not finished.")]
+pub struct WipeArgs {
+    /// The address of the former master
+    #[arg(value_name = "ADDRESS")]
+    address: IpAddr,
+    /// Its name, in place of the question at the terminal
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// The manifest that lists the remaining masters
+    #[arg(long, value_name = "FILE", default_value = "manifest.yaml")]
+    manifest: PathBuf,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+/// Runs the verb.
+///
+/// # Errors
+/// The host has not left the cluster, the name is another, or the wipe did not finish.
+pub fn run(args: &WipeArgs) -> Result<Exit> {
+    let (file, address) = (cluster::manifest(&args.manifest)?.1, args.address);
+    let mut host = Connection { login: args.login.login(), name: "host".parse()?, address, known_as: None };
+    host.name = former_name(&host, &file)?;
+    let typed = match &args.name {
+        Some(name) => name.clone(),
+        None if consent::has_terminal() => {
+            sayln!("{address} was {}. This destroys its keys and data, and powers it off.", host.name);
+            let typed = consent::answer("Type the master's name:")?;
+            // The question may have been open for hours.
+            host.name = former_name(&host, &file)?;
+            typed
+        }
+        None => String::new(),
+    };
+    let name = &host.name;
+    if typed != name.as_str() {
+        let why = anyhow!("nothing was wiped: {address} was {name}; if you mean that master, add '--name {name}'");
+        return Err(why).context(Exit::Refused);
+    }
+    let unfinished =
+        || format!("{name} may still hold keys or data; repeat this command, or erase its disks from the BMC");
+    report(&host, &host.wipe().with_context(unfinished).context(Exit::Failed)?);
+    Ok(Exit::Fine)
+}
+
+fn former_name(host: &Connection, file: &Manifest) -> Result<NodeName> {
+    let target = Target {
+        in_force: host.in_force()?.map(|found| found.manifest),
+        earlier: host.earlier()?,
+        name: match host.status() {
+            Err(Error::Failed { .. }) => None,
+            status => status?.document["host"].as_str().map(str::to_owned),
+        },
+        addresses: host.addresses()?,
+        has_seed: host.has_seed()?,
+    };
+    let listing = cluster::listing(file, &host.login, &[])?;
+    let masters: Vec<_> =
+        listing.manifest.masters.iter().filter(|it| !listing.silent.contains_key(&it.address)).collect();
+    let lists: Vec<_> = together(&masters, |master| host.login.to(master).members()).into_iter().flatten().collect();
+    let permitted = permit(&target, &listing.manifest, &lists);
+    permitted.with_context(|| format!("{} was not wiped", host.address)).context(Exit::Refused)
+}
+
+fn report(Connection { name, address, .. }: &Connection, wiped: &Wiped) {
+    if wiped.has_no_keys {
+        sayln!("{name}  its encrypted /var has no key left; delete its file in 'recovery-keys'");
+    } else if wiped.is_whole {
+        sayln!("{name}  its keys and etcd's data are overwritten, and /var is removed");
+    } else {
+        sayln!("{name}  its keys and etcd's data are overwritten; logs, images, pods' volumes and your own files stay");
+    }
+    wiped.spared.iter().for_each(|directory| {
+        sayln!("{name}  '{directory}' was not overwritten: it is a mount, a link's target or another etcd's")
+    });
+    wiped
+        .outside
+        .iter()
+        .for_each(|directory| sayln!("{name}  '{directory}' lay outside /var; its files are overwritten"));
+    if !wiped.has_no_keys || !wiped.outside.is_empty() || !wiped.spared.is_empty() {
+        sayln!(
+            "On an unencrypted disk, copies of keys, Secrets, logs and pods' data may remain in free or remapped blocks.\n\
+             Erase such a disk from the BMC before it leaves your control."
+        );
+    }
+    sayln!(
+        "{name}  should power off now; check that. To reuse it, run 'ssh-keygen -R {address}', and boot it with a new seed only."
+    );
+}

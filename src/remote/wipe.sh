@@ -1,0 +1,60 @@
+#!/bin/sh
+# Destroys a former master's keys and data, and powers it off. It prints the lines that src/remote/disk.rs reads.
+# The manifests and the SSH keys go last, so that an interrupted wipe can be repeated.
+set -eu
+state=/var/lib/quorate
+destroy=/usr/lib/bareos/destroy-var
+is_whole=false
+[ ! -x $destroy ] || [ ! -e /dev/disk/bareos ] || is_whole=true
+
+is_outside() {
+    [ "$(stat --format=%d "$1/")" != "$(stat --format=%d /var/)" ]
+}
+
+# erase DIRECTORY TEST...: overwrites and removes the files in it. Mounts and links that lead out of it are only named.
+erase() {
+    [ -d "$1" ] || return 0
+    top=$(realpath "$1")
+    shift
+    findmnt --list --noheadings --output TARGET | sed -n "s,^$top/,spared &,p"
+    find "$top" -xdev -type l -exec realpath --quiet --canonicalize-existing {} + | sed "\,^$top/,d; \,^/run/,d; s/^/spared /"
+    if is_outside "$top"; then
+        echo "outside $top"
+    elif $is_whole && [ -e /run/bareos/encrypted ]; then
+        return 0
+    fi
+    find "$top" -xdev "$@" -type f -exec shred --force --iterations=1 {} +
+    find "$top" -xdev "$@" ! -type d -delete
+    # A mount point stays.
+    find "$top" -xdev -mindepth 1 -type d -empty -delete 2>/dev/null || true
+}
+
+has_other_etcd() {
+    [ -e $state/etcd/other-etcd ] ||
+        [ -n "$(find -L /proc/[0-9]*/fd -maxdepth 1 -samefile /var/lib/etcd/member/snap/db 2>/dev/null)" ]
+}
+
+# Unlike a name, a pattern may match nothing.
+systemctl stop 'kubelet.*' 'quorate-vrrpd.*' 'quorate-etcd*' 'quorate-backup.*' 'quorate-image*' 'quorate-host.*'
+if ! $is_whole && has_other_etcd; then
+    [ ! -e /var/lib/etcd/member ] || echo "spared /var/lib/etcd"
+else
+    erase /var/lib/etcd
+fi
+for directory in /var/lib/quorate-etcd /var/lib/quorate-migration /etc/kubernetes /var/lib/kubelet/pki; do erase $directory; done
+[ ! -w /etc/quorate/drop ] || erase /etc/quorate/drop
+erase $state ! -path "$state/manifests*" ! -path "$state/trust*" ! -path "$state/ssh*" \
+    ! -name other-etcd ! -name network.json ! -name highwater.json
+sync
+if $is_whole; then
+    $destroy --left-the-cluster
+    echo whole
+    erase /var/lib/ssh
+else
+    erase $state ! -name other-etcd >/dev/null
+fi
+sync
+# Not every disk can discard.
+fstrim --all >/dev/null 2>&1 || true
+systemd-run --quiet --on-active=2 --timer-property=AccuracySec=1 \
+    systemctl --no-block --job-mode=replace-irreversibly start poweroff.target
