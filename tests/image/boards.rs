@@ -12,7 +12,11 @@ use std::path::Path;
 use std::time::Duration;
 
 const NO_UUID: Option<&str> = Some("00000000-0000-0000-0000-000000000000");
-const OTHER_UUID: Option<&str> = Some("4c4c4544-0051-3510-8057-b4c04f4d3232");
+pub const OTHER_UUID: Option<&str> = Some("4c4c4544-0051-3510-8057-b4c04f4d3232");
+
+/// Installs version 1 from the disk of [`with_update`].
+pub const UPDATE: &str =
+    "mount -o ro /dev/vda /mnt && /usr/lib/systemd/systemd-sysupdate --transfer-source=/mnt update";
 
 fn without_tpm() -> Server {
     Server { without_tpm: true, nvme: true, ..Server::default() }
@@ -89,21 +93,26 @@ pub fn another_tpm_gets_one_remedy_and_the_old_board_still_works(site: &mut Site
 pub fn a_released_disk_without_a_uuid_keeps_its_id_and_key_across_update_and_fallback(
     site: &mut Site,
 ) -> anyhow::Result<()> {
-    update_and_fall_back(site, Server { uuid: NO_UUID, ..without_tpm() })
+    update_and_fall_back(site, Server { uuid: NO_UUID, ..without_tpm() }).map(drop)
 }
 
 pub fn a_released_disk_keeps_its_sealed_key_across_update_and_fallback(site: &mut Site) -> anyhow::Result<()> {
-    update_and_fall_back(site, Server { nvme: true, ..Server::default() })
+    update_and_fall_back(site, Server { nvme: true, ..Server::default() }).map(drop)
 }
 
-fn update_and_fall_back(site: &mut Site, server: Server) -> anyhow::Result<()> {
+/// Adds a disk with the files of version 1.
+pub fn with_update(site: &Site, server: Server) -> anyhow::Result<Server> {
     let volume = site.image.with_file_name("update.ext4");
     site.workstation()?.run(&format!(
         "cd '{}'; rm -rf ../update; mkdir ../update; ln bareos_1.efi bareos_1.*.raw ../update
          mkfs.ext4 -q -F -d ../update ../update.ext4 1G",
         site.image.display()
     ))?;
-    let server = with_disk(server, &volume, "raw");
+    Ok(with_disk(server, &volume, "raw"))
+}
+
+pub fn update_and_fall_back(site: &mut Site, server: Server) -> anyhow::Result<Workstation> {
+    let server = with_update(site, server)?;
     let desk = install(site, &site.released_disk()?, server.clone())?;
     let id = voter(&desk)?;
     if !server.without_tpm {
@@ -114,8 +123,7 @@ fn update_and_fall_back(site: &mut Site, server: Server) -> anyhow::Result<()> {
         };
         wait::until("a sealed key", Duration::from_secs(BOOT), |_, _| {}, sealed)?;
     }
-    let update = "mount -o ro /dev/vda /mnt && /usr/lib/systemd/systemd-sysupdate --transfer-source=/mnt update";
-    for (command, version) in [(update, 1), ("bootctl set-oneshot bareos_0.efi", 0)] {
+    for (command, version) in [(UPDATE, 1), ("bootctl set-oneshot bareos_0.efi", 0)] {
         desk.run(&format!("{SSH} '{command} && sync'"))?;
         site.start(server.clone())?;
         ensure!(voter(&desk)? == id, "version {version} has another id");
@@ -125,5 +133,5 @@ fn update_and_fall_back(site: &mut Site, server: Server) -> anyhow::Result<()> {
             &format!("version {version}"),
         )?;
     }
-    Ok(())
+    Ok(desk)
 }

@@ -357,7 +357,7 @@ impl Machine {
     }
 
     /// Returns a program of the tools tree, which sees the lab's directories under their own paths.
-    fn tool(&self, program: &str) -> Command {
+    pub fn tool(&self, program: &str) -> Command {
         let mut command = Command::new("chroot");
         command.arg(&self.tools).arg(program);
         command

@@ -9,6 +9,7 @@
 mod boards;
 mod cluster;
 mod damage;
+mod encrypted;
 mod extension;
 #[path = "../lab/harness/mod.rs"]
 mod harness;
@@ -22,6 +23,7 @@ mod scenarios;
 mod serial;
 mod server;
 mod site;
+mod sync_latency;
 mod tpm;
 mod update;
 #[allow(dead_code, reason = "the bench builds again")]
@@ -45,9 +47,13 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         "roll" => ROLL,
         "metal" => return harness::runner::main(METAL),
         "boards" => return harness::runner::main(BOARDS),
+        "encrypted" => return harness::runner::main(ENCRYPTED),
+        "sync-latency" => return harness::runner::main(SYNC_LATENCY),
         "saturated" => return harness::runner::main(SATURATED),
         "kubernetes" => return harness::runner::main(KUBERNETES),
-        other => anyhow::bail!("no IMAGE_SUITE '{other}': boot, update, roll, metal, boards, saturated or kubernetes"),
+        other => anyhow::bail!(
+            "no IMAGE_SUITE '{other}': boot, update, roll, metal, boards, encrypted, sync-latency, saturated or kubernetes"
+        ),
     })
 }
 
@@ -67,6 +73,15 @@ const BOARDS: &[Named<Site>] = scenarios![
     boards::a_released_disk_without_a_uuid_keeps_its_id_and_key_across_update_and_fallback,
     boards::a_released_disk_keeps_its_sealed_key_across_update_and_fallback,
 ];
+
+const ENCRYPTED: &[Named<Site>] = scenarios![
+    encrypted::a_plain_disk_of_the_last_release_updates_and_shows_its_data,
+    encrypted::an_unattended_installation_lives_through_updates_and_a_new_board,
+    encrypted::a_replaced_master_is_wiped_and_takes_a_new_seed,
+];
+
+/// A benchmark.
+const SYNC_LATENCY: &[Named<Site>] = scenarios![sync_latency::measure_etcd_with_and_without_encryption,];
 
 /// A benchmark.
 const SATURATED: &[Named<Site>] = scenarios![saturated::measure_etcd_beside_busy_pods,];

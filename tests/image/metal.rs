@@ -17,7 +17,7 @@ const HEALTHY: &str = "3 of 3 voters healthy";
 /// Seconds for a boot on an emulated processor of a busy machine.
 pub const BOOT: u64 = 600;
 /// An emulated processor cannot keep up with the timing that `init` writes. `make test-servers` runs the page with it.
-const SLOW_VRRP: &str =
+pub const SLOW_VRRP: &str =
     "sed -i 's/advertiseInterval: 100ms/advertiseInterval: 1s/; s/interval: 300ms/interval: 1s/' manifest.yaml";
 
 /// Installs onto a disk that holds the same image, as in a reinstallation.
@@ -54,6 +54,7 @@ fn install(site: &mut Site) -> anyhow::Result<()> {
     answer("Install on which disk", 4, disk)?;
     ensure!(written()? == before, "the disk was written to without consent");
     answer("holds data", 2, &format!("erase {disk}"))?;
+    answer("Encrypt /var", 1, "")?;
     answer("Type 'erase vda'", 1, "")?;
     answer("BareOS is installed", 1, "")?;
     machine.await_on_console("Power down", 1)?;

@@ -14,6 +14,8 @@ pub struct Server {
     pub without_tpm: bool,
     /// True for an NVMe disk in place of the SATA disk.
     pub nvme: bool,
+    /// True for logical sectors of 4,096 bytes.
+    pub is_4kn: bool,
     /// QEMU's arguments for further devices.
     pub devices: Vec<String>,
 }
@@ -21,6 +23,7 @@ pub struct Server {
 impl Server {
     /// Returns QEMU's arguments. The second port has no cable.
     pub fn arguments(&self, disk: &Path, console: &Path, keyboard: &Path) -> Vec<String> {
+        let sectors = if self.is_4kn { ",logical_block_size=4096,physical_block_size=4096" } else { "" };
         let mut pairs = vec![
             ("-m", "3072".to_owned()),
             // An idle master takes four fifths of one emulated processor, and a login then makes etcd miss its deadlines.
@@ -30,7 +33,10 @@ impl Server {
             ("-drive", format!("if=none,id=disk,cache=unsafe,file={}", disk.display())),
             (
                 "-device",
-                format!("{},drive=disk,bootindex=2", if self.nvme { "nvme,serial=boot" } else { "ide-hd,bus=ide.0" }),
+                format!(
+                    "{},drive=disk,bootindex=2{sectors}",
+                    if self.nvme { "nvme,serial=boot" } else { "ide-hd,bus=ide.0" }
+                ),
             ),
             ("-device", "e1000e,netdev=lan,mac=52:54:00:00:00:01,romfile=".into()),
             ("-device", "e1000e,id=spare,mac=52:54:00:00:01:01,romfile=".into()),

@@ -11,9 +11,10 @@ use crate::machine::Machine;
 use crate::processor::Processor;
 use crate::server::Server;
 use crate::{versions, world};
+use anyhow::Context as _;
 use std::fs;
 use std::net::UdpSocket;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::UNIX_EPOCH;
 
@@ -45,8 +46,27 @@ fn kubernetes() -> anyhow::Result<Option<String>> {
 /// Signs the image with the Secure Boot key of the released ones, so that their firmware accepts it as an update.
 const SAME_KEYS: &str = "ln -s ~/quorate/target/image/keys keys";
 
-/// The last release that took the machine id from the firmware.
-const FIRMWARE_ID_RELEASE: &str = "5cdbffd5";
+/// Returns the release whose disk this suite updates. For the boards, that is the last with the firmware's machine id.
+fn release() -> Option<&'static str> {
+    match crate::suite().as_str() {
+        "boards" => Some("5cdbffd5"),
+        "encrypted" => Some("d64ad06d"),
+        _ => None,
+    }
+}
+
+/// Builds the image of Getting started with further `variables` in a folder of this name, unless it is there.
+fn build(programs: &Programs, trust: &Path, name: &str, variables: &str) -> anyhow::Result<()> {
+    let directory = versions::directory(programs);
+    let desk = Workstation::new(&directory.join(name), &directory.join("desk/admin"), &programs.quorate())?;
+    let stamp = format!("{} {variables}", versions::stamp(&versions::released(programs)?, trust)?);
+    let stamped = desk.folder.join("stamp");
+    if fs::read_to_string(&stamped).is_ok_and(|found| found == stamp) {
+        return Ok(());
+    }
+    desk.run(&format!("rm -rf image stamp keys; {SAME_KEYS}\n{} {variables}", blocks("getting-started.md", "1.")?[0]))?;
+    Ok(fs::write(stamped, stamp)?)
+}
 
 /// Returns the folder of the image that this suite boots.
 fn image_name() -> &'static str {
@@ -54,13 +74,18 @@ fn image_name() -> &'static str {
 }
 
 impl Site {
-    /// Returns a disk image of [`FIRMWARE_ID_RELEASE`], as version 0.
+    /// Returns a disk image of this suite's [`release`], as version 0.
     pub fn released_disk(&self) -> anyhow::Result<PathBuf> {
         versions::released_disk(
-            FIRMWARE_ID_RELEASE,
+            release().context("this suite has no release")?,
             0,
             &versions::directory(&self.programs).join("desk/allowed_signers"),
         )
+    }
+
+    /// Returns a file of the build with encryption and an unattended medium, which is version 0.
+    pub fn encrypted(&self, file: &str) -> PathBuf {
+        versions::directory(&self.programs).join("encrypted/site/image").join(file)
     }
 
     /// Returns a workstation with an empty folder and the key that the image trusts.
@@ -69,9 +94,12 @@ impl Site {
         Workstation::in_lab(&self.work, &key, &versions::release(&self.programs).join("quorate"))
     }
 
-    /// Boots m2 and m3.
+    /// Boots the containers that are off.
     pub fn boot_peers(&mut self) -> anyhow::Result<()> {
-        self.peers.iter_mut().try_for_each(|peer| peer.boot(&self.inside, &self.work.join("root")))
+        self.peers
+            .iter_mut()
+            .filter(|peer| !peer.is_on())
+            .try_for_each(|peer| peer.boot(&self.inside, &self.work.join("root")))
     }
 
     /// Switches every master off.
@@ -100,23 +128,16 @@ impl World for Site {
     fn prepare(programs: &Programs) -> anyhow::Result<()> {
         let directory = versions::directory(programs);
         let trust = Desk::kept(&directory.join("desk"), &programs.quorate())?.trust();
-        if crate::suite() == "boards" {
-            versions::released_disk(FIRMWARE_ID_RELEASE, 0, &trust)?;
+        release().map(|commit| versions::released_disk(commit, 0, &trust)).transpose()?;
+        let encrypts = matches!(crate::suite().as_str(), "encrypted" | "sync-latency");
+        // A fallback to a release needs its etcd series.
+        let etcd = if release().is_some() || encrypts { "ETCD=3.5" } else { "ETCD=3.6" };
+        if encrypts {
+            build(programs, &trust, "encrypted", &format!("KUBERNETES= {etcd} VERSION=0 ENCRYPT=yes UNATTENDED=auto"))?;
         }
-        let desk = Workstation::new(&directory.join(image_name()), &directory.join("desk/admin"), &programs.quorate())?;
-        let (stamp, stamped) = (versions::stamp(&versions::released(programs)?, &trust)?, desk.folder.join("stamp"));
         let profile =
             kubernetes()?.map_or("KUBERNETES=".into(), |node| format!("KUBERNETES={node} PACKAGES=open-iscsi"));
-        if fs::read_to_string(&stamped).is_ok_and(|found| found == stamp) {
-            return Ok(());
-        }
-        // The boards fall back to a release, which has etcd 3.5.
-        let etcd = if crate::suite() == "boards" { "3.5" } else { "3.6" };
-        desk.run(&format!(
-            "rm -rf image stamp keys; {SAME_KEYS}\n{} {profile} ETCD={etcd}",
-            blocks("getting-started.md", "1.")?[0]
-        ))?;
-        Ok(fs::write(stamped, stamp)?)
+        build(programs, &trust, image_name(), &format!("{profile} {etcd}"))
     }
 
     fn furnish(inside: Inside, programs: &Programs) -> anyhow::Result<Self> {
