@@ -3,7 +3,7 @@
 use crate::boards::{OTHER_UUID, UPDATE, update_and_fall_back, voter, with_update};
 use crate::harness::master::Master;
 use crate::harness::workstation::{KUBERNETES, Workstation, blocks};
-use crate::harness::{checkout, must, wait};
+use crate::harness::{must, wait};
 use crate::metal::{BOOT, M1, SLOW_VRRP, SSH, seed_for_one};
 use crate::server::Server;
 use crate::site::Site;
@@ -123,12 +123,7 @@ fn recovery_key(site: &mut Site, desk: &Workstation, _: &Server) -> Result<()> {
 
 fn update(site: &mut Site, desk: &Workstation, server: &Server) -> Result<()> {
     const GUID: &str = "d719b2cb-3d3a-4596-a3bc-dad00e67656f";
-    desk.run(&format!("cp '{}'/secure-boot.* .", checkout().join("target/image/keys").display()))?;
-    let sign = format!(
-        "cd \"$0\"; head -c32 /dev/urandom >hash; sbsiglist --owner {GUID} --type sha256 --output list hash
-         sbvarsign --key secure-boot.key --cert secure-boot.crt --include-attrs --output dbx dbx list"
-    );
-    must(site.machine.tool("sh").args(["-ec", &sign]).arg(&desk.folder))?;
+    desk.run("python3 ~/quorate/tests/image/dbx.py ~/quorate/target/image/keys >dbx")?;
     desk.run(&format!("{SSH} dd bs=64k iflag=fullblock of=/sys/firmware/efi/efivars/dbx-{GUID} <dbx"))?;
     let pcr = || desk.run(&format!("{SSH} cat /sys/class/tpm/tpm0/pcr-sha256/7"));
     let before = pcr()?;
