@@ -6,9 +6,10 @@ use serde::Deserialize;
 use std::net::IpAddr;
 
 const RECOVERY_KEY: &str = "/usr/lib/bareos/recovery-key";
-/// A volume of cloud-init counts only if quorate has found a manifest on it.
+/// A volume of cloud-init counts only if quorate has found a manifest on it. An ejected CD can keep its link.
 const HAS_SEED: &str = r#"for link in /dev/disk/by-label/*; do
-        [ "${link##*/}" != QUORATE ] && [ ! -e "/run/quorate/collected/volume-${link##*/}/manifest.yaml" ] || exec echo true
+        [ "${link##*/}" = QUORATE ] || [ -e "/run/quorate/collected/volume-${link##*/}/manifest.yaml" ] || continue
+        case $(LC_ALL=C head -c0 "$link" 2>&1) in *'No medium'*) ;; *) exec echo true ;; esac
     done; echo false"#;
 const WIPE: &str = include_str!("wipe.sh");
 

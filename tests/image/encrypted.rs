@@ -193,7 +193,6 @@ pub fn a_replaced_master_is_wiped_and_takes_a_new_seed(site: &mut Site) -> Resul
     desk.run(APPLY)?;
     desk.expect(wipe, 3, "detach the seed")?;
     site.machine.order("eject -f seed")?;
-    desk.await_output(&format!("{SSH} test ! -e /dev/disk/by-label/QUORATE"), "", 60)?;
     let start = desk.run(&format!("{SSH} cat /sys/class/block/sda6/start"))?;
     desk.expect(wipe, 0, "has no key left")?;
     site.machine.await_on_console("Power down", 1)?;
