@@ -194,7 +194,7 @@ impl Taker<'_> {
             since: looked.state.since,
             every: self.backup.every,
         };
-        match turn(&inspector.me, &seats(&found), due, now()) {
+        match turn(&inspector.me, &seats(&found, self.manifest), due, now()) {
             Turn::Take => {}
             _ if self.at_once && found.leader.is_ok() => {}
             Turn::NotBefore(moment) => {
@@ -391,14 +391,18 @@ fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
     serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
 
-fn seats(look: &Look) -> Vec<Seat> {
+fn seats(look: &Look, manifest: &Manifest) -> Vec<Seat> {
     let Ok(leader) = look.leader else { return Vec::new() };
     let seat = |found: &crate::etcd::survey::inspect::Found| Seat {
         name: found.listed.name.clone(),
         serves: found.listed.role == Role::Voter && found.condition == Condition::Healthy,
         leads: found.listed.id == leader,
     };
-    look.members.iter().map(seat).collect()
+    look.members
+        .iter()
+        .map(seat)
+        .filter(|seat| manifest.arbiter().is_none_or(|it| it.name.as_str() != seat.name))
+        .collect()
 }
 
 fn newest(record: &Record) -> Option<Newest> {

@@ -136,7 +136,7 @@ fn tell(file: &Path, against: Option<&Path>, verdict: &Verdict) -> Result<Exit> 
     };
     report::print(&parsed.remarks());
     let manifest = &parsed.manifest;
-    let masters = manifest.masters.len();
+    let masters = manifest.voters.len();
     sayln!(
         "{}: cluster '{}', generation {}, {masters} master{}, {} may be lost, digest {}",
         foreign::path(file),
@@ -161,8 +161,8 @@ fn document(verdict: &Verdict) -> Exit {
                 "clusterId": manifest.cluster_id,
                 "generation": manifest.generation,
                 "digest": manifest.digest,
-                "masters": manifest.masters.len(),
-                "mayBeLost": crate::quorum::tolerance(manifest.masters.len()),
+                "masters": manifest.voters.len(),
+                "mayBeLost": crate::quorum::tolerance(manifest.voters.len()),
             }));
             Exit::Fine
         }

@@ -44,7 +44,7 @@ pub(super) fn manifest(file: &Path) -> Result<(String, Manifest)> {
 /// Finds the masters that the cluster of `file` has now.
 pub(super) fn listing(file: &Manifest, login: &Login, skip: &[NodeName]) -> Result<Listing> {
     let listing = list(login, file, skip);
-    let Manifest { masters, generation, .. } = &listing.manifest;
+    let Manifest { voters: masters, generation, .. } = &listing.manifest;
     if let Some(Master { name, address, .. }) = masters.iter().find(|it| listing.foreign.contains(&it.address)) {
         let why = anyhow!(
             "the host at {address} is not {name}, but a master of another cluster; check your SSH configuration"
@@ -52,7 +52,7 @@ pub(super) fn listing(file: &Manifest, login: &Login, skip: &[NodeName]) -> Resu
         return Err(why).context(Exit::Refused);
     }
     let seats = |masters: &[Master]| masters.iter().map(|it| (it.name.clone(), it.address)).collect::<Vec<_>>();
-    if seats(masters) != seats(&file.masters) {
+    if seats(masters) != seats(&file.voters) {
         let names = joined(masters.iter().map(|master| &master.name), ", ");
         warnln!("note: your file differs from generation {generation}, which is in force; using its masters {names}");
     }
@@ -65,7 +65,7 @@ pub(super) fn one(file: &Manifest, login: &Login, name: &NodeName) -> Result<cra
     if let Some(listed) = file.master(name) {
         let is_it = |found: &Manifest| {
             let is_other = |it: &Master| it.address == listed.address && it.name != *name;
-            found.cluster_id == file.cluster_id && !found.masters.iter().any(is_other)
+            found.cluster_id == file.cluster_id && !found.voters.iter().any(is_other)
         };
         match login.to(listed).in_force() {
             Ok(Some(found)) if !is_it(&found.manifest) => {}
@@ -82,10 +82,10 @@ pub(super) fn one(file: &Manifest, login: &Login, name: &NodeName) -> Result<cra
 /// Returns the masters that `names` lists; all of them for an empty list.
 pub(super) fn named<'a>(manifest: &'a Manifest, names: &[NodeName]) -> Result<Vec<&'a Master>> {
     if let Some(name) = names.iter().find(|name| manifest.master(name).is_none()) {
-        let known = joined(manifest.masters.iter().map(|master| &master.name), ", ");
+        let known = joined(manifest.voters.iter().map(|master| &master.name), ", ");
         return Err(anyhow!("the manifest has no master '{name}'; it has {known}")).context(Exit::Usage);
     }
-    Ok(manifest.masters.iter().filter(|master| names.is_empty() || names.contains(&master.name)).collect())
+    Ok(manifest.voters.iter().filter(|master| names.is_empty() || names.contains(&master.name)).collect())
 }
 
 /// Repeats `attempt` while it ends as waiting, for at most `limit`, and prints each new reason.

@@ -35,7 +35,7 @@ pub fn run(args: &FetchArgs) -> Result<Exit> {
     let file = foreign::path(&args.manifest);
     let Listing { manifest, silent, .. } = list(&args.login.login(), &listing(args)?, &[]);
     silent.values().for_each(|why| warnln!("quorate: {why}"));
-    let down = manifest.masters.iter().filter(|it| silent.contains_key(&it.address)).map(|it| it.name.clone());
+    let down = manifest.voters.iter().filter(|it| silent.contains_key(&it.address)).map(|it| it.name.clone());
     let cluster = Cluster::observe(&args.login.login(), &manifest, &down.collect::<Vec<_>>());
     let Signed { manifest, text, signature } = Signed::in_force(&cluster)?;
     // A symbolic link stays one.

@@ -27,7 +27,7 @@ pub(super) fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cl
         ledger: directory.ledger()?,
         ..Pki::default()
     };
-    for master in &manifest.masters {
+    for master in &manifest.voters {
         let file = directory.bundle(&master.name);
         pki.orders.insert(master.name.clone(), directory.orders(&master.name)?);
         let bytes = if file.try_exists()? { report::read(&file)? } else { continue };

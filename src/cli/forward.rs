@@ -71,13 +71,7 @@ impl Targets {
         }
         let listing = cluster::listing(&file, &login, &[])?;
         Ok(Some(
-            self.listing
-                .get_or_init(|| listing.into())
-                .manifest
-                .masters
-                .iter()
-                .map(|master| login.to(master))
-                .collect(),
+            self.listing.get_or_init(|| listing.into()).manifest.voters.iter().map(|master| login.to(master)).collect(),
         ))
     }
 

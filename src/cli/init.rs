@@ -9,7 +9,7 @@ mod keys;
 mod site;
 
 use super::{Exit, report};
-use crate::ident::{Digest, Generation};
+use crate::ident::{Digest, Generation, NodeName};
 use crate::manifest::parse::parse;
 use crate::pki::bundle::fingerprint;
 use crate::pki::ca_directory::{CaDirectory, Signs};
@@ -32,6 +32,9 @@ pub struct InitArgs {
     /// Number of masters: 3 or 5, or with --test also 1 or 2
     #[arg(long, value_name = "N", default_value_t = 3)]
     masters: usize,
+    /// Make this one of the masters an arbiter: a small machine that only votes
+    #[arg(long, value_name = "NAME")]
+    arbiter: Option<NodeName>,
     /// Name of the cluster
     #[arg(long, default_value = "prod-east")]
     name: String,
@@ -62,6 +65,7 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
         let in_a_test = policy::judge(masters, Environment::Test, Generation(1), &Acknowledgements::default());
         let instead = match in_a_test {
             Ruling::Refused { .. } => instead,
+            _ if masters == 2 => "add a third master, which may be a small machine that '--arbiter NAME' marks; or start a trial with '--test'".to_owned(),
             _ => "start with 3 masters, or for a trial with '--test'".to_owned(),
         };
         return Err(anyhow::anyhow!("{why}: {instead}")).context(Exit::Refused);
@@ -73,6 +77,11 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
     text.extend(
         api.map(|api| format!("  {api}\n  networks: {{ pods: [10.244.0.0/16] }}   # as in your CNI plugin's file\n")),
     );
+    if let Some(name) = &args.arbiter {
+        let unknown =
+            || format!("--arbiter {name} names no master; give the name of a --master, or without those m{masters}");
+        text = with_arbiter(&text, name).with_context(unknown).context(Exit::Usage)?;
+    }
     match parse("", text.as_bytes()) {
         Ok(parsed) => advice::print(&parsed.advice),
         Err(findings) => {
@@ -82,6 +91,13 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
     }
     say!("{text}");
     Ok(Exit::Fine)
+}
+
+/// Adds the role to a master's line, in which the name may be quoted.
+fn with_arbiter(text: &str, name: &NodeName) -> Option<String> {
+    let start =
+        [format!("- {{ name: {name},"), format!("- {{ name: \"{name}\",")].into_iter().find(|it| text.contains(it))?;
+    Some(text.replacen(&start, &format!("{start} role: arbiter,"), 1))
 }
 
 /// Returns the fingerprint of the cluster CA, if there is one. Of a chain, that is the certificate of the CA's key.
@@ -199,7 +215,7 @@ mod tests {
                 let text =
                     starter("trial", masters, None, environment, ca, &random_uuid().unwrap(), "2026-11-22T20:00:00Z");
                 let parsed = parse("manifest.yaml", text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}"));
-                assert_eq!((parsed.manifest.masters.len(), parsed.manifest.ca), (masters, ca));
+                assert_eq!((parsed.manifest.voters.len(), parsed.manifest.ca), (masters, ca));
             }
         }
     }

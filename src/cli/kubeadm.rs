@@ -84,7 +84,7 @@ apiServer:
 ",
         manifest.generation, manifest.name, manifest.name, endpoint
     );
-    for name in api::names(manifest, &manifest.masters) {
+    for name in api::names(manifest, manifest.servers()) {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "    - \"{name}\"");
     }
@@ -109,11 +109,11 @@ etcd:
 
 /// Returns the ranges. kubeadm takes one of each family, and the API server needs its own address's family first.
 fn networking(manifest: &Manifest) -> String {
-    let v4_first = manifest.masters.first().is_none_or(|master| master.address.is_ipv4());
+    let v4_first = manifest.voters.first().is_none_or(|master| master.address.is_ipv4());
     let mut text = String::new();
     let mut services = manifest.service_ranges.clone();
     if services.is_empty() && !v4_first {
-        services.extend(manifest.masters.first().map(|master| api::default_services(master.address)));
+        services.extend(manifest.voters.first().map(|master| api::default_services(master.address)));
     }
     for (key, ranges) in [("podSubnet", &manifest.pod_ranges), ("serviceSubnet", &services)] {
         let first = |v4: bool| ranges.iter().find(|range| range.address.is_ipv4() == v4).map(ToString::to_string);

@@ -82,7 +82,7 @@ fn masters(args: &MigrateArgs) -> Result<Vec<Connection>> {
         cluster::listing(&cluster::manifest(&args.manifest)?.1, &args.login.login(), &args.without)?.manifest;
     cluster::named(&manifest, &args.without)?;
     let left: Vec<_> = manifest
-        .masters
+        .voters
         .iter()
         .filter(|it| !args.without.contains(&it.name))
         .map(|it| args.login.login().to(it))

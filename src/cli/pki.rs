@@ -169,7 +169,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         }
     }
     let (mut rows, mut bundles) = (Vec::new(), 0);
-    for master in &manifest.masters {
+    for master in &manifest.voters {
         let is_enrolled = desk.ca_directory.enrolled(&master.name)?.is_some();
         let is_stolen = args.anew.contains(&master.name);
         let had = desk.ca_directory.current(&master.name)?;
@@ -211,7 +211,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         report::print_json(&told);
         return Ok(Exit::Fine);
     }
-    if let Some(master) = manifest.masters.first().filter(|_| rows.iter().any(|row| row["did"] == "issued")) {
+    if let Some(master) = manifest.voters.first().filter(|_| rows.iter().any(|row| row["did"] == "issued")) {
         sayln!("the new node certificates last until {:.0}", desk.node(&manifest, master).not_after);
     }
     if bundles > 0 {

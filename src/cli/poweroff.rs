@@ -72,7 +72,7 @@ pub fn run(args: &PoweroffArgs) -> Result<Exit> {
     let listing = cluster::listing(&cluster::manifest(&args.manifest)?.1, &login, &[])?;
     let mut failures = Failures::default();
     let mut masters = Vec::new();
-    for master in &listing.manifest.masters {
+    for master in &listing.manifest.voters {
         match listing.silent.get(&master.address) {
             Some(error @ Error::Unreachable(_)) => failures.add(error),
             _ => masters.push(login.to(master)),
@@ -105,6 +105,8 @@ pub fn run(args: &PoweroffArgs) -> Result<Exit> {
 
 /// Returns the Nodes that are no masters, as the first master with a working API lists them.
 fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures) -> Vec<Connection> {
+    let masters: &Vec<_> =
+        &masters.iter().filter(|it| manifest.servers().any(|server| server.name == it.name)).cloned().collect();
     if masters.is_empty() {
         failures.add("the workers stay on, because no master can list them");
     }
@@ -118,7 +120,7 @@ fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures)
         None
     });
     let is_worker =
-        |node: &Node| manifest.masters.iter().all(|it| !node.addresses.contains(&it.address)) && !node.is_master;
+        |node: &Node| manifest.voters.iter().all(|it| !node.addresses.contains(&it.address)) && !node.is_master;
     let connect = |node: &Node| {
         let name = node.name.split('.').next()?.parse().or_else(|_| "worker".parse()).ok()?;
         Some(Connection { name, address: *node.addresses.first()?, ..masters.first()?.clone() })

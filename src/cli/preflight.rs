@@ -55,7 +55,7 @@ pub(super) fn on_all(file: &Path, skip: &[NodeName], login: &LoginArgs) -> Resul
     let (text, manifest) = cluster::manifest(file)?;
     cluster::named(&manifest, skip)?;
     let masters: Vec<_> =
-        manifest.masters.iter().filter(|it| !skip.contains(&it.name)).map(|it| login.login().to(it)).collect();
+        manifest.voters.iter().filter(|it| !skip.contains(&it.name)).map(|it| login.login().to(it)).collect();
     // One after the other first, because ssh may ask questions.
     masters.iter().try_for_each(Connection::log_in)?;
     let problems = together(&masters, |master| master.preflight(&text, skip));
@@ -78,7 +78,7 @@ async fn here(manifest: &Manifest, skip: &[NodeName]) -> Result<Vec<Problem>> {
         network::Observed::Links(links) => links,
         network::Observed::Unknown { why } => return Err(anyhow!(why)),
     };
-    let addresses = manifest.masters.iter().filter(|master| !skip.contains(&master.name)).map(|master| master.address);
+    let addresses = manifest.voters.iter().filter(|master| !skip.contains(&master.name)).map(|master| master.address);
     let (own, peers): (Vec<_>, Vec<_>) = addresses.partition(|at| links.iter().any(|link| link.holds(*at)));
     let own = *own
         .first()

@@ -12,7 +12,7 @@ use crate::manifest::next::{successor, with_phase};
 use crate::manifest::{EtcdPhase, Manifest};
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::knows_lost_cluster;
-use crate::remote::plan::recovery::{Choice, Disk, Source, choose, refuses_data};
+use crate::remote::plan::recovery::{Choice, Disk, Source, choose, lacks_keys, refuses_data};
 use crate::remote::{self, word};
 use anyhow::{Context, Result, anyhow, ensure};
 use jiff::{SignedDuration, Timestamp};
@@ -89,6 +89,14 @@ pub fn run(args: &RecoverArgs) -> Result<Exit> {
     draft.save()?;
     sayln!("Next:");
     (1..).zip(next_steps(args, &cluster, from)).for_each(|(number, step)| sayln!("  {number}. {step}"));
+    if args.backup.is_none() && lacks_keys(&draft.manifest, &cluster, from) {
+        sayln!(
+            "\n{from} is the arbiter, so the API stays down until a server runs. It lacks Kubernetes' CA keys, the service\n\
+             account key and the key of the Secrets. A server that returns with its /etc/kubernetes has them. For new\n\
+             servers, run 'quorate backup decrypt' on the newest backup, and then\n\
+             'quorate kubernetes up --keys kubernetes-keys.json'. Without these keys, encrypted Secrets are lost."
+        );
+    }
     Ok(Exit::Fine)
 }
 

@@ -34,7 +34,7 @@ pub(super) fn revocable(facts: &Facts<'_>, cluster: &Cluster) -> Result<Vec<Issu
         Some(name) => {
             anyhow!("{name} does not show the masters of generation {} as etcd's only voters", in_force.generation)
         }
-        None if ready.len() < quorum(in_force.masters.len()) => anyhow!("too few masters answer"),
+        None if ready.len() < quorum(in_force.voters.len()) => anyhow!("too few masters answer"),
         None => return Ok(retired),
     };
     Err(why).context(Exit::Waiting)

@@ -74,7 +74,7 @@ fn former_name(host: &Connection, file: &Manifest) -> Result<NodeName> {
     };
     let listing = cluster::listing(file, &host.login, &[])?;
     let masters: Vec<_> =
-        listing.manifest.masters.iter().filter(|it| !listing.silent.contains_key(&it.address)).collect();
+        listing.manifest.voters.iter().filter(|it| !listing.silent.contains_key(&it.address)).collect();
     let lists: Vec<_> = together(&masters, |master| host.login.to(master).members()).into_iter().flatten().collect();
     let permitted = permit(&target, &listing.manifest, &lists);
     permitted.with_context(|| format!("{} was not wiped", host.address)).context(Exit::Refused)

@@ -20,7 +20,7 @@ use crate::etcd::client::ClientError;
 use crate::etcd::cluster::claim::Work;
 use crate::quorum::membership::Safety;
 use crate::turn::owner::Waiver;
-use crate::turn::permission::{Facts, hands_on, may_ask, may_stop, unattended};
+use crate::turn::permission::{Facts, hands_on, last_server, may_ask, may_stop, unattended};
 use crate::turn::{Held, Maintenance, Owner, Turn};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -103,6 +103,9 @@ impl<H: Host> Absence<H> {
         if let Some(ruling) = unattended(owner, self.host.boot_needs_key()) {
             return Ok(Err(ruling));
         }
+        if let Err(ruling) = self.spare_api(owner).await {
+            return Ok(Err(ruling));
+        }
         let request = Request { turn, rule: &|facts| may_ask(facts, owner), beside: beside(owner) };
         let Grant { turn, facts, .. } = match self.take_turn(&request).await? {
             Ok(grant) => grant,
@@ -135,6 +138,9 @@ impl<H: Host> Absence<H> {
         if let refused @ Err(_) = self.judge(&request, Ok(&outlook)) {
             return Ok(refused);
         }
+        if let Err(ruling) = self.spare_api(Owner::Reboot).await {
+            return Ok(Err(ruling));
+        }
         match self.take_turn(&request).await {
             // etcd had a quorum a moment ago, so another master probably has the member list locked.
             Err(error @ ClientError::TimedOut { .. }) => {
@@ -142,6 +148,12 @@ impl<H: Host> Absence<H> {
             }
             taken => Ok(taken?),
         }
+    }
+
+    /// Holds `owner` back on the last server. Work on Kubernetes decides that by its own urgency.
+    async fn spare_api(&self, owner: Owner) -> std::result::Result<(), Safety> {
+        let is_needed = !owner.is_kubernetes() && super::relief::is_last_server(&self.host, &self.desired).await;
+        is_needed.then(last_server).map_or(Ok(()), |(why, until)| Err(Safety::NotNow { why, until }))
     }
 
     /// Reads whether this master still holds the lock for `owner`.
@@ -166,6 +178,8 @@ impl<H: Host> Absence<H> {
         let owner = turn.owner();
         if reboots || owner == Owner::Maintenance {
             self.host.leave_node(reboots).await;
+            // The evicted pods may have overloaded the other server.
+            self.spare_api(owner).await?;
         }
         drain(&self.host, owner, &turn.reason).await?;
         if !reboots {

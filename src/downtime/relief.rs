@@ -3,7 +3,8 @@
 use super::cycle::drain;
 use super::host::Host;
 use super::{Absence, AbsenceError, Asked};
-use crate::etcd::Desired;
+use crate::etcd::care::{defragment, restart};
+use crate::etcd::{Desired, Observed};
 use crate::journal::chain;
 use crate::kubernetes::presence::Presence;
 use crate::kubernetes::relief::{Relief, Stop, decide};
@@ -54,8 +55,21 @@ async fn observe(host: &impl Host, stop: Stop, own: IpAddr, peers: impl Iterator
 
 /// Returns whether another master can serve the clients while this one's member pauses.
 pub(super) async fn can_send_clients_away(host: &impl Host, desired: &Desired) -> bool {
-    observe(host, Stop::BeforeMember, desired.address, desired.peers().map(|(_, address)| address)).await
+    observe(host, Stop::BeforeMember, desired.address, desired.other_servers().map(|(_, address)| address)).await
         == Relief::HandOver
+}
+
+/// Returns whether only this server's API works, beside an arbiter. It asks the servers: their notices are too old where
+/// one fault leaves no spare.
+pub(super) async fn is_last_server(host: &impl Host, desired: &Desired) -> bool {
+    let others = desired.other_servers().map(|(_, address)| address);
+    desired.is_beside_arbiter() && observe(host, Stop::Planned, desired.address, others).await == Relief::Keep
+}
+
+/// Adds that fact to `seen`, if the member is due for a pause.
+pub async fn observe_for_care(host: &impl Host, desired: &Desired, seen: &mut Observed) {
+    let is_due = seen.view.is_some() && (restart::is_due(desired, seen) || defragment::is_due(desired, seen));
+    seen.is_last_server = is_due && is_last_server(host, desired).await;
 }
 
 /// Takes a listed API server away from pods before its member pauses, if another master's can serve them. A failure is
@@ -113,7 +127,8 @@ impl<H: Host> Absence<H> {
     async fn hands_over(&self, job: Job) -> Result<bool> {
         let Some(stop) = job.stop.filter(|_| job.locking != Locking::Skip) else { return Ok(false) };
         let facts = self.facts().await;
-        let routers = facts.routers().filter_map(|name| self.desired.members.get(name));
+        let routers =
+            self.desired.other_servers().filter(|(name, _)| facts.routers().any(|it| it == *name)).map(|it| it.1);
         match observe(&self.host, stop, self.desired.address, routers).await {
             Relief::HandOver => Ok(true),
             // Only the drain's note keeps the lock of an owner that outlives the process.

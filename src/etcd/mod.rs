@@ -30,6 +30,7 @@
 //! | [`task`] | what the driver of a step gets beside the step |
 
 mod action;
+pub mod arbiter;
 pub mod care;
 pub mod change;
 pub mod client;
@@ -88,6 +89,9 @@ pub struct Desired {
     pub address: IpAddr,
     /// Every master and its address, this one included.
     pub members: BTreeMap<NodeName, IpAddr>,
+    /// The one of them that only votes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arbiter: Option<NodeName>,
     /// The masters of earlier generations that this host knows of and the manifest no longer names. While none of
     /// [`Self::members`] is a member, one of them may be.
     pub former: BTreeMap<NodeName, IpAddr>,
@@ -115,7 +119,8 @@ impl Desired {
         Self {
             me: master.name.clone(),
             address: master.address,
-            members: manifest.masters.iter().map(|master| (master.name.clone(), master.address)).collect(),
+            members: manifest.voters.iter().map(|master| (master.name.clone(), master.address)).collect(),
+            arbiter: manifest.arbiter().map(|arbiter| arbiter.name.clone()),
             former: BTreeMap::new(),
             phase: manifest.etcd.clone(),
             follows: manifest.follows,
@@ -158,6 +163,21 @@ impl Desired {
     /// Returns whether `formed.follows` gives up `cluster`.
     pub fn gives_up(&self, cluster: u64) -> bool {
         self.follows == Some(cluster) && !self.may_be(cluster)
+    }
+
+    /// Returns whether the member of this name is the arbiter's. It is the last choice for a leader.
+    pub fn is_arbiter(&self, name: &str) -> bool {
+        self.arbiter.as_ref().is_some_and(|arbiter| arbiter.as_str() == name)
+    }
+
+    /// Returns the other masters that can serve the API.
+    pub fn other_servers(&self) -> impl Iterator<Item = (&NodeName, &IpAddr)> {
+        self.peers().filter(|(name, _)| !self.is_arbiter(name.as_str()))
+    }
+
+    /// Returns whether this is a server in a cluster with an arbiter, where a spare vote need not mean a spare server.
+    pub fn is_beside_arbiter(&self) -> bool {
+        self.arbiter.as_ref().is_some_and(|arbiter| *arbiter != self.me)
     }
 
     /// Returns the other masters.

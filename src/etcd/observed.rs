@@ -47,6 +47,15 @@ pub struct Observed {
     /// Those of them that have room below a larger quota; read only while this member's quota is old.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub roomy: BTreeSet<u64>,
+    /// The size of the largest of their databases; asked only with the conditions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub largest_database: Option<u64>,
+    /// The free space under the data directory, while that holds no member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub free_mib: Option<u64>,
+    /// True if the API would stop with this member; asked only beside an arbiter, while care is due.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_last_server: bool,
     /// For how long this host's member has not been defragmented, in this boot; none when it was not at all.
     pub defragmented_ago: Option<Duration>,
     /// The damage at which the log becomes unreadable; looked for only when etcd does not start from it.

@@ -468,6 +468,9 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         }
         Due::Blocked(blocked) => plan.block(blocked),
     }
+    if plan.steps.is_empty() {
+        plan.steps.extend(super::arbiter::hand_back(facts(desired, seen, view)));
+    }
     plan
 }
 

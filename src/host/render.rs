@@ -26,11 +26,12 @@ pub fn environment(manifest: &Manifest) -> Option<String> {
     if let Some(proxy) = &host.proxy {
         let mut direct =
             BTreeSet::from(["localhost", "127.0.0.0/8", "::1", ".svc", ".cluster.local"].map(String::from));
-        direct.extend(api::names(manifest, &manifest.masters).into_iter().chain(proxy.bypass.iter().cloned()));
+        direct.extend(api::names(manifest, manifest.servers()).into_iter().chain(proxy.bypass.iter().cloned()));
+        direct.extend(api::own_names(manifest, manifest.arbiter().cloned().as_slice()));
         direct.extend(manifest.routers.iter().flat_map(|router| &router.vip.addresses).map(ToString::to_string));
         let links = host.networks.values().flat_map(|network| &network.links);
         direct.extend(links.flat_map(|link| &link.addresses).map(|net| net.addr().to_string()));
-        let default = manifest.masters.first().filter(|_| manifest.api.is_some() && manifest.service_ranges.is_empty());
+        let default = manifest.voters.first().filter(|_| manifest.api.is_some() && manifest.service_ranges.is_empty());
         let default = default.map(|master| api::default_services(master.address));
         let ranges = manifest.pod_ranges.iter().chain(&manifest.service_ranges).chain(&default);
         direct.extend(ranges.map(|range| range.net().trunc().to_string()));

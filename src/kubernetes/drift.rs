@@ -36,8 +36,7 @@ pub struct Found {
 
 /// Returns the names that the certificate of `me` needs and does not have. Other masters' names are of no use to it.
 pub fn lacking(manifest: &Manifest, me: &Master, settings: &Settings, has: &[String]) -> Vec<String> {
-    let (mut needed, others) =
-        (api::names(manifest, std::slice::from_ref(me)), api::own_names(manifest, &manifest.masters));
+    let (mut needed, others) = (api::names(manifest, me.server()), api::own_names(manifest, &manifest.voters));
     for name in settings.names().iter().map(|name| api::canonical(name)) {
         needed.extend((!others.contains(&name) && !needed.contains(&name)).then_some(name));
     }

@@ -2,6 +2,7 @@
 
 use super::version::Version;
 use super::{Result, documents, encryption, hardening, items};
+use crate::manifest::role::Server;
 use crate::manifest::{Manifest, Master, api};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -164,7 +165,7 @@ pub struct Site<'a> {
     /// The manifest in force.
     pub manifest: &'a Manifest,
     /// This master.
-    pub me: &'a Master,
+    pub me: Server<'a>,
     /// The output of `quorate kubeadm`.
     pub generated: Settings,
 }

@@ -113,9 +113,9 @@ fn settings(kind: &str, fields: &str) -> Result<Settings> {
 fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
     let mut manifest =
         crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
-    let network = manifest.host.as_mut().unwrap().networks.get_mut(&manifest.masters[0].name).unwrap();
+    let network = manifest.host.as_mut().unwrap().networks.get_mut(&manifest.voters[0].name).unwrap();
     network.addresses.push("fd00:20::11/64".parse().unwrap());
-    let site = Site { manifest: &manifest, me: &manifest.masters[0], generated: Settings::default() };
+    let site = Site { manifest: &manifest, me: manifest.servers().next().unwrap(), generated: Settings::default() };
     let own = "patches: { directory: /p }\nnodeRegistration: { kubeletExtraArgs: [{ name: v, value: '2' }] }";
     let given = settings("Init", own).unwrap();
     let flags = json!([{ "name": "v", "value": "2" }, { "name": "node-ip", "value": "10.20.0.11,fd00:20::11" }]);
@@ -133,7 +133,7 @@ fn the_users_api_flags_replace_the_generated_ones() {
     let flags = |list| settings("Cluster", &format!("apiServer: {{ extraArgs: [{list}] }}")).unwrap();
     let generated = flags("{ name: a, value: ours }, { name: b, value: ours }");
     let given = flags("{ name: a, value: theirs }, { name: bind-address, value: '::' }");
-    let text = Site { manifest: &manifest, me: &manifest.masters[0], generated }.init(&given, v(34), &[]);
+    let text = Site { manifest: &manifest, me: manifest.servers().next().unwrap(), generated }.init(&given, v(34), &[]);
     let all = documents(&text).unwrap();
     let values: Vec<_> = items(&all[1]["apiServer"]["extraArgs"]).map(|flag| flag["value"].as_str().unwrap()).collect();
     assert_eq!(values, ["theirs", "::", "ours"]);
@@ -176,7 +176,7 @@ fn a_kubeconfig_gets_a_new_server_only_if_quorate_wrote_the_old_one_and_the_new_
 fn only_a_hardened_cluster_gets_the_defaults_and_the_users_flags_win() {
     let manifest =
         crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
-    let site = Site { manifest: &manifest, me: &manifest.masters[0], generated: Settings::default() };
+    let site = Site { manifest: &manifest, me: manifest.servers().next().unwrap(), generated: Settings::default() };
     let mut given = settings("Cluster", "apiServer: { extraArgs: [{ name: audit-log-maxage, value: '7' }] }").unwrap();
     assert_eq!(items(&site.cluster(&given, v(34))["apiServer"]["extraArgs"]).count(), 1);
     given.harden();

@@ -1,5 +1,6 @@
 //! The names of the API server and the default service range, which certificates, kubeadm and the proxy share.
 
+use super::role::Server;
 use super::scalar::Cidr;
 use super::{ApiService, Manifest, Master};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -23,12 +24,13 @@ pub fn canonical(name: &str) -> String {
     name.parse::<IpAddr>().map_or_else(|_| name.to_ascii_lowercase(), |address| address.to_string())
 }
 
-/// Returns each address and DNS name by which clients may reach the API servers of `masters`, once and in lower case.
-pub fn names(manifest: &Manifest, masters: &[Master]) -> Vec<String> {
+/// Returns each address and DNS name by which clients may reach the API servers of `servers`, once and in lower case.
+pub fn names<'a>(manifest: &Manifest, servers: impl IntoIterator<Item = Server<'a>>) -> Vec<String> {
+    let masters: Vec<_> = servers.into_iter().map(|server| server.entry().clone()).collect();
     let vips = manifest.vip.addresses.iter().map(IpAddr::to_string);
     let shared = manifest.api.iter().flat_map(|api| api.endpoint.iter().chain(&api.names)).cloned();
     let mut seen = std::collections::BTreeSet::new();
-    let all = vips.chain(own_names(manifest, masters)).chain(shared);
+    let all = vips.chain(own_names(manifest, &masters)).chain(shared);
     all.map(|name| name.to_ascii_lowercase()).filter(|name| seen.insert(name.clone())).collect()
 }
 
@@ -48,9 +50,9 @@ pub fn own_names(manifest: &Manifest, masters: &[Master]) -> Vec<String> {
 /// Returns whether a running Kubernetes needs other certificates or addresses after this change.
 pub fn moves(before: &Manifest, after: &Manifest) -> bool {
     let endpoint = |manifest: &Manifest| manifest.api.as_ref().and_then(|api| api.endpoint.clone());
-    let of = |manifest, master| names(manifest, std::slice::from_ref(master));
+    let of = |manifest, master: &Master| names(manifest, master.server());
     endpoint(before) != endpoint(after)
-        || before.masters.iter().any(|was| after.master(&was.name).is_some_and(|is| of(before, was) != of(after, is)))
+        || before.voters.iter().any(|was| after.master(&was.name).is_some_and(|is| of(before, was) != of(after, is)))
 }
 
 /// Returns the VIP that is the only endpoint of the `kubernetes` Service, if the manifest asks for that.
@@ -61,6 +63,6 @@ pub fn service_vip(manifest: &Manifest) -> Option<IpAddr> {
 /// Returns that VIP, and those that stand in while no master holds it.
 pub fn service_vips(manifest: &Manifest) -> impl Iterator<Item = IpAddr> {
     let is_wanted = manifest.api.as_ref().is_some_and(|api| api.service == ApiService::Vip);
-    let is_ipv4 = manifest.masters.first().filter(|_| is_wanted).map(|master| master.address.is_ipv4());
+    let is_ipv4 = manifest.voters.first().filter(|_| is_wanted).map(|master| master.address.is_ipv4());
     manifest.vip.addresses.iter().copied().filter(move |vip| Some(vip.is_ipv4()) == is_ipv4)
 }

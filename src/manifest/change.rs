@@ -239,7 +239,7 @@ fn keeps_vips(before: &Manifest, after: &Manifest) -> bool {
 
 /// Returns masters that both manifests list, as each has them.
 fn both<'a>(before: &'a Manifest, after: &'a Manifest) -> Vec<(&'a Master, &'a Master)> {
-    before.masters.iter().filter_map(|was| after.master(&was.name).map(|is| (was, is))).collect()
+    before.voters.iter().filter_map(|was| after.master(&was.name).map(|is| (was, is))).collect()
 }
 
 fn known_by(identity: &Identity) -> String {

@@ -7,6 +7,7 @@
 mod address;
 mod advice;
 mod api;
+mod arbiter;
 mod authority;
 mod backup;
 mod host;
@@ -66,6 +67,7 @@ pub(super) fn document(document: &Document, unread: &[Finding]) -> Vec<Finding> 
     migration::migration(spec, &mut found);
     api::serving(spec, &mut found);
     api::service(spec, &mut found);
+    arbiter::arbiter(spec, &mut found);
     authority::trust(spec, &mut found);
     authority::renewal(spec, &mut found);
     image::image(document.metadata.as_ref().map(|metadata| &metadata.value), spec, &mut found);

@@ -12,6 +12,7 @@ pub mod migration;
 pub use backup::{Backup, BackupTarget, Bucket, KeepBackups, KeepBounds};
 
 use super::authority::{CaBundle, CaCertificate};
+use super::role::MasterRole;
 use super::scalar::{
     Cidr, Fingerprint, HexId, HostName, HttpUrl, HttpsUrl, ImagePlace, Keeping, Milliseconds, Percent, ServiceUrl,
     Size, Socket, SystemUuid, TimeOfDay, UserName,
@@ -146,6 +147,8 @@ object! {
         "address" address: IpAddr = required("the other masters reach it there"),
         /// The properties by which a host recognises itself as this master; every property that is named has to match.
         "identity" identity: Identity = required("a host has to know which master it is"),
+        /// An arbiter only votes: it has no VIP, Kubernetes or backups. One of three or five masters may be one.
+        "role" role: MasterRole = default("server"),
         /// The link that carries the VIP on this master.
         "interface" interface: LinkLabel = default("'vip.interface'"),
         /// The settings of 'spec.host' that differ on this master.

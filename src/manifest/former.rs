@@ -11,9 +11,9 @@ use std::net::IpAddr;
 /// Returns every master of `before`, oldest generation first, that `now` does not name at that address. Each has the
 /// last address that it had.
 pub fn masters<'a>(before: impl IntoIterator<Item = &'a Manifest>, now: &Manifest) -> BTreeMap<NodeName, IpAddr> {
-    let named = before.into_iter().flat_map(|manifest| &manifest.masters);
+    let named = before.into_iter().flat_map(|manifest| &manifest.voters);
     let mut former: BTreeMap<_, _> = named.map(|master| (master.name.clone(), master.address)).collect();
-    former.retain(|_, address| now.masters.iter().all(|master| master.address != *address));
+    former.retain(|_, address| now.voters.iter().all(|master| master.address != *address));
     former
 }
 
@@ -26,12 +26,12 @@ mod tests {
         let text = include_str!("../../spec/examples/three-masters.yaml");
         let first = super::super::parse::parse("manifest.yaml", text.as_bytes()).unwrap().manifest;
         let with = |masters: &[(&str, &str)]| {
-            let named = masters.iter().zip(&first.masters).map(|((name, address), master)| super::super::Master {
+            let named = masters.iter().zip(&first.voters).map(|((name, address), master)| super::super::Master {
                 name: name.parse().unwrap(),
                 address: address.parse().unwrap(),
                 ..master.clone()
             });
-            Manifest { masters: named.collect(), ..first.clone() }
+            Manifest { voters: named.collect(), ..first.clone() }
         };
         let signed = [
             with(&[("m1", "10.0.0.1"), ("m2", "10.0.0.2"), ("m3", "10.0.0.3")]),

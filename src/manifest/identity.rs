@@ -124,7 +124,7 @@ pub enum IdentityError {
 /// When it matches none or several, or what an entry depends on cannot be read.
 pub fn which<'a>(manifest: &'a Manifest, facts: &HostFacts) -> Result<&'a Master, IdentityError> {
     let (mut matching, mut open, mut unread) = (Vec::new(), Vec::new(), BTreeMap::new());
-    for master in &manifest.masters {
+    for master in &manifest.voters {
         match compare(&master.identity, facts) {
             Compared::Same => matching.push(master),
             Compared::Other => {}

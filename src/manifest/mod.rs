@@ -25,6 +25,7 @@ pub mod next;
 pub mod parse;
 pub mod ranges;
 pub mod refusal;
+pub mod role;
 pub mod scalar;
 pub mod schema;
 pub mod serial;
@@ -87,8 +88,8 @@ pub struct Manifest {
     pub environment: Environment,
     /// `spec.vip`.
     pub vip: Vip,
-    /// `spec.masters`, in order of preference for the VIP.
-    pub masters: Vec<Master>,
+    /// All of `spec.masters`, in their order. For Kubernetes and the VIP, see [`Manifest::servers`].
+    pub voters: Vec<Master>,
     /// `spec.host`.
     pub host: Option<host::Host>,
     /// `spec.peerSync`: masters fetch newer generations from each other.
@@ -132,7 +133,7 @@ pub struct Manifest {
 impl Manifest {
     /// Returns the master of that name.
     pub fn master(&self, name: &NodeName) -> Option<&Master> {
-        self.masters.iter().find(|master| master.name == *name)
+        self.voters.iter().find(|master| master.name == *name)
     }
 
     /// Returns what the ratchet keeps of it.
@@ -142,7 +143,7 @@ impl Manifest {
 
     /// Returns the masters as the quorum rules see them.
     pub fn seats(&self) -> Vec<Seat> {
-        self.masters.iter().map(|master| Seat { name: master.name.clone(), address: master.address }).collect()
+        self.voters.iter().map(|master| Seat { name: master.name.clone(), address: master.address }).collect()
     }
 
     /// Returns the interface label for one master: its own, or the cluster's.
@@ -204,6 +205,8 @@ pub struct Master {
     pub identity: Identity,
     /// Overrides `spec.vip.interface` on this master.
     pub interface: Option<LinkLabel>,
+    /// Its role.
+    pub role: role::MasterRole,
 }
 
 /// The properties that a host compares with itself; every named property has to match.

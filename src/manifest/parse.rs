@@ -200,7 +200,7 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         vip: self::vip(vip)?,
         routers: routers.map(|written| router(written.value, &cluster_id)).collect::<Option<_>>()?,
         migration: spec.migration.and_then(|written| super::migration::Migration::of(written.value)),
-        masters: masters?,
+        voters: masters?,
         host,
         peer_sync: spec.peer_sync.is_some_and(|written| written.value),
         vrrp: vrrp(spec.vrrp.map(|written| written.value), &cluster_id)?,
@@ -261,6 +261,7 @@ fn master(written: document::Master) -> Option<Master> {
             uuid: identity.uuid.map(|written| written.value.0),
         },
         interface: written.interface.map(|written| written.value),
+        role: written.role.map(|written| written.value).unwrap_or_default(),
     })
 }
 

@@ -25,13 +25,13 @@ pub struct Fault {
 
 /// Returns a VIP or a master's address that lies in one of the ranges.
 pub fn covered(manifest: &Manifest, ranges: &[IpNet]) -> Option<IpAddr> {
-    let mut addresses = manifest.vip.addresses.iter().copied().chain(manifest.masters.iter().map(|it| it.address));
+    let mut addresses = manifest.vip.addresses.iter().copied().chain(manifest.voters.iter().map(|it| it.address));
     addresses.find(|address| ranges.iter().any(|range| range.contains(address)))
 }
 
 /// Returns the faults of these ranges on the site of `manifest`.
 pub fn of(manifest: &Manifest, pods: &[IpNet], services: &[IpNet]) -> Vec<Fault> {
-    let masters: Vec<_> = manifest.masters.iter().map(|master| master.address).collect();
+    let masters: Vec<_> = manifest.voters.iter().map(|master| master.address).collect();
     let default = masters.first().map(|first| super::api::default_services(*first).net());
     let services = if services.is_empty() { default.as_slice() } else { services };
     faults(&masters, &manifest.host.as_ref().map(networks_of).unwrap_or_default(), pods, services)

@@ -19,6 +19,7 @@ pub use store::{BucketName, Endpoint, ObjectPrefix, Region};
 pub use target::{HttpUrl, HttpsUrl, Socket};
 
 use super::document::{ApiVersion, Day, Kind, Phase};
+use super::role::MasterRole;
 use super::{ApiService, Environment, Transport, VrrpChecksum, VrrpVersion};
 use crate::ident::{ClusterId, ClusterName, Digest, IdentError, LinkLabel, MachineId, NodeName};
 use crate::trust::moment;
@@ -103,6 +104,7 @@ word_scalar! {
     Kind: "a known kind", "ClusterManifest" => Kind;
     Environment: "an environment", "production" => Environment::Production, "test" => Environment::Test;
     ApiService: "a choice of endpoints", "masters" => ApiService::Masters, "vip" => ApiService::Vip;
+    MasterRole: "a role", "server" => MasterRole::Server, "arbiter" => MasterRole::Arbiter;
     Transport: "a transport", "multicast" => Transport::Multicast, "unicast" => Transport::Unicast;
     VrrpVersion: "a version of VRRP", "v3" | "3" => VrrpVersion::V3, "v2" | "2" => VrrpVersion::V2;
     VrrpChecksum: "a form of checksum", "message-only" => VrrpChecksum::MessageOnly,

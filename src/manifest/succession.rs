@@ -84,6 +84,9 @@ pub enum SuccessionError {
         /// The master that it would be.
         is: NodeName,
     },
+    /// A server would keep Kubernetes' keys as the arbiter, or the arbiter would become a server.
+    #[error("the role of '{0}' changes; keep it, or replace its entry by a master with another name and identity")]
+    RoleChanged(NodeName),
     /// It says which manifest it replaces, and that is not the one in force.
     #[error(
         "'supersedes' names {named}, in force is {in_force}; the manifest was changed in between: start from that one"
@@ -141,6 +144,8 @@ pub fn judge(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError>
     }
     if changes_running_cluster(before, after) {
         judge_masters(before, after)?;
+    } else if matches!(after.etcd, EtcdPhase::Recovery(_)) {
+        judge_roles(before, after)?;
     }
     // A host that was away sees a later manifest than the one that is superseded; it cannot tell.
     let next = after.generation.0 == before.generation.0.saturating_add(1);
@@ -173,12 +178,21 @@ fn judge_masters(before: &Manifest, after: &Manifest) -> Result<(), SuccessionEr
         return Err(SuccessionError::Masters { why, instead });
     }
     let is_next = after.generation.0 == before.generation.0.saturating_add(1);
-    for is in after.masters.iter().filter(|is| is_next && before.master(&is.name).is_some()) {
-        if let Some(was) = before.masters.iter().find(|was| was.identity == is.identity && was.name != is.name) {
+    for is in after.voters.iter().filter(|is| is_next && before.master(&is.name).is_some()) {
+        if let Some(was) = before.voters.iter().find(|was| was.identity == is.identity && was.name != is.name) {
             return Err(SuccessionError::IdentityTaken { was: was.name.clone(), is: is.name.clone() });
         }
     }
-    Ok(())
+    judge_roles(before, after)
+}
+
+/// Judges only the next generation: after a gap, a changed role looks like two replacements.
+fn judge_roles(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError> {
+    let is_next = after.generation.0 == before.generation.0.saturating_add(1);
+    let changed = before.voters.iter().find(|was| {
+        after.voters.iter().any(|is| is.role != was.role && (is.name == was.name || is.identity == was.identity))
+    });
+    changed.filter(|_| is_next).map_or(Ok(()), |was| Err(SuccessionError::RoleChanged(was.name.clone())))
 }
 
 /// Judges an unsealed manifest on a host that has agreed to a bootstrap, so that the cluster may be running.
@@ -302,15 +316,15 @@ mod tests {
         let formed = || EtcdPhase::Formed { cluster_id: 7 };
         let before = manifest(1, formed());
         let mut after = manifest(2, formed());
-        after.masters[0].address = "10.20.0.21".parse().unwrap();
+        after.voters[0].address = "10.20.0.21".parse().unwrap();
         assert_eq!(judge(&before, &after), Ok(()), "one replacement");
-        after.masters[1].address = "10.20.0.22".parse().unwrap();
+        after.voters[1].address = "10.20.0.22".parse().unwrap();
         assert!(matches!(judge(&before, &after), Err(SuccessionError::Masters { .. })));
     }
 
     fn renumbered(generation: u64, etcd: EtcdPhase) -> Manifest {
         let mut after = manifest(generation, etcd);
-        after.masters.iter_mut().zip(11..).for_each(|(master, host)| master.address = [10, 30, 0, host].into());
+        after.voters.iter_mut().zip(11..).for_each(|(master, host)| master.address = [10, 30, 0, host].into());
         after
     }
 
@@ -319,7 +333,7 @@ mod tests {
         let (before, mut after) = (manifest(1, EtcdPhase::Genesis), renumbered(2, EtcdPhase::Genesis));
         assert_eq!(follows(&before, &after), Ok(()));
         assert!(judge_bootstrapped(&before, &after).unwrap_err().contains("'quorate etcd reset --yes'"));
-        after.masters[1..].clone_from_slice(&before.masters[1..]);
+        after.voters[1..].clone_from_slice(&before.voters[1..]);
         assert_eq!(judge_bootstrapped(&before, &after), Ok(()), "a running cluster can move one master");
     }
 
@@ -329,7 +343,7 @@ mod tests {
         let (before, mut restore) = (manifest(1, formed(7)), renumbered(2, recovery("m2", None)));
         assert!(follows(&before, &renumbered(2, formed(7))).unwrap_err().contains("'quorate help recovery'"));
         assert_eq!(follows(&before, &restore), Ok(()));
-        restore.masters[0].name = "m7".parse().unwrap();
+        restore.voters[0].name = "m7".parse().unwrap();
         assert_eq!(follows(&before, &restore), Ok(()), "with a new name");
         assert_eq!(follows(&restore, &manifest(3, formed(7))), Ok(()), "called off");
         assert!(follows(&restore, &manifest(3, formed(8))).is_err(), "the new cluster runs");

@@ -176,7 +176,7 @@ mod tests {
         let authority = Authority::create(&profile::authority(now)).unwrap();
         let keys = [(); 2].map(|()| Keys::default().completed(2).unwrap());
         let mut all = Certificates::default();
-        for (keys, master) in keys.iter().zip(&manifest.masters) {
+        for (keys, master) in keys.iter().zip(&manifest.voters) {
             let public = keys.public().unwrap();
             all.add(authority.certify(&profile::node(&manifest, master, now), &public[0]).unwrap()).unwrap();
             all.add(authority.certify(&profile::etcd_client(now), &public[1]).unwrap()).unwrap();
@@ -186,7 +186,7 @@ mod tests {
         assert!(Certificates::are_in(text.as_bytes()) && !text.contains("PRIVATE"));
         let read = Certificates::read(text.as_bytes()).unwrap();
         assert_eq!(read.to_pem().matches("BEGIN").count(), 5);
-        for (keys, master) in keys.iter().zip(&manifest.masters) {
+        for (keys, master) in keys.iter().zip(&manifest.voters) {
             let bundle = read.for_keys(keys).unwrap();
             let expected = crate::pki::bundle::Expected {
                 name: master.name.as_str(),

@@ -23,8 +23,7 @@ pub enum Unfit {
 /// The first reason why it does not fit.
 pub fn judge(bytes: &[u8], manifest: &Manifest, master: &Master, now: Timestamp) -> Result<(), Unfit> {
     let node = profile::node(manifest, master, now);
-    let services = manifest.api.as_ref().and_then(|api| api.serving.as_ref());
-    let serving = services.map(|services| profile::api_server(manifest, master, services, now));
+    let serving = profile::serving(manifest, master, now);
     let lacking = if Certificates::are_in(bytes) {
         Certificates::read(bytes)?.lacks(&node, serving.as_ref())?
     } else {
@@ -33,7 +32,7 @@ pub fn judge(bytes: &[u8], manifest: &Manifest, master: &Master, now: Timestamp)
         let faults = bundle.faults(&Expected { name, address: master.address, ca: manifest.ca, revoked }, now);
         faults.into_iter().chain(bundle.client_fault()).chain(bundle.server_fault()).try_for_each(Err)?;
         let mut lacking = bundle.lacks(&node)?;
-        if manifest.api.is_some() && bundle.client().is_none() {
+        if manifest.api_of(master).is_some() && bundle.client().is_none() {
             lacking.push("the API server's client certificate for etcd".into());
         }
         match serving {

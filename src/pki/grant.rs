@@ -97,8 +97,8 @@ fn judge<'a>(
     if request.cluster != wanted {
         return Err(Refusal::Cluster { found: request.cluster.clone(), wanted });
     }
-    let Some(master) = manifest.masters.iter().find(|master| master.name.as_str() == request.name) else {
-        let known: Vec<&str> = manifest.masters.iter().map(|master| master.name.as_str()).collect();
+    let Some(master) = manifest.voters.iter().find(|master| master.name.as_str() == request.name) else {
+        let known: Vec<&str> = manifest.voters.iter().map(|master| master.name.as_str()).collect();
         return Err(Refusal::Name { name: request.name.clone(), known: known.join(", ") });
     };
     let name = master.name.clone();

@@ -111,7 +111,7 @@ mod tests {
         let text = include_bytes!("../../spec/examples/three-masters.yaml");
         let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
         let authority = Authority::create(&profile::serving_authority(now)).unwrap();
-        let profile = profile::api_server(&manifest, &manifest.masters[0], &[], now);
+        let profile = profile::api_server(&manifest, manifest.servers().next().unwrap(), &[], now);
         let bundle = authority.issue(&profile).unwrap();
         let certificate = CertificateDer::from_pem_slice(bundle.certificate().as_bytes()).unwrap();
         let key = PrivateKeyDer::from_pem_slice(bundle.key().as_bytes()).unwrap();

@@ -303,7 +303,7 @@ mod tests {
         }
 
         fn desired(&self) -> Desired {
-            Desired::new(&self.manifest, &self.manifest.masters[0])
+            Desired::new(&self.manifest, &self.manifest.voters[0])
         }
 
         fn drop_issued(&self, hours: i64) {
@@ -318,7 +318,7 @@ mod tests {
 
         fn drop(&self, hours: i64, with: impl Fn(Bundle, jiff::Timestamp) -> Bundle) {
             let at = now().checked_add(jiff::Span::new().hours(hours)).unwrap();
-            let bundle = self.authority.issue(&profile::node(&self.manifest, &self.manifest.masters[0], at)).unwrap();
+            let bundle = self.authority.issue(&profile::node(&self.manifest, &self.manifest.voters[0], at)).unwrap();
             let bundle = with(bundle, at);
             fs::create_dir_all(self.paths().run_drop()).unwrap();
             lay(&self.paths().run_drop().join("node.pem"), &bundle.to_pem());
@@ -380,7 +380,7 @@ mod tests {
         let host = Host::new();
         let authority = Authority::create(&profile::serving_authority(now())).unwrap();
         host.drop(0, |bundle, at| {
-            let profile = profile::api_server(&host.manifest, &host.manifest.masters[0], &[], at);
+            let profile = profile::api_server(&host.manifest, host.manifest.servers().next().unwrap(), &[], at);
             let client = host.authority.issue(&profile::etcd_client(at)).unwrap();
             bundle.with_client(&client).with_server(&authority.issue(&profile).unwrap())
         });
@@ -428,7 +428,7 @@ mod tests {
     fn signed(host: &Host) -> Option<String> {
         let (_, request, _) = request(&host.paths())?;
         let at = now().checked_add(jiff::Span::new().hours(1)).unwrap();
-        let profile = profile::node(&host.manifest, &host.manifest.masters[0], at);
+        let profile = profile::node(&host.manifest, &host.manifest.voters[0], at);
         let certificate = host.authority.certify(&profile, &request.keys[0]).unwrap();
         Some([certificate.as_str(), host.authority.certificate()].concat())
     }

@@ -4,7 +4,7 @@
 use super::bundle::{Bundle, Fault, der, parsed};
 use super::issue::IssueError;
 use crate::ident::Digest;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, Master};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PublicKeyData};
 use std::fmt;
 use zeroize::Zeroizing;
@@ -25,9 +25,9 @@ impl Role {
     pub const MOST: usize = 3;
 
     /// Returns the roles that `manifest` asks of a master.
-    pub fn of(manifest: &Manifest) -> &'static [Role] {
+    pub fn of(manifest: &Manifest, master: &Master) -> &'static [Role] {
         const ALL: &[Role] = &[Role::Node, Role::EtcdClient, Role::ApiServer];
-        match &manifest.api {
+        match manifest.api_of(master) {
             None => &ALL[..1],
             Some(api) if api.serving.is_none() => &ALL[..2],
             Some(_) => ALL,

@@ -97,7 +97,7 @@ pub struct Desired {
 impl Desired {
     /// Returns what `manifest` asks of `me`.
     pub fn new(manifest: &Manifest, me: &Master) -> Self {
-        let others = manifest.masters.iter().map(|master| master.name.clone()).filter(|name| *name != me.name);
+        let others = manifest.voters.iter().map(|master| master.name.clone()).filter(|name| *name != me.name);
         Self {
             me: me.name.clone(),
             address: me.address,
@@ -106,7 +106,7 @@ impl Desired {
             revoked: manifest.settings.revoked.clone(),
             others: others.collect(),
             cluster: manifest.cluster_id.clone(),
-            keys: keys::Role::of(manifest).len(),
+            keys: keys::Role::of(manifest, me).len(),
             renewal: manifest.renewal.clone(),
         }
     }

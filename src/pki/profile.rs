@@ -1,6 +1,7 @@
 //! The content of each certificate: a table of subject, names, usages and lifetime. Pure; the time is an argument.
 
 use super::bundle::Validity;
+use crate::manifest::role::Server;
 use crate::manifest::{Manifest, Master, api};
 use jiff::{SignedDuration, Span, Timestamp, ToSpan};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -167,11 +168,16 @@ pub fn etcd_client(now: Timestamp) -> Profile {
     }
 }
 
+/// Returns [`api_server`], if quorate issues that certificate to `master`.
+pub fn serving(manifest: &Manifest, master: &Master, now: Timestamp) -> Option<Profile> {
+    Some(api_server(manifest, master.server()?, manifest.api.as_ref()?.serving.as_ref()?, now))
+}
+
 /// Returns what the API server of `master` shows to its clients: its [`api::names`], the
 /// names of the service `kubernetes`, and its addresses, `services`.
-pub fn api_server(manifest: &Manifest, master: &Master, services: &[IpAddr], now: Timestamp) -> Profile {
+pub fn api_server(manifest: &Manifest, master: Server<'_>, services: &[IpAddr], now: Timestamp) -> Profile {
     let (mut addresses, mut names) = (Vec::new(), Vec::new());
-    for name in api::names(manifest, std::slice::from_ref(master)) {
+    for name in api::names(manifest, [master]) {
         match name.parse::<IpAddr>() {
             Ok(address) => addresses.push(address),
             Err(_) => names.push(name),

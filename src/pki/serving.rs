@@ -68,7 +68,7 @@ mod tests {
         let text = include_bytes!("../../spec/examples/three-masters.yaml");
         let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
         let [ours, another] = [(); 2].map(|()| Authority::create(&profile::serving_authority(now)).unwrap());
-        let profile = profile::api_server(&manifest, &manifest.masters[0], &[], now);
+        let profile = profile::api_server(&manifest, manifest.servers().next().unwrap(), &[], now);
         let shown = der(ours.issue(&profile).unwrap().certificate()).unwrap();
         let vips = &manifest.vip.addresses;
         let renewed_from = profile.not_after.checked_sub(profile::RENEW_WITHIN).ok();

@@ -85,11 +85,10 @@ impl CertificateSet {
         if !covers(&own, master.address) || self.node.ca != ca {
             return Some(Defect::Moved);
         }
-        if self.texts.len() < Role::of(manifest).len() {
+        if self.texts.len() < Role::of(manifest, master).len() {
             return Some(Defect::Incomplete);
         }
-        let services = manifest.api.as_ref().and_then(|api| api.serving.as_ref());
-        let serving = services.map(|services| profile::api_server(manifest, master, services, now));
+        let serving = profile::serving(manifest, master, now);
         let ca_ends = validity(self.ca.pem()).map(|it| it.not_after).ok();
         // A certificate that ends with its CA cannot be extended.
         let is_due = |valid: Validity| valid.is_due(now) && Some(valid.not_after) < ca_ends;

@@ -48,7 +48,7 @@ pub enum Problem {
 /// # Errors
 /// A link cannot carry its VIP.
 pub async fn routers(manifest: &Manifest, own: IpAddr) -> Result<Vec<Router>, String> {
-    let me = manifest.masters.iter().find(|master| master.address == own).ok_or("this host is no master")?;
+    let me = manifest.voters.iter().find(|master| master.address == own).ok_or("this host is no master")?;
     let links = network::kernel::observe().await;
     let link = |label, vip: &Vip| {
         let wanted = network::Desired { label, address: own, vips: vip.addresses.clone(), subnets: Vec::new() };

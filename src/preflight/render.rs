@@ -10,7 +10,7 @@ use std::net::IpAddr;
 /// Returns one paragraph for each master and kind of traffic.
 pub fn problems(manifest: &Manifest, problems: &[Problem]) -> String {
     let name = |at: &IpAddr| {
-        manifest.masters.iter().find(|master| master.address == *at).map_or(at.to_string(), |it| it.name.to_string())
+        manifest.voters.iter().find(|master| master.address == *at).map_or(at.to_string(), |it| it.name.to_string())
     };
     let (mut lines, mut blocked) = (Vec::new(), BTreeMap::<_, BTreeSet<_>>::new());
     for problem in problems {

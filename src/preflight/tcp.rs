@@ -19,12 +19,14 @@ const PATIENCE: Duration = Duration::from_millis(3500);
 /// # Errors
 /// The kernel gives no socket.
 pub async fn ports(manifest: &Manifest, own: IpAddr, peers: impl Iterator<Item = IpAddr>) -> io::Result<Vec<Problem>> {
-    let ports = [CLIENT_PORT, PEER_PORT, AGENT_PORT].into_iter().chain(manifest.api.as_ref().map(|api| api.port));
+    let serves = |address| manifest.servers().any(|server| server.address == address);
+    let api = |to| manifest.api.as_ref().filter(|_| serves(own) && serves(to)).map(|api| api.port);
+    let ports = |to| [CLIENT_PORT, PEER_PORT, AGENT_PORT].into_iter().chain(api(to));
     let test = async |to, port| {
         let blocked = Problem::Blocked { to, traffic: Traffic::Tcp(port), from: own };
         arrives(own, to, port).await.map(|arrives| (!arrives).then_some(blocked))
     };
-    let pairs = peers.flat_map(|to| ports.clone().map(move |port| (to, port)));
+    let pairs = peers.flat_map(|to| ports(to).map(move |port| (to, port)));
     let blocked = try_join_all(pairs.map(|(to, port)| test(to, port))).await?.into_iter().flatten();
     // quorate itself listens there only while it forms or recovers a cluster, which a migration never does.
     let is_taken = manifest.migration.is_some()

@@ -115,7 +115,9 @@ fn even(count: usize) -> String {
 
 fn odd_instead(count: usize) -> &'static str {
     match count {
-        2 => "list 3 masters; for a trial write 'environment: test'",
+        2 => {
+            "list 3 masters, of which one may be a small machine with 'role: arbiter'; for a trial write 'environment: test'"
+        }
         4 => "list 3 or 5 masters",
         _ => "list 5 masters",
     }

@@ -189,7 +189,7 @@ impl<'a> Follower<'a> {
 
 /// Compares this master's keys of Kubernetes with those in its peers' notices.
 fn differing_keys(paths: &Paths, cluster: Cluster<'_>) -> Vec<String> {
-    let peers = cluster.manifest.masters.iter().filter(|master| cluster.me.is_some_and(|me| me.name != master.name));
+    let peers = cluster.manifest.voters.iter().filter(|master| cluster.me.is_some_and(|me| me.name != master.name));
     let told = peers.filter_map(|peer| {
         let notice: Notice = serde_json::from_slice(cluster.seen?.etcd.notices.get(&peer.name)?).ok()?;
         Some((&peer.name, notice.kubernetes_keys))

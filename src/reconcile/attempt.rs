@@ -183,7 +183,7 @@ pub(super) async fn hold<H: Host>(
     asked_for: &mut Try,
     report: &mut dyn FnMut(Held<'_>),
 ) -> Ended {
-    let others = desired.manifest().masters.iter().filter(|master| master.name != desired.me().name);
+    let others = desired.manifest().voters.iter().filter(|master| master.name != desired.me().name);
     let others: Vec<NodeName> = others.map(|master| master.name.clone()).collect();
     let start = Instant::now();
     let deadline = start + asked_for.limit;

@@ -3,6 +3,7 @@
 use crate::code::Code;
 use crate::etcd::cluster::advice::Advice;
 use crate::etcd::local::storage;
+use crate::manifest::Master;
 use crate::paths::Paths;
 use crate::pki::KEY;
 use crate::systemd::credentials::Binding;
@@ -30,6 +31,15 @@ pub(super) fn look(paths: &Paths) -> impl Iterator<Item = Advice> {
     // Without a marker, the data is another etcd's.
     let own_data = shared_directory(paths).filter(|_| crate::etcd::marker::store::path(paths).exists());
     [key(paths), counter(paths), own_data, rescued(paths), clock(paths)].into_iter().flatten()
+}
+
+/// Finds the keys that a former server has brought along.
+pub(super) fn keys_on_arbiter(paths: &Paths, me: &Master) -> Option<Advice> {
+    (me.server().is_none() && paths.kubernetes().join("pki/ca.key").exists()).then(|| Advice {
+        code: Code::ArbiterHasKeys,
+        what: "this arbiter has a CA key of Kubernetes in /etc/kubernetes".into(),
+        remedy: "erase its disk, and reinstall it".into(),
+    })
 }
 
 fn key(paths: &Paths) -> Option<Advice> {

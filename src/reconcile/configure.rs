@@ -154,7 +154,7 @@ impl Job<'_> {
     }
 
     async fn peers(&self, me: &Master) -> Peers {
-        probe::peers(&self.manifest.masters.iter().filter(|master| master.name != me.name).collect::<Vec<_>>()).await
+        probe::peers(&self.manifest.voters.iter().filter(|master| master.name != me.name).collect::<Vec<_>>()).await
     }
 }
 

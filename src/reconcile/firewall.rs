@@ -34,7 +34,7 @@ enum Members {
 pub fn firewall(desired: &Desired, observed: &Observed) -> (Option<Firewall>, Option<Blocked>) {
     let manifest = desired.manifest();
     let Some(wanted) = &manifest.firewall else { return (None, None) };
-    let masters: BTreeSet<IpAddr> = manifest.masters.iter().map(|master| master.address).collect();
+    let masters: BTreeSet<IpAddr> = manifest.voters.iter().map(|master| master.address).collect();
     let (firewall, blocked) =
         decide(wanted, &masters, &members(desired, observed), in_force(&observed.vrrp.state), &observed.sources);
     (if manifest.settings.metrics { firewall.map(with_metrics) } else { firewall }, blocked)

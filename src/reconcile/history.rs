@@ -48,7 +48,7 @@ pub(super) fn advice(paths: &Paths, manifest: &Manifest, me: &NodeName, now: Tim
             return vec![note(what, "move it away; 'quorate apply' restores it from the other masters".into())];
         }
     };
-    let usage = manifest.masters.iter().filter_map(|it| Some((it.name.clone(), last_usage(&history, &it.name)?)));
+    let usage = manifest.voters.iter().filter_map(|it| Some((it.name.clone(), last_usage(&history, &it.name)?)));
     let ca = manifest.ca.or_else(|| installed(paths, me).first()?.ca);
     let facts = Facts { history: &history, manifest, ca, usage: usage.collect(), now };
     Undone::all(&facts).iter().map(|undone| note(undone.what(), undone.remedy())).collect()

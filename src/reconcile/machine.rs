@@ -249,7 +249,8 @@ impl Host for Machine {
             observe::api_shown(desired)
         );
         let began = Instant::now();
-        let etcd = self.etcd.observe(&desired.etcd(), member).await;
+        let mut etcd = self.etcd.observe(&desired.etcd(), member).await;
+        downtime::relief::observe_for_care(&self.paths, &desired.etcd(), &mut etcd).await;
         self.downgraded = etcd.programs.downgrade().is_some();
         self.readdressed = desired.kept.is_some() && observe::has_address(desired, &network);
         let stranger = migration::ports::stranger(&self.paths, desired.me().address, &etcd.unit);
@@ -259,8 +260,9 @@ impl Host for Machine {
             false => etcd::survey::survey(&desired.etcd(), &etcd).await,
         };
         self.outlook = outlook.map(|outlook| (began, outlook));
-        cluster.advice.extend(cautions::look(&self.paths));
+        cluster.advice.extend(cautions::look(&self.paths).chain(cautions::keys_on_arbiter(&self.paths, desired.me())));
         cluster.advice.extend(super::history::advice(&self.paths, desired.manifest(), &desired.me().name, now()));
+        cluster.advice.extend(etcd::arbiter::outgrown(&desired.etcd(), &etcd));
         let certificate = etcd.material.as_ref().map(|material| material.certificate());
         cluster
             .advice
@@ -296,7 +298,7 @@ impl Host for Machine {
         self.outlook = None;
         match action {
             Action::Vrrp(virtual_router::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
-                if (unit.unit, unit.verb) == (Unit::Etcd, Verb::Stop) && desired.manifest().api.is_some() {
+                if (unit.unit, unit.verb) == (Unit::Etcd, Verb::Stop) && desired.api().is_some() {
                     self.member_stopped = Some(Instant::now());
                 }
                 self.unit_action(*unit, progress).await?;

@@ -106,7 +106,7 @@ impl Desired {
 
     /// Returns the part for the API server beside this master, where the manifest names one.
     pub fn api(&self) -> Option<pki::hand_over::Desired> {
-        let api = self.manifest().api.as_ref()?;
+        let api = self.manifest().api_of(&self.me)?;
         let serving = api.serving.is_some();
         Some(pki::hand_over::Desired { user: api.user.clone(), place: self.paths.apiserver_run(), serving })
     }

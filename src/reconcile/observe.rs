@@ -112,8 +112,8 @@ fn former(manifest: &Manifest, facts: &HostFacts, paths: &Paths) -> Option<Maste
         }
         Held::Marker(_) => etcd::observe::read_material(paths).ok()?.issued_to()?,
     };
-    let meant = manifest.masters.iter().any(|master| master.name == name && master.address == address);
-    (!meant).then(|| Master { name, address, identity: Identity::default(), interface: None })
+    let meant = manifest.voters.iter().any(|master| master.name == name && master.address == address);
+    (!meant).then(|| Master { name, address, identity: Identity::default(), interface: None, role: Default::default() })
 }
 
 /// Returns the VRRP daemon: its configuration as rendered, its unit, and what it says of itself.
@@ -158,7 +158,7 @@ pub fn state(path: &Path) -> ObservedState {
 
 /// Returns what the API server of this host shows to its clients, where the manifest names one.
 pub async fn api_shown(desired: &Desired) -> Option<Seen> {
-    let api = desired.manifest().api.as_ref()?;
+    let api = desired.manifest().api_of(desired.me())?;
     let (port, vips) = (api.port, desired.manifest().vip.addresses.clone());
     let handed_over = api.serving.as_ref().map(|_| desired.paths().apiserver_run().join(SERVER_CA));
     let look = move || {
@@ -178,7 +178,7 @@ pub async fn api_shown(desired: &Desired) -> Option<Seen> {
 pub fn sources(desired: &Desired) -> BTreeMap<IpAddr, IpAddr> {
     let manifest = desired.manifest();
     let others =
-        manifest.masters.iter().filter(|master| manifest.firewall.is_some() && master.name != desired.me().name);
+        manifest.voters.iter().filter(|master| manifest.firewall.is_some() && master.name != desired.me().name);
     let source = |peer: IpAddr| {
         let any: IpAddr = if peer.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         let socket = UdpSocket::bind((any, 0)).ok()?;
@@ -215,7 +215,7 @@ mod tests {
         let paths = Paths::below(root.path());
         let authority = Authority::create(&profile::authority("2026-11-22T20:00:00Z".parse().unwrap())).unwrap();
         let whole = three_masters();
-        let profile = profile::node(&whole, &whole.masters[2], "2026-11-22T20:00:00Z".parse().unwrap());
+        let profile = profile::node(&whole, &whole.voters[2], "2026-11-22T20:00:00Z".parse().unwrap());
         let bundle = authority.issue(&profile).unwrap();
         fs::create_dir_all(paths.node_pki()).unwrap();
         for (name, text) in [(KEY, bundle.key()), (CERTIFICATE, bundle.certificate()), (CA, bundle.ca())] {
@@ -235,12 +235,12 @@ mod tests {
         let former =
             |manifest: &Manifest| former(manifest, &HostFacts::default(), &paths).map(|master| master.name.to_string());
         let mut shrunk = three_masters();
-        let third = shrunk.masters.pop().unwrap();
+        let third = shrunk.voters.pop().unwrap();
         assert_eq!(former(&shrunk), None, "it was never a member, and no generation before named it");
         was_a_member(&paths);
         assert_eq!(former(&shrunk), Some(third.name.to_string()));
         assert_eq!(former(&three_masters()), None, "the manifest has its name and address: its identity is mistaken");
-        shrunk.masters.push(Master { address: "10.20.0.99".parse().unwrap(), ..third.clone() });
+        shrunk.voters.push(Master { address: "10.20.0.99".parse().unwrap(), ..third.clone() });
         assert_eq!(former(&shrunk), Some(third.name.to_string()), "another host has its name now");
         let foreign = Manifest { cluster_id: "00000000-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap(), ..shrunk };
         assert_eq!(former(&foreign), None, "another cluster");
@@ -253,8 +253,8 @@ mod tests {
         let serial = paths.smbios_serial();
         let looks = async || {
             let mut moved = three_masters();
-            moved.masters[2].address = "10.20.0.99".parse().unwrap();
-            moved.masters[2].identity = Identity { serial: Some("CZ3".into()), ..Identity::default() };
+            moved.voters[2].address = "10.20.0.99".parse().unwrap();
+            moved.voters[2].identity = Identity { serial: Some("CZ3".into()), ..Identity::default() };
             let desired = desired(Verified::assumed(moved), &paths).await;
             desired.map(|desired| desired.unwrap().is_leaving()).map_err(|error| error.to_string())
         };

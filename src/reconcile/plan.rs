@@ -121,7 +121,7 @@ fn await_address(desired: &Desired, observed: &Observed, kept: &Master) -> Plan<
     let is_missing = network::plan::carrier(&desired.network(), &observed.network).is_err();
     if is_missing
         && desired.manifest().vrrp.transport == Transport::Unicast
-        && desired.manifest().masters.iter().any(stays)
+        && desired.manifest().voters.iter().any(stays)
     {
         plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
             .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
@@ -136,7 +136,11 @@ fn await_address(desired: &Desired, observed: &Observed, kept: &Master) -> Plan<
 
 /// Returns what has to be done about the etcd member of this host, which may hold the VIP.
 pub fn member(desired: &etcd::Desired, seen: &etcd::Observed, role: VipRole) -> Plan<etcd::Action> {
-    let plan = etcd::plan::plan(desired, seen);
+    let mut plan = etcd::plan::plan(desired, seen);
+    // The arbiter may be the only member that reaches both servers; under either of them, the other would be stranded.
+    if role.sees_broken_path || !role.is_backup {
+        plan.steps.retain(|step| !matches!(step.action, etcd::Action::Care(CareStep::HandBack { .. })));
+    }
     if let Some(why) = seen.view.as_ref().and_then(|view| view.unreadable.as_ref())
         && plan.steps.iter().any(|step| changes_membership(&step.action))
     {
@@ -201,15 +205,21 @@ pub struct VipRole {
     /// Absent in the recorded decisions of earlier releases.
     #[serde(default)]
     is_backup: bool,
+    /// True if two running masters do not hear each other.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    sees_broken_path: bool,
 }
 
 impl VipRole {
     pub(super) fn of(observed: &Observed) -> Self {
-        let state = match &observed.vrrp.state {
-            ObservedState::Present(state) => state.routers.first().map(|router| router.state),
+        let router = match &observed.vrrp.state {
+            ObservedState::Present(state) => state.routers.first(),
             ObservedState::Absent | ObservedState::Unknown { .. } => None,
         };
-        Self { holds_vip: state == Some(State::Active), is_backup: state == Some(State::Backup) }
+        let state = router.map(|router| router.state);
+        let sees_broken_path =
+            router.and_then(|router| router.vote.as_ref()).is_some_and(|vote| !vote.unheard.is_empty());
+        Self { holds_vip: state == Some(State::Active), is_backup: state == Some(State::Backup), sees_broken_path }
     }
 }
 
@@ -369,8 +379,8 @@ mod tests {
             plan
         };
         let actions = |plan: Plan<etcd::Action>| plan.steps.into_iter().map(|step| step.action).collect::<Vec<_>>();
-        let holder = VipRole { holds_vip: true, is_backup: false };
-        let backup = VipRole { holds_vip: false, is_backup: true };
+        let holder = VipRole { holds_vip: true, is_backup: false, ..VipRole::default() };
+        let backup = VipRole { holds_vip: false, is_backup: true, ..VipRole::default() };
         for (steps, with_vip) in table {
             let as_backup = if steps.contains(&&stop) { &with_vip } else { &steps };
             assert_eq!(actions(vip_first(plan(&steps), Some("m2"), backup)), actions(plan(as_backup)), "{steps:?}");

@@ -95,7 +95,7 @@ impl SimHost {
     pub(crate) fn new() -> Self {
         let manifest = manifest(EXAMPLE, &[]);
         let authority = Authority::create(&profile::authority(now())).unwrap();
-        let master = &manifest.get().masters[0];
+        let master = &manifest.get().voters[0];
         Self::of(authority.issue(&profile::node(manifest.get(), master, now())).unwrap(), master.address)
     }
 
@@ -389,6 +389,9 @@ impl Host for SimHost {
                 fragmented: Default::default(),
                 serving: Default::default(),
                 roomy: Default::default(),
+                largest_database: None,
+                free_mib: None,
+                is_last_server: false,
                 defragmented_ago: None,
                 running_quota: None,
                 vanished: None,
@@ -485,6 +488,6 @@ pub(crate) fn manifest(path: &str, edits: &[(&str, &str)]) -> Verified<crate::ma
 /// Returns what it asks of its first master.
 pub(crate) fn desired(edits: &[(&str, &str)]) -> Desired {
     let manifest = manifest(EXAMPLE, edits);
-    let me = manifest.get().masters[0].name.clone();
+    let me = manifest.get().voters[0].name.clone();
     Desired::new(manifest, &me, Paths::default()).unwrap()
 }

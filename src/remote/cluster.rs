@@ -68,10 +68,10 @@ impl Cluster {
             let answer = ask(&connection, manifest).map_err(|error| error.to_string());
             Host { master: master.clone(), connection, moved, answer }
         };
-        let masters = manifest.masters.iter().filter(|master| !skip.contains(&master.name));
+        let masters = manifest.voters.iter().filter(|master| !skip.contains(&master.name));
         let mut cluster =
             Self { hosts: masters.map(|master| host(master, login.to(master), None)).collect(), former: Vec::new() };
-        let before = cluster.oldest().map(|before| before.masters.clone()).unwrap_or_default();
+        let before = cluster.oldest().map(|before| before.voters.clone()).unwrap_or_default();
         for silent in cluster.hosts.iter_mut().filter(|host| host.answer.is_err()) {
             let master = silent.master.clone();
             if let Some(was) =
@@ -175,6 +175,11 @@ impl Cluster {
             let mut all = self.in_force().map(|(_, found)| &found.manifest);
             all.any(|other| other.generation == newest.generation && other.digest != newest.digest)
         })
+    }
+
+    /// Returns the hosts without the arbiter.
+    pub fn servers(&self) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().filter(|host| host.master.server().is_some())
     }
 
     /// Returns the statuses that are known.

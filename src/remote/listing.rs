@@ -25,7 +25,7 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
     let (mut asked, mut foreign, mut silent) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
     let mut newest: Option<Manifest> = None;
     let mut lists = BTreeMap::new();
-    let mut queue: VecDeque<_> = file.masters.iter().cloned().collect();
+    let mut queue: VecDeque<_> = file.voters.iter().cloned().collect();
     while let Some(master) = queue.pop_front().filter(|_| asked.len() < MOST_ASKED) {
         if skip.contains(&master.name) || !asked.insert(master.address) {
             continue;
@@ -34,7 +34,7 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
         if let Ok(Some(found)) = &answer
             && found.cluster_id == file.cluster_id
         {
-            lists.insert(master.address, found.masters.clone());
+            lists.insert(master.address, found.voters.clone());
         }
         match answer {
             Ok(Some(found)) if found.cluster_id != file.cluster_id => drop(foreign.insert(master.address)),
@@ -43,7 +43,7 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
                 if found.generation > file.generation {
                     queue.clear();
                 }
-                queue.extend(found.masters.iter().cloned());
+                queue.extend(found.voters.iter().cloned());
                 newest = Some(found);
             }
             Ok(_) => {}
@@ -52,16 +52,16 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
     }
     let mut manifest = newest.unwrap_or_else(|| file.clone());
     // A master stays one until every other has the manifest that removes it.
-    let listed: Vec<_> = manifest.masters.iter().filter_map(|it| lists.get(&it.address)).flatten().collect();
+    let listed: Vec<_> = manifest.voters.iter().filter_map(|it| lists.get(&it.address)).flatten().collect();
     for master in listed {
-        if manifest.masters.iter().all(|it| it.name != master.name && it.address != master.address) {
-            manifest.masters.push(master.clone());
+        if manifest.voters.iter().all(|it| it.name != master.name && it.address != master.address) {
+            manifest.voters.push(master.clone());
         }
     }
     // A master may have its new address before it has the manifest that says so.
-    for master in manifest.masters.iter_mut().filter(|it| silent.contains_key(&it.address)) {
+    for master in manifest.voters.iter_mut().filter(|it| silent.contains_key(&it.address)) {
         let answers = |address| asked.contains(address) && !silent.contains_key(address);
-        let moved = file.masters.iter().find(|it| it.identity == master.identity && answers(&it.address));
+        let moved = file.voters.iter().find(|it| it.identity == master.identity && answers(&it.address));
         master.address =
             moved.filter(|_| file.generation >= manifest.generation).map_or(master.address, |it| it.address);
     }

@@ -151,6 +151,9 @@ pub enum Obstacle {
          and repeat this command, or else add '--skip {0}'"
     )]
     Stolen(NodeName),
+    /// The change would stop the API.
+    #[error("the manifest removes {0}, the only server that works; repair or replace the other server first")]
+    LastServer(NodeName),
 }
 
 impl Obstacle {
@@ -187,7 +190,7 @@ pub fn is_behind(file: &Manifest, in_force: &Manifest, now: Timestamp) -> bool {
 
 /// Returns the masters whose hosts are no masters after the change. A renamed or renumbered master keeps its identity.
 pub fn removed<'a>(before: &'a Manifest, after: &Manifest) -> impl Iterator<Item = &'a Master> {
-    before.masters.iter().filter(|was| after.masters.iter().all(|master| master.identity != was.identity))
+    before.voters.iter().filter(|was| after.voters.iter().all(|master| master.identity != was.identity))
 }
 
 /// The whole of one run.
@@ -222,6 +225,9 @@ pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Pl
             Err(why) => return Err(Obstacle::Down(host.master.name.clone(), why.clone())),
             Ok(_) => {}
         }
+    }
+    if let Some(name) = follow::last_server(file, cluster) {
+        return Err(Obstacle::LastServer(name.clone()));
     }
     let ca = cluster.ca(file).or(folder.pki.ca).or_else(|| folder.pki.bundles.values().next()?.set.node.ca);
     let creates_ca = folder.pki.ca.or(file.ca).is_none()
@@ -283,7 +289,7 @@ fn is_new(master: &Master, manifest: &Manifest, cluster: &Cluster) -> bool {
             manifest.follows.is_some() && cluster.statuses().any(|status| status.lacks_member(master.name.as_str()))
         }
     };
-    is_forming || cluster.oldest().is_some_and(|before| before.masters.iter().all(|it| it.identity != master.identity))
+    is_forming || cluster.oldest().is_some_and(|before| before.voters.iter().all(|it| it.identity != master.identity))
 }
 
 /// Returns whether seeds with `manifest` may reach only masters that never had generation 1, and so refuse to form etcd.

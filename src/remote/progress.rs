@@ -68,12 +68,12 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
 /// Returns whether a master runs `manifest`, and sees exactly its masters as voters. A leaving master votes for a while.
 pub fn has_only_listed_members(status: &Summary, manifest: &Manifest) -> bool {
     let voters = status.masters.iter().filter(|master| master.member == "voter" || master.member == "leader").count();
-    runs(status, manifest) && voters == manifest.masters.len() && status.etcd.voters == Some(voters)
+    runs(status, manifest) && voters == manifest.voters.len() && status.etcd.voters == Some(voters)
 }
 
 /// Returns whether a host has `manifest` in force, and finds itself among its masters.
 pub fn is_master_of(status: &Summary, manifest: &Manifest) -> bool {
-    runs(status, manifest) && manifest.masters.iter().any(|it| Some(it.name.as_str()) == status.host.as_deref())
+    runs(status, manifest) && manifest.voters.iter().any(|it| Some(it.name.as_str()) == status.host.as_deref())
 }
 
 /// Returns whether a master has `manifest` in force.

@@ -33,6 +33,7 @@ pub struct Summary {
     pub(super) host_settings: Option<HostSettings>,
     pub(super) etcd: Etcd,
     pub(super) masters: Vec<Member>,
+    pub(super) probes: Vec<Value>,
     pub(super) findings: Vec<Finding>,
     pub(super) blocked: Vec<Blocked>,
     pub(super) refused_drops: Vec<RefusedDrop>,
@@ -67,6 +68,7 @@ pub(super) struct Etcd {
 pub(super) struct Member {
     pub name: String,
     pub member: Value,
+    pub vrrp: Value,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -126,6 +128,13 @@ impl Summary {
     /// Returns whether the master itself may be an etcd member.
     pub fn is_member(&self) -> bool {
         self.host.as_ref().is_some_and(|name| !self.lacks_member(name))
+    }
+
+    /// Returns whether it can hold the VIP, and all its probes are known to pass.
+    pub fn passes_probes(&self) -> bool {
+        let own = self.masters.iter().find(|master| Some(&master.name) == self.host.as_ref());
+        own.is_some_and(|own| own.vrrp == "active" || own.vrrp == "backup")
+            && self.probes.iter().all(|it| it["health"] == "healthy")
     }
 
     /// Returns whether it has this finding.

@@ -286,7 +286,7 @@ fn sign(world: &Shared, event: Event) {
             'R' | 'G' if !is_everywhere => return None,
             'R' => {
                 let out = event.one % newest.masters.len();
-                next.masters[out] = spare.next()?;
+                next.replace(newest.masters[out], spare.next()?);
             }
             'G' if newest.masters.len() == 3 => next.masters.extend([spare.next()?, spare.next()?]),
             'G' => next.masters.truncate(3),
@@ -294,6 +294,7 @@ fn sign(world: &Shared, event: Event) {
             _ => {}
         }
         next.masters.sort_unstable();
+        next.arbiter = next.arbiter.filter(|arbiter| next.masters.contains(arbiter));
         Some(next)
     });
     next.iter().for_each(|next| publish(world, next, event.for_ms.min(600_000)));

@@ -99,7 +99,7 @@ pub(super) fn among<T>(masters: usize, seed: u64, scenario: impl AsyncFnOnce(&Se
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let world = Rc::new(World::new(seed));
-        begin(&world, masters);
+        begin(&world, masters, seed);
         heal(&world).await;
         sleep(3 * FAULT_LASTS).await;
         let ended = timeout(Duration::from_secs(8 * 3600), scenario(&Seat::new(world.clone(), 0))).await;

@@ -66,6 +66,18 @@ impl Plane {
     }
 }
 
+impl super::Machine {
+    /// Returns whether the last manifest that named this machine, number `at`, made it the arbiter.
+    pub(super) fn is_arbiter(&self, at: usize) -> bool {
+        let mut entries = self.kept.accepted.iter().rev().flat_map(|it| &it.get().voters);
+        entries.find(|it| it.address == super::manifests::address(at)).is_some_and(|it| it.server().is_none())
+    }
+
+    pub(super) fn api_presence(&self, at: usize) -> Presence {
+        if self.is_arbiter(at) { Presence::Unlisted } else { self.plane.presence() }
+    }
+}
+
 impl State {
     pub(super) fn serves_api(&self, at: usize) -> bool {
         self.has_api_server(at) && self.votes(at)
@@ -74,13 +86,27 @@ impl State {
     fn has_api_server(&self, at: usize) -> bool {
         let plane = &self.machines[at].plane;
         let starts = !(plane.configured && plane.bad_settings);
-        self.machines[at].on && starts && !plane.restarting && !plane.starting && plane.presence() != Presence::Stopped
+        !self.machines[at].is_arbiter(at)
+            && self.machines[at].on
+            && starts
+            && !plane.restarting
+            && !plane.starting
+            && plane.presence() != Presence::Stopped
     }
 
     /// Returns whether the Service leads to the API server of `me`, although another master's could serve its pods.
     fn keeps_pods(&self, me: usize) -> bool {
         let relieves = |at: usize| at != me && self.serves_api(at);
-        self.machines[me].plane.presence() == Presence::Listed && (0..self.machines.len()).any(relieves)
+        self.machines[me].api_presence(me) == Presence::Listed && (0..self.machines.len()).any(relieves)
+    }
+
+    /// Returns whether `me` is a server beside an arbiter, and the only one with a working API server.
+    pub(super) fn is_last_server(&self, me: usize) -> bool {
+        let starts = |at: &usize| !(self.machines[*at].plane.configured && self.machines[*at].plane.bad_settings);
+        let (arbiters, servers): (Vec<_>, Vec<_>) =
+            self.voters().into_iter().partition(|at| self.machines[*at].is_arbiter(*at));
+        !arbiters.is_empty()
+            && servers.into_iter().filter(|at| *at == me || self.has_api_server(*at)).filter(starts).eq([me])
     }
 
     /// Judges that planned work takes the member of `me` away from its API server.

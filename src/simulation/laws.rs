@@ -35,6 +35,8 @@ pub(super) enum Law {
     VipStays,
     NothingExpires,
     PodsLeaveFirst,
+    AServerStays,
+    ArbiterOnlyVotes,
 }
 
 impl fmt::Display for Law {
@@ -57,6 +59,8 @@ impl fmt::Display for Law {
             Law::WaitingMovesNothing => "a master that waits moves neither etcd's leadership nor the VIP",
             Law::VipStays => "planned work never leaves a working API without a VIP",
             Law::PodsLeaveFirst => "planned work takes an API server away from pods before it takes its member away",
+            Law::AServerStays => "planned work never takes the last server away",
+            Law::ArbiterOnlyVotes => "the arbiter never holds the VIP",
             Law::NothingExpires => "no certificate expires while a quorum runs",
             Law::Converges => "once the faults stop, every master is as its manifest says within the bound",
         })
@@ -190,6 +194,9 @@ impl State {
             let how = format!("machine {machine} {how} and leaves {left} of {} voters", voters.len());
             self.laws.break_it(Law::EnoughVoters, how);
         }
+        if self.laws.is_as_it_looked(machine) && self.is_last_server(machine) {
+            self.laws.break_it(Law::AServerStays, format!("machine {machine} {how}"));
+        }
         self.laws.away.insert(machine);
     }
 
@@ -211,7 +218,8 @@ impl State {
     pub(super) fn drains(&mut self, machine: usize) {
         self.moves(machine, "the VIP");
         let all = || 0..self.machines.len();
-        let is_last = all().filter(|at| self.machines[*at].runs.is_some()).eq([machine]);
+        let is_last =
+            all().filter(|at| self.machines[*at].runs.as_ref().is_some_and(|it| !it.only_votes)).eq([machine]);
         if is_last && all().any(|at| self.serves_api(at)) && self.laws.is_as_it_looked(machine) {
             self.laws.break_it(Law::VipStays, format!("machine {machine} stops the last VRRP daemon"));
         }
@@ -248,6 +256,7 @@ impl State {
             Request::LeaseRevoke(_) => drop(self.laws.locked.remove(&machine)),
             // A full database takes no claim, and its leader is defragmented too.
             Request::MoveLeader(_) if self.database.alarm && self.database.compacted_by.contains(&machine) => {}
+            Request::MoveLeader(_) if self.machines[machine].is_arbiter(machine) => {}
             Request::MoveLeader(_) => self.moves(machine, "the leadership"),
             // Only `Endpoint::view` reads this key.
             Request::Range(read) if read.key == MEMBERS_KEY.as_bytes() => {

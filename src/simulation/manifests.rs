@@ -15,6 +15,9 @@ use std::sync::LazyLock;
 /// Machines that the world has at most: five masters, and two that take the place of others.
 pub(super) const MACHINES: usize = 7;
 
+/// Worlds with a seed from this one on have an arbiter. It is a multiple of 3 and 5, so the rest names the machine.
+pub(super) const ARBITER_SEEDS: u64 = 1_500_000;
+
 /// The longest that 'quorate check' lets a directive count.
 const DIRECTIVE_COUNTS: SignedDuration = SignedDuration::from_hours(24);
 
@@ -31,6 +34,8 @@ pub(super) fn address(machine: usize) -> IpAddr {
 pub(super) struct Intent {
     pub(super) generation: u64,
     pub(super) masters: Vec<usize>,
+    /// The one of them that only votes.
+    pub(super) arbiter: Option<usize>,
     /// The id of the etcd cluster, once it is sealed.
     pub(super) formed: Option<u64>,
     /// The recovery that the administrators order, in place of `formed`.
@@ -52,7 +57,20 @@ pub(super) struct Order {
 impl Intent {
     /// Returns what forms the cluster.
     pub(super) fn first(masters: Vec<usize>) -> Self {
-        Self { generation: 1, masters, formed: None, recovery: None, follows: None, snapshot_count: 10_000 }
+        Self {
+            generation: 1,
+            masters,
+            arbiter: None,
+            formed: None,
+            recovery: None,
+            follows: None,
+            snapshot_count: 10_000,
+        }
+    }
+
+    /// Puts the machine `new` in the place and the role of `old`.
+    pub(super) fn replace(&mut self, old: usize, new: usize) {
+        self.masters.iter_mut().chain(&mut self.arbiter).filter(|it| **it == old).for_each(|it| *it = new);
     }
 
     /// Returns one of the first generation that names `machine`.
@@ -63,7 +81,8 @@ impl Intent {
     pub(super) fn manifest(&self) -> Verified<Manifest> {
         let masters = self.masters.iter().map(|machine| {
             let (name, address) = (name(*machine), address(*machine));
-            format!("    - {{ name: {name}, address: {address}, identity: {{ hostname: {name} }} }}\n")
+            let role = if self.arbiter == Some(*machine) { " role: arbiter," } else { "" };
+            format!("    - {{ name: {name},{role} address: {address}, identity: {{ hostname: {name} }} }}\n")
         });
         let phase = match (&self.recovery, self.formed) {
             (Some(Order { lost, from, issued }), _) => {

@@ -358,7 +358,8 @@ impl World {
                 return Some(Desired::new(manifest, &name, Paths::default())?.knowing(earlier, former));
             }
             let was_master = kept.accepted.iter().any(|before| before.get().master(&name).is_some());
-            let former = Master { name, address, identity: Identity::default(), interface: None };
+            let former =
+                Master { name, address, identity: Identity::default(), interface: None, role: Default::default() };
             was_master.then(|| Desired::leaving(manifest, former, Paths::default()))
         })
     }
@@ -419,6 +420,9 @@ impl State {
         let wanted: BTreeSet<usize> = intent.masters.iter().copied().collect();
         if self.voters() != wanted {
             lacks.push(format!("the voters are {:?}, not {wanted:?}", self.voters()));
+        }
+        if intent.arbiter.is_some() && self.leader() == intent.arbiter {
+            lacks.push("the arbiter leads".into());
         }
         for machine in wanted {
             let Machine { kept, converged, lacks: why, .. } = &self.machines[machine];

@@ -125,7 +125,7 @@ impl Host for Seat {
     }
 
     fn api_presence(&self) -> Presence {
-        self.with(|machine| machine.plane.presence())
+        self.with(|machine| machine.api_presence(self.me))
     }
 
     async fn stop_api_server(&self) -> kubernetes::Result {
@@ -164,7 +164,8 @@ impl Host for Seat {
 
     fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result {
         // kubelet reports to its own master's API server.
-        let reports = self.world.with(|state| state.serves_api(self.me));
+        // The arbiter has no node to wait for.
+        let reports = self.world.with(|state| state.serves_api(self.me) || state.machines[self.me].is_arbiter(self.me));
         self.with(|machine| {
             let is_broken = machine.plane.kubelet_fails || (machine.plane.bad_image && machine.kept.image.0 > 1);
             machine.plane.cordoned &= boot.is_some() && (is_broken || !reports)

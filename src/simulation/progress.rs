@@ -500,3 +500,33 @@ fn all_kinds_of_work_end_beside_each_other() {
         scenario(if seed % 4 == 3 { 5 } else { 3 }, seed, async |all| mixed(all, seed).await);
     }
 }
+
+#[test]
+fn all_work_ends_with_two_servers_and_an_arbiter() {
+    scenario(3, manifests::ARBITER_SEEDS + 2, async |all| {
+        for owner in [Reboot, Image, FleetLock] {
+            ends(all, 60, everywhere(all, owner)).await;
+        }
+        for owner in [KubernetesRenewal, KubernetesConfiguration, KubernetesUpgrade] {
+            ends(all, 60, everywhere(&all[..2], owner)).await;
+        }
+    });
+}
+
+#[test]
+fn planned_work_waits_on_the_last_server() {
+    scenario(3, manifests::ARBITER_SEEDS + 2, async |all| {
+        let breaks =
+            |it: bool| all[1].change(|machine| (machine.plane.configured, machine.plane.bad_settings) = (it, it));
+        breaks(true);
+        for owner in [Reboot, Image, FleetLock, Maintenance, KubernetesConfiguration] {
+            assert!(!all[0].attempt(owner).await, "{owner:?}");
+        }
+        super::faults::strike(&all[0].world, "S0.0.1000@0".parse().unwrap());
+        sleep(MINUTE * 20).await;
+        assert!(all[0].with(|machine| machine.lacks.contains("no other server")), "its member's restart waits");
+        within(all, 30, all[1].finish(Reboot)).await;
+        breaks(false);
+        ends(all, 60, all[0].finish(Reboot)).await;
+    });
+}

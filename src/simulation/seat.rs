@@ -83,8 +83,9 @@ impl Host for Seat {
         let mut host = self.world.with(|state| state.machines[self.me].host.clone());
         let mut seen = host.observe(desired).await;
         seen.etcd = self.look(&desired.etcd(), seen.etcd).await;
+        crate::downtime::relief::observe_for_care(self, &desired.etcd(), &mut seen.etcd).await;
         seen.maintenance = crate::downtime::host::Host::in_maintenance(self);
-        seen.api_server = self.with(|machine| machine.plane.presence());
+        seen.api_server = self.with(|machine| machine.api_presence(self.me));
         // One daemon stands for quorate's and for the former software's.
         seen.migration = Ok(crate::migration::Progress { owns_vip: true, ..self.with(|it| it.work.progress) });
         seen

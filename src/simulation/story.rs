@@ -2,7 +2,7 @@
 
 use super::faults::{Event, draw, strike};
 use super::laws::Law;
-use super::manifests::Intent;
+use super::manifests::{ARBITER_SEEDS, Intent};
 use super::{Shared, Watchman, World, life};
 use std::rc::Rc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub(super) fn live(seed: u64, events: Option<&[Event]>) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let world = Rc::new(World::new(seed));
-        begin(&world, masters);
+        begin(&world, masters, seed);
         for event in events {
             sleep(Duration::from_millis(event.at_ms.saturating_sub(world.ms()))).await;
             if world.with(|state| state.laws.broken.is_some()) {
@@ -49,8 +49,9 @@ pub(super) fn live(seed: u64, events: Option<&[Event]>) -> Outcome {
     })
 }
 
-pub(super) fn begin(world: &Shared, masters: usize) {
-    let intent = Intent::first((0..masters).collect());
+pub(super) fn begin(world: &Shared, masters: usize, seed: u64) {
+    let arbiter = (seed >= ARBITER_SEEDS).then(|| usize::try_from(seed).unwrap() % masters);
+    let intent = Intent { arbiter, ..Intent::first((0..masters).collect()) };
     let manifest = intent.manifest();
     world.with(|state| {
         state.newest = Some((intent, manifest.clone()));

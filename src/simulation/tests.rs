@@ -111,6 +111,16 @@ fn planned_downtime_goes_one_master_at_a_time() {
     }
 }
 
+#[test]
+fn worlds_with_an_arbiter_keep_the_same_laws() {
+    for seed in (super::manifests::ARBITER_SEEDS..).take(12) {
+        if let Some((law, _)) = live(seed, None).broken {
+            let events = shrunk(seed, law);
+            panic!("{}", report(seed, &live(seed, Some(&events)), &events));
+        }
+    }
+}
+
 fn events_of(text: &str) -> Vec<Event> {
     text.split(',').map(|event| event.parse().unwrap()).collect()
 }

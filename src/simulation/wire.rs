@@ -33,6 +33,7 @@ pub(super) struct Condition {
     pub(super) runs: Option<Router>,
     pub(super) frozen: bool,
     pub(super) healthy: bool,
+    pub(super) is_arbiter: bool,
 }
 
 #[derive(Debug, Default)]
@@ -230,6 +231,9 @@ impl Wire {
 
     /// Judges that `at` answers for the VIP.
     fn judge_holder(&self, at: usize, laws: &mut Laws) {
+        if self.daemons[at].is.is_arbiter {
+            laws.break_it(Law::ArbiterOnlyVotes, format!("machine {at}"));
+        }
         let others = (0..self.daemons.len()).filter(|other| *other != at && self.answers(*other));
         for other in others.filter(|other| self.reach(at, *other)) {
             let whole = self.whole.get(&(at.min(other), at.max(other)));
@@ -295,6 +299,7 @@ impl State {
                 runs: machine.runs.clone().filter(|_| machine.on),
                 frozen: machine.frozen_ms > self.etcd.now,
                 healthy: self.serves_api(at),
+                is_arbiter: machine.is_arbiter(at),
             }
         };
         let conditions = (0..self.machines.len()).map(condition).collect();

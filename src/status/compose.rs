@@ -15,6 +15,7 @@ use crate::etcd::cluster::Condition;
 use crate::etcd::cluster::advice::Advice;
 use crate::etcd::survey::summary::{Leading, MemberSummary, Quorum, Summary};
 use crate::ident::NodeName;
+use crate::manifest::role::{MasterRole, probes_of};
 use crate::manifest::{Manifest, Master};
 use crate::network;
 use crate::pki::{self, Installed};
@@ -93,7 +94,7 @@ pub fn compose(known: Known<'_>) -> Status {
     let me = known.cluster.and_then(|cluster| cluster.me);
     let holds = router.is_some_and(|router| role(router.state) == VrrpRole::Active);
     let active = active.or(me.filter(|_| holds).map(|me| &me.name));
-    let names: Vec<_> = manifest.iter().flat_map(|manifest| &manifest.masters).map(|master| &master.name).collect();
+    let names: Vec<_> = manifest.iter().flat_map(|manifest| &manifest.voters).map(|master| &master.name).collect();
     let active = active.or_else(|| vote::holder(router?, &names));
     let hindrance = manifest
         .zip(me)
@@ -128,7 +129,7 @@ pub fn compose(known: Known<'_>) -> Status {
             let line = |master: &Master| {
                 let here = me.is_some_and(|me| me.name == master.name);
                 line(
-                    (&master.name, master.address),
+                    (&master.name, master.address, master.role),
                     here,
                     active,
                     router,
@@ -136,7 +137,7 @@ pub fn compose(known: Known<'_>) -> Status {
                     hindrance.as_ref(),
                 )
             };
-            manifest.masters.iter().map(line).collect()
+            manifest.voters.iter().map(line).collect()
         }),
         etcd: etcd(seen.map(|seen| seen.etcd), hindrance.as_ref()),
         alarms: seen.and_then(|seen| seen.etcd.alarms.clone()),
@@ -153,7 +154,7 @@ pub fn compose(known: Known<'_>) -> Status {
         activity: known.activity,
         certificates: seen.map_or_else(Vec::new, |seen| certificates(seen.pki)),
         api: manifest.zip(seen).and_then(|(manifest, seen)| api_server(manifest, &seen)),
-        probes: manifest.map_or_else(Vec::new, |manifest| probes(manifest, seen.map(|seen| seen.vrrp))),
+        probes: manifest.map_or_else(Vec::new, |manifest| probes(manifest, me, seen.map(|seen| seen.vrrp))),
         storage: seen.map_or_else(Vec::new, |seen| seen.storage.to_vec()),
         host_settings: None,
         kubernetes: None,
@@ -184,8 +185,9 @@ pub(super) fn transitions(router: &RouterState) -> Vec<Transition> {
 }
 
 /// Returns the state of each probe: the daemon names those that fail and is content with the others.
-fn probes(manifest: &Manifest, state: Option<&ObservedState>) -> Vec<ProbeStatus> {
-    with_failing(manifest.health.iter().map(|declared| declared.target.to_string()).collect(), state)
+fn probes(manifest: &Manifest, me: Option<&Master>, state: Option<&ObservedState>) -> Vec<ProbeStatus> {
+    let health = me.map_or(&manifest.health[..], |me| probes_of(me, &manifest.health));
+    with_failing(health.iter().map(|declared| declared.target.to_string()).collect(), state)
 }
 
 /// Returns the state of these probes, and of any other that fails, such as that of the local etcd member.
@@ -376,11 +378,11 @@ fn link(manifest: &Manifest, me: &Master, observed: &network::Observed) -> Optio
 /// address that the manifest does not know.
 fn active<'a>(manifest: &'a Manifest, router: &RouterState) -> Option<&'a NodeName> {
     let address: IpAddr = router.active?;
-    manifest.masters.iter().find(|master| master.address == address).map(|master| &master.name)
+    manifest.voters.iter().find(|master| master.address == address).map(|master| &master.name)
 }
 
 pub(super) fn line(
-    (name, address): (&NodeName, IpAddr),
+    (name, address, role): (&NodeName, IpAddr, MasterRole),
     here: bool,
     active: Option<&NodeName>,
     router: Option<&RouterState>,
@@ -411,7 +413,9 @@ pub(super) fn line(
         member: member_role(member, etcd),
         health,
         why,
-        generation: notice.map(|notice| notice.generation),
+        generation: notice.as_ref().map(|notice| notice.generation),
+        role,
+        fault: notice.and_then(|notice| notice.ails),
     }
 }
 

@@ -20,6 +20,7 @@ pub use backup::line as backup_line;
 pub use host::{is_stale, speaks_until};
 pub use units::fallen;
 
+use super::servers::Servers;
 use super::{Phase, Status, elapsed, storm};
 use crate::code::Code;
 use crate::plan::{Hold, Part};
@@ -91,6 +92,9 @@ pub struct Account<'a> {
     pub verdict: Verdict,
     /// The age of the document, in seconds.
     pub age_seconds: i64,
+    /// The API's reserve, in a cluster with an arbiter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub servers: Option<Servers>,
     /// Worst first.
     pub findings: Vec<Finding>,
     /// The document as reconcile wrote it.
@@ -105,6 +109,7 @@ impl<'a> Account<'a> {
             version: quorate_base::release::VERSION,
             verdict: verdict(status, now),
             age_seconds: elapsed::seconds(status.at, now),
+            servers: Servers::of(status),
             findings: findings(status, now),
             status,
         }
@@ -162,6 +167,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     found.extend(cluster::reserve(status));
     vote::votes(status, &mut found);
     cluster::probes(status, &mut found);
+    found.extend(cluster::spare_server(status));
     api::shown(status, now, &mut found);
     backup::backup(status, now, &mut found);
     kubernetes::control_plane(status, now, &mut found);

@@ -71,7 +71,7 @@ mod tests {
             addresses: address.map(|address| address.parse().unwrap()).into_iter().collect(),
             gateways: Vec::new(),
         };
-        let found = link(manifest.masters[0].address, |link| link.name == "eth0", &Observed::Links(vec![eth0]));
+        let found = link(manifest.voters[0].address, |link| link.name == "eth0", &Observed::Links(vec![eth0]));
         found.map(|hindrance| hindrance.what)
     }
 

@@ -117,6 +117,9 @@ fn screen(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fm
     if status.manifest.is_some() {
         row(out, "etcd", &etcd(status, paint))?;
     }
+    if let Some(servers) = super::servers::Servers::of(status) {
+        row(out, "api", &servers.to_string())?;
+    }
     if let Some(turn) = &status.turn {
         row(out, "turn", &held(turn, now))?;
     }
@@ -365,7 +368,8 @@ pub fn words(master: &MasterStatus) -> (Word, Word, Word) {
         MemberRole::Absent => ("absent", Tone::Bad),
         MemberRole::Unknown => ("unknown", Tone::Watch),
     };
-    (vrrp(master.vrrp), member, health(master.health))
+    let (word, tone) = vrrp(master.vrrp);
+    ((if master.role.is_server() { word } else { "arbiter" }, tone), member, health(master.health))
 }
 
 fn work(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fmt::Result {

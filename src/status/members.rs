@@ -43,7 +43,7 @@ pub(super) fn overlay(status: &mut Status, sample: &Result<Sample, String>, now:
     };
     let active = status.vip.as_ref().and_then(|vip| vip.active.as_ref());
     for master in &mut status.masters {
-        let new = line((&master.name, master.address), false, active, None, Some(&summary), None);
+        let new = line((&master.name, master.address, master.role), false, active, None, Some(&summary), None);
         let vrrp = if Some(&master.name) == status.host.as_ref() { master.vrrp } else { new.vrrp };
         *master = MasterStatus { vrrp, generation: new.generation.or(master.generation), ..new };
     }

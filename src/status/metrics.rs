@@ -127,6 +127,10 @@ impl Page {
             self.gauge("etcd_expendable_voters", "Voters that may still be lost before quorum is lost.")?;
             self.sample("etcd_expendable_voters", &[], may_lose)?;
         }
+        if let Some(servers) = super::servers::Servers::of(status) {
+            self.gauge("api_expendable_servers", "Servers that may still be lost before the API stops.")?;
+            self.sample("api_expendable_servers", &[], servers.may_lose)?;
+        }
         Ok(())
     }
 

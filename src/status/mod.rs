@@ -24,6 +24,7 @@ pub mod page;
 mod picture;
 pub mod protection;
 pub mod room;
+pub mod servers;
 pub mod storm;
 pub mod trigger;
 mod vip;
@@ -38,6 +39,7 @@ pub use vote::{BrokenPath, VoteStatus};
 use crate::code::Code;
 use crate::etcd::measure::Measured;
 use crate::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
+use crate::manifest::role::MasterRole;
 use crate::plan::{Blocked, Part};
 use crate::systemd::UnitSeen;
 use crate::turn::{Released, Turn};
@@ -225,6 +227,12 @@ pub struct MasterStatus {
     /// The generation it ran when it last told; none without a notice.
     #[serde(default)]
     pub generation: Option<Generation>,
+    /// Its role in the manifest.
+    #[serde(default, skip_serializing_if = "MasterRole::is_server")]
+    pub role: MasterRole,
+    /// The fault of its host that it last reported, such as a failing probe.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<String>,
 }
 
 /// The part of a master in the etcd cluster.

@@ -5,6 +5,7 @@
 
 use super::findings::ails;
 use super::{Phase, Status, VrrpRole};
+use crate::code::Code;
 use crate::ident::{Digest, Generation};
 use crate::kubernetes::drift::KeyDigests;
 use crate::turn::roll::Told;
@@ -47,9 +48,12 @@ impl Notice {
         let host = status.host.as_ref()?;
         let manifest = status.manifest.as_ref()?;
         let own = status.masters.iter().find(|master| master.name == *host)?;
+        // The other server must be able to reboot while this one waits only for its repair.
+        let awaits_repair =
+            status.phase == Phase::Waiting && matches!(&status.blocked[..], [only] if only.code == Code::LastServer);
         Some(Self {
             at: status.at,
-            phase: status.phase,
+            phase: if awaits_repair { Phase::Converged } else { status.phase },
             generation: manifest.generation,
             digest: manifest.digest,
             vrrp: own.vrrp,

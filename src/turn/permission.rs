@@ -146,6 +146,11 @@ pub fn may_ask(facts: &Facts, owner: Owner) -> Safety {
     judge(facts, owner.waivers(), |list| busy(list, owner))
 }
 
+/// Returns the obstacle for planned work on the only server whose API works.
+pub fn last_server() -> Wait {
+    ("no other server has a ready API server".into(), "a second one being ready (see 'quorate status --all')".into())
+}
+
 /// Holds back a reboot that would end at the prompt for the disk's recovery key. One in maintenance has a person at hand.
 pub fn unattended(owner: Owner, needs_key: bool) -> Option<Safety> {
     (owner.reboots() && needs_key).then(|| Safety::NotNow {

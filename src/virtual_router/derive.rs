@@ -6,6 +6,7 @@
 //! that the VIP stays somewhere when every master is unhealthy.
 
 use crate::manifest::parse::API_PORT;
+use crate::manifest::role::probes_of;
 use crate::manifest::{self, Manifest, Master, ProbeTarget, VrrpChecksum, VrrpVersion};
 use quorate_vrrp::config::{ApiServer, Config, Probe, Router, Target, Transport};
 use quorate_vrrp::firewall::Firewall;
@@ -24,14 +25,16 @@ const UNHEALTHY_BELOW: u8 = 16;
 /// ports `firewall` guards.
 pub fn config(manifest: &Manifest, master: &Master, link: &str, firewall: Option<Firewall>) -> Config {
     let router = router(manifest, master, link, &manifest.vip, &manifest.vrrp);
-    Config { routers: vec![router], probes: probes(&manifest.health), firewall }
+    Config { routers: vec![router], probes: probes(probes_of(master, &manifest.health)), firewall }
 }
 
 /// Has the daemon also probe the etcd member at `metrics_url`, and reset the API server's clients while either fails.
 pub fn watch_api(config: &mut Config, manifest: &Manifest, metrics_url: &str) {
     let Some((api, etcd)) = api_probe(manifest).zip(etcd_probe(manifest, metrics_url)) else { return };
     if let Some(router) = config.routers.first_mut() {
-        router.api = Some(ApiServer { port: api_port(manifest), probes: vec![api.target, etcd.target.clone()] });
+        // The arbiter has only its member. The servers judge theirs by its reports.
+        let probes = config.probes.contains(&api).then_some(api.target).into_iter().chain([etcd.target.clone()]);
+        router.api = Some(ApiServer { port: api_port(manifest), probes: probes.collect() });
     }
     config.probes.push(etcd);
 }
@@ -60,12 +63,15 @@ pub fn etcd_probe(manifest: &Manifest, metrics_url: &str) -> Option<Probe> {
 
 /// Returns one of `spec.routers`, on `link`.
 pub fn further(manifest: &Manifest, master: &Master, link: &str, wanted: &manifest::Router) -> Router {
-    Router { probes: Some(probes(&wanted.health)), ..router(manifest, master, link, &wanted.vip, &wanted.vrrp) }
+    Router {
+        probes: Some(probes(probes_of(master, &wanted.health))),
+        ..router(manifest, master, link, &wanted.vip, &wanted.vrrp)
+    }
 }
 
 fn router(manifest: &Manifest, master: &Master, link: &str, vip: &manifest::Vip, wanted: &manifest::Vrrp) -> Router {
-    let place = manifest.masters.iter().position(|other| other.name == master.name).unwrap_or(0);
-    let masters = u8::try_from(manifest.masters.len()).unwrap_or(UNHEALTHY_BELOW).clamp(1, UNHEALTHY_BELOW);
+    let place = manifest.voters.iter().position(|other| other.name == master.name).unwrap_or(0);
+    let masters = u8::try_from(manifest.voters.len()).unwrap_or(UNHEALTHY_BELOW).clamp(1, UNHEALTHY_BELOW);
     let priority = HIGHEST - u8::try_from(place).unwrap_or(UNHEALTHY_BELOW).min(masters - 1);
     Router {
         vrid: wanted.router_id,
@@ -88,7 +94,7 @@ fn router(manifest: &Manifest, master: &Master, link: &str, vip: &manifest::Vip,
             manifest::Transport::Multicast => Transport::Multicast,
             manifest::Transport::Unicast => Transport::Unicast {
                 source: Some(master.address),
-                peers: manifest.masters.iter().filter(|m| m.name != master.name).map(|m| m.address).collect(),
+                peers: manifest.voters.iter().filter(|m| m.name != master.name).map(|m| m.address).collect(),
             },
         },
         checksum: match wanted.checksum {
@@ -101,6 +107,7 @@ fn router(manifest: &Manifest, master: &Master, link: &str, vip: &manifest::Vip,
         probes: None,
         ignore_conflicts: !vip.detect_conflicts,
         yields: manifest.migration.is_some(),
+        only_votes: master.server().is_none(),
         api: None,
     }
 }

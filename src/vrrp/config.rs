@@ -79,6 +79,9 @@ pub struct Router {
     /// True during a migration: it leaves its addresses to any other software that holds them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub yields: bool,
+    /// True on an arbiter: it takes part in the pre-vote, and never claims.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_votes: bool,
     /// The API server behind its addresses, whose clients are reset while it fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ApiServer>,
@@ -280,6 +283,7 @@ impl Router {
             // The only master is the preferred one, and the lowest healthy priority is its own.
             others: self.healthy_from < OWNER - 1,
             seat: self.seat(),
+            only_votes: self.only_votes,
             interval: self.advert_interval_cs,
             preempt: self.preempt,
             lead: self.families().first().copied().unwrap_or(Family::V4),
@@ -310,6 +314,7 @@ impl Router {
         let named =
             (1..=15).contains(&name.len()) && name.bytes().all(|b| b.is_ascii_graphic() && b != b'/' && b != b'"');
         bad(!named, format!("'{name}' is not the kernel name of a link, at most 15 visible characters"));
+        bad(self.only_votes && self.priority == OWNER, "onlyVotes needs a priority below 255".into());
         bad(self.priority == 0, "priority 0 means resignation; write 1 to 255".into());
         bad(self.unhealthy_priority == 0, "unhealthyPriority 0 means resignation; write 1 to 254".into());
         bad(

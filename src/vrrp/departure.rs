@@ -109,6 +109,7 @@ mod tests {
             healthy_from: 252,
             others: true,
             seat: None,
+            only_votes: false,
             interval: centiseconds.try_into().unwrap(),
             preempt: Preempt::Never,
             lead: Family::V4,

@@ -273,6 +273,12 @@ impl Machine {
     /// other addresses for this router now.
     pub fn reconfigure(&mut self, rules: Rules, addresses_changed: AddressesChanged, now: Time) {
         self.demote_if_late(now);
+        // A manifest may correct the roles before the cluster has formed.
+        if rules.only_votes && matches!(self.phase, Phase::Active { .. }) {
+            self.actions.push_back(Action::SendAdvert { priority: RESIGNING });
+            self.let_go(Reason::Stopped);
+            self.watch(Reason::Stopped, now, rules.interval);
+        }
         let advertised = |rules: &Rules| (rules.priority, rules.unhealthy_priority, rules.interval);
         let news = advertised(&rules) != advertised(&self.rules) || addresses_changed == AddressesChanged::Yes;
         let answered = self.priority();
@@ -329,7 +335,7 @@ impl Machine {
                 if now.since(down) > interval.span() {
                     // We slept through more than an interval, and so perhaps through an advertisement: listen first.
                     self.rearm(interval.span() + self.skew(interval), Wait::Silence, now);
-                } else if !self.may_claim(now) {
+                } else if self.rules.only_votes || !self.may_claim(now) {
                     self.postpone(now);
                 } else {
                     let why = match wait {

@@ -23,6 +23,9 @@ RUNS = CLONE / "target/bench/pods.jsonl"
 LAB = os.environ.get("LAB", str(CLONE / "target/debug/examples/lab"))
 MASTERS, VIP = ["m1", "m2", "m3"], "10.20.0.100"
 SETUPS = {"vip": "quorate, `service: vip`", "masters": "quorate, `service: masters`", "stock": "kubeadm and keepalived"}
+# As given to 'make cluster'. With an arbiter, only 'service: vip' is measured.
+ARBITER = os.environ.get("ARBITER")
+MASTERS = [name for name in MASTERS if name != ARBITER]
 # A fault is repaired after this time. A controller gives its lease up after 10 to 12 s.
 FAULT_S = 15
 RECONCILE = "quorate-reconcile.timer quorate-reconcile.path quorate-reconcile.service quorate-kubernetes.timer"
@@ -146,7 +149,7 @@ def events(nodes, start):
 
 def do_all_clients_work():
     recent = events([*MASTERS, "w1"], time.time() - 2)
-    return len({it[1:3] for it in recent if it[3] == "ok"}) == 4 * 6 and all(it[3] != "fail" for it in recent)
+    return len({it[1:3] for it in recent if it[3] == "ok"}) == (len(MASTERS) + 1) * 6 and all(it[3] != "fail" for it in recent)
 
 
 def await_server(name):
@@ -162,6 +165,7 @@ def settle(setup):
         wait("keepalived's preemption", lambda: holder() == "m1")
     else:
         wait("the lock", lambda: "no master holds" in on("m1", "quorate turn", check=False))
+        wait("all voters", lambda: "3 of 3 voters healthy" in on("m1", "quorate status", check=False))
     endpoints = 1 if setup == "vip" else 3
     wait("the endpoints", lambda: desk("kubectl get endpoints kubernetes", check=False).count(":6443") == endpoints)
 
@@ -245,6 +249,8 @@ ROWS = {
     "maintenance, etcd stopped": maintenance,
     "etcd restarts on all masters": restarts,
     "power cut": power_cut,
+    "power cut of a Backup": power_cut,
+    "power cut of the arbiter": power_cut,
     "a Backup is cut off": cut_off,
     "etcd dead": kill_etcd,
     "etcd frozen": freeze("etcd"),
@@ -266,10 +272,16 @@ def measure(nodes, start, end):
     return {**gaps, **failed, "leases": len(lost), "start": round(start), "seconds": round(end - start)}
 
 
+def label(setup):
+    return "arbiter" if ARBITER else setup
+
+
 def run(setup, row):
     name, event = holder(), ROWS[row]
-    if event is cut_off:
+    if "Backup" in row:
         name = next(other for other in MASTERS if other != name)
+    elif "arbiter" in row:
+        name = ARBITER
     renew_clients(setup)
     if event is reboot:
         place_dns(name)
@@ -281,7 +293,7 @@ def run(setup, row):
         wait("the probes", do_all_clients_work)
     end = time.time()
     survivors = [node for node in [*MASTERS, "w1"] if node != name or event not in (power_cut, cut_off, reboot)]
-    return {"setup": setup, "row": row, **measure(survivors, start, end)}
+    return {"setup": label(setup), "row": row, **measure(survivors, start, end)}
 
 
 def table(runs):
@@ -289,7 +301,7 @@ def table(runs):
     columns |= {"leases lost": "leases", "failed lookups": "dns failed"}
     print(f"| event | set-up | {' | '.join(columns)} | runs |\n{'|---' * (len(columns) + 3)}|")
     for row in ROWS:
-        for at, (setup, title) in enumerate(SETUPS.items()):
+        for at, (setup, title) in enumerate((SETUPS | {"arbiter": "the same with an arbiter"}).items()):
             if own := [run for run in runs if (run["row"], run["setup"]) == (row, setup)]:
                 figures = ([run[key] for run in own] for key in columns.values())
                 cells = (f"{round(statistics.median_high(it), 1)} / {round(max(it), 1)}" for it in figures)
@@ -306,9 +318,10 @@ def main():
     RUNS.touch()
     runs = [json.loads(line) for line in RUNS.read_text().splitlines()]
     rows = [row for row in ROWS if any(part in row for part in options.only or [""])]
+    rows = [row for row in rows if ARBITER or "arbiter" not in row]
     threading.Thread(target=favour_requests, daemon=True).start()
-    for setup in options.setup or SETUPS:
-        done = [run["row"] for run in runs if run["setup"] == setup]
+    for setup in ["vip"] if ARBITER else options.setup or SETUPS:
+        done = [run["row"] for run in runs if run["setup"] == label(setup)]
         missing = [row for number in range(options.runs) for row in rows if done.count(row) <= number]
         # After a series of faults, kube-proxy waits up to a minute between its lists, and would miss an eviction.
         missing.sort(key=lambda row: ROWS[row] is not reboot)

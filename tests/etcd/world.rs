@@ -171,6 +171,7 @@ pub fn desired(me: u8, masters: &[u8], generation: u64) -> Desired {
         me: name(me),
         address: address(me),
         members: masters.iter().map(|number| (name(*number), address(*number))).collect(),
+        arbiter: None,
         former: Default::default(),
         phase: EtcdPhase::Genesis,
         follows: None,

@@ -32,7 +32,7 @@ fn manifest(bytes: &[u8]) -> bool {
     match parse("manifest.yaml", bytes) {
         Ok(parsed) => {
             assert!(parsed.warnings.list().iter().all(|finding| finding.weight == Weight::Warning));
-            assert!(!parsed.manifest.masters.is_empty() && parsed.manifest.masters.len() <= 7);
+            assert!(!parsed.manifest.voters.is_empty() && parsed.manifest.voters.len() <= 7);
             true
         }
         Err(findings) => {

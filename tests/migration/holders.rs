@@ -108,7 +108,7 @@ fn config(text: &str, host: usize, migrates: bool) -> Config {
     let etcd = Service::Unit("etcd.service".into());
     manifest.migration =
         migrates.then_some(Migration { etcd, vip: None, shared_vip: true, api_server: None, kubeadm: false });
-    derive::config(&manifest, &manifest.masters[host], "eth0", None)
+    derive::config(&manifest, &manifest.voters[host], "eth0", None)
 }
 
 fn start(host: &Host, config: &Config, folder: &Path) -> Process {

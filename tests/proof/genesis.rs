@@ -113,6 +113,7 @@ impl Formation {
             me: Self::name(who),
             address: IpAddr::from([10, 0, 0, who + 1]),
             members: self.members(generation),
+            arbiter: None,
             former: BTreeMap::new(),
             phase: EtcdPhase::Genesis,
             follows: None,

@@ -51,6 +51,7 @@ fn each_case_is_exported_as_its_metrics() {
 fn each_case_has_its_verdict() {
     let table = [
         ("active-master-dead", Verdict::Degraded),
+        ("arbiter-one-server", Verdict::Degraded),
         ("backup-late", Verdict::Degraded),
         ("cable-out", Verdict::Degraded),
         ("certificate-expired", Verdict::Refused),

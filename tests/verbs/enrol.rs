@@ -290,7 +290,7 @@ fn a_certificate_that_ends_soon_is_renewed_without_a_key_that_travels() {
     let manifest = fs::read(site.at("manifest.yaml")).unwrap();
     let manifest = quorate::manifest::parse::parse("manifest.yaml", &manifest).unwrap().manifest;
     let now = jiff::Timestamp::now();
-    let m3 = &manifest.masters[2];
+    let m3 = &manifest.voters[2];
     let day = |number: i64| now.checked_add(jiff::Span::new().hours(24 * number)).unwrap();
     let profile = Profile { not_before: day(-355), not_after: day(10), ..profile::node(&manifest, m3, now) };
     let ca_directory = CaDirectory::at(&site.at("pki"));

@@ -75,7 +75,7 @@ fn parameters_copies_and_scripts_are_read_as_keepalived_reads_them() {
 #[test]
 fn further_instances_become_routers_and_unicast_peers_masters() {
     let (manifest, notes) = import(&[TWO]);
-    let Manifest { vrrp, routers, masters, .. } = manifest.expect(&notes);
+    let Manifest { vrrp, routers, voters: masters, .. } = manifest.expect(&notes);
     assert_eq!(
         (vrrp.transport, vrrp.checksum, vrrp.advertise_interval_cs),
         (Transport::Unicast, VrrpChecksum::PseudoHeader, 29)

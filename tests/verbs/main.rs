@@ -9,6 +9,7 @@
 
 mod action;
 mod apply;
+mod arbiter;
 mod cni_plugins;
 mod desk;
 mod enrol;

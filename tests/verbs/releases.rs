@@ -53,7 +53,7 @@ fn the_state_and_the_ca_directory_of_every_release_open() {
         assert_eq!(u64::from_str_radix(&genesis.etcd, 16), Ok(etcd));
 
         let (directory, then) = (CaDirectory::at(&place.path().join("pki")), manifest.issued_at);
-        let (authority, master) = (directory.authority(Signs::Cluster).unwrap(), &manifest.masters[0]);
+        let (authority, master) = (directory.authority(Signs::Cluster).unwrap(), &manifest.voters[0]);
         let issued = directory.issued(&master.name).unwrap().unwrap().unwrap();
         // Only the systemd of its own machine opens a sealed key; the upgrade suite covers that.
         let key = paths.node_pki().join(pki::KEY);

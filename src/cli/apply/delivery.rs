@@ -112,7 +112,7 @@ impl Claim {
         let checked = check(cluster, signed);
         let answering = cluster.in_force().count() + cluster.former.iter().filter(|was| was.answer.is_ok()).count();
         let lacks_master =
-            answering < signed.manifest.masters.len() || cluster.former.iter().any(|was| was.answer.is_err());
+            answering < signed.manifest.voters.len() || cluster.former.iter().any(|was| was.answer.is_err());
         let mut claim = Self {
             manifest: signed.manifest.clone(),
             masters: targets(cluster, signed),
@@ -158,7 +158,7 @@ impl Claim {
         for target in masters.iter().chain(&masters).filter(|_| !awaits_restart) {
             let _or_by_its_timer = target.moved.as_ref().unwrap_or(&target.connection).reconcile();
         }
-        let (count, all) = (masters.len(), manifest.masters.len());
+        let (count, all) = (masters.len(), manifest.voters.len());
         sayln!("generation {generation} ({digest}) is in force on {count} of {all} masters");
         Ok(awaits_restart)
     }

@@ -4,9 +4,11 @@ use crate::backup::CLEANUP_REMEDY;
 use crate::backup::take::{Looked, Taker};
 use crate::cli::Exit;
 use crate::cli::on::{On, no_input};
+use crate::manifest::identity;
 use crate::manifest::intake::in_force_or_first;
 use crate::out;
 use crate::paths::Paths;
+use crate::reconcile::observe;
 use anyhow::{Context, Result};
 use quorate_base::sayln;
 use serde_json::json;
@@ -35,6 +37,11 @@ pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
         return Ok(Exit::Fine);
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let me = identity::which(manifest, &runtime.block_on(observe::facts(&paths)));
+    if me.is_ok_and(|me| manifest.backup_of(me).is_none()) {
+        let refusal = "the arbiter lacks Kubernetes' keys, so it takes no backups; run this on a server";
+        return args.due.then_some(Exit::Fine).context(refusal).context(Exit::Refused);
+    }
     let taker = Taker { paths: &paths, manifest, backup, at_once: !args.due };
     let looked = runtime.block_on(taker.look()).context(Exit::Failed)?;
     // A full or absent store is a finding of status, and not a unit that has failed on top of it.

@@ -46,8 +46,17 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
             "- It looks for etcd's data in /var/lib/etcd. Move it there:\n    quorate etcd move-data --back".into(),
         ];
     }
+    // The verb 'wipe' came with the arbiter and with encrypted disks.
+    let in_force = intake::in_force(&paths)?;
+    if let Some(arbiter) = in_force.as_ref().and_then(|it| it.manifest.get().arbiter()).filter(|_| !has_verb(&["wipe"]))
+    {
+        obstacles = vec![format!(
+            "- It knows no arbiter. In 'spec.masters', replace {} by a server with another name, and remove every 'role':\n    \
+             quorate apply --key KEY",
+            arbiter.name
+        )];
+    }
     obstacles.extend(unfinished(&paths)?);
-    // The first release with this verb is the first whose image opens an encrypted disk.
     if paths.encrypted_var().exists() && !has_verb(&["wipe"]) {
         sayln!(
             "do not roll back to '{shown}': its image cannot open this master's encrypted /var.\n\

@@ -84,7 +84,7 @@ pub(super) fn load(masters: &mut Masters, file: Option<&Path>, checker: Checker)
 
 /// Asks the first master's kubeadm until it finds no further unknown field, since it stops at the first bad document.
 fn validate(masters: &mut Masters, input: &mut Input) -> Result<()> {
-    let first = masters.manifest.masters.first().context("the manifest has no masters")?.name.clone();
+    let first = masters.manifest.servers().next().context("the manifest has no masters")?.name.clone();
     loop {
         masters.settings = input.settings.clone();
         match masters.ask(&first, Step::Validate) {

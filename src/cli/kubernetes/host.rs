@@ -47,9 +47,12 @@ pub(super) fn tend() -> Result<()> {
     if let Err(error) = track_nodes(&paths) {
         warnln!("cannot see which nodes are Ready: {error}");
     }
-    let Some(api) = &in_force.manifest.get().api else { return Ok(()) };
+    let Some(manifest) = Some(in_force.manifest.get()).filter(|it| it.api.is_some()) else { return Ok(()) };
     runtime()?.block_on(async {
-        let local = local(&paths, in_force.manifest.get(), Settings::default()).await?;
+        let Some(api) = manifest.api_of(identity::which(manifest, &observe::facts(&paths).await)?) else {
+            return Ok(());
+        };
+        let local = local(&paths, manifest, Settings::default()).await?;
         let _alone = alone(&paths).await?;
         if !local.has_pods() {
             return Ok(());
@@ -202,6 +205,8 @@ async fn has_cluster(local: &Local<'_>) -> Result<bool, Error> {
 
 async fn local<'a>(paths: &'a Paths, manifest: &'a Manifest, given: Settings) -> Result<Local<'a>> {
     let me = identity::which(manifest, &observe::facts(paths).await)?;
+    let me =
+        me.server().ok_or_else(|| Error::Refused(format!("{} is the arbiter, and runs no Kubernetes", me.name)))?;
     Ok(Local { paths, site: Site { manifest, me, generated: super::generated(manifest)? }, given })
 }
 

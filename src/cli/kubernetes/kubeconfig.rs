@@ -27,7 +27,7 @@ pub(super) struct KubeconfigArgs {
 
 pub(super) fn run(args: &KubeconfigArgs) -> Result<()> {
     let masters = Masters::open(&args.common)?;
-    let issued = masters.manifest.masters.iter().find_map(|master| {
+    let issued = masters.manifest.servers().find_map(|master| {
         masters.ask::<String>(&master.name, Step::Kubeconfig).inspect_err(|error| warnln!("quorate: {error:#}")).ok()
     });
     let issued = issued.context("no master issued a kubeconfig; see 'quorate kubernetes up --dry-run'")?;

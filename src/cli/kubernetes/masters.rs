@@ -67,9 +67,13 @@ impl Masters {
         Ok(Self { is_dry_run: args.dry_run, ..Self::of(&manifest, &args.login.login(), args.wait, &[]) })
     }
 
+    /// Returns the servers that are not skipped.
+    pub(super) fn servers(&self) -> impl Iterator<Item = &NodeName> {
+        self.manifest.servers().map(|server| &server.entry().name).filter(|name| !self.skip.contains(name))
+    }
+
     pub(super) fn survey(&self) -> Result<Vec<Survey>> {
-        let asked = self.manifest.masters.iter().filter(|master| !self.skip.contains(&master.name));
-        asked.map(|master| self.ask(&master.name, Step::Survey)).collect()
+        self.servers().map(|name| self.ask(name, Step::Survey)).collect()
     }
 
     pub(super) fn to(&self, name: &NodeName) -> Result<Connection> {

@@ -22,7 +22,7 @@ pub(super) fn run(args: &RenewArgs) -> Result<()> {
     let masters = Masters::open(&args.common)?;
     cluster::named(&masters.manifest, &args.skip)?;
     let (mut surveys, mut missed, mut exit) = (Vec::new(), Vec::new(), Exit::Refused);
-    for name in masters.manifest.masters.iter().map(|master| &master.name).filter(|name| !args.skip.contains(name)) {
+    for name in masters.servers().filter(|name| !args.skip.contains(name)) {
         match masters.ask::<Survey>(name, Step::Survey) {
             Ok(survey) if survey.control_plane.is_some() => {
                 surveys.push(survey);

@@ -22,10 +22,10 @@ impl<'a> Nodes<'a> {
     /// Asks the masters until one answers; a new one has no control plane yet.
     fn list(masters: &'a Masters) -> Result<Self> {
         let mut first_error = None;
-        for asked in masters.manifest.masters.iter().map(|it| &it.name).filter(|name| !masters.skip.contains(name)) {
+        for asked in masters.servers() {
             match masters.ask(asked, Step::Nodes) {
                 Ok(all) => {
-                    let addresses = masters.manifest.masters.iter().map(|master| master.address).collect();
+                    let addresses = masters.manifest.servers().map(|master| master.address).collect();
                     return Ok(Self { masters, asked, all, addresses });
                 }
                 Err(error) => first_error = first_error.or(Some(error)),
@@ -107,7 +107,7 @@ pub(in crate::cli) fn stop(masters: &Masters, host: &Master) -> Result<()> {
 /// Does the same for a master that is about to join, if an interrupted run has left the Node of its predecessor.
 pub(super) fn free_name(masters: &Masters, name: &NodeName) -> Result<()> {
     let Some(now) = masters.manifest.master(name) else { return Ok(()) };
-    let others = masters.manifest.masters.iter().filter(|it| it.name != *name && !masters.skip.contains(&it.name));
+    let others = masters.manifest.voters.iter().filter(|it| it.name != *name && !masters.skip.contains(&it.name));
     let mut earlier = Vec::new();
     for other in others {
         earlier.extend(masters.to(&other.name)?.earlier()?);

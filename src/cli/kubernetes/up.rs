@@ -155,7 +155,7 @@ fn advise(manifest: &Manifest, nodes: &[Node]) {
     sayln!(
         "  - Add a worker: run 'kubeadm token create --print-join-command' on a master, and its output on the worker."
     );
-    let is_listed = |node: &Node| manifest.masters.iter().any(|it| node.addresses.contains(&it.address));
+    let is_listed = |node: &Node| manifest.servers().any(|it| node.addresses.contains(&it.address));
     for Node { name, .. } in nodes.iter().filter(|node| node.is_master && !is_listed(node)) {
         sayln!(
             "  - {name} has no address of the manifest. If it was replaced and is off: 'kubectl delete node {name}'."

@@ -42,9 +42,9 @@ pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, force: Fo
         let bundle = authority.reissue(&node, kept.as_ref())?;
         ca_directory.keep_etcd_client(&master.name, &client)?;
         if !why.is_empty() {
-            let bundle = if manifest.api.is_some() { bundle.with_client(&client) } else { bundle };
-            let bundle = match serving {
-                Some(serving) => bundle.with_server(&serving.authority.issue(&serving.profile(manifest, master))?),
+            let bundle = if manifest.api_of(master).is_some() { bundle.with_client(&client) } else { bundle };
+            let bundle = match serving.as_ref().zip(profile::serving(manifest, master, now())) {
+                Some((serving, wanted)) => bundle.with_server(&serving.authority.issue(&wanted)?),
                 None => bundle,
             };
             ca_directory.keep_bundle(&master.name, &bundle)?;
@@ -78,7 +78,7 @@ fn unfit(desk: &Desk, manifest: &Manifest, master: &Master, bundle: &Bundle) -> 
 /// Returns the reasons for new certificates.
 fn outdated(desk: &Desk, manifest: &Manifest, master: &Master, bundle: &Bundle) -> Vec<String> {
     let mut why = Vec::new();
-    if manifest.api.is_some() && (bundle.client().is_none() || bundle.client_fault().is_some()) {
+    if manifest.api_of(master).is_some() && (bundle.client().is_none() || bundle.client_fault().is_some()) {
         why.push("it has no etcd client certificate for the API server".into());
     }
     why.extend(desk.serving.as_ref().and_then(|serving| serving.due(bundle, manifest, master)));

@@ -37,10 +37,7 @@ pub(in crate::cli) fn unlock(directory: CaDirectory, manifest: &Manifest) -> Res
     let directory = passphrase::opened(directory)?;
     let authority = authority(&directory, manifest)?;
     // The CA's name constraints may exclude a master.
-    manifest
-        .masters
-        .iter()
-        .try_for_each(|master| authority.issue(&profile::node(manifest, master, now())).map(drop))?;
+    manifest.voters.iter().try_for_each(|master| authority.issue(&profile::node(manifest, master, now())).map(drop))?;
     Ok(directory)
 }
 

@@ -7,23 +7,23 @@ use crate::pki::bundle::{Bundle, fingerprint};
 use crate::pki::ca_directory::{CaDirectory, Signs};
 use crate::pki::issue::Authority;
 use crate::pki::keys::Role;
-use crate::pki::profile::{self, Profile};
+use crate::pki::profile;
 use anyhow::{Context, Result};
-use std::net::IpAddr;
 
 /// The certificates that API servers show to their clients, where the manifest has quorate make it.
 pub(super) struct Serving {
     pub(super) authority: Authority,
-    services: Vec<IpAddr>,
 }
 
 impl Serving {
     /// Returns it with the CA that is kept; one is made for the first bundle that needs it.
     pub(super) fn of(manifest: &Manifest, ca_directory: &CaDirectory) -> Result<Option<Self>> {
-        let Some(services) = manifest.api.as_ref().and_then(|api| api.serving.clone()) else { return Ok(None) };
+        if manifest.api.as_ref().is_none_or(|api| api.serving.is_none()) {
+            return Ok(None);
+        }
         let there = [ca_directory.certificate(Signs::ApiServers), ca_directory.key(Signs::ApiServers)];
         let mut is_used = there.iter().any(|path| path.symlink_metadata().is_ok());
-        for master in &manifest.masters {
+        for master in manifest.servers() {
             is_used |= match ca_directory.enrolled(&master.name)? {
                 Some(certificates) => certificates.is_ok_and(|certificates| certificates.keys().len() == Role::MOST),
                 None => ca_directory
@@ -35,15 +35,12 @@ impl Serving {
             ca_directory.keep_authority(Signs::ApiServers, &Authority::create(&profile::serving_authority(now()))?)?;
         }
         let authority = ca_directory.authority(Signs::ApiServers).context(Exit::Usage)?;
-        Ok(Some(Self { authority, services }))
-    }
-
-    pub(super) fn profile(&self, manifest: &Manifest, master: &Master) -> Profile {
-        profile::api_server(manifest, master, &self.services, now())
+        Ok(Some(Self { authority }))
     }
 
     /// Returns why what a bundle holds of it has to be made anew.
     pub(super) fn due(&self, bundle: &Bundle, manifest: &Manifest, master: &Master) -> Option<String> {
+        let wanted = profile::serving(manifest, master, now())?;
         let Some(served) = bundle.server() else {
             return Some("it has no serving certificate for the API server".into());
         };
@@ -53,7 +50,7 @@ impl Serving {
         if fingerprint(served.ca) != fingerprint(self.authority.certificate()) {
             return Some("its API server's certificate came from another CA".into());
         }
-        let lacking = bundle.server_lacks(&self.profile(manifest, master)).unwrap_or_default();
+        let lacking = bundle.server_lacks(&wanted).unwrap_or_default();
         if !lacking.is_empty() {
             return Some(format!("its API server's certificate does not cover {}", lacking.join(", ")));
         }

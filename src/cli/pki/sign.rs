@@ -61,7 +61,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
         requests.push(Request::read(&text).map_err(|fault| refused(file, &fault)).context(Exit::Refused)?);
     }
     let mut known = Known { read: args.fingerprint.clone(), anew: args.anew.clone(), ..Known::default() };
-    for master in &manifest.masters {
+    for master in &manifest.voters {
         known.enrolled.insert(master.name.clone(), desk.ca_directory.keys_of(&master.name)?);
     }
     let mut verdict = grant(&manifest, &requests, &known);
@@ -130,7 +130,7 @@ fn ask(refusals: &[(usize, Refusal)], known: &mut Known) -> Result<bool> {
 fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
     let ca = desk.authority.certificate();
     let node = desk.node(manifest, master);
-    let profiles = Role::of(manifest).iter().filter_map(|role| match role {
+    let profiles = Role::of(manifest, master).iter().filter_map(|role| match role {
         Role::Node => Some((node.clone(), ca)),
         // A service renews it together with the master's own.
         Role::EtcdClient => Some((
@@ -138,7 +138,7 @@ fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Prof
             ca,
         )),
         Role::ApiServer => {
-            desk.serving.as_ref().map(|serving| (serving.profile(manifest, master), serving.authority.certificate()))
+            profile::serving(manifest, master, now()).zip(desk.serving.as_ref().map(|it| it.authority.certificate()))
         }
     });
     profiles.collect()
@@ -148,7 +148,7 @@ fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Prof
 pub(super) fn certify(desk: &Desk, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
     let mut certificates = Certificates::default();
     for ((profile, ca), (key, role)) in
-        wanted(desk, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest)))
+        wanted(desk, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest, master)))
     {
         let authority = match (role, &desk.serving) {
             (Role::ApiServer, Some(serving)) => &serving.authority,
@@ -188,7 +188,7 @@ pub(super) fn renew(
 /// Writes the certificates of all enrolled masters into one file; none where there are none.
 pub(super) fn share(desk: &Desk, manifest: &Manifest) -> Result<Option<PathBuf>> {
     let mut all = Certificates::default();
-    for master in &manifest.masters {
+    for master in &manifest.voters {
         if let Some(Ok(certificates)) = desk.ca_directory.enrolled(&master.name)? {
             all.add_all(&certificates)?;
         }

@@ -28,7 +28,7 @@ pub(in crate::cli) fn supply(
     }
     let mut desk = Desk::at(directory.clone(), manifest, days)?;
     desk.history.0.extend(plan.history.0.iter().cloned());
-    for master in &manifest.masters {
+    for master in &manifest.voters {
         let name = &master.name;
         let Some(supply) = plan.supplies.get(name).filter(|supply| supply.issues()) else { continue };
         let text = if *supply == Supply::Certify {

@@ -31,6 +31,11 @@ pub enum CareStep {
         /// The next leader's id.
         to: u64,
     },
+    /// Hand the arbiter's leadership to a server.
+    HandBack {
+        /// The next leader's id.
+        to: u64,
+    },
     /// End the NOSPACE alarm of a member that has stopped for a raised quota.
     ClearNoSpace {
         /// Its id.
@@ -51,7 +56,9 @@ impl fmt::Display for CareStep {
             CareStep::Take { claim } => ("claim", claim),
             CareStep::Give { claim } => ("give back", claim),
             CareStep::Defragment => return f.write_str("defragment this master's member"),
-            CareStep::MoveLeader { to } => return write!(f, "hand leadership to member {to:x}"),
+            CareStep::MoveLeader { to } | CareStep::HandBack { to } => {
+                return write!(f, "hand leadership to member {to:x}");
+            }
             CareStep::ClearNoSpace { .. } => return f.write_str("clear this member's NOSPACE alarm"),
             CareStep::ClearCorrupt { member } => return write!(f, "clear the alarm of the former member {member:x}"),
             CareStep::MakeRoom { margin } => {

@@ -23,7 +23,9 @@ impl Task<'_> {
             CareStep::Give { claim } => self.retry(async |own| own.give_claim(claim).await).await,
             CareStep::Defragment => self.retry(async |own| self.defragment(own).await).await,
             CareStep::ClearCorrupt { member } => self.retry(async |own| own.disarm_corrupt(*member).await).await,
-            CareStep::MoveLeader { to } => self.once(&self.desired.me, async |own| own.move_leader(*to).await).await,
+            CareStep::MoveLeader { to } | CareStep::HandBack { to } => {
+                self.once(&self.desired.me, async |own| own.move_leader(*to).await).await
+            }
             CareStep::ClearNoSpace { member, through } => {
                 self.once(through, async |peer| peer.disarm_no_space(*member).await).await
             }

@@ -57,6 +57,9 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
     if let Some(why) = version::defragmentation(&status.version) {
         return held(Code::EtcdVersionFaulty.refused(WHAT, format!("this master {why}"), "an image with a newer etcd"));
     }
+    if let Some(blocked) = super::spares_api(WHAT, seen, mine) {
+        return held(blocked);
+    }
     // Handing leadership on costs a moment of its own: it is worth that once. A member that stays as it is until it has
     // another version is not waited for.
     let stays = |id: &u64| seen.versions.get(id).is_some_and(|version| version::defragmentation(version).is_some());

@@ -20,12 +20,20 @@ pub mod space;
 use super::change::Facts;
 use super::cluster::fit::own;
 use super::cluster::seats;
+use crate::code::Code;
+use crate::plan::Blocked;
 use crate::quorum::membership::Safety;
 use crate::turn::owner::Waiver;
 use crate::turn::permission::{self, Cluster, Wait};
 
 /// All masters are due at once, so none has converged. A cluster of one or two must be able to change its settings.
 const WAIVERS: &[Waiver] = &[Waiver::PeerReports, Waiver::SmallCluster];
+
+/// Holds care back on the last server. Care that has the claim goes on, because the claim would block the other's repair.
+fn spares_api(what: &str, seen: &super::Observed, has_claim: bool) -> Option<Blocked> {
+    let (why, until) = (seen.is_last_server && !has_claim).then(permission::last_server)?;
+    Some(Code::LastServer.waiting(what, why, until))
+}
 
 /// Judges by the rule of the reboot lock whether this master may take its healthy member away for a moment. The plan
 /// asks, and the driver again with the lock on the member list.

@@ -47,6 +47,7 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
     // These members have restarted already, so their quorum stays however many others restart now.
     let mut staying = space::order(view, &seen.roomy);
     staying.retain(|listed| listed.id != status.member);
+    staying.sort_by_key(|listed| desired.is_arbiter(&listed.name));
     let is_spared =
         is_nearly_full(seen, status) && staying.len() >= quorum(voters(view)) && check_locks(desired, view).is_ok();
     let mut plan = Plan::default();

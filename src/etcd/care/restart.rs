@@ -54,6 +54,10 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
         ));
         return plan;
     }
+    if let Some(blocked) = super::spares_api(WHAT, seen, mine) {
+        plan.block(blocked);
+        return plan;
+    }
     if let Err((why, until)) = may_begin(facts) {
         plan.block(Code::RestartPending.waiting(WHAT, why, until));
         return plan;

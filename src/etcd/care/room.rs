@@ -45,7 +45,8 @@ impl Task<'_> {
             }
             // It leads, so it is the last: all others are done.
             if before.leader == Some(*id)
-                && let Some((_, next, _)) = members.iter().find(|(_, other, _)| other != id)
+                && let Some((_, next, _)) =
+                    members.iter().filter(|it| it.1 != *id).min_by_key(|it| self.desired.is_arbiter(it.0.as_str()))
             {
                 endpoint.move_leader(*next).await.map_err(failed)?;
             }

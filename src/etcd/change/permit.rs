@@ -340,7 +340,7 @@ pub fn first(permit: &Permit, facts: Facts<'_>) -> First {
     }
 }
 
-/// Returns the healthy voter of the manifest that leads in place of `leader`: of several the one that has most of the
+/// Returns the healthy voter of the manifest that leads in place of `leader`: of several the server that has most of the
 /// log, and none that is about to go.
 pub fn successor<'a>(facts: Facts<'a>, leader: &Listed) -> Option<&'a Listed> {
     let goes = |name: &NodeName| facts.view.turn.turn().is_some_and(|turn| turn.holder == *name);
@@ -350,7 +350,7 @@ pub fn successor<'a>(facts: Facts<'a>, leader: &Listed) -> Option<&'a Listed> {
             && matches!(fit(facts.desired, listed), Fit::Master(name) if !goes(&name))
             && facts.conditions.get(&listed.id) == Some(&HEALTHY)
     });
-    able.rev().max_by_key(|listed| facts.applied.get(&listed.id))
+    able.rev().max_by_key(|listed| (!facts.desired.is_arbiter(&listed.name), facts.applied.get(&listed.id)))
 }
 
 const EVICT: &str = "remove a stuck learner";

@@ -57,6 +57,7 @@ pub(crate) async fn look(
         }
         seen.conditions = asked.conditions;
         seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
+        seen.largest_database = asked.answers.values().map(|answer| answer.database_bytes).max();
         seen.serving = asked.serving;
         let fragmented = asked.answers.iter().filter(|(_, it)| defragment::is_worth(it, desired.settings.defragment));
         seen.fragmented = fragmented.map(|(member, _)| *member).collect();

@@ -220,6 +220,10 @@ fn unable(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
 /// Measures the disk and the paths, or says what is wrong with them; nothing where they carry a member.
 fn unmeasured(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
     let mut plan = Plan::default();
+    if let Some((why, remedy)) = crate::etcd::arbiter::too_small(desired, seen) {
+        plan.block(Code::ArbiterDiskSmall.refused(START, why, remedy));
+        return Some(plan);
+    }
     match &seen.measured {
         Some((measured, Recent::Yes)) => match measure::judge(measured, &desired.settings) {
             Ok(()) => return None,

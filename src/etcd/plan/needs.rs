@@ -10,7 +10,7 @@ use crate::etcd::cluster::compare::Comparison;
 use crate::etcd::cluster::fit::{Fit, fit, own};
 use crate::etcd::marker::{Held, Marker};
 use crate::etcd::recovery::plan::superseded;
-use crate::etcd::{DataDirectory, Desired, Local, Observed, Role};
+use crate::etcd::{DataDirectory, Desired, Local, Observed, Role, arbiter};
 use crate::manifest::EtcdPhase;
 use crate::systemd::UnitState;
 
@@ -70,6 +70,7 @@ pub fn hashes(desired: &Desired, seen: &Observed, noted: Option<&Comparison>) ->
 /// change it to get in. Then every listed member says how it is, how far, and of which version.
 pub fn members(desired: &Desired, seen: &Observed, view: &View) -> bool {
     seen.data != DataDirectory::HasWal
+        || arbiter::leads(desired, view)
         || restart::is_due(desired, seen)
         || defragment::is_due(desired, seen)
         || matches!(&seen.local, Local::Answers(status) if !status.alarms.is_empty())

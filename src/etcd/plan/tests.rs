@@ -36,6 +36,7 @@ pub(in crate::etcd) fn name(number: u8) -> NodeName {
 /// Returns what a manifest of m1, m2 and m3 asks of m3.
 pub(in crate::etcd) fn desired() -> Desired {
     Desired {
+        arbiter: None,
         me: name(3),
         address: address(3),
         members: [1, 2, 3].map(|number| (name(number), address(number))).into(),
@@ -157,6 +158,9 @@ pub(in crate::etcd) fn fresh() -> Observed {
         fragmented: Default::default(),
         serving: Default::default(),
         roomy: Default::default(),
+        largest_database: None,
+        free_mib: None,
+        is_last_server: false,
         defragmented_ago: None,
         running_quota: None,
         vanished: None,
@@ -254,7 +258,7 @@ pub(in crate::etcd) fn outline(desired: &Desired, seen: &Observed) -> String {
             Action::Care(CareStep::Give { .. }) => "give",
             Action::Care(CareStep::Defragment) => "defragment",
             Action::Care(CareStep::ClearCorrupt { .. } | CareStep::ClearNoSpace { .. }) => "disarm",
-            Action::Care(CareStep::MoveLeader { .. }) => "lead",
+            Action::Care(CareStep::MoveLeader { .. } | CareStep::HandBack { .. }) => "lead",
             Action::Care(CareStep::MakeRoom { .. }) => "room",
             Action::Unit(action) if action.verb == systemd::Verb::Stop => "stop",
             Action::Unit(_) => "start",

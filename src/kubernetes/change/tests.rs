@@ -104,11 +104,11 @@ fn drift_names_each_difference_and_the_command_that_closes_it() {
     type Case = (fn(&mut Manifest, &mut drift::Found), &'static [(ClosedBy, bool)]);
     let cases: [Case; 9] = [
         (
-            |it, found| (it.masters[0].address, found.addresses) = ([10, 9, 0, 1].into(), vec![[10, 20, 0, 11].into()]),
+            |it, found| (it.voters[0].address, found.addresses) = ([10, 9, 0, 1].into(), vec![[10, 20, 0, 11].into()]),
             &[(ClosedBy::Apply, false)],
         ),
         (|_, _| {}, &[]),
-        (|it, _| it.masters[0].address = [10, 20, 0, 21].into(), &[(ClosedBy::Apply, true), (ClosedBy::Apply, false)]),
+        (|it, _| it.voters[0].address = [10, 20, 0, 21].into(), &[(ClosedBy::Apply, true), (ClosedBy::Apply, false)]),
         (
             |it, _| it.vip.addresses = vec![[10, 20, 0, 200].into()],
             &[(ClosedBy::Apply, false), (ClosedBy::Apply, true)],
@@ -125,7 +125,7 @@ fn drift_names_each_difference_and_the_command_that_closes_it() {
     for (change, expected) in cases {
         let (mut manifest, mut found) = (manifest(), found());
         change(&mut manifest, &mut found);
-        let drift = drift::find(&manifest, &manifest.masters[0], &found);
+        let drift = drift::find(&manifest, &manifest.voters[0], &found);
         assert_eq!(drift.iter().map(|it| (it.closed_by, it.is_harmful)).collect::<Vec<_>>(), expected, "{drift:?}");
     }
 }

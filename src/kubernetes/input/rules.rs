@@ -42,7 +42,7 @@ pub(super) fn check(input: &mut Input, manifest: &Manifest, generated: &Settings
             input.remark(Weight::Note, kind, path, why);
         }
     }
-    let own = api::own_names(manifest, &manifest.masters);
+    let own = api::own_names(manifest, &manifest.voters);
     for (kind, endpoint) in [(INIT, "localAPIEndpoint"), (JOIN, "controlPlane/localAPIEndpoint")] {
         let remedy = "write the port into 'spec.api.port' of the manifest";
         decided(input, kind, &format!("{endpoint}/bindPort"), |value| value == port || value == "0", remedy);

@@ -5,6 +5,8 @@ use super::{files, pods, programs};
 use crate::kubernetes::presence::{self, Presence};
 use crate::kubernetes::relief::Server;
 use crate::kubernetes::{Result, service};
+use crate::manifest::parse::API_PORT;
+use crate::manifest::{api, intake};
 use crate::paths::Paths;
 use crate::pki::{bundle, handshake};
 use reqwest::redirect::Policy;
@@ -59,7 +61,8 @@ fn edit(paths: &Paths, change: fn(&str) -> Result<String>) -> Result {
 /// One that refuses anonymous requests always answers 401, so kubectl repeats the request where there is an admin.conf.
 pub async fn observe(paths: &Paths, address: IpAddr) -> Server {
     let own = pods::read(paths, pods::API_SERVER).ok().flatten().as_ref().and_then(pods::probed);
-    let server = SocketAddr::new(address, own.map_or(crate::manifest::parse::API_PORT, |own| own.port()));
+    let declared = || Some(api::port(intake::in_force(paths).ok()??.manifest.get()));
+    let server = SocketAddr::new(address, own.map(|own| own.port()).or_else(declared).unwrap_or(API_PORT));
     let is_ready_for_admin = || {
         !paths.kubernetes().join("admin.conf").exists()
             || programs::kubectl(paths, &["get", "--raw=/readyz", &format!("--server=https://{server}")]).is_ok()

@@ -62,7 +62,7 @@ impl Local<'_> {
     pub fn plan_restart(&self) -> Result<Edit> {
         let pods = pods::all(self.paths)?;
         let (old, new) =
-            drift::addresses(self.site.manifest, self.site.me, pods.get(API_SERVER), &pods::host_addresses());
+            drift::addresses(self.site.manifest, &self.site.me, pods.get(API_SERVER), &pods::host_addresses());
         let is_stopped = pods.get(API_SERVER).is_some_and(|server| Presence::of(server) == Presence::Stopped);
         let pods = pods.into_iter().filter(|_| old == new && !is_stopped).collect();
         Ok(Edit { pods, is_repair: true, ..Edit::default() })
@@ -102,7 +102,7 @@ impl Local<'_> {
     fn plan_names(&self, server: Option<&Value>, edit: &mut Edit) -> Result {
         let Some(has) = certificates::served_names(self.paths, server)? else { return Ok(()) };
         let mut settings = self.settings()?;
-        edit.difference.names = drift::lacking(self.site.manifest, self.site.me, &settings, &has);
+        edit.difference.names = drift::lacking(self.site.manifest, &self.site.me, &settings, &has);
         if edit.difference.names.is_empty() {
             return Ok(());
         }
@@ -125,7 +125,7 @@ impl Local<'_> {
 
     /// Moves the pods, kubelet and the kubeconfigs to the manifest's addresses. Returns the pods with a new kubeconfig.
     fn plan_addresses(&self, pods: &mut Pods, edit: &mut Edit) -> Result<Vec<&'static str>> {
-        let own = drift::addresses(self.site.manifest, self.site.me, pods.get(API_SERVER), &pods::host_addresses());
+        let own = drift::addresses(self.site.manifest, &self.site.me, pods.get(API_SERVER), &pods::host_addresses());
         let ((old, new), mut restarts) = (own, Vec::new());
         if old != new {
             pods.values_mut().for_each(|pod| pod::readdress(pod, old, new));

@@ -133,7 +133,7 @@ impl Local<'_> {
     /// Returns the components that run. With expired certificates, the API server's readiness cannot be read.
     pub(super) fn running_components(&self, is_expired: bool) -> Vec<&'static str> {
         let runs = |name: &&str| match pods::read(self.paths, name) {
-            Ok(Some(_)) if *name == pods::API_SERVER => is_expired || self.serves(self.site.me).is_ok(),
+            Ok(Some(_)) if *name == pods::API_SERVER => is_expired || self.serves(&self.site.me).is_ok(),
             Ok(Some(pod)) => answers(&pod) != Some(false),
             Ok(None) | Err(_) => false,
         };
@@ -151,10 +151,10 @@ impl Local<'_> {
             return Ok(());
         }
         let here = format!("--field-selector=spec.nodeName={}", certificates::node_name(self.paths)?);
-        let mirrors = programs::get(self.paths, &["pods", &here, "--server", &self.site.server(self.site.me)])?;
+        let mirrors = programs::get(self.paths, &["pods", &here, "--server", &self.site.server(&self.site.me)])?;
         match wanted.iter().find(|(_, pod)| !items(&mirrors["items"]).any(|mirror| pods::is_ready(pod, mirror))) {
             Some((name, _)) => Err(Error::Failed(format!("{name} is not ready"))),
-            None => self.serves(self.site.me),
+            None => self.serves(&self.site.me),
         }
     }
 

@@ -61,7 +61,7 @@ impl Local<'_> {
         }
         // The server reads a new certificate without a restart.
         if let Some(name) = edit.difference.names.iter().find(|name| !name.contains('*')).filter(|_| has_server) {
-            let (server, name) = (self.site.server(self.site.me), format!("--tls-server-name={name}"));
+            let (server, name) = (self.site.server(&self.site.me), format!("--tls-server-name={name}"));
             programs::wait(|| {
                 programs::kubectl(self.paths, &["get", "--raw=/version", "--server", &server, &name]).map(drop)
             })?;
@@ -108,7 +108,7 @@ impl Local<'_> {
 
     /// Replaces this node's DaemonSet pods on the host's network. A CNI plugin reads the node's address only at its start.
     fn restart_node_agents(&self) -> Result {
-        let (name, server) = (certificates::node_name(self.paths)?, self.site.server(self.site.me));
+        let (name, server) = (certificates::node_name(self.paths)?, self.site.server(&self.site.me));
         programs::wait(|| {
             let node = super::health::node(&programs::get(self.paths, &["node", &name, "--server", &server])?);
             node.addresses
@@ -138,7 +138,7 @@ mod tests {
         let (root, example) = (tempfile::tempdir().unwrap(), include_bytes!("../../../spec/examples/servers.yaml"));
         let (paths, manifest) =
             (Paths::below(root.path()), crate::manifest::parse::parse("", example).unwrap().manifest);
-        let site = Site { manifest: &manifest, me: &manifest.masters[0], generated: Settings::default() };
+        let site = Site { manifest: &manifest, me: manifest.servers().next().unwrap(), generated: Settings::default() };
         let local = Local { paths: &paths, site, given: Settings::default() };
         let all = ["changed", "emptied", "empty", "new"].map(|name| paths.kubernetes().join(name));
         all.iter().zip(["old", "old", ""]).for_each(|(path, text)| files::write(path, text).unwrap());

@@ -102,7 +102,7 @@ impl Local<'_> {
         let refreshed = self.refresh();
         let stored = self.stored()?;
         match refreshed {
-            Err(error) if !stored.0.contains_key(CLUSTER) || self.serves(self.site.me).is_ok() => Err(error),
+            Err(error) if !stored.0.contains_key(CLUSTER) || self.serves(&self.site.me).is_ok() => Err(error),
             _ => Ok(stored),
         }
     }

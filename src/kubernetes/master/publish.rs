@@ -49,7 +49,7 @@ impl Local<'_> {
         if settings.endpoint().is_none_or(|old| !endpoint::is_same(old, &wanted)) {
             cluster["controlPlaneEndpoint"] = wanted.into();
         }
-        merge(&mut cluster, &json!({ "apiServer": { "certSANs": api::names(self.site.manifest, &[]) } }));
+        merge(&mut cluster, &json!({ "apiServer": { "certSANs": api::names(self.site.manifest, []) } }));
         // From 1.35 on, kubeadm stores this copy of the endpoints. Dropping it would show as a change.
         if let Some(copy) = stored.pointer("/etcd/external/httpEndpoints")
             && *copy == cluster["etcd"]["external"]["endpoints"]

@@ -17,7 +17,7 @@ impl Local<'_> {
             // kubelet asks for a new certificate with these credentials. The VIP's API server may still be expired.
             let mut admin = document(&files::required(&self.paths.kubernetes().join("admin.conf"))?)?;
             if let Some(server) = admin.pointer_mut("/clusters/0/cluster/server") {
-                *server = self.site.server(self.site.me).into();
+                *server = self.site.server(&self.site.me).into();
             }
             files::write(&self.paths.kubernetes().join(BOOTSTRAP), &yaml(&admin)?)?;
             programs::run("systemctl", &["restart", "kubelet"])?;

@@ -37,7 +37,7 @@ impl Local<'_> {
         let manifest = self.site.manifest;
         let runs_kubelet = |address: &IpAddr| {
             !manifest.vip.addresses.contains(address)
-                && manifest.masters.iter().all(|master| master.address != *address)
+                && manifest.servers().all(|master| master.address != *address)
                 && TcpStream::connect_timeout(&SocketAddr::new(*address, kubelet::PORT), CONNECT_LIMIT).is_ok()
         };
         if health::node(&node).addresses.first().is_some_and(runs_kubelet) {

@@ -23,7 +23,7 @@ impl Local<'_> {
         let published = service::published(&slices);
         let held = vips.iter().copied().find(|vip| self.is_held(*vip, published.contains(vip)));
         let plan =
-            service::plan(vips.first().copied(), held, service::is_listed(&pod), &slices, manifest.masters.len());
+            service::plan(vips.first().copied(), held, service::is_listed(&pod), &slices, manifest.servers().count());
         match plan.change {
             Some(Change::Publish(vip)) => {
                 let file = programs::private_file(self.paths, &service::objects(vip).to_string())?;
@@ -78,7 +78,7 @@ impl Local<'_> {
 
     /// Runs kubectl against this master's own server: admin.conf may name a VIP that the manifest has replaced.
     pub(super) fn ask(&self, namespace: &str, words: &[&str]) -> Result<String> {
-        self.ask_at(&self.site.server(self.site.me), &[words, &["--namespace", namespace]].concat())
+        self.ask_at(&self.site.server(&self.site.me), &[words, &["--namespace", namespace]].concat())
     }
 
     /// Runs kubectl against `server`. kubeadm's certificates always have the Service's name, but may lack a new address.

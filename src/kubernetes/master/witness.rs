@@ -23,10 +23,10 @@ pub(super) struct Witness {
 impl Local<'_> {
     /// Takes a witness from the first server that is ready, this master's last. Returns none if the API is down.
     pub(super) fn witness(&self) -> Result<Option<Witness>> {
-        let peers = self.site.manifest.masters.iter().filter(|master| master.name != self.site.me.name);
+        let peers = self.site.manifest.servers().filter(|master| master.name != self.site.me.name);
         let mut taken = Ok(None);
         for master in peers.chain([self.site.me]).filter(|master| self.serves(master).is_ok()) {
-            taken = self.witness_at(master).map(Some);
+            taken = self.witness_at(&master).map(Some);
             if taken.is_ok() {
                 break;
             }
@@ -83,14 +83,14 @@ impl Local<'_> {
 
     fn try_out(&self, witness: Option<&Witness>) -> Answers {
         let read = |path: &str| self.ask("default", &["get", "--raw", path]).map(drop);
-        let ready = self.serves(self.site.me);
+        let ready = self.serves(&self.site.me);
         match witness {
             Some(Witness { token, secrets }) => {
                 Answers { ready, token: self.log_in(token), secrets: secrets.iter().try_for_each(|path| read(path)) }
             }
             None => Answers {
                 ready,
-                token: self.token(self.site.me).and_then(|it| self.log_in(&it)),
+                token: self.token(&self.site.me).and_then(|it| self.log_in(&it)),
                 secrets: read(STORED),
             },
         }
@@ -102,7 +102,7 @@ impl Local<'_> {
         let users = config["users"].as_array_mut().into_iter().flatten();
         users.filter_map(|entry| entry.get_mut("user")).for_each(|user| *user = json!({ "token": token.trim() }));
         let file = programs::private_file(self.paths, &config.to_string())?;
-        let words = ["get", "--raw=/api", "--server", &self.site.server(self.site.me)];
+        let words = ["get", "--raw=/api", "--server", &self.site.server(&self.site.me)];
         programs::kubectl_with(self.paths, file.path(), &words).map(drop)
     }
 }

@@ -75,7 +75,7 @@ impl Local<'_> {
     /// The API does not answer.
     pub fn spread_dns(&self) -> Result {
         let pods = programs::get(self.paths, &["pods", DNS])?;
-        let Some(pod) = workloads::crowded(&pods).filter(|_| self.site.manifest.masters.len() > 1) else {
+        let Some(pod) = workloads::crowded(&pods).filter(|_| self.site.manifest.servers().count() > 1) else {
             return Ok(());
         };
         programs::kubectl(self.paths, &["delete", "pod", pod, "--timeout=2m"]).map(drop)
@@ -88,7 +88,7 @@ impl Local<'_> {
     pub fn check_ready(&self) -> Result {
         let look = || -> Result<Option<String>> {
             let mut masters = nodes(self.paths)?;
-            masters.retain(|node| self.site.manifest.masters.iter().any(|it| node.addresses.contains(&it.address)));
+            masters.retain(|node| self.site.manifest.servers().any(|it| node.addresses.contains(&it.address)));
             let dns = programs::get(self.paths, &["deployments", DNS])?;
             let is_elsewhere = |pod: &&Value| masters.iter().all(|node| pod["spec"]["nodeName"] != node.name);
             let mut pods = Vec::new();

@@ -30,7 +30,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         .filter(|(_, from, to)| from != to)
         .collect();
     let alike = moved.iter().all(|(_, from, to)| (from, to) == (&moved[0].1, &moved[0].2));
-    if moved.len() > 1 && moved.len() == after.masters.len() && alike {
+    if moved.len() > 1 && moved.len() == after.voters.len() && alike {
         let (_, from, to) = moved[0];
         add(
             format!("every master carries the virtual IP on '{to}' instead of '{from}'"),
@@ -128,7 +128,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
     let order = |manifest: &Manifest| -> Vec<String> {
         let listed_twice =
             |master: &&Master| before.master(&master.name).is_some() && after.master(&master.name).is_some();
-        manifest.masters.iter().filter(listed_twice).map(|master| master.name.to_string()).collect()
+        manifest.servers().map(|it| it.entry()).filter(listed_twice).map(|master| master.name.to_string()).collect()
     };
     if order(before) != order(after) {
         add(

@@ -32,7 +32,9 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         let shrinks = is.quota.is_some_and(|is| is < was.quota.unwrap_or(Size(8 << 30)));
         add(
             format!("the database may grow to {} instead of {}", quota(is.quota), quota(was.quota)),
-            shrinks.then_some("a database that is larger than that already refuses writes from the restart on"),
+            shrinks
+                .then_some("a database that is larger than that already refuses writes from the restart on")
+                .or(after.arbiter().map(|_| "unless the arbiter's disk holds that twice, all writes stop earlier")),
         );
     }
     let mut changed = |what: &str, was: &dyn Display, is: &dyn Display, risk| {

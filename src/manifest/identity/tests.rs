@@ -65,8 +65,8 @@ fn each_property_alone_or_together_names_one_host() {
     ];
     let is = |identity: &Identity, facts: &HostFacts| {
         let mut manifest = manifest();
-        manifest.masters[2].identity = identity.clone();
-        manifest.masters[0].identity = Identity { hostname: Some("other".into()), ..none.clone() };
+        manifest.voters[2].identity = identity.clone();
+        manifest.voters[0].identity = Identity { hostname: Some("other".into()), ..none.clone() };
         which(&manifest, facts).map(|me| me.name.to_string()).ok()
     };
     for identity in alone.iter().chain([&full]) {
@@ -81,7 +81,7 @@ fn each_property_alone_or_together_names_one_host() {
 #[test]
 fn one_property_that_differs_is_another_host() {
     let mut manifest = manifest();
-    manifest.masters[2].identity.serial = Some("CZ1".into());
+    manifest.voters[2].identity.serial = Some("CZ1".into());
     let facts = |serial: Option<&str>| HostFacts {
         hostname: known("m3".into()),
         serial: serial.map_or(Fact::Absent, |serial| known(serial.to_owned())),
@@ -125,9 +125,9 @@ fn what_cannot_be_read_decides_nothing_and_hides_nothing() {
     }
     let mut manifest = manifest();
     let serial = |serial: &str| Identity { serial: Some(serial.into()), ..Identity::default() };
-    manifest.masters[0].identity = serial("CZ1");
-    manifest.masters[1].identity = Identity { mac: Some(Mac([2; 6])), ..serial("CZ2") };
-    manifest.masters[2].identity.serial = Some("CZ3".into());
+    manifest.voters[0].identity = serial("CZ1");
+    manifest.voters[1].identity = Identity { mac: Some(Mac([2; 6])), ..serial("CZ2") };
+    manifest.voters[2].identity.serial = Some("CZ3".into());
     let (mine, strange) = (|| known(vec![Mac([2; 6])]), || known(vec![Mac([3; 6])]));
     let (m3, other) = (|| known("m3".to_owned()), || known("spare".to_owned()));
     let table = [
@@ -151,14 +151,14 @@ fn what_cannot_be_read_decides_nothing_and_hides_nothing() {
         assert_eq!(found, expected.map(String::from).map_err(String::from), "{what}");
     }
     // An entry that matches beside one that might is not taken: the host could be both.
-    manifest.masters[2].identity.serial = None;
+    manifest.voters[2].identity.serial = None;
     let facts = HostFacts { serial: unread(), hostname: m3(), ..HostFacts::default() };
     assert_eq!(
         which(&manifest, &facts).unwrap_err().to_string(),
         "whether this host is 'm1' of cluster 'prod-east' is unknown: its serial cannot be read \
          ('/sys/class/dmi/id/product_serial': Permission denied); make that readable, or let 'identity' name something else"
     );
-    manifest.masters[0].identity =
+    manifest.voters[0].identity =
         Identity { machine_id: "0b7e5ac0ffee40d1a1b2c3d4e5f60718".parse().ok(), ..serial("CZ1") };
     assert_eq!(which(&manifest, &facts).unwrap().name.as_str(), "m3", "it is known to be none of the others");
 }

@@ -16,8 +16,8 @@ fn the_example_says_what_it_means() {
     assert_eq!(manifest.digest, Digest::of(VALID.as_bytes()));
     assert_eq!(manifest.environment, Environment::Production);
     assert_eq!(manifest.vip.addresses, ["10.20.0.100".parse::<std::net::IpAddr>().unwrap()]);
-    assert_eq!(manifest.masters.len(), 3);
-    assert_eq!(manifest.masters[1].identity.mac, "52:54:00:00:00:02".parse().ok());
+    assert_eq!(manifest.voters.len(), 3);
+    assert_eq!(manifest.voters[1].identity.mac, "52:54:00:00:00:02".parse().ok());
     assert_eq!(manifest.vrrp.router_id.octet(), 51);
     assert_eq!(manifest.vrrp.advertise_interval_cs, 10);
     assert_eq!(manifest.etcd, EtcdPhase::Genesis);

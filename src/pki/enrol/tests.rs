@@ -13,7 +13,7 @@ fn now() -> Timestamp {
 fn desired(keys: usize) -> Desired {
     let text = include_bytes!("../../../spec/examples/three-masters.yaml");
     let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
-    Desired { keys, ..Desired::new(&manifest, &manifest.masters[0]) }
+    Desired { keys, ..Desired::new(&manifest, &manifest.voters[0]) }
 }
 
 /// Returns a bundle of m1 that was issued at `at`.
@@ -21,7 +21,7 @@ fn bundle(at: &str) -> Bundle {
     let text = include_bytes!("../../../spec/examples/three-masters.yaml");
     let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
     let authority = Authority::create(&profile::authority(now())).unwrap();
-    authority.issue(&profile::node(&manifest, &manifest.masters[0], at.parse().unwrap())).unwrap()
+    authority.issue(&profile::node(&manifest, &manifest.voters[0], at.parse().unwrap())).unwrap()
 }
 
 fn with(installed: Installed) -> Observed {

@@ -17,7 +17,7 @@ impl Desk {
     }
 
     fn node(&self) -> Bundle {
-        self.authority.issue(&profile::node(&self.manifest, &self.manifest.masters[0], now())).unwrap()
+        self.authority.issue(&profile::node(&self.manifest, &self.manifest.voters[0], now())).unwrap()
     }
 
     fn client(&self) -> Bundle {
@@ -56,7 +56,7 @@ fn done(plan: &Plan<Action>) -> BTreeMap<&'static str, Lying> {
 /// Returns what an API server shows to its clients, and the CA of it.
 fn served(desk: &Desk) -> (Authority, Bundle) {
     let authority = Authority::create(&profile::serving_authority(now())).unwrap();
-    let profile = profile::api_server(&desk.manifest, &desk.manifest.masters[0], &[], now());
+    let profile = profile::api_server(&desk.manifest, desk.manifest.servers().next().unwrap(), &[], now());
     let server = authority.issue(&profile).unwrap();
     (authority, server)
 }
@@ -162,7 +162,7 @@ fn what_is_shown_to_clients_is_handed_over_where_the_manifest_asks_and_fails_by_
     assert_eq!((steps.len(), blocked), (2, Vec::new()));
     assert_eq!(of(&desired(), &whole).0.len(), 1, "it was not asked for");
     // What it shows to etcd depends on none of it.
-    let profile = profile::api_server(&desk.manifest, &desk.manifest.masters[0], &[], now());
+    let profile = profile::api_server(&desk.manifest, desk.manifest.servers().next().unwrap(), &[], now());
     let both = authority.issue(&Profile { purpose: Purpose::Node, ..profile.clone() }).unwrap();
     let stranger = Bundle::new(server.key().into(), server.certificate().into(), served(&desk).0.certificate().into());
     let torn = Bundle::new(desk.node().key().into(), server.certificate().into(), server.ca().into());
@@ -183,7 +183,7 @@ fn what_is_shown_to_clients_is_handed_over_where_the_manifest_asks_and_fails_by_
 fn the_certificate_of_an_api_server_has_every_name_by_which_clients_come_and_no_right_in_etcd() {
     let desk = Desk::new();
     let service = "10.96.0.1".parse().unwrap();
-    let profile = profile::api_server(&desk.manifest, &desk.manifest.masters[0], &[service], now());
+    let profile = profile::api_server(&desk.manifest, desk.manifest.servers().next().unwrap(), &[service], now());
     let server = Authority::create(&profile::serving_authority(now())).unwrap().issue(&profile).unwrap();
     let bundle = desk.whole().with_server(&server);
     assert_eq!(bundle.server_lacks(&profile), Ok(Vec::new()));

@@ -45,14 +45,14 @@ impl Site {
     }
 
     fn desired(&self) -> Desired {
-        Desired::new(&self.manifest, &self.manifest.masters[0])
+        Desired::new(&self.manifest, &self.manifest.voters[0])
     }
 
     fn profiles(&self, at: Timestamp) -> [Profile; 3] {
-        let master = &self.manifest.masters[0];
+        let master = &self.manifest.voters[0];
         let node = profile::node(&self.manifest, master, at);
         let client = Profile { not_after: node.not_after, ..profile::etcd_client(at) };
-        [node, client, profile::api_server(&self.manifest, master, &[], at)]
+        [node, client, profile::api_server(&self.manifest, master.server().unwrap(), &[], at)]
     }
 
     fn issued(&self, at: Timestamp) -> Bundle {

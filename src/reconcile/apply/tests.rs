@@ -133,7 +133,7 @@ async fn whatever_lies_in_a_drop_a_member_with_a_good_key_starts_after_a_reboot(
     use crate::pki::issue::Authority;
     use crate::pki::profile;
     let manifest = sim::manifest(sim::EXAMPLE, &[]);
-    let masters = &manifest.get().masters;
+    let masters = &manifest.get().voters;
     // A day later than what is installed.
     let later = sim::now().checked_add(jiff::Span::new().hours(24)).unwrap();
     let foreign = Authority::create(&profile::authority(sim::now())).unwrap();

@@ -21,8 +21,8 @@ pub fn costs_quorum(manifest: &Manifest, cluster: &Cluster) -> bool {
     let Some(next) = manifest.ca.filter(|_| has_quorum_to_lose) else { return false };
     let is_kept = |ca: Digest| ca == next || manifest.trust.iter().any(|trusted| trusted.fingerprint() == ca);
     let cut_off = installed(cluster).filter(|ca| !is_kept(ca.fingerprint())).count();
-    let skipped = manifest.masters.len() - cluster.hosts.len();
-    cut_off > 0 && cut_off + skipped > tolerance(manifest.masters.len())
+    let skipped = manifest.voters.len() - cluster.hosts.len();
+    cut_off > 0 && cut_off + skipped > tolerance(manifest.voters.len())
 }
 
 /// The next edit of a replacement that keeps the quorum.

@@ -80,7 +80,7 @@ impl Pki {
             let end = known.next_start(&was.name).map_or(start, |next| next.max(start));
             retire(&was.name, end, Reason::Removed, None, ca);
         }
-        let former = before.masters.iter().filter(|was| file.master(&was.name).is_none());
+        let former = before.voters.iter().filter(|was| file.master(&was.name).is_none());
         if cluster.runs_kubeadm() && file.api.is_some() {
             history.0.extend(former.map(|was| Record::NodeLeft(was.name.clone(), before.generation)));
         }

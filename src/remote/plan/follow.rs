@@ -10,6 +10,7 @@ use crate::pki::retired::{Facts, Fate};
 use crate::pki::undone::Undone;
 use crate::quorum::quorum;
 use crate::remote::cluster::{Cluster, Host};
+use crate::remote::status::Summary;
 
 /// Returns the steps that the change needs.
 pub(super) fn follow_ups(cluster: &Cluster, facts: &Facts<'_>) -> Vec<Step> {
@@ -25,7 +26,7 @@ pub(super) fn follow_ups(cluster: &Cluster, facts: &Facts<'_>) -> Vec<Step> {
         steps.extend(on_lost_cluster(file, cluster).map(Step::Restart));
         // A joining master uses the new endpoint.
         steps.extend(needs_configure(before, file, cluster).then_some(Step::Configure));
-        steps.extend(names(cluster.hosts.iter().filter(|host| lacks_control_plane(host))).map(Step::Join));
+        steps.extend(names(cluster.servers().filter(|host| lacks_control_plane(host))).map(Step::Join));
         let mut former = retired.clone();
         former.extend(facts.history.left_nodes(file).map(|(name, _)| name.clone()));
         former.retain(|name| file.master(name).is_none());
@@ -39,6 +40,14 @@ pub(super) fn follow_ups(cluster: &Cluster, facts: &Facts<'_>) -> Vec<Step> {
 pub(super) fn running_former(file: &Manifest, cluster: &Cluster) -> Option<Vec<NodeName>> {
     let is_managed = file.api.is_some() && file.migration.is_none() && !matches!(file.etcd, EtcdPhase::Recovery(_));
     names(cluster.former.iter().filter(|host| is_managed && has_control_plane(host)))
+}
+
+/// Returns a working server that `file` removes, if the arbiter's cluster has no other that is known to work.
+pub(super) fn last_server<'a>(file: &Manifest, cluster: &'a Cluster) -> Option<&'a NodeName> {
+    file.arbiter().or(cluster.oldest()?.arbiter()).filter(|_| !matches!(file.etcd, EtcdPhase::Recovery(_)))?;
+    let works = |host: &&Host| host.master.server().is_some() && host.status().is_some_and(Summary::passes_probes);
+    let leaving = cluster.former.iter().find(works)?;
+    cluster.hosts.iter().find(works).is_none().then_some(&leaving.master.name)
 }
 
 /// Returns the control planes that have run on the cluster which `file` gives up.
@@ -68,7 +77,7 @@ fn names<'a>(hosts: impl Iterator<Item = &'a Host>) -> Option<Vec<NodeName>> {
 
 /// Splits the steps of [`follow_ups`] into those that this run takes and those that it leaves.
 pub(super) fn split(steps: Vec<Step>, folder: &Folder<'_>, cluster: &Cluster) -> (Vec<Step>, Vec<Step>) {
-    let masters = folder.manifest.masters.len();
+    let masters = folder.manifest.voters.len();
     // A skipped master would return without the new names. That is worth it only if the API is broken already.
     let mut drift = cluster.statuses().filter_map(|status| status.kubernetes.as_ref()?.drift.as_ref()).flatten();
     let is_broken = drift.any(|it| it.is_harmful && it.closed_by == ClosedBy::Apply);
@@ -85,13 +94,13 @@ pub(super) fn split(steps: Vec<Step>, folder: &Folder<'_>, cluster: &Cluster) ->
 }
 
 fn lacks_voter(file: &Manifest, cluster: &Cluster) -> bool {
-    let mut skipped = file.masters.iter().filter(|it| cluster.hosts.iter().all(|host| host.master.name != it.name));
+    let mut skipped = file.voters.iter().filter(|it| cluster.hosts.iter().all(|host| host.master.name != it.name));
     let is_recovering = matches!(file.etcd, EtcdPhase::Recovery(_));
     skipped.any(|it| is_recovering || cluster.statuses().any(|status| status.lacks_member(it.name.as_str())))
 }
 
 pub(super) fn left_undone(taken: &[Step], omitted: &[Step], supplies: &Supplies, facts: &Facts<'_>) -> Vec<Undone> {
-    let skipped = facts.manifest.masters.iter().filter(|master| !supplies.contains_key(&master.name));
+    let skipped = facts.manifest.voters.iter().filter(|master| !supplies.contains_key(&master.name));
     let mut undone: Vec<_> = skipped.map(|master| Undone::Skipped(master.name.clone())).collect();
     undone.extend(supplied(supplies, &[Supply::NoCa]).into_iter().map(Undone::Certificates));
     undone.extend(supplied(supplies, &[Supply::Enrol]).into_iter().map(Undone::Enrolment));

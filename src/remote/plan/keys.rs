@@ -79,7 +79,7 @@ impl Keys<'_> {
             };
             let since = kept.filter(|_| *supply == Supply::Bundle).map_or(self.now, |set| set.node.not_before);
             let certificates = kept.map(CertificateSet::issued).unwrap_or_default();
-            usage.insert(name.clone(), Usage { since, has_client: self.folder.manifest.api.is_some(), certificates });
+            usage.insert(name.clone(), Usage { since, has_client: self.api_of(name).is_some(), certificates });
         }
         usage
     }
@@ -174,6 +174,10 @@ impl Keys<'_> {
         made_own(host).unwrap_or_else(|| self.cluster.hosts.iter().any(|other| made_own(other) == Some(true)))
     }
 
+    fn api_of(&self, name: &NodeName) -> Option<&crate::manifest::Api> {
+        self.folder.manifest.api_of(self.folder.manifest.master(name)?)
+    }
+
     /// Returns whether an API server would get another CA, although some master keeps its keys and the cluster CA.
     fn changes_serving_ca(&self, supplies: &Supplies) -> bool {
         let pki = &self.folder.pki;
@@ -181,11 +185,12 @@ impl Keys<'_> {
         let serving_ca = |set: &CertificateSet| set.serving_ca.as_ref().map(CaCertificate::fingerprint);
         let staying = installed().filter(|set| set.node.ca == self.ca && self.history.condemns(&set.node).is_none());
         let used: Vec<_> = staying.filter_map(serving_ca).collect();
-        let is_served = self.folder.manifest.api.as_ref().is_some_and(|api| api.serving.is_some());
-        let mut next = supplies.iter().filter(|(_, supply)| supply.changes()).map(|(name, supply)| {
-            if supply.issues() { pki.serving_ca } else { serving_ca(&pki.bundles.get(name)?.set) }
-        });
-        is_served && !used.is_empty() && next.any(|ca| ca.is_none_or(|ca| !used.contains(&ca)))
+        let is_served = |name: &NodeName| self.api_of(name).is_some_and(|api| api.serving.is_some());
+        let mut next =
+            supplies.iter().filter(|(name, supply)| supply.changes() && is_served(name)).map(|(name, supply)| {
+                if supply.issues() { pki.serving_ca } else { serving_ca(&pki.bundles.get(name)?.set) }
+            });
+        !used.is_empty() && next.any(|ca| ca.is_none_or(|ca| !used.contains(&ca)))
     }
 }
 

@@ -113,7 +113,11 @@ pub fn choose(
     if let Some(before) = in_force.filter(|_| earlier.is_none()) {
         check_minority(before, file, &survivors)?;
     }
-    let newest = survivors.iter().max_by_key(|disk| disk.reached.map(|it| it.applied)).map(|disk| &disk.name);
+    let is_server = |name: &&NodeName| file.servers().any(|server| server.name == **name);
+    let newest = survivors
+        .iter()
+        .max_by_key(|disk| (disk.reached.map(|it| it.applied), is_server(&&disk.name)))
+        .map(|disk| &disk.name);
     let from = match (named, source, newest) {
         (Some(name), Source::Member, _) if disks.iter().any(|disk| disk.name == *name && !survives(&disk)) => {
             return Err(format!("{name} has no usable data of that cluster; name another master, or {RESTORE}"));
@@ -125,9 +129,12 @@ pub fn choose(
             ));
         }
         (None, Source::Member, None) => return Err(without_survivor(disks)),
-        (None, _, None) => {
-            disks.iter().map(|it| &it.name).chain(file.masters.iter().map(|it| &it.name)).next().ok_or(RESTORE)?
-        }
+        (None, _, None) => disks
+            .iter()
+            .map(|it| &it.name)
+            .chain(file.voters.iter().map(|it| &it.name))
+            .find(is_server)
+            .ok_or(RESTORE)?,
     };
     let lost =
         lost.ok_or("the manifest has no 'spec.etcd.formed', so the lost cluster is unknown; use its newest version")?;
@@ -138,12 +145,17 @@ pub fn choose(
     Ok(Choice { lost, from: from.clone(), instead_of, source })
 }
 
+/// Returns whether the data comes from the arbiter, and no server that answers has Kubernetes' keys.
+pub fn lacks_keys(file: &Manifest, cluster: &Cluster, from: &NodeName) -> bool {
+    file.api.is_some() && file.arbiter().is_some_and(|arbiter| arbiter.name == *from) && !cluster.runs_kubeadm()
+}
+
 /// Refuses if the survivors can form a quorum again. At new addresses they cannot.
 fn check_minority(before: &Manifest, file: &Manifest, survivors: &[&Disk]) -> Result<(), String> {
     let address = |manifest: &Manifest, name| manifest.master(name).map(|master| master.address);
     let staying: Vec<_> =
         survivors.iter().map(|it| &it.name).filter(|it| address(before, it) == address(file, it)).collect();
-    if staying.len() < quorum(before.masters.len()) {
+    if staying.len() < quorum(before.voters.len()) {
         return Ok(());
     }
     let names = joined(staying, ", ");

@@ -49,7 +49,7 @@ fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) ->
         });
         Host { master: master.clone(), connection: login.to(master), moved: None, answer: answer.ok_or("off".into()) }
     };
-    Cluster { hosts: file.masters.iter().zip(in_force).map(host).collect(), former: Vec::new() }
+    Cluster { hosts: file.voters.iter().zip(in_force).map(host).collect(), former: Vec::new() }
 }
 
 fn folder(manifest: &Manifest) -> Folder<'_> {
@@ -124,7 +124,7 @@ fn a_replacement_gets_a_seed_and_then_joins() {
     let file = manifest(&[&REPLACED[..], &[SECOND]].concat());
     let mut booted = cluster(&file, [Some(&before), Some(&before), Some(&file)], &status);
     booted.hosts[2].answer.as_mut().unwrap().status.as_mut().unwrap().kubernetes = None;
-    let m3 = before.masters[2].name.clone();
+    let m3 = before.voters[2].name.clone();
     assert_eq!(undone(&folder(&file), &booted), [Undone::Unrecorded(m3)]);
     booted.hosts[1]
         .answer
@@ -132,7 +132,7 @@ fn a_replacement_gets_a_seed_and_then_joins() {
         .unwrap()
         .keys
         .history
-        .add_installed(issued(&CA, &before, &before.masters[2]).issued());
+        .add_installed(issued(&CA, &before, &before.voters[2]).issued());
     let all = vec![Keep, Deliver, Join(m4.clone()), RemoveNodes(names("m3")), Revoke(names("m3"))];
     assert_eq!((plan(&folder(&file), &booted), undone(&folder(&file), &booted)), (Ok(all.clone()), vec![]));
     let skipped = booted.hosts.remove(0).master.name;
@@ -208,7 +208,7 @@ fn the_ca_changes_only_beside_the_one_in_use() {
 #[test]
 fn a_recovery_starts_from_the_newest_survivor_of_a_minority() {
     let mut five = manifest(&[FORMED]);
-    five.masters.extend_from_within(..2);
+    five.voters.extend_from_within(..2);
     let down = json!({ "etcd": { "state": "noQuorum" } });
     let digest = crate::ident::Digest::of(b"");
     let backup = recovery::Source::Backup { digest, taken_at: Timestamp::UNIX_EPOCH, cluster: 0xab };
@@ -304,5 +304,29 @@ fn only_a_host_that_both_the_manifest_and_etcd_lack_may_be_wiped() {
     ] {
         let list = json!({ "quorum": quorum, "members": [{ "peerUrls": [format!("https://{member}:2380")] }] });
         assert_eq!(permit(&target, cluster, &[serde_json::from_value(list).unwrap()]), expected, "{member}");
+    }
+}
+
+const ARBITER: (&str, &str) = ("address: 10.20.0.13", "address: 10.20.0.13, role: arbiter");
+
+#[test]
+fn an_arbiter_is_never_joined_and_the_last_working_server_is_not_removed() {
+    let before = manifest(&[FORMED, ARBITER]);
+    let status = |host: &str, health: &str| {
+        let (masters, probes) = (json!([{ "name": host, "vrrp": "backup" }]), json!([{ "health": health }]));
+        serde_json::from_value(json!({ "host": host, "kubernetes": {}, "masters": masters, "probes": probes })).ok()
+    };
+    let mut running = cluster(&before, [Some(&before); 3], &healthy());
+    running.hosts[1].answer.as_mut().unwrap().status = status("m2", "healthy");
+    assert_eq!(plan(&folder(&before), &running), Ok(vec![Keep, Deliver, Join(names("m1"))]));
+
+    let file = manifest(&[FORMED, ARBITER, ("m2", "m4"), ("10.20.0.12", "10.20.0.14"), ("00:02", "00:04")]);
+    let mut changing = cluster(&file, [Some(&before), None, Some(&before)], &healthy());
+    changing.former.push(running.hosts.remove(1));
+    changing.hosts[2].answer.as_mut().unwrap().status = status("m3", "healthy");
+    for health in ["healthy", "unhealthy", "unknown"] {
+        changing.hosts[0].answer.as_mut().unwrap().status = status("m1", health);
+        let obstacle = (health != "healthy").then(|| Obstacle::LastServer("m2".parse().unwrap()));
+        assert_eq!(plan(&folder(&file), &changing).err(), obstacle);
     }
 }

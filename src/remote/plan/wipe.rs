@@ -48,17 +48,17 @@ pub enum Refusal {
 pub fn permit(target: &Target, cluster: &Manifest, lists: &[Members]) -> Result<NodeName, Refusal> {
     let own = target.in_force.as_ref().filter(|it| it.cluster_id == cluster.cluster_id).ok_or(Refusal::Stranger)?;
     let is_here = |master: &&Master| target.addresses.contains(&master.address);
-    let by_name = own.masters.iter().find(|it| Some(it.name.as_str()) == target.name.as_deref());
-    let by_address = target.earlier.iter().filter_map(|it| Some((it.generation, it.masters.iter().find(is_here)?)));
+    let by_name = own.voters.iter().find(|it| Some(it.name.as_str()) == target.name.as_deref());
+    let by_address = target.earlier.iter().filter_map(|it| Some((it.generation, it.voters.iter().find(is_here)?)));
     let was = by_name.or(by_address.max_by_key(|it| it.0).map(|it| it.1)).ok_or(Refusal::Stranger)?;
-    if let Some(master) = cluster.masters.iter().find(|it| is_here(it) || it.identity == was.identity) {
+    if let Some(master) = cluster.voters.iter().find(|it| is_here(it) || it.identity == was.identity) {
         return Err(Refusal::Listed(master.name.clone()));
     }
     let members: Vec<_> = lists.iter().filter(|list| list.quorum).flat_map(|list| &list.members).collect();
     if members.is_empty() {
         return Err(Refusal::NoQuorum);
     }
-    let is_reused = cluster.masters.iter().any(|it| it.address == was.address);
+    let is_reused = cluster.voters.iter().any(|it| it.address == was.address);
     let may_be_it = |url: &String| match url.rsplit('/').next().and_then(|it| it.parse::<SocketAddr>().ok()) {
         Some(peer) => (peer.ip() == was.address && !is_reused) || target.addresses.contains(&peer.ip()),
         None => true,

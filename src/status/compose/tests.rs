@@ -99,7 +99,7 @@ fn composed_with(phase: Phase, state: &ObservedState, etcd: &Summary, awaited: &
     let links = network::Observed::Unknown { why: "not asked".into() };
     let seen =
         Seen { pki: &pki::Observed::without_keys(at(0)), api: None, network: &links, vrrp: state, etcd, storage: &[] };
-    let me = manifest.masters.first();
+    let me = manifest.voters.first();
     let known = Known {
         at: at(0),
         phase,

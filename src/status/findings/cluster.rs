@@ -208,6 +208,24 @@ pub(super) fn reserve(status: &Status) -> Option<Finding> {
     })
 }
 
+pub(super) fn spare_server(status: &Status) -> Option<Finding> {
+    let servers = super::Servers::of(status).filter(|servers| servers.fit < 2)?;
+    let name = servers.unfit.first()?;
+    let what = if servers.fit == 0 {
+        "every server has a fault"
+    } else {
+        "no spare left: only one server is known to be without a fault"
+    };
+    Some(Finding {
+        code: Code::NoSpareServer,
+        verdict: Verdict::Degraded,
+        part: None,
+        what: what.into(),
+        why: format!("{name} is not known to be fit, and the arbiter serves no API"),
+        remedy: format!("repair {name} before any work on another server; see 'quorate status --on {name}'"),
+    })
+}
+
 pub(super) fn probes(status: &Status, found: &mut Vec<Finding>) {
     found.extend(status.probes.iter().filter(|probe| probe.health == Health::Unhealthy).map(|probe| Finding {
         code: Code::ProbeFailing,

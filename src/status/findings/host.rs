@@ -320,7 +320,11 @@ pub(super) fn no_manifest(status: &Status) -> Option<Finding> {
 pub(super) fn warnings(status: &Status, found: &mut Vec<Finding>) {
     found.extend(status.warnings.iter().map(|warning| Finding {
         code: warning.code,
-        verdict: if warning.code == Code::AddressConflict { Verdict::Degraded } else { Verdict::Fine },
+        verdict: if matches!(warning.code, Code::AddressConflict | Code::ArbiterDiskSmall) {
+            Verdict::Degraded
+        } else {
+            Verdict::Fine
+        },
         part: Some(warning.part),
         what: warning.what.clone(),
         why: String::new(),

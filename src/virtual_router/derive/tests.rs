@@ -18,7 +18,7 @@ fn t8_d4_an_ipv6_vip_gets_a_link_local_address_in_front() {
 fn priorities_fall_with_the_order_and_unhealthy_ones_below_all_healthy_ones() {
     let manifest = sample(&["10.9.0.11", "10.9.0.12", "10.9.0.13"], manifest::Transport::Multicast);
     let routers: Vec<Router> =
-        manifest.masters.iter().map(|master| config(&manifest, master, "eth0", None).routers.remove(0)).collect();
+        manifest.voters.iter().map(|master| config(&manifest, master, "eth0", None).routers.remove(0)).collect();
     let numbers: Vec<_> =
         routers.iter().map(|router| (router.priority, router.unhealthy_priority, router.healthy_from)).collect();
     assert_eq!(numbers, [(254, 238, 252), (253, 237, 252), (252, 236, 252)]);
@@ -35,7 +35,7 @@ fn a_probe_has_one_name_in_the_manifest_and_in_the_daemon() {
     let probe =
         |target| manifest::Probe { target, expect: Vec::new(), interval: Duration::from_secs(1), fall: 3, rise: 2 };
     manifest.health = target.into_iter().map(probe).collect();
-    let probes = config(&manifest, &manifest.masters[0], "eth0", None).probes;
+    let probes = config(&manifest, &manifest.voters[0], "eth0", None).probes;
     let names: Vec<_> = probes.iter().map(|probe| probe.target.to_string()).collect();
     assert_eq!(names, manifest.health.iter().map(|probe| probe.target.to_string()).collect::<Vec<_>>());
     assert_eq!(names, ["tcp://127.0.0.1:6443", "http://127.0.0.1:8080/healthz", "https://[::1]:6443/livez"]);
@@ -62,7 +62,7 @@ fn what_a_migration_needs_is_taken_from_the_manifest() {
     manifest.vrrp.version = VrrpVersion::V2;
     manifest.vrrp.preempt = true;
     manifest.vrrp.preempt_delay = std::time::Duration::from_secs(30);
-    let router = config(&manifest, &manifest.masters[0], "eth0", None).routers.remove(0);
+    let router = config(&manifest, &manifest.voters[0], "eth0", None).routers.remove(0);
     let taken = (router.checksum, router.version, router.preempt);
     assert_eq!(taken, (ChecksumForm::PseudoHeader, Version::V2, Preempt::AfterMs(30_000)));
 }
@@ -70,7 +70,7 @@ fn what_a_migration_needs_is_taken_from_the_manifest() {
 #[test]
 fn unicast_is_from_the_masters_own_address_to_the_other_masters() {
     let manifest = sample(&["10.9.0.11", "10.9.0.12", "10.9.0.13"], manifest::Transport::Unicast);
-    let config = config(&manifest, &manifest.masters[1], "eth0", None);
+    let config = config(&manifest, &manifest.voters[1], "eth0", None);
     let peers = vec!["10.9.0.11".parse().unwrap(), "10.9.0.13".parse().unwrap()];
     let source = Some("10.9.0.12".parse().unwrap());
     assert_eq!(config.routers[0].transport, Transport::Unicast { source, peers });
@@ -86,7 +86,7 @@ fn every_derived_configuration_is_valid_and_reads_back() {
             if masters == 1 && transport == manifest::Transport::Unicast {
                 continue;
             }
-            for master in &manifest.masters {
+            for master in &manifest.voters {
                 let config = config(&manifest, master, "eth0", None);
                 assert_eq!(Config::parse(&config.render()).unwrap(), config);
             }
@@ -97,6 +97,7 @@ fn every_derived_configuration_is_valid_and_reads_back() {
 /// Returns a manifest of a dual-stack VIP for masters at these addresses.
 fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
     let masters = masters.iter().enumerate().map(|(at, address)| Master {
+        role: Default::default(),
         name: format!("m{}", at + 1).parse().unwrap(),
         address: address.parse().unwrap(),
         identity: manifest::Identity::default(),
@@ -119,7 +120,7 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
             interface: "eth0".parse().unwrap(),
             detect_conflicts: true,
         },
-        masters: masters.collect(),
+        voters: masters.collect(),
         vrrp: manifest::Vrrp {
             router_id: crate::ident::Vrid::try_from(51).unwrap(),
             advertise_interval_cs: 10,

@@ -93,7 +93,7 @@ impl Machine {
         let own = self.priority();
         let unhealthy = own >= self.rules.healthy_from && self.is_unhealthy(priority);
         let Phase::Backup { better_since, .. } = &mut self.phase else { return false };
-        if priority >= own {
+        if priority >= own || self.rules.only_votes {
             *better_since = None;
             return false;
         }

@@ -159,6 +159,7 @@ const CALM: Bounds = Bounds {
     first: 0,
     votes: false,
     etcd: false,
+    arbiter: None,
 };
 
 /// All that may go wrong.

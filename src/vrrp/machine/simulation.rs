@@ -219,6 +219,7 @@ fn rules(at: usize, preempt: Preempt) -> Rules {
         healthy_from: 252,
         others: true,
         seat: None,
+        only_votes: false,
         interval: Interval::SECOND,
         preempt,
         lead: Family::V4,

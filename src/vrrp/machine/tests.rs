@@ -25,6 +25,7 @@ fn rules(priority: u8) -> Rules {
         healthy_from: 1,
         others: true,
         seat: None,
+        only_votes: false,
         interval: SECOND,
         preempt: Preempt::AtOnce,
         lead: Family::V4,

@@ -48,6 +48,9 @@ pub struct Rules {
     /// Its position in the pre-vote; without one it follows plain VRRP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seat: Option<Seat>,
+    /// True if it never claims.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_votes: bool,
     /// The interval between advertisements of the Active.
     pub interval: Interval,
     /// The rule for taking over from a working Active.

@@ -21,7 +21,8 @@ manual() { local text && text=$(block "$@") && bash -ec "$text"; }
 # The same, with a yes to the last command's question.
 confirmed() { local text && text=$(block "$@") && bash -ec "$text --yes"; }
 on() { ssh -l root -- "10.20.0.1$1" "${@:2}"; }
-masters() { sed -n 's/.*name: "\?m\([0-9]\).*/\1/p' manifest.yaml; }
+# Prints the numbers of the servers.
+masters() { sed -n '/role: arbiter/d; s/.*name: "\?m\([0-9]\).*/\1/p' manifest.yaml; }
 everywhere() { for n in $(masters); do on "$n" "$@" || return; done; }
 sign() { quorate sign manifest.yaml --key ~/.ssh/id_ed25519; }
 revise() { quorate next && sed -i "$1" manifest.yaml && sign && quorate apply; } >&2
@@ -45,10 +46,10 @@ await() {
 
 is_lock_free() { says 'no master holds the reboot lock' on 1 quorate turn; }
 
-# write_seeds [EDIT]: step 2 of Getting started, with a sed script for the manifest.
+# write_seeds [EDIT]: step 2 of Getting started, with a sed script for the manifest. ARBITER may name a master.
 write_seeds() {
     rm -rf manifest.yaml* pki seeds
-    EDIT=${1:-} bash -ec "$(block getting-started 2. 1 | sed "s/--ntp [^ ]*//; s/>manifest.yaml/| sed \"\$EDIT\" &/")" >/dev/null
+    EDIT=${1:-} bash -ec "$(block getting-started 2. 1 | sed "s/--ntp [^ ]*//; s/quorate init/& ${ARBITER:+--arbiter $ARBITER}/; s/>manifest.yaml/| sed \"\$EDIT\" &/")" >/dev/null
     fails 75 'with the seeds above' manual getting-started 2. 2
 }
 

@@ -162,7 +162,12 @@ impl Desk {
         let bundle = cluster
             .issue(&profile::node(&manifest, master, then))?
             .with_client(&cluster.issue(&profile::etcd_client(then))?)
-            .with_server(&serving.issue(&profile::api_server(&manifest, master, &[], then))?);
+            .with_server(&serving.issue(&profile::api_server(
+                &manifest,
+                master.server().context("an arbiter")?,
+                &[],
+                then,
+            ))?);
         Ok(bundle.to_pem().as_bytes().to_vec())
     }
 

@@ -1,6 +1,7 @@
 //! The scenarios by subject. Names are sentences.
 
 mod ansible;
+mod arbiter;
 mod authority;
 mod backup;
 mod boot;
@@ -64,6 +65,7 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::the_manual_works_with_ipv6_alone,
     workstation::of_two_administrators_one_wins_and_the_other_fetches,
     workstation::a_master_that_missed_its_replacement_is_wiped_and_a_member_is_not,
+    arbiter::an_arbiter_votes_hands_leadership_back_and_is_a_source_for_recovery,
     team::two_administrators_take_turns_and_etcd_refuses_every_retired_certificate,
     workstation::a_lost_folder_gets_a_new_ca_under_writes,
     servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,
@@ -106,6 +108,7 @@ pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::the_previous_release_is_upgraded_under_a_writing_client,
     lifecycle::a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restored,
     lifecycle::a_whole_site_is_repaired_recovered_powered_down_and_renumbered,
+    arbiter::two_servers_and_an_arbiter_lose_no_write_to_power_cuts_and_planned_work,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
 

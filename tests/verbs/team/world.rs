@@ -68,7 +68,7 @@ impl World {
     }
 
     pub fn live(&self) -> Vec<String> {
-        let names = self.in_force().masters.into_iter().map(|master| master.name.to_string());
+        let names = self.in_force().voters.into_iter().map(|master| master.name.to_string());
         names.filter(|name| Some(name) != self.dead.as_ref()).collect()
     }
 
@@ -252,7 +252,7 @@ impl World {
             return assert!(!self.in_force().trust.is_empty(), "only the new CA's folder cannot issue");
         }
         for name in
-            self.in_force().masters.iter().map(|it| it.name.as_str()).filter(|name| stolen.is_none_or(|it| it == *name))
+            self.in_force().voters.iter().map(|it| it.name.as_str()).filter(|name| stolen.is_none_or(|it| it == *name))
         {
             *self.ordered.entry(self.masters.installed(name).unwrap().node.key).or_default() |= stolen.is_some();
         }

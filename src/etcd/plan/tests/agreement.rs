@@ -29,7 +29,7 @@ struct Site {
 
 fn master(number: u8) -> Master {
     let identity = Identity { serial: Some(format!("S{number}")), ..Identity::default() };
-    Master { name: name(number), address: address(number), identity, interface: None }
+    Master { name: name(number), address: address(number), identity, interface: None, role: Default::default() }
 }
 
 fn blank(is: &Master) -> Host {
@@ -40,11 +40,11 @@ impl Site {
     fn new(seed: u64, masters: u8) -> Self {
         let example = crate::manifest::parse::parse("", include_bytes!("../../../../spec/examples/three-masters.yaml"));
         let manifest = Manifest {
-            masters: (1..=masters).map(master).collect(),
+            voters: (1..=masters).map(master).collect(),
             etcd: sealed(ETCD).phase,
             ..example.unwrap().manifest
         };
-        let hosts = manifest.masters.iter().zip(1..).map(|(master, member)| Host {
+        let hosts = manifest.voters.iter().zip(1..).map(|(master, member)| Host {
             held: Held::Marker(Marker::Formed { cluster: manifest.cluster_id.clone(), etcd: ETCD, member }),
             data: Some((ETCD, member)),
             ..blank(master)
@@ -74,7 +74,7 @@ impl Site {
     }
 
     fn desired(&self, host: &Host) -> Desired {
-        let me = self.manifest.masters.iter().find(|master| master.identity == host.is.identity).unwrap_or(&host.is);
+        let me = self.manifest.voters.iter().find(|master| master.identity == host.is.identity).unwrap_or(&host.is);
         let desired = Desired::new(&self.manifest, me, Earlier::Clear);
         if me.address == host.is.address { desired } else { desired.keeping(&host.is.name, host.is.address, ETCD) }
     }
@@ -181,13 +181,13 @@ impl Site {
     /// Puts the next generation in force if the workstation accepts it.
     fn sign(&mut self, masters: &[Master], etcd: EtcdPhase) -> Result<(), String> {
         let generation = Generation(self.manifest.generation.0 + 1);
-        let next = Manifest { generation, masters: masters.to_vec(), etcd, ..self.manifest.clone() };
+        let next = Manifest { generation, voters: masters.to_vec(), etcd, ..self.manifest.clone() };
         succession::follows(&self.manifest, &next).map(|()| self.manifest = next)
     }
 
     /// Gives each listed machine its address, installs the missing ones, and expects the manifest's members.
     fn carry_out(&mut self) {
-        for master in &self.manifest.masters {
+        for master in &self.manifest.voters {
             self.hosts.retain(|host| host.is.identity == master.identity || host.is.address != master.address);
             match self.hosts.iter_mut().find(|host| host.is.identity == master.identity) {
                 Some(host) => host.is.address = master.address,
@@ -195,12 +195,12 @@ impl Site {
             }
         }
         self.settle();
-        for master in &self.manifest.masters {
+        for master in &self.manifest.voters {
             let host = self.hosts.iter().find(|host| host.is.identity == master.identity).unwrap();
             assert_eq!(self.plan(host), Plan::default(), "{}", master.name);
             assert!(self.etcd.members.iter().any(|entry| entry.name == master.name.as_str() && self.is_up(entry)));
         }
-        assert_eq!(self.etcd.members.len(), self.manifest.masters.len());
+        assert_eq!(self.etcd.members.len(), self.manifest.voters.len());
     }
 }
 
@@ -218,7 +218,7 @@ fn hosts_carry_out_each_change_that_is_accepted_and_several_at_once_are_refused(
         let (mut site, mut chance) = (Site::new(seed, if seed % 3 == 0 { 5 } else { 3 }), Chance::of(seed, 0));
         let first = site.manifest.clone();
         for number in 10..13 {
-            let (mut masters, at) = (site.manifest.masters.clone(), chance.one_of(&[0, 1, 2]).unwrap());
+            let (mut masters, at) = (site.manifest.voters.clone(), chance.one_of(&[0, 1, 2]).unwrap());
             let (was, dies) = (masters[at].clone(), chance.once_in(2));
             masters[at] = changed(&was, master(number), &mut chance);
             site.hosts.retain(|host| !dies || host.is.identity != was.identity);
@@ -246,7 +246,7 @@ fn a_recovery_onto_any_masters_is_accepted_and_carried_out() {
         println!("seed {seed}");
         let (mut site, mut chance) = (Site::new(seed, if seed % 3 == 0 { 5 } else { 3 }), Chance::of(seed, 0));
         let renumber = |(was, number)| Master { address: address(number), ..changed(was, master(number), &mut chance) };
-        let masters: Vec<_> = site.manifest.masters.iter().zip(10..).map(renumber).collect();
+        let masters: Vec<_> = site.manifest.voters.iter().zip(10..).map(renumber).collect();
         site.hosts.retain(|host| masters.iter().any(|master| master.identity == host.is.identity));
         assert!(site.sign(&masters, sealed(ETCD).phase).unwrap_err().contains("'quorate help recovery'"));
         let survives = site.hosts.iter().any(|host| host.is.identity == masters[0].identity);
@@ -267,7 +267,7 @@ fn what_hosts_cannot_carry_out_is_refused_and_would_cost_no_vote() {
         let mut site = Site::new(0, masters.len().try_into().unwrap());
         let before = site.etcd.members.clone();
         assert!(site.sign(masters, sealed(ETCD).phase).is_err(), "{masters:?}");
-        site.manifest.masters = masters.to_vec();
+        site.manifest.voters = masters.to_vec();
         site.settle();
         assert_eq!(site.etcd.members, before);
     }

@@ -65,6 +65,8 @@ pub(super) struct Bounds {
     pub(super) votes: bool,
     /// True when each host has an etcd member, which reads while it exchanges packets with a majority.
     pub(super) etcd: bool,
+    /// The host that only votes.
+    pub(super) arbiter: Option<u8>,
 }
 
 pub(super) fn address(at: u8) -> IpAddr {
@@ -81,6 +83,7 @@ pub(super) fn rules(at: u8, bounds: &Bounds) -> Rules {
         healthy_from: 144,
         others: bounds.routers > 1,
         seat: bounds.votes.then_some(Seat { rank: at, voters: bounds.routers }),
+        only_votes: bounds.arbiter == Some(at),
         interval: Interval::SECOND,
         preempt: bounds.preempt,
         lead: Family::V4,

@@ -53,3 +53,18 @@ fn samples_of_several_faults_and_five_voters_keep_the_laws() {
         (0..if wide() { 600 } else { 15 }).for_each(|seed| walk(&bounds, &first, seed));
     }
 }
+
+#[test]
+fn an_arbiter_decides_between_two_servers_and_never_claims() {
+    holds(
+        "2 servers and an arbiter, a cut",
+        &Bounds { kinds: &[Fault::CutOneWay, Fault::CutPair], arbiter: Some(2), ..VOTERS },
+    );
+    let kinds = &[Fault::CutOneWay, Fault::CutPair, Fault::CutOff, Fault::Crash, Fault::Kill, Fault::Flip];
+    let last = Bounds { kinds, faults: 3, together: MEET_WITHIN, arbiter: Some(2), ..VOTERS };
+    let highest = Bounds { arbiter: Some(0), preempt: Preempt::AtOnce, ..last };
+    for bounds in [last, highest, Bounds { etcd: false, ..last }, Bounds { routers: 5, ..last }] {
+        let first = World::first(&bounds);
+        (0..if wide() { 600 } else { 10 }).for_each(|seed| walk(&bounds, &first, seed));
+    }
+}

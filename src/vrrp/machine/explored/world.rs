@@ -366,7 +366,9 @@ impl World {
         self.together = if answering > 1 && self.cuts.is_empty() { self.together + 1 } else { 0 };
         let sound = |node: &Node| node.life != Life::Frozen && !node.refused && !node.gagged;
         // Unhealthy masters alone stand down for good (company.rs): the VIP is promised where one is healthy.
-        let fit = |node: &Node| node.life == Life::Up && node.machine.health == Health::Healthy;
+        let fit = |node: &Node| {
+            node.life == Life::Up && node.machine.health == Health::Healthy && !node.machine.rules.only_votes
+        };
         let calm = self.nodes.iter().all(sound) && self.nodes.iter().any(fit);
         let reads: Vec<_> = (0..bounds.routers).map(|at| self.reaches_majority(at)).collect();
         let promised = self.nodes.iter().zip(&reads).any(|(node, reads)| fit(node) && *reads);
@@ -401,6 +403,9 @@ impl World {
         let has_rival = bounds.etcd && self.nodes.iter().filter(draws_clients).count() > 1;
         if self.hearers.is_some() && (has_rival || !self.nodes[usize::from(bounds.first)].answers()) {
             return Err("displaced: a holder that serves, and that a majority hears".into());
+        }
+        if bounds.arbiter.is_some_and(|at| self.nodes[usize::from(at)].machine.advert_due().is_some()) {
+            return Err("the arbiter claims".into());
         }
         if self.together > bounds.together {
             let names = (0_u8..).zip(&self.nodes).filter(|(_, node)| node.answers()).map(|(at, _)| at);

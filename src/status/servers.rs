@@ -1,0 +1,52 @@
+//! The API's reserve in a cluster with an arbiter, where it differs from etcd's.
+
+use super::{EtcdStatus, Health, MasterStatus, MemberRole, Status, VrrpRole};
+use crate::ident::NodeName;
+use serde::Serialize;
+use std::fmt;
+
+/// The servers, as one master sees them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Servers {
+    /// The number of those that vote, can take the VIP and report no fault.
+    pub fit: usize,
+    /// The others.
+    pub unfit: Vec<NodeName>,
+    /// The number of fit servers that may fail before the API stops. It needs etcd's quorum too.
+    pub may_lose: usize,
+}
+
+impl Servers {
+    /// Returns none without an arbiter or a quorum.
+    pub fn of(status: &Status) -> Option<Self> {
+        let EtcdStatus::Quorate { may_lose, .. } = status.etcd else { return None };
+        status.masters.iter().find(|master| !master.role.is_server())?;
+        let servers = status.masters.iter().filter(|master| master.role.is_server());
+        let (fit, unfit): (Vec<_>, Vec<_>) = servers.partition(|server| is_fit(status, server));
+        let unfit = unfit.iter().map(|server| server.name.clone()).collect();
+        Some(Self { fit: fit.len(), unfit, may_lose: may_lose.min(fit.len().saturating_sub(1)) })
+    }
+}
+
+fn is_fit(status: &Status, server: &MasterStatus) -> bool {
+    let passes = match status.host.as_ref() == Some(&server.name) {
+        true => status.probes.iter().all(|probe| probe.health == Health::Healthy),
+        false => server.fault.is_none(),
+    };
+    passes
+        && server.health == Health::Healthy
+        && matches!(server.member, MemberRole::Leader | MemberRole::Voter)
+        && matches!(server.vrrp, VrrpRole::Active | VrrpRole::Backup)
+}
+
+impl fmt::Display for Servers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} servers fit, may lose ", self.fit, self.fit + self.unfit.len())?;
+        match self.may_lose {
+            0 => f.write_str("no further server"),
+            1 => f.write_str("1 more server"),
+            many => write!(f, "{many} more servers"),
+        }
+    }
+}
