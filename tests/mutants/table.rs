@@ -538,8 +538,8 @@ pub const MUTANTS: &[Mutant] = &[
     vrrp(
         "a Backup gives way to a lower priority",
         "src/vrrp/machine/backup.rs",
-        "if priority >= own {",
-        "if priority <= own {",
+        "if priority >= own ||",
+        "if priority <= own ||",
         "machine",
     ),
     vrrp(
