@@ -50,6 +50,8 @@ is_lock_free() { says 'no master holds the reboot lock' on 1 quorate turn; }
 write_seeds() {
     rm -rf manifest.yaml* pki seeds
     EDIT=${1:-} bash -ec "$(block getting-started 2. 1 | sed "s/--ntp [^ ]*//; s/quorate init/& ${ARBITER:+--arbiter $ARBITER}/; s/>manifest.yaml/| sed \"\$EDIT\" &/")" >/dev/null
+    # The lab's disk is too small for an arbiter with the default quota.
+    [ -z "${ARBITER:-}" ] || sed -i 's/^  etcd:.*/&\n    quota: 512MiB/' manifest.yaml
     fails 75 'with the seeds above' manual getting-started 2. 2
 }
 

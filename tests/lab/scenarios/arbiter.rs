@@ -24,6 +24,8 @@ pub fn an_arbiter_votes_hands_leadership_back_and_is_a_source_for_recovery(lab: 
         let mut desk = lab.workstation()?;
         // The first master has the highest priority.
         desk.run(&init()?.replace("quorate init", "quorate init --arbiter m1"))?;
+        // The lab's disk is too small for an arbiter with the default quota.
+        desk.edit("    heartbeat:", "    quota: 1GiB\n    heartbeat:")?;
         desk.expect(APPLY, 75, "seeds/m1.iso")?;
         install(lab, &mut desk, &[0, 1, 2])?;
         desk.run(APPLY)?;
