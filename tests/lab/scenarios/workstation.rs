@@ -89,7 +89,8 @@ pub fn a_master_that_missed_its_replacement_is_wiped_and_a_member_is_not(lab: &m
         desk.expect(wipe, 3, "add '--name m3'")?;
         desk.expect(&format!("{wipe} --name m2"), 3, "nothing was wiped")?;
         desk.expect(&secrets, 0, ".wal")?;
-        desk.expect(&format!("{wipe} --name m3 --manifest outdated.yaml"), 0, "etcd's data are overwritten")?;
+        let said = desk.run(&format!("{wipe} --name m3 --manifest outdated.yaml"))?;
+        ensure!(said.contains("may remain") && said.contains("etcd's data are overwritten"), "{said}");
         lab.masters[3].await_off(Duration::from_secs(90))?;
         desk.expect(&secrets, 1, "")?;
 
