@@ -27,7 +27,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
         return Some(Code::RecoveryExpired.refused(
             RECOVER,
             why,
-            "if you still need the recovery, repeat 'quorate recover', which sets a later 'expiresAt'",
+            "for a later 'expiresAt', repeat 'quorate recover' with the same options and '--from' master, then apply",
         ));
     }
     if let Some(blocked) = another_may_be_under_way(desired, seen, order) {
