@@ -11,7 +11,7 @@ fn wide() -> bool {
     std::env::var_os("QUORATE_PROVE").is_some()
 }
 
-/// Returns a bound of `make test`, or the wider one of `make prove`.
+/// Returns a bound of the test suites, or the wider one of `make prove`.
 fn bound(short: u8, long: u8) -> u8 {
     if wide() { long } else { short }
 }
