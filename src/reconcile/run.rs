@@ -109,7 +109,11 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
     let Options { paths, patience, trial, at_boot } = options;
     durable::directory(&paths.run(), 0o755)?;
     let mut held = lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
-    if let Err(error) = location::choose(paths, marker::store::read(paths) != marker::Held::Nothing) {
+    let has_marker = marker::store::read(paths) != marker::Held::Nothing;
+    if has_marker && let Err(error) = location::renew_note(paths) {
+        tell(Told::Ignored(&format!("cannot record the location of etcd's data: {}", chain(&error))));
+    }
+    if let Err(error) = location::choose(paths, has_marker) {
         tell(Told::Ignored(&format!("cannot choose the data directory of etcd: {}", chain(&error))));
     }
     if let Err(error) = crate::host::chrony::note_synchronisation(paths) {

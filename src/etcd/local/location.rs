@@ -30,6 +30,16 @@ pub fn choose(paths: &Paths, has_marker: bool) -> Result<(), DurableError> {
     durable::replace(&paths.own_etcd_data_chosen(), b"", 0o600, None)
 }
 
+/// Records the data's location again after an operator has moved the data and removed the old record.
+///
+/// # Errors
+/// The record cannot be written.
+pub fn renew_note(paths: &Paths) -> Result<(), DurableError> {
+    let is_missing = matches!(storage::place_of_note(paths).try_exists(), Ok(false));
+    let has_data = storage::directory(paths).join("member/wal").exists();
+    if is_missing && has_data && storage::proven(paths).is_ok() { storage::note(paths) } else { Ok(()) }
+}
+
 fn device(path: &Path) -> Option<u64> {
     Some(fs::metadata(path).ok()?.dev())
 }
@@ -118,6 +128,20 @@ mod tests {
             choose(&paths, has_marker).unwrap();
             assert_eq!(storage::directory(&paths) == paths.own_etcd_data(), own, "{entry}");
         }
+    }
+
+    #[test]
+    fn a_removed_note_is_written_again_once_the_data_is_there() {
+        let (_root, paths) = host();
+        let note = storage::place_of_note(&paths);
+        renew_note(&paths).unwrap();
+        assert!(!note.exists(), "the new disk may not be mounted yet");
+        fs::create_dir_all(paths.etcd_data().join("member/wal")).unwrap();
+        renew_note(&paths).unwrap();
+        assert!(note.exists() && storage::proven(&paths).is_ok());
+        fs::write(&note, r#"{"pathInFileSystem":"/"}"#).unwrap();
+        renew_note(&paths).unwrap();
+        assert!(storage::proven(&paths).is_err(), "a stale copy below a missing mount was accepted");
     }
 
     #[test]

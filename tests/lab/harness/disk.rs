@@ -27,7 +27,11 @@ impl Master {
         fs::remove_file(&disk)?;
         must(Command::new("cp").args(["-a", "-T"]).arg(&aside).arg(&place))?;
         fs::remove_dir_all(&aside)?;
-        // Moved on purpose: without this its master holds the partition for missing (fault 26).
+        self.forget_location()
+    }
+
+    /// After a move on purpose, the master would otherwise report a missing partition (fault 26).
+    fn forget_location(&self) -> anyhow::Result<()> {
         match fs::remove_file(self.var().join("lib/quorate/etcd/storage.json")) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
             _ => Ok(()),
@@ -41,7 +45,8 @@ impl Master {
         must(Command::new("cp").args(["-a"]).arg(&place).arg(&aside))?;
         must(Command::new("umount").arg(&place))?;
         fs::remove_dir(&place)?;
-        Ok(fs::rename(&aside, &place)?)
+        fs::rename(&aside, &place)?;
+        self.forget_location()
     }
 
     /// Unplugs that disk with all that is on it, where there is one.
