@@ -58,6 +58,10 @@ pub fn an_arbiter_is_replaced_before_a_rollback(lab: &mut Lab) -> Result<()> {
         }
         arbiter::replace_by_server(lab, &mut desk)?;
         (0..3).try_for_each(|master| {
+            // The first two servers have stored generations with the arbiter.
+            if master > 0 {
+                follow_refusal(&lab.masters[master], &old)?;
+            }
             let said = check_rollback(&lab.masters[master], &old, 0)?;
             // The first seeds name the arbiter.
             ensure!(said.contains("Remove the outdated manifest in volume") == (master > 0), "{said}");

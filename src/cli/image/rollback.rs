@@ -15,8 +15,10 @@ use crate::manifest::intake;
 use crate::paths::Paths;
 use crate::pki;
 use crate::plan::{Blocked, Part};
+use crate::remote::word;
 use crate::status::earlier;
 use crate::systemd::secrets;
+use crate::trust::store;
 use anyhow::{Context, Result};
 use quorate_base::sayln;
 use serde_json::Value as Json;
@@ -47,6 +49,11 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
     // Otherwise its plan only shows the consequences, with remedies that do not fit.
     if obstacles.is_empty() {
         obstacles = self::obstacles(&ours, &theirs, sealed);
+    }
+    if obstacles.is_empty() {
+        obstacles = unreadable_generations(&paths, |file| {
+            Ok(String::from_utf8_lossy(&earlier().arg("check").arg(file).output()?.stderr).contains("[unknown-key]"))
+        })?;
     }
     obstacles.extend(unfinished(&paths)?);
     if paths.encrypted_var().exists() && predates_0_6 {
@@ -100,6 +107,24 @@ fn unknown_features(paths: &Paths, predates_0_3: bool, predates_0_6: bool) -> Re
              quorate apply --key KEY",
             arbiter.name
         ));
+    }
+    Ok(found)
+}
+
+/// Returns the former generations with fields that the earlier version lacks. It reads them all before a recovery.
+fn unreadable_generations(paths: &Paths, is_too_new: impl Fn(&Path) -> Result<bool>) -> Result<Vec<String>> {
+    let Some(in_force) = intake::in_force(paths)? else { return Ok(Vec::new()) };
+    let shell = |path: &Path| word(&path.to_string_lossy());
+    let (archive, mut found) = (shell(&paths.manifests().join("archive")), Vec::new());
+    for store::Accepted { generation, digest, .. } in store::accepted(paths)? {
+        let directory = paths.manifests().join(format!("{generation}-{digest}"));
+        if digest != in_force.manifest.get().digest && is_too_new(&directory.join("manifest.yaml"))? {
+            found.push(format!(
+                "- It cannot read the former generation {generation}, and would refuse to recover a lost quorum. Archive \
+                 that:\n    mkdir -p {archive} && mv {} {archive}",
+                shell(&directory)
+            ));
+        }
     }
     Ok(found)
 }
@@ -167,6 +192,12 @@ fn obstacles(ours: &Json, theirs: &Json, sealed_key: Option<&Path>) -> Vec<Strin
             return vec![format!(
                 "- It may start the given-up cluster again: {}.\n  First {}.",
                 known.why, known.unblock
+            )];
+        } else if known.code == Code::RecoveryPending {
+            // The earlier version would advise a manifest that gives up the recovered cluster.
+            return vec![format!(
+                "- It cannot finish the recovery: {}.\n  First let this master join the recovered cluster; see 'quorate status'.",
+                known.why
             )];
         }
     }
@@ -236,6 +267,15 @@ mod tests {
         let stopped = json!({ "blocked": [item] });
         assert!(obstacles(&stopped, &json!({ "blocked": [] }), None).concat().contains("given-up cluster"));
         assert!(obstacles(&stopped, &stopped, None).is_empty());
+    }
+
+    #[test]
+    fn a_returned_master_is_not_told_to_give_up_the_recovered_cluster() {
+        let plan = |code, hold, unblock| json!({ "blocked": [{ "part": "etcd", "hold": hold, "code": code, "what": "", "why": "", "unblock": unblock }] });
+        let said =
+            obstacles(&plan("recovery-pending", "waiting", ""), &plan("other-cluster", "refused", "follows"), None)
+                .concat();
+        assert!(said.contains("join the recovered cluster") && !said.contains("follows"), "{said}");
     }
 
     #[test]

@@ -79,7 +79,8 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
         Earlier::Unknown { why } => {
             return refused(
                 format!("the manifests that this host accepted before the recovery cannot be read: {why}"),
-                "restore the file, or sign the recovery again with the earlier recovery's master in 'insteadOf'"
+                "copy that generation's directory in /var/lib/quorate/manifests from another master; if it ordered no \
+                 recovery, move it elsewhere instead"
                     .to_owned(),
             );
         }

@@ -125,6 +125,12 @@ fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             "the recovery is over; data of the lost cluster is archived wherever it turns up",
             None,
         ),
+        (EtcdPhase::Formed { cluster_id: was }, EtcdPhase::Formed { cluster_id }) if after.follows == Some(*was) => effects.add(
+            Part::Etcd,
+            format!("etcd cluster {was:016x} is given up for {cluster_id:016x} without a recovery"),
+            "every member of the first cluster stops",
+            Some("if that cluster is the live one, the API goes down"),
+        ),
         (was, is) if was != is => effects.add(
             Part::Etcd,
             "the etcd cluster is another, or none yet".into(),
