@@ -39,7 +39,8 @@ pub enum WorkshopError {
     /// It has the CA of another cluster.
     #[error(
         "'{}' belongs to the cluster {}, and this manifest is of another one; run this command in a folder that has only \
-         that manifest, and if its cluster is new, remove 'spec.pki.ca'",
+         that manifest, and if its cluster is new, remove 'spec.pki.ca'. If both clusters already use this CA, add a line \
+         with this one's id and name to the file 'cluster' there",
         .0.display(),
         .1
     )]

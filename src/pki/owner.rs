@@ -11,7 +11,8 @@ const FILE: &str = "cluster";
 const PRIVATE: [&str; 5] = ["*.key*", "*-key.pem*", "/replaced-*/", "/nodes*/", "/issued/"];
 
 impl CaDirectory {
-    /// Returns the id and name of each cluster that uses it. Without a record, the manifests beside it tell.
+    /// Returns the id and name of each cluster that uses it. Without a record, the manifests beside it and one level
+    /// below tell.
     pub fn owners(&self) -> Result<Vec<(String, String)>, WorkshopError> {
         if let Some(text) = self.read(&self.place.join(FILE))? {
             let owners = text.lines().filter_map(|line| line.split_once(' '));
@@ -23,12 +24,17 @@ impl CaDirectory {
             let is_used = manifest.etcd != EtcdPhase::Genesis || signature_file(&file).exists();
             (is_used && self.fingerprint(manifest.ca).ok()?? == manifest.ca?).then(|| owner(&manifest))
         };
-        let beside = std::fs::read_dir(self.place.join("..")).into_iter().flatten().flatten();
-        Ok(beside.filter_map(|entry| user(entry.path())).collect())
+        let list = |place: PathBuf| std::fs::read_dir(place).into_iter().flatten().flatten().map(|entry| entry.path());
+        Ok(list(self.place.join("..")).flat_map(|entry| list(entry.clone()).chain([entry])).filter_map(user).collect())
     }
 
     /// Fails if it belongs to another cluster than that of `manifest`.
     pub fn check_owner(&self, manifest: &Manifest) -> Result<(), WorkshopError> {
+        // Releases up to 0.5.0 let clusters share a CA. One that has formed with it cannot do without it.
+        if manifest.etcd != EtcdPhase::Genesis && manifest.ca.is_some() && self.fingerprint(manifest.ca)? == manifest.ca
+        {
+            return Ok(());
+        }
         let owners = self.owners()?;
         match owners.first().filter(|_| owners.iter().all(|(id, _)| *id != manifest.cluster_id.to_string())) {
             Some((id, name)) => Err(WorkshopError::OtherCluster(self.place.clone(), format!("'{name}' ({id})"))),

@@ -275,6 +275,11 @@ impl Connection {
         self.output(&["sh", "-c", WRITE, &Paths::default().kubernetes_stale().to_string_lossy()], &[]).map(drop)
     }
 
+    /// Removes that record on a master whose release does not.
+    pub fn settle_restart(&self) -> Result {
+        self.output(&["rm", "-f", &Paths::default().kubernetes_stale().to_string_lossy()], &[]).map(drop)
+    }
+
     /// Stores the kubeadm that an upgrade brings along.
     pub fn upload_kubeadm(&self, program: &[u8]) -> Result {
         self.output(&["sh", "-c", UPLOAD, UPLOADED_KUBEADM], program).map(drop)

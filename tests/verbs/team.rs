@@ -122,6 +122,19 @@ fn a_second_cluster_does_not_get_the_first_ones_ca() {
 }
 
 #[test]
+fn clusters_that_shared_a_ca_under_an_earlier_release_keep_it() {
+    let world = World::new();
+    let other = |to: &str, id: &str| {
+        format!(r"mkdir -p {to}; sed -E 's/[0-9a-f]{{8}}(-[0-9a-f]{{4}}-)/{id}\1/' manifest.yaml >{to}/manifest.yaml")
+    };
+    world.must(
+        "a",
+        &format!("{}; rm pki/cluster; quorate pki issue; grep ^aaaaaaaa pki/cluster", other("west", "aaaaaaaa")),
+    );
+    world.must("a", &format!("{}; quorate pki issue ../far/manifest.yaml --dir pki", other("../far", "bbbbbbbb")));
+}
+
+#[test]
 fn a_refused_change_leaves_the_folder_as_it_was() {
     let mut world = World::new();
     world.must("a", r"sed -i 's/0\.1\([23]\),/0.2\1,/' manifest.yaml");

@@ -134,7 +134,9 @@ impl Change {
                 (Supply::Nothing, _)
                     if both.is_some_and(|(new, own)| new.key != own.key && new.not_before > own.not_before) =>
                 {
-                    warnln!("note: {name} keeps its good key; to replace it, run 'quorate pki issue --anew {name}'");
+                    warnln!(
+                        "note: {name} keeps its key, although this folder has a newer one; to replace it, run 'quorate pki issue --anew {name}'"
+                    );
                 }
                 (Supply::NoCa, Some(signed))
                     if host.installed().is_none() || !is_unchanged(name, folder.manifest, cluster) =>

@@ -37,7 +37,9 @@ pub(in crate::cli) fn readdress(mut masters: Masters) -> Result<()> {
 pub(in crate::cli) fn restart_recovered(masters: &Masters, names: &[NodeName]) -> Result<()> {
     let restart = |name| match masters.ask(name, Step::Restart) {
         // Releases up to 0.5.0 restart only for a renewal.
-        Err(error) if Exit::of(&error) == Exit::Usage => masters.ask(name, Step::Renew),
+        Err(error) if Exit::of(&error) == Exit::Usage => {
+            masters.ask(name, Step::Renew).and_then(|()| Ok(masters.to(name)?.settle_restart()?))
+        }
         ended => ended.map(|has_restarted: bool| {
             if !has_restarted {
                 sayln!("{name}  not restarted: it is stopped, or restarts when it gets its new address");
