@@ -88,7 +88,10 @@ fn trouble(lab: &mut Lab, desk: &Workstation, mut chance: Chance, lasts: Duratio
             [Some(at), lab.holder().ok(), working(lab)].map(|at| at.map_or("none", |at| &lab.masters[at].name));
         note(desk, &format!("fault {trouble:?} at {hit}, {} s; VIP: {holder}, drained: {drained}", pause.as_secs()))?;
         desk.run("~/quorate/tests/kube/chaos interrupt")?;
-        cause(lab, desk, trouble, at, pause)?;
+        if !cause(lab, trouble, at, pause)? {
+            note(desk, "no such process ran")?;
+            deck.push(trouble);
+        }
         come_back(lab)?;
         let calm = Instant::now() + Duration::from_secs(chance.within(20, 80));
         boot_until(lab, desk, |_| Instant::now() > calm)?;
@@ -100,38 +103,42 @@ fn trouble(lab: &mut Lab, desk: &Workstation, mut chance: Chance, lasts: Duratio
     Ok(())
 }
 
-fn cause(lab: &mut Lab, desk: &Workstation, trouble: Trouble, at: usize, pause: Duration) -> Result<()> {
+/// Returns false if the process to signal did not run.
+fn cause(lab: &mut Lab, trouble: Trouble, at: usize, pause: Duration) -> Result<bool> {
     match trouble {
-        Trouble::Host(fault) => strike(lab, fault, at, pause),
-        Trouble::Killed(pattern) => signal(&mut lab.masters[at], desk, pattern, "KILL"),
+        Trouble::Host(fault) => strike(lab, fault, at, pause).map(|()| true),
+        Trouble::Killed(pattern) => signal(&mut lab.masters[at], pattern, "KILL"),
         Trouble::Paused(pattern) => {
-            signal(&mut lab.masters[at], desk, pattern, "STOP")?;
+            let is_hit = signal(&mut lab.masters[at], pattern, "STOP")?;
             sleep(pause);
-            signal(&mut lab.masters[at], desk, pattern, "CONT")
+            signal(&mut lab.masters[at], pattern, "CONT").map(|_| is_hit)
         }
         Trouble::Blocked(paths) => {
             let master = |offset: usize| &lab.masters[(at + offset) % lab.masters.len()];
             paths.iter().try_for_each(|(from, to)| master(*from).block(master(*to)))?;
             sleep(pause);
-            network::unite()
+            network::unite().map(|()| true)
         }
     }
 }
 
-fn signal(master: &mut Master, desk: &Workstation, pattern: &str, signal: &str) -> Result<()> {
+fn signal(master: &mut Master, pattern: &str, signal: &str) -> Result<bool> {
     let kill = "grep -laE \"$0\" /proc/[0-9]*/cmdline | cut -d/ -f3 | xargs -rt kill -$1 2>&1";
+    let is_hit = std::cell::Cell::new(false);
     unless_down(master, |master| {
-        let is_missed = master.ask("sh", &["-c", kill, pattern, signal])?.stdout.is_empty();
-        if is_missed { note(desk, "no such process ran") } else { Ok(()) }
-    })
-    .map(drop)
+        is_hit.set(!master.ask("sh", &["-c", kill, pattern, signal])?.stdout.is_empty());
+        Ok(())
+    })?;
+    Ok(is_hit.get())
 }
 
 /// Copies the timeline, and each node's journals and pod logs, out of the lab. That works for a dead node too.
 fn keep_logs(lab: &Lab, desk: &Workstation, seed: u64) -> Result<()> {
     let folder = checkout().join(format!("target/chaos/{seed}-{}", jiff::Timestamp::now().as_second()));
     std::fs::create_dir_all(&folder)?;
-    must(Command::new("cp").args(["events", "written", "commands.log"]).arg(&folder).current_dir(&desk.folder))?;
+    must(
+        Command::new("cp").args(["events", "written", "load", "commands.log"]).arg(&folder).current_dir(&desk.folder),
+    )?;
     for node in lab.masters.iter().chain(&lab.workers) {
         must(Command::new("cp").arg("--archive").arg(node.var().join("log")).arg(folder.join(&node.name)))?;
         ensure!(folder.join(&node.name).join("journal").read_dir()?.count() > 0, "{} has no journal", node.name);
