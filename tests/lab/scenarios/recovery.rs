@@ -32,7 +32,7 @@ pub fn two_destroyed_masters_are_recovered_from_the_third_by_a_signed_directive(
     let shown = lab.masters[1].ask("quorate", &["status"])?;
     let shown = String::from_utf8_lossy(&shown.stdout).into_owned();
     ensure!(
-        shown.contains(&format!("etcd cluster {lost} exists, and no member here")),
+        shown.contains(&format!("etcd cluster {lost} exists, and this master reaches no quorum")),
         "m2 shows no lost cluster:\n{shown}"
     );
 
