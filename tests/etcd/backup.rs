@@ -184,6 +184,7 @@ fn one_follower_takes_a_backup_and_it_brings_back_a_cluster_of_which_nothing_els
         assert!(rehearsed.contains(&held) && rehearsed.contains("m1, m2, m3"), "{rehearsed}");
         let file = desk_place.join(&backup);
         let file = text(&file);
+        desk(&["decrypt", file, "--identity", key, "--into", text(&desk_place)], 0);
         let (_, stranger) = person(&world, "stranger");
         assert!(desk(&["verify", file, "--identity", text(&stranger)], 3).contains("cannot be decrypted"));
         let mut damaged = fs::read(file).unwrap();
