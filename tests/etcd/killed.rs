@@ -69,6 +69,8 @@ async fn cut_in_return(world: &World, cut: Cut) {
     while_writing(world, &[1, 2], async {
         for steps in 1..MOST_STEPS {
             let mut victim = hosts.pop().unwrap();
+            // On the hurried clock, a learner that starts slowly would count as stuck, and join once more.
+            victim.hurry = 1;
             victim.wipe();
             victim.log.clear();
             let done = converge_beside(&mut victim, &mut hosts, cut, steps).await;

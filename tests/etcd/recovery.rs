@@ -215,12 +215,11 @@ fn a_snapshot_that_the_directive_names_by_its_digest_replaces_data_that_nobody_h
         };
         std::fs::create_dir_all(&kept).unwrap();
         std::fs::write(kept.join("from-the-safe.db"), &bytes).unwrap();
-        take(&mut hosts[2], EtcdPhase::Recovery(order(Digest::of(b"another"))));
+        hosts.iter_mut().for_each(|host| take(host, EtcdPhase::Recovery(order(Digest::of(b"another")))));
         let ended = hosts[2].reconcile(WHILE).await;
         assert!(matches!(&ended, Ended::Failed(error) if error.to_string().contains("has the SHA-256")), "{ended:?}");
         assert_eq!(store::read(&hosts[2].paths), Held::Nothing);
         hosts.iter_mut().for_each(|host| take(host, EtcdPhase::Recovery(order(Digest::of(&bytes)))));
-        // All three have the same generation from here on.
         converge(&mut hosts).await;
         assert_recovered(&world, &mut hosts, lost).await;
     });
