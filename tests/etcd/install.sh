@@ -72,7 +72,7 @@ fetch() {
 		apt-get -q -o Dir::Etc::SourceList="$private/sources.list" -o Dir::Etc::SourceParts=- \
 			-o Dir::State::Lists="$private/lists" -o Dir::Cache="$private" -o APT::Sandbox::User=root "$@" >&2
 	}
-	apt_private update
+	apt_private update --error-on=any
 	cd "$private"
 	apt_private download etcd-server
 	rm -rf "$tree.new"

@@ -28,9 +28,11 @@ fn the_reference_page_matches_the_table() {
         }
     }
     page += &format!("\n## Manifest rules\n\n{RULE_REMEDY} 'quorate help RULE' explains each of these:\n\n");
-    page.extend(RULES.chunks(5).map(|rules| {
-        rules.iter().map(|(rule, _)| format!("`{rule}`")).collect::<Vec<_>>().join(" ") + "\n"
-    }));
+    page.extend(
+        RULES
+            .chunks(5)
+            .map(|rules| rules.iter().map(|(rule, _)| format!("`{rule}`")).collect::<Vec<_>>().join(" ") + "\n"),
+    );
     let page = HEAD.to_owned() + &regex_lite::Regex::new(r" '([^']+)'").unwrap().replace_all(&page, " `$1`");
     let path = "docs/reference/codes.md";
     if std::env::var_os("UPDATE").is_some() {
