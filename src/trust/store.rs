@@ -69,6 +69,15 @@ pub struct Accepted {
     pub digest: Digest,
     /// The bytes that lie there now; none when it cannot be read or is not what was accepted.
     pub stored: Option<Stored>,
+    /// Its directory in the store.
+    pub directory: PathBuf,
+}
+
+impl Accepted {
+    /// Returns the path of the manifest.
+    pub fn file(&self) -> PathBuf {
+        self.directory.join(MANIFEST)
+    }
 }
 
 /// The record of a manifest's acceptance.
@@ -170,8 +179,9 @@ pub fn accepted(paths: &Paths) -> Result<Vec<Accepted>, StoreError> {
         let (Ok(generation), Ok(digest)) = (generation.parse().map(Generation), digest.parse::<Digest>()) else {
             continue;
         };
-        let stored = stored(&directory.join(&name)).ok().flatten();
-        list.push(Accepted { generation, digest, stored: stored.filter(|one| Digest::of(&one.bytes) == digest) });
+        let directory = directory.join(&name);
+        let stored = stored(&directory).ok().flatten().filter(|one| Digest::of(&one.bytes) == digest);
+        list.push(Accepted { generation, digest, stored, directory });
     }
     Ok(list)
 }

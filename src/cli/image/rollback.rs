@@ -116,13 +116,13 @@ fn unreadable_generations(paths: &Paths, is_too_new: impl Fn(&Path) -> Result<bo
     let Some(in_force) = intake::in_force(paths)? else { return Ok(Vec::new()) };
     let shell = |path: &Path| word(&path.to_string_lossy());
     let (archive, mut found) = (shell(&paths.manifests().join("archive")), Vec::new());
-    for store::Accepted { generation, digest, .. } in store::accepted(paths)? {
-        let directory = paths.manifests().join(format!("{generation}-{digest}"));
-        if digest != in_force.manifest.get().digest && is_too_new(&directory.join("manifest.yaml"))? {
+    for accepted in store::accepted(paths)? {
+        let store::Accepted { generation, digest, directory, .. } = &accepted;
+        if *digest != in_force.manifest.get().digest && is_too_new(&accepted.file())? {
             found.push(format!(
                 "- It cannot read the former generation {generation}, and would refuse to recover a lost quorum. Archive \
                  that:\n    mkdir -p {archive} && mv {} {archive}",
-                shell(&directory)
+                shell(directory)
             ));
         }
     }
