@@ -120,7 +120,7 @@ fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overv
 }
 
 fn encryption(report: &Report) -> &'static str {
-    match serde_json::from_value::<Encryption>(report.document["protection"]["disk"].clone()) {
+    match serde_json::from_value::<Encryption>(report.document["disk"].clone()) {
         Err(_) => "encryption unknown",
         Ok(disk) if !disk.encrypted => "not encrypted",
         Ok(disk) if disk.recovery_key == Some(false) => "encrypted, no recovery key",

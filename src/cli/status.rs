@@ -14,7 +14,7 @@ use crate::journal::chain;
 use crate::network;
 use crate::out;
 use crate::paths::Paths;
-use crate::reconcile::{observe, protection, storage};
+use crate::reconcile::{encryption, observe, protection, storage};
 use crate::status::findings::{Account, Verdict, verdict};
 use crate::status::human::{self, Paint};
 use crate::status::live::{self, Live};
@@ -153,6 +153,7 @@ pub(super) async fn seen(paths: &Paths, reader: &mut Reader) -> Result<Status> {
     let network = network.unwrap_or_else(|_| unasked("the kernel did not answer"));
     let storage = storage::storage(paths, None);
     let protection = protection::protection();
+    let status = Status { disk: encryption::observe(paths), ..status };
     Ok(live::overlay(status, &Live { vrrp, network, units, storage, protection, members }, now()))
 }
 

@@ -10,7 +10,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Returns none if the file system has no single block device, as with btrfs or an overlay.
-pub(super) fn observe(paths: &Paths) -> Option<Encryption> {
+pub(crate) fn observe(paths: &Paths) -> Option<Encryption> {
     let is_safe = |directory: &Path| is_encrypted(&device_of(paths, directory)?);
     let encrypted = is_safe(&paths.state()).ok()?;
     let data = [paths.own_etcd_data(), paths.etcd_data()];

@@ -12,7 +12,7 @@ mod cautions;
 pub mod configure;
 mod consult;
 pub mod decided;
-mod encryption;
+pub(crate) mod encryption;
 pub mod firewall;
 pub mod follow;
 mod history;

@@ -1,6 +1,5 @@
 //! Looks at what keeps strangers out of this host, for status.
 
-use crate::paths::Paths;
 use crate::status::protection::{Protection, is_verity, secure_boot};
 use std::fs;
 use std::io::ErrorKind;
@@ -12,8 +11,7 @@ const SECURE_BOOT: &str = "SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c";
 
 /// Returns what shows on this host. The firewall is the daemon's to tell.
 pub fn protection() -> Protection {
-    let disk = super::encryption::observe(&Paths::default());
-    Protection { disk, ..look(Path::new("/sys"), fs::metadata("/usr").ok().map(|usr| usr.dev())) }
+    look(Path::new("/sys"), fs::metadata("/usr").ok().map(|usr| usr.dev()))
 }
 
 /// Returns how the firmware and the programs are protected.
@@ -39,7 +37,7 @@ fn look(sys: &Path, device: Option<u64>) -> Protection {
             Err(_) => None,
         }
     });
-    Protection { secure_boot, verity, firewall: None, disk: None }
+    Protection { secure_boot, verity, firewall: None }
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ use crate::status::image::ImageStatus;
 use crate::status::notice::Notice;
 use quorate_vrrp::machine::State as RouterPhase;
 use quorate_vrrp::state::{self, ObservedState, RouterState};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// The knowledge of a run when it writes the document.
@@ -123,8 +124,9 @@ pub fn compose(known: Known<'_>) -> Status {
             transitions_total: router.map(|router| router.transitions),
             lately: router.and_then(|router| router.lately),
             counters: seen.and_then(|seen| counters(seen.vrrp)),
-            votes: seen.map_or_else(Vec::new, |seen| vote::votes(seen.vrrp, &names)),
         }),
+        votes: seen.map_or_else(Vec::new, |seen| vote::votes(seen.vrrp, &names)),
+        faults: seen.map(|seen| faults(seen.etcd)).unwrap_or_default(),
         masters: manifest.map_or_else(Vec::new, |manifest| {
             let line = |master: &Master| {
                 let here = me.is_some_and(|me| me.name == master.name);
@@ -151,6 +153,7 @@ pub fn compose(known: Known<'_>) -> Status {
         asked: None,
         units: Vec::new(),
         protection: None,
+        disk: None,
         activity: known.activity,
         certificates: seen.map_or_else(Vec::new, |seen| certificates(seen.pki)),
         api: manifest.zip(seen).and_then(|(manifest, seen)| api_server(manifest, &seen)),
@@ -381,6 +384,14 @@ fn active<'a>(manifest: &'a Manifest, router: &RouterState) -> Option<&'a NodeNa
     manifest.voters.iter().find(|master| master.address == address).map(|master| &master.name)
 }
 
+fn notice_of(name: &NodeName, etcd: &Summary) -> Option<Notice> {
+    serde_json::from_slice(etcd.notices.get(name)?).ok()
+}
+
+pub(super) fn faults(etcd: &Summary) -> BTreeMap<NodeName, String> {
+    etcd.notices.keys().filter_map(|name| Some((name.clone(), notice_of(name, etcd)?.ails?))).collect()
+}
+
 pub(super) fn line(
     (name, address, role): (&NodeName, IpAddr, MasterRole),
     here: bool,
@@ -390,8 +401,7 @@ pub(super) fn line(
     hindrance: Option<&Hindrance>,
 ) -> MasterStatus {
     let member = etcd.and_then(|etcd| etcd.members.iter().find(|member| member.name == name.as_str()));
-    let told = etcd.and_then(|etcd| etcd.notices.get(name));
-    let notice: Option<Notice> = told.and_then(|text| serde_json::from_slice(text).ok());
+    let notice = etcd.and_then(|etcd| notice_of(name, etcd));
     // A notice outlives its master by its lease: of one that does not answer it says nothing any more.
     let answers = member.is_some_and(|member| member.health == Condition::Healthy);
     let unformed = |etcd: &Summary| match etcd.quorum {
@@ -415,7 +425,6 @@ pub(super) fn line(
         why,
         generation: notice.as_ref().map(|notice| notice.generation),
         role,
-        fault: notice.and_then(|notice| notice.ails),
     }
 }
 

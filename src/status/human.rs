@@ -276,7 +276,7 @@ fn units(out: &mut String, status: &Status, paint: Paint) -> fmt::Result {
 }
 
 fn guarded(out: &mut String, status: &Status, paint: Paint) -> fmt::Result {
-    let words = status.protection.as_ref().map(|protection| protection.words()).unwrap_or_default();
+    let words = status.protection.clone().unwrap_or_default().words(status.disk.as_ref());
     if words.is_empty() {
         return Ok(());
     }

@@ -148,7 +148,7 @@ fn daemon(status: &mut Status, state: &ObservedState, part: Option<&RouterState>
     let named = named.or(status.host.clone().filter(|_| part.is_some_and(|part| role(part.state) == VrrpRole::Active)));
     let names: Vec<_> = status.masters.iter().map(|master| &master.name).collect();
     let named = named.or_else(|| vote::holder(part?, &names).cloned());
-    let votes = vote::votes(state, &names);
+    status.votes = vote::votes(state, &names);
     for master in &mut status.masters {
         master.vrrp = match part {
             Some(part) if Some(&master.name) == status.host.as_ref() => role(part.state),
@@ -164,7 +164,6 @@ fn daemon(status: &mut Status, state: &ObservedState, part: Option<&RouterState>
         vip.transitions_total = part.map(|part| part.transitions);
         vip.lately = part.and_then(|part| part.lately);
         vip.counters = counters(state);
-        vip.votes = votes;
     }
     status.probes = with_failing(status.probes.drain(..).map(|seen| seen.target).collect(), Some(state));
     status.warnings.retain(|warning| warning.part != Part::Vrrp);
@@ -188,8 +187,8 @@ fn silent(status: &mut Status) {
     }
     if let Some(vip) = &mut status.vip {
         (vip.active, vip.transitions_total, vip.lately, vip.counters) = (None, None, None, None);
-        vip.votes.clear();
     }
+    status.votes.clear();
     for probe in &mut status.probes {
         (probe.health, probe.why) = (Health::Unknown, None);
     }

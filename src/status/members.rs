@@ -1,6 +1,6 @@
 //! Puts what etcd's members answer now in place of what the last reconcile run saw. Pure.
 
-use super::compose::{line, shown};
+use super::compose::{faults, line, shown};
 use super::{Asked, Certificate, EtcdStatus, MasterStatus, Status};
 use crate::etcd::Role;
 use crate::etcd::cluster::condition::Answer;
@@ -47,6 +47,7 @@ pub(super) fn overlay(status: &mut Status, sample: &Result<Sample, String>, now:
         let vrrp = if Some(&master.name) == status.host.as_ref() { master.vrrp } else { new.vrrp };
         *master = MasterStatus { vrrp, generation: new.generation.or(master.generation), ..new };
     }
+    status.faults = faults(&summary);
     status.etcd = match (summary.quorum, &status.etcd) {
         (Quorum::Held, _) => shown(&summary, Quorum::Held, None),
         (_, EtcdStatus::Quorate { voters, cluster_id, .. }) => {

@@ -220,8 +220,8 @@ impl Page {
     }
 
     fn host(&mut self, status: &Status) -> fmt::Result {
-        if let Some(vip) = status.vip.as_ref().filter(|vip| !vip.votes.is_empty()) {
-            self.votes(&vip.votes)?;
+        if !status.votes.is_empty() {
+            self.votes(&status.votes)?;
         }
         if let Some(total) = status.vip.as_ref().and_then(|vip| vip.transitions_total) {
             self.head("vrrp_transitions_total", "counter", "Changes of this host's VRRP state.")?;

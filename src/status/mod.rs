@@ -44,7 +44,7 @@ use crate::plan::{Blocked, Part};
 use crate::systemd::UnitSeen;
 use crate::turn::{Released, Turn};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The version of the document's form.
@@ -52,6 +52,8 @@ pub const SCHEMA: &str = "quorate/status/v1";
 
 /// Everything `quorate status` shows. Unknown fields are let pass, so that what `quorate status --json` prints (the
 /// document with its verdict and findings beside it) reads back as the document.
+///
+/// Add new fields at this level: release 0.3 refuses unknown fields in most nested objects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
@@ -69,8 +71,14 @@ pub struct Status {
     pub refused_drops: Vec<RefusedDrop>,
     /// The VIP; none without a manifest.
     pub vip: Option<VipStatus>,
+    /// The pre-vote of each virtual router that has one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub votes: Vec<VoteStatus>,
     /// Every master of the manifest.
     pub masters: Vec<MasterStatus>,
+    /// The fault that each master last reported of its host, such as a failing probe.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub faults: BTreeMap<NodeName, String>,
     /// The etcd cluster.
     pub etcd: EtcdStatus,
     /// The kinds of etcd's alarms; none if no member answered.
@@ -106,6 +114,9 @@ pub struct Status {
     /// The protection of this host against strangers; only who reads it live knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protection: Option<protection::Protection>,
+    /// The encryption of the disk; none in the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<encryption::Encryption>,
     /// The step that is being carried out right now; none between runs.
     #[serde(default)]
     pub activity: Option<Activity>,
@@ -230,9 +241,6 @@ pub struct MasterStatus {
     /// Its role in the manifest.
     #[serde(default, skip_serializing_if = "MasterRole::is_server")]
     pub role: MasterRole,
-    /// The fault of its host that it last reported, such as a failing probe.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<String>,
 }
 
 /// The part of a master in the etcd cluster.

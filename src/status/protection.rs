@@ -17,20 +17,17 @@ pub struct Protection {
     /// True when the firewall of etcd's ports is known to be in force; nothing where the manifest asks for none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firewall: Option<bool>,
-    /// The encryption of the disk.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disk: Option<Encryption>,
 }
 
 impl Protection {
     /// Returns it in words, each with whether it is as strict as it can be.
-    pub fn words(&self) -> Vec<(&'static str, bool)> {
-        let Protection { secure_boot, verity, firewall, ref disk } = *self;
+    pub fn words(&self, disk: Option<&Encryption>) -> Vec<(&'static str, bool)> {
+        let Protection { secure_boot, verity, firewall } = *self;
         let word = |known: Option<bool>, yes, no| known.map(|known| (if known { yes } else { no }, known));
         let boot = word(secure_boot, "Secure Boot on", "Secure Boot off");
         let image = word(verity, "image verified by dm-verity", "image not verified");
         let ports = word(firewall, "etcd's ports firewalled", "firewall of etcd's ports not known to be in force");
-        let disk = word(disk.as_ref().map(|disk| disk.encrypted), "/var encrypted", "/var not encrypted");
+        let disk = word(disk.map(|disk| disk.encrypted), "/var encrypted", "/var not encrypted");
         boot.into_iter().chain(image).chain(disk).chain(ports).collect()
     }
 }
@@ -58,7 +55,7 @@ mod tests {
             (Protection::default(), vec![]),
             (Protection { secure_boot: Some(true), ..Protection::default() }, vec![("Secure Boot on", true)]),
             (
-                Protection { secure_boot: Some(false), verity: Some(false), firewall: Some(false), disk: None },
+                Protection { secure_boot: Some(false), verity: Some(false), firewall: Some(false) },
                 vec![
                     ("Secure Boot off", false),
                     ("image not verified", false),
@@ -67,7 +64,7 @@ mod tests {
             ),
         ];
         for (protection, expected) in table {
-            assert_eq!(protection.words(), expected);
+            assert_eq!(protection.words(None), expected);
         }
         for (variable, expected) in
             [(&[6, 0, 0, 0, 1][..], Some(true)), (&[6, 0, 0, 0, 0], Some(false)), (&[6, 0, 0, 0], None), (&[], None)]

@@ -32,7 +32,7 @@ impl Servers {
 fn is_fit(status: &Status, server: &MasterStatus) -> bool {
     let passes = match status.host.as_ref() == Some(&server.name) {
         true => status.probes.iter().all(|probe| probe.health == Health::Healthy),
-        false => server.fault.is_none(),
+        false => !status.faults.contains_key(&server.name),
     };
     passes
         && server.health == Health::Healthy

@@ -1,6 +1,5 @@
 //! The VIP in the status document: its holder, and this host's part in its virtual router.
 
-use super::VoteStatus;
 use crate::ident::NodeName;
 use quorate_vrrp::packet::Discard;
 use quorate_vrrp::state::Lately;
@@ -31,9 +30,6 @@ pub struct VipStatus {
     /// The counters of this host's daemon since it started; none while the daemon is not heard.
     #[serde(default)]
     pub counters: Option<VrrpCounters>,
-    /// The pre-vote of each virtual router that has one.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub votes: Vec<VoteStatus>,
 }
 
 /// The counters of this host's VRRP daemon since it started.

@@ -138,6 +138,21 @@ fn the_surface_of_every_release_is_still_there() {
     }
 }
 
+#[test]
+fn status_adds_nothing_to_the_objects_that_the_third_release_reads_strictly() {
+    let strict = "activity api certificates failed hindrance manifest masters probes protection refusedDrops since \
+                  storage units vip warnings";
+    let release = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/5cdbffd5");
+    let recorded = fs::read_to_string(release.join("surface.txt")).unwrap();
+    let mut added = surface::of(Path::new(CURRENT), unpack(&release).path());
+    added.retain(|line| {
+        let object = line.strip_prefix("schema status.").and_then(|path| path.split(['.', '[', ' ']).next());
+        strict.split(' ').any(|name| object == Some(name)) && !recorded.lines().any(|known| known == line)
+    });
+    // That release cannot read a manifest with an arbiter either.
+    assert_eq!(Vec::from_iter(added), ["schema status.masters[].role = \"arbiter\""]);
+}
+
 fn nothing_is_gone(recorded: &BTreeSet<String>, now: &BTreeSet<String>) {
     assert!(recorded.len() > 20, "{recorded:?}");
     let gone: Vec<_> = recorded.difference(now).collect();

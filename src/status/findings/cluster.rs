@@ -55,7 +55,7 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
     }
     let host = status.host.as_ref()?;
     let here = status.masters.iter().find(|master| master.name == *host);
-    let is_cut_off = vip.votes.first().is_some_and(|vote| vote.holders.is_empty() && !vote.broken.is_empty());
+    let is_cut_off = status.votes.first().is_some_and(|vote| vote.holders.is_empty() && !vote.broken.is_empty());
     let planned = status.blocked.iter().any(|blocked| matches!(blocked.part, Part::Network | Part::Vrrp));
     let (code, verdict, what, why) = match here.map(|master| master.vrrp) {
         Some(VrrpRole::Initialize) => (

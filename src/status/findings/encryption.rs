@@ -5,7 +5,7 @@ use crate::code::Code;
 use crate::status::Status;
 
 pub(super) fn disk(status: &Status, found: &mut Vec<Finding>) {
-    let Some(disk) = status.protection.as_ref().and_then(|protection| protection.disk.as_ref()) else { return };
+    let Some(disk) = &status.disk else { return };
     let mut add = |code, verdict, what: &str, why: &str, remedy: &str| {
         found.push(Finding { code, verdict, part: None, what: what.into(), why: why.into(), remedy: remedy.into() });
     };

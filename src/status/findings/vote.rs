@@ -11,7 +11,7 @@ const OPEN_THE_PATH: &str =
     "check the cables, switch ports and filters between these masters; IP protocol 112 and UDP port 2383 have to pass";
 
 pub(super) fn votes(status: &Status, found: &mut Vec<Finding>) {
-    for vote in status.vip.iter().flat_map(|vip| &vip.votes) {
+    for vote in &status.votes {
         found.extend(contested(vote).into_iter().chain(broken(vote)).chain(stranded(vote)));
         // Until etcd is formed, the plan already names the masters that are missing.
         if status.etcd != EtcdStatus::Unformed {

@@ -88,6 +88,21 @@ fn a_dead_backup_is_shown_at_once_whatever_its_notice_says() {
 }
 
 #[test]
+fn reported_faults_follow_the_current_notices() {
+    let mut sample = sample(&[1, 2, 3], 3, &Read::Current);
+    assert_eq!(case("arbiter-one-server").faults.len(), 1);
+    let mut status = Status { faults: case("arbiter-one-server").faults, ..case("converged") };
+    overlay(&mut status, &Ok(sample.clone()), now());
+    assert!(status.faults.is_empty());
+
+    let mut notice: serde_json::Value = serde_json::from_slice(&sample.notices[&name(2)]).unwrap();
+    notice["ails"] = json!("a probe fails");
+    sample.notices.insert(name(2), notice.to_string().into_bytes());
+    overlay(&mut status, &Ok(sample), now());
+    assert_eq!(json!(status.faults), json!({ "m2": "a probe fails" }));
+}
+
+#[test]
 fn masters_that_returned_are_shown_at_once() {
     for document in ["active-master-dead", "quorum-lost"] {
         let status = shown_with(document, Ok(sample(&[1, 2, 3], 2, &Read::Current)));
