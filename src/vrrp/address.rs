@@ -75,7 +75,23 @@ pub fn install(route: &mut Route, index: u32, vip: IpAddr, lifetime: Duration) -
         AddressAttribute::Protocol(AddressProtocol::Other(TAG)),
         AddressAttribute::RoutePriority(METRIC),
     ]);
-    route.change("install the VIP", RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE | NLM_F_REPLACE)
+    route.change("install the VIP", RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE | NLM_F_REPLACE)?;
+    if vip.is_ipv6() {
+        await_local_route(route, index, vip);
+    }
+    Ok(())
+}
+
+/// Waits up to about 100 ms until an IPv6 address receives packets. Even without duplicate detection, the kernel adds
+/// its local route from a work queue, after it has acknowledged the address. A SYN or a neighbour advertisement that
+/// arrives before that is dropped, and its retry takes a second.
+fn await_local_route(route: &mut Route, index: u32, vip: IpAddr) {
+    for _ in 0..400 {
+        if route.is_local(vip, index) {
+            return;
+        }
+        std::thread::sleep(Duration::from_micros(200));
+    }
 }
 
 /// Takes `vip` off the link; one that is not there is as wanted.

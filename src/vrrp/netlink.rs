@@ -5,7 +5,7 @@ use netlink_packet_core::{
     NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage, NetlinkPayload,
     NetlinkSerializable,
 };
-use netlink_packet_route::route::{RouteAttribute, RouteMessage};
+use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
 use nix::sys::socket::{setsockopt, sockopt};
@@ -81,14 +81,25 @@ impl Route {
 
     /// Returns whether the route to `address` leaves by the link with `index`.
     pub fn leaves_by(&mut self, address: IpAddr, index: u32) -> bool {
+        self.look_up(address, None).is_some_and(|route| route.attributes.contains(&RouteAttribute::Oif(index)))
+    }
+
+    /// Returns whether packets for `address` on the link with `index` are delivered to this host.
+    pub fn is_local(&mut self, address: IpAddr, index: u32) -> bool {
+        self.look_up(address, Some(index)).is_some_and(|route| route.header.kind == RouteType::Local)
+    }
+
+    fn look_up(&mut self, address: IpAddr, link: Option<u32>) -> Option<RouteMessage> {
         let mut message = RouteMessage::default();
         (message.header.address_family, message.header.destination_prefix_length) =
             if address.is_ipv4() { (AddressFamily::Inet, 32) } else { (AddressFamily::Inet6, 128) };
         message.attributes.push(RouteAttribute::Destination(address.into()));
+        message.attributes.extend(link.map(RouteAttribute::Oif));
         let request = RouteNetlinkMessage::GetRoute(message);
         let answers = exchange(&self.socket, &mut self.sequence, "look up a route", request, NLM_F_ACK);
-        answers.iter().flatten().any(|answer| {
-            matches!(answer, RouteNetlinkMessage::NewRoute(route) if route.attributes.contains(&RouteAttribute::Oif(index)))
+        answers.into_iter().flatten().find_map(|answer| match answer {
+            RouteNetlinkMessage::NewRoute(route) => Some(route),
+            _ => None,
         })
     }
 

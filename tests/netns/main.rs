@@ -8,6 +8,7 @@
 
 use quorate_testkit::wire;
 
+mod addresses;
 mod clients;
 mod conflicts;
 mod contention;

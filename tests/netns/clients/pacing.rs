@@ -34,9 +34,9 @@ fn hand_over_is_paced(mut scene: Scene, vip: &str) {
     assert_eq!(connections(&scene.lab.hosts[scene.active]), 0);
     scene.lab.hosts[scene.active].release();
     await_resets(crowd);
-    let (took, logs) = (start.elapsed(), [0, 1].map(|at| scene.lab.hosts[at].log()));
-    let [first, second] = logs.each_ref().map(|log| log.lines().rev().take(4).collect::<Vec<_>>().join("\n"));
-    assert!(took > Duration::from_secs(3), "all were reset within {took:?}; the logs, backwards: {first}\n{second}");
+    let took = start.elapsed();
+    let seen = scene.lab.hosts[1 - scene.active].sh("(ip neighbour; nstat -as TcpOutRsts '*InAddrErrors') | xargs");
+    assert!(took > Duration::from_secs(3), "all were reset within {took:?}; the successor has: {seen}");
 }
 
 #[test]
