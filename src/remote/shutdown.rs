@@ -41,7 +41,11 @@ impl Connection {
 
     /// Ends quorate's own work on a master that is about to power off.
     pub fn stop_reconciling(&self) -> Result {
-        self.limited(15, &["sh", "-ec", REST])
+        self.stop_reconciling_within(15)
+    }
+
+    pub(super) fn stop_reconciling_within(&self, seconds: u32) -> Result {
+        self.limited(seconds, &["sh", "-ec", REST])
     }
 
     /// Stops the VRRP daemon and etcd.
