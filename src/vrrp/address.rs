@@ -12,7 +12,7 @@ use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessa
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// `IFA_PROTO` of our addresses: the protocol number of VRRP. The kernel itself uses 1 to 3.
 pub const TAG: u8 = super::packet::PROTOCOL;
@@ -82,14 +82,13 @@ pub fn install(route: &mut Route, index: u32, vip: IpAddr, lifetime: Duration) -
     Ok(())
 }
 
-/// Waits up to about 100 ms until an IPv6 address receives packets. Even without duplicate detection, the kernel adds
+/// Waits up to 100 ms until an IPv6 address receives packets. Even without duplicate detection, the kernel adds
 /// its local route from a work queue, after it has acknowledged the address. A SYN or a neighbour advertisement that
 /// arrives before that is dropped, and its retry takes a second.
+#[expect(clippy::disallowed_methods, reason = "a driver's deadline")]
 fn await_local_route(route: &mut Route, index: u32, vip: IpAddr) {
-    for _ in 0..400 {
-        if route.is_local(vip, index) {
-            return;
-        }
+    let start = Instant::now();
+    while !route.is_local(vip, index) && start.elapsed() < Duration::from_millis(100) {
         std::thread::sleep(Duration::from_micros(200));
     }
 }
