@@ -1,6 +1,7 @@
 //! Adds the certificates that no member uses any longer to a draft's `spec.pki.revoked`.
 
 use super::Exit;
+use super::cluster::patiently;
 use super::draft::Draft;
 use crate::clock::now;
 use crate::manifest::Manifest;
@@ -12,8 +13,13 @@ use crate::pki::retired::{Facts, Fate};
 use crate::quorum::quorum;
 use crate::remote::cluster::Cluster;
 use crate::remote::progress::has_only_listed_members;
+use crate::remote::ssh::Connection;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::sayln;
+use quorate_base::{sayln, warnln};
+use std::time::Duration;
+
+/// Long enough for two runs of a master's timer.
+const DEPARTURE: Duration = Duration::from_secs(90);
 
 /// Returns the facts about the certificates while `in_force` runs.
 pub(super) fn facts<'a>(history: &'a History, in_force: &'a Manifest, cluster: &Cluster) -> Facts<'a> {
@@ -38,6 +44,22 @@ pub(super) fn revocable(facts: &Facts<'_>, cluster: &Cluster) -> Result<Vec<Issu
         None => return Ok(retired),
     };
     Err(why).context(Exit::Waiting)
+}
+
+/// Gives a former master time to see that it is out of etcd, and to archive its data. It cannot read the member list once
+/// its certificate is revoked. The revocation goes on without one that is silent or takes too long.
+pub(super) fn await_departure(master: &Connection, limit: Duration) {
+    let name = &master.name;
+    let left = patiently(limit.min(DEPARTURE), || {
+        if master.status()?.summary.has_left() {
+            return Ok(());
+        }
+        Err(anyhow!("{name} has yet to read the member list")).context(Exit::Waiting)
+    });
+    if let Err(error) = left {
+        let why = error.root_cause();
+        warnln!("warning: {name} is out of etcd but has not confirmed that ({why}); switch it off or wipe it");
+    }
 }
 
 /// Adds `retired` to the draft's `spec.pki.revoked`.

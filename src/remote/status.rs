@@ -128,6 +128,12 @@ impl Summary {
         self.blocked.iter().any(|it| it.code.as_str().and_then(Code::named) == Some(code))
     }
 
+    /// Returns whether a former master has seen that it is out of etcd. Release 0.3 reports no codes.
+    pub fn has_left(&self) -> bool {
+        self.is_blocked_by(Code::MemberLeft)
+            || self.blocked.iter().any(|it| it.why.ends_with("the cluster does not list it"))
+    }
+
     /// Returns whether etcd's member list, read with quorum, lacks this master.
     pub fn lacks_member(&self, name: &str) -> bool {
         self.masters.iter().any(|master| master.name == name && master.member == "absent")

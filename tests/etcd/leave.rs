@@ -7,6 +7,8 @@ use crate::world::{NEWEST, World, with_etcd};
 use crate::writer::while_writing;
 use futures_util::future::{join, join_all};
 use quorate::etcd::marker::{Held, Marker, store};
+use quorate::etcd::observe::read_material;
+use quorate::etcd::survey::summary::Quorum;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -44,6 +46,30 @@ fn a_replaced_leader_hands_over_leaves_by_itself_and_keeps_its_data_aside() {
         .await;
         assert_one_cluster(&mut hosts).await;
         assert_eq!(removals(&[leaver]), 1, "it removed itself");
+    });
+}
+
+#[test]
+fn a_replaced_master_whose_certificate_is_revoked_reports_no_lost_quorum() {
+    with_etcd(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        let mut leaver = hosts.remove(2);
+        leaver.accept(&[1, 2, 4], 2);
+        leaver.kill_etcd();
+        accept(&world, &mut hosts, &[1, 2, 4], 2);
+        converge(&mut hosts).await;
+        assert_eq!(leaver.summary().await.quorum, Quorum::Held);
+
+        let serial = read_material(&leaver.paths).unwrap().serial().unwrap();
+        hosts.iter_mut().for_each(|host| host.desired.settings.revoked = vec![serial.clone()]);
+        converge(&mut hosts).await;
+        let summary = leaver.summary().await;
+        assert_eq!(summary.quorum, Quorum::Unknown, "{summary:?}");
+        assert!(summary.advice.iter().any(|it| it.what.contains("no longer in the manifest")), "{summary:?}");
+        leaver.wipe();
+        let summary = leaver.summary().await;
+        assert!(!summary.advice.iter().any(|it| it.remedy.contains("its vote")), "{summary:?}");
     });
 }
 

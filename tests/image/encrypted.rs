@@ -191,6 +191,8 @@ pub fn a_replaced_master_is_wiped_and_takes_a_new_seed(site: &mut Site) -> Resul
     site.peers.push(Master::new(4, &site.work)?);
     boot(site, &mut desk, None)?;
     desk.run(APPLY)?;
+    let status = desk.run(&format!("{SSH} quorate status --json || true"))?;
+    ensure!(status.contains("member-left") && !status.contains("no-quorum"), "{status}");
     desk.expect(wipe, 3, "detach the seed")?;
     site.machine.order("eject -f seed")?;
     let start = desk.run(&format!("{SSH} cat /sys/class/block/sda6/start"))?;

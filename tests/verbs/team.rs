@@ -77,6 +77,21 @@ fn any_folder_revokes_a_dead_master_that_another_has_added() {
 }
 
 #[test]
+fn a_revocation_waits_for_a_replaced_master_but_not_for_ever() {
+    let mut world = World::new();
+    world.site.write("m3/slow", "2");
+    world.replace("a", "m3");
+    world.must("m3", "test -e left");
+
+    world.site.write("m2/slow", "1000");
+    world.masters.add_blank("m5");
+    let apply = APPLY.replace("30s", "8s");
+    let said = world.must("a", &format!("sed -i 's/m2/m5/g; s/10.20.0.12/10.20.0.15/' manifest.yaml; {apply}"));
+    assert!(said.contains("m2 is out of etcd but has not confirmed"), "{said}");
+    assert!(world.in_force().settings.revoked.contains(&world.masters.installed("m2").unwrap().node.serial));
+}
+
+#[test]
 fn a_stolen_master_is_revoked_while_it_is_gone() {
     let mut world = World::new();
     world.switch_off("m3");

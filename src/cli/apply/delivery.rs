@@ -163,6 +163,11 @@ impl Claim {
         Ok(awaits_restart)
     }
 
+    /// Returns the former masters that take the manifest, to leave the cluster.
+    pub(super) fn former(&self) -> impl Iterator<Item = Connection> {
+        self.former.iter().map(|target| target.connection.clone())
+    }
+
     /// Lets only one of two operators go on. Both claim in the order of the addresses, so the first claim decides.
     fn exclude_rivals(&self, cluster: &Cluster) -> Result<()> {
         let mut masters: Vec<_> = self.masters.iter().map(|target| &target.connection).collect();

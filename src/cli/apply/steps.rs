@@ -18,7 +18,7 @@ use crate::pki::undone::Undone;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::Supply;
 use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_generation};
-use crate::remote::ssh::Login;
+use crate::remote::ssh::{Connection, Login};
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
@@ -47,8 +47,19 @@ impl Change {
         let former = state.cluster.former.iter().map(|was| was.master.clone()).collect();
         let restarts = |step: &Step| if let Step::Restart(names) = step { names.clone() } else { Vec::new() };
         let stale = state.plan.steps.iter().flat_map(restarts).collect();
-        Run { change: self, login, signer, state, signed, former, stale, awaits_restart: false, server_follows: false }
-            .finish()
+        Run {
+            change: self,
+            login,
+            signer,
+            state,
+            signed,
+            former,
+            leaving: Vec::new(),
+            stale,
+            awaits_restart: false,
+            server_follows: false,
+        }
+        .finish()
     }
 }
 
@@ -70,6 +81,8 @@ struct Run<'a, 'key> {
     signed: Signed,
     /// The hosts that the change removes.
     former: Vec<Master>,
+    /// Those of them that accepted the change.
+    leaving: Vec<Connection>,
     /// The masters that have yet to learn that their control plane needs a restart.
     stale: Vec<NodeName>,
     /// True when the members wait for a skipped master before they restart.
@@ -167,6 +180,7 @@ impl Run<'_, '_> {
 
     fn deliver(&mut self) -> Result<()> {
         let claim = Claim::take(&self.state.cluster, &self.signed)?;
+        self.leaving.extend(claim.former());
         let bundles = self.commit()?;
         self.record()?;
         // After this delivery, nothing else would tell a repeated command of these restarts.
@@ -304,6 +318,7 @@ impl Run<'_, '_> {
         if retired.is_empty() {
             return Ok(());
         }
+        self.leaving.iter().for_each(|master| retired::await_departure(master, self.change.wait));
         retired::revoke(&mut self.state.draft, &retired)?;
         self.state.draft.raise(&self.state.cluster)?;
         self.sign_and_deliver("revoke them")

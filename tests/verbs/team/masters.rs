@@ -111,11 +111,26 @@ impl Masters {
         let is_converged = me.is_some_and(|me| (0..6).any(|_| self.install(name, &Desired::new(manifest, me))));
         self.ever_installed.lock().unwrap().extend(self.installed(name).map(|set| set.issued()).unwrap_or_default());
         let voters = manifest.voters.len();
+        let left = (me.is_none() && self.sees_its_removal(name, manifest)).then(|| json!({ "code": "member-left" }));
         json!({
             "version": "0.5.0", "at": now, "host": name, "phase": if is_converged { "converged" } else { "waiting" },
             "manifest": { "digest": manifest.digest }, "masters": vec![json!({ "member": "voter" }); voters],
             "etcd": { "state": "quorate", "clusterId": "00000000000000ab", "voters": voters },
+            "blocked": Vec::from_iter(left),
         })
+    }
+
+    /// A former master needs a member that accepts its certificate, after as many runs as its file `slow` says.
+    fn sees_its_removal(&self, name: &str, manifest: &Manifest) -> bool {
+        let [slow, left] = ["slow", "left"].map(|file| self.root.join(name).join(file));
+        let serial = self.installed(name).map(|set| set.node.serial);
+        let mut members = manifest.voters.iter().filter_map(|master| self.manifest(master.name.as_str()));
+        if let Ok(runs @ 1_u32..) = fs::read_to_string(&slow).unwrap_or_default().parse() {
+            fs::write(slow, (runs - 1).to_string()).unwrap();
+        } else if serial.is_some_and(|serial| members.any(|it| !it.settings.revoked.contains(&serial))) {
+            fs::write(&left, "").unwrap();
+        }
+        left.exists()
     }
 
     /// Runs one plan, and returns whether it was empty.
