@@ -120,7 +120,7 @@ impl Masters {
         })
     }
 
-    /// A former master needs a member that accepts its certificate, after as many runs as its file `slow` says.
+    /// Returns whether a former master has read the member list. Its file `slow` delays that by so many runs.
     fn sees_its_removal(&self, name: &str, manifest: &Manifest) -> bool {
         let [slow, left] = ["slow", "left"].map(|file| self.root.join(name).join(file));
         let serial = self.installed(name).map(|set| set.node.serial);
