@@ -92,6 +92,26 @@ fn a_revocation_waits_for_a_replaced_master_but_not_for_ever() {
 }
 
 #[test]
+fn a_revocation_stops_if_the_members_change_during_its_wait() {
+    for fault in ["extra-voter", "off"] {
+        let world = World::new();
+        world.masters.add_blank("m4");
+        world.site.write("m3/slow", "2");
+        // The link's target appears when m3 has seen its removal.
+        world.must("m1", &format!("ln -s ../m3/left {fault}"));
+        let serial = world.masters.installed("m3").unwrap().node.serial;
+        let apply = APPLY.replace("30s", "8s");
+        let (code, said) =
+            world.run("a", &format!("sed -i 's/m3/m4/g; s/10.20.0.13/10.20.0.14/' manifest.yaml; {apply}"));
+        assert!(code != 0 && said.contains("m3 has yet to read") && !said.contains("will revoke them"), "{said}");
+        assert!(!world.in_force().settings.revoked.contains(&serial));
+
+        world.must("a", &format!("test -e ../m3/left; rm ../m1/{fault}; {APPLY}"));
+        assert!(world.in_force().settings.revoked.contains(&serial));
+    }
+}
+
+#[test]
 fn a_stolen_master_is_revoked_while_it_is_gone() {
     let mut world = World::new();
     world.switch_off("m3");

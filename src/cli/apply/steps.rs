@@ -318,7 +318,11 @@ impl Run<'_, '_> {
         if retired.is_empty() {
             return Ok(());
         }
-        self.leaving.iter().for_each(|master| retired::await_departure(master, self.change.wait));
+        if !self.leaving.is_empty() {
+            self.leaving.drain(..).for_each(|master| retired::await_departure(&master, self.change.wait));
+            // The members may have changed during the wait.
+            return self.revoke();
+        }
         retired::revoke(&mut self.state.draft, &retired)?;
         self.state.draft.raise(&self.state.cluster)?;
         self.sign_and_deliver("revoke them")

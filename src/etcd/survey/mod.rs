@@ -4,17 +4,17 @@ pub mod inspect;
 pub mod meeting;
 pub mod summary;
 
+pub use summary::unasked;
+
 use super::care::daily;
 use super::client::Endpoint;
 use super::client::{poll, probe};
-use super::cluster::advice::Advice;
 use super::cluster::list::Listed;
 use super::cluster::{Outlook, View};
 use super::local::highwater::Mark;
 use super::local::highwater::seal::Secret;
 use super::service::material::Material;
 use super::{Desired, LocalStatus, Observed};
-use crate::code::Code;
 use crate::etcd::client::network::Network;
 use crate::ident::NodeName;
 use futures_util::future::join_all;
@@ -30,8 +30,8 @@ const MOST_API_SERVERS: u32 = 16;
 /// Asks all members at once, each with the client's deadlines, and joins that with what was observed. Also returns the
 /// same answers as an outlook, if the member list was read with quorum and every member on it was asked.
 pub async fn survey(desired: &Desired, seen: &Observed) -> (Summary, Option<Outlook>) {
-    if desired.is_leaving() && seen.view.is_none() {
-        return (from_outside(desired, seen), None);
+    if let Some(summary) = summary::from_outside(desired, seen) {
+        return (summary, None);
     }
     let answers = match &seen.material {
         _ if seen.denied.is_some() => {
@@ -47,29 +47,6 @@ fn outlook(view: &View, mut answers: Answers) -> Option<Outlook> {
     let answer = |listed: &Listed| Some((listed.id, answers.members.remove(&poll::endpoint_of(listed)?.0)?));
     let given: Vec<_> = view.members.iter().map(answer).collect::<Option<_>>()?;
     Some(poll::Poll::of(view, given).outlook(view.clone(), answers.notices))
-}
-
-/// Returns the summary of a cluster whose members are not asked, for the reason `why`.
-pub fn unasked(desired: &Desired, seen: &Observed, why: &str) -> Summary {
-    let seen = Observed { peers: Default::default(), view: None, ..seen.clone() };
-    summarise(desired, &seen, &Answers { not_asked: Some(why.into()), ..Answers::default() })
-}
-
-/// Returns the summary for a former master without a quorum read. A healthy cluster refuses its revoked certificate, so
-/// it must not report a lost quorum, which would invite a recovery.
-fn from_outside(desired: &Desired, seen: &Observed) -> Summary {
-    let mut summary = unasked(desired, seen, "the cluster may have revoked this former master's certificate");
-    summary.advice.extend(seen.data_cluster().map(|_| {
-        Advice {
-        code: Code::EtcdUnknown,
-        what: "this host is no longer in the manifest, and cannot read etcd's member list".into(),
-        remedy:
-            "run 'quorate etcd members' on a current master. If it has a quorum and does not list this host, switch \
-                 this host off; until then, its vote may be needed"
-                .into(),
-    }
-    }));
-    summary
 }
 
 async fn ask_all(desired: &Desired, seen: &Observed, material: &Material) -> Answers {

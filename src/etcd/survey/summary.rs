@@ -153,6 +153,28 @@ impl Answers {
     }
 }
 
+/// Returns the summary of a cluster whose members are not asked, for the reason `why`.
+pub fn unasked(desired: &Desired, seen: &Observed, why: &str) -> Summary {
+    let seen = Observed { peers: Default::default(), view: None, ..seen.clone() };
+    summarise(desired, &seen, &Answers { not_asked: Some(why.into()), ..Answers::default() })
+}
+
+/// Returns the summary if this is a former master without a quorum read. A healthy cluster refuses its revoked
+/// certificate, so it must not report a lost quorum, which would invite a recovery.
+pub(super) fn from_outside(desired: &Desired, seen: &Observed) -> Option<Summary> {
+    if !desired.is_leaving() || seen.view.is_some() {
+        return None;
+    }
+    let mut summary = unasked(desired, seen, "the cluster may have revoked this former master's certificate");
+    summary.advice.extend(seen.data_cluster().map(|_| {
+        let what = "this host is no longer in the manifest, and cannot read etcd's member list";
+        let remedy = "run 'quorate etcd members' on a current master. If it has a quorum and does not list this host, \
+                      switch this host off; until then, its vote may be needed";
+        Advice { code: Code::EtcdUnknown, what: what.into(), remedy: remedy.into() }
+    }));
+    Some(summary)
+}
+
 /// Joins what was observed with what each member said of itself.
 pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summary {
     let (cluster, quorum) = match evidence(seen.view.as_ref(), &seen.peers) {

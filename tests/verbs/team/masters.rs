@@ -110,7 +110,7 @@ impl Masters {
         let me = manifest.master(&name.parse().unwrap());
         let is_converged = me.is_some_and(|me| (0..6).any(|_| self.install(name, &Desired::new(manifest, me))));
         self.ever_installed.lock().unwrap().extend(self.installed(name).map(|set| set.issued()).unwrap_or_default());
-        let voters = manifest.voters.len();
+        let voters = manifest.voters.len() + usize::from(self.root.join(name).join("extra-voter").exists());
         let left = (me.is_none() && self.sees_its_removal(name, manifest)).then(|| json!({ "code": "member-left" }));
         json!({
             "version": "0.5.0", "at": now, "host": name, "phase": if is_converged { "converged" } else { "waiting" },
