@@ -1,6 +1,7 @@
 //! The facts that were found on this host and among its peers: everything that a plan for the member is made from.
 
 use super::change::watch;
+use super::cluster::advice::Advice;
 use super::cluster::compare::Comparison;
 use super::cluster::{Condition, PeerSeen, View};
 use super::local::highwater::seal::Secret;
@@ -11,6 +12,7 @@ use super::measure::Measured;
 use super::service::material::{Material, STAND_IN};
 use super::service::step::Programs;
 use super::{DataDirectory, Local, Places};
+use crate::code::Code;
 use crate::file::ObservedFile;
 use crate::ident::{Digest, NodeName};
 use crate::systemd::UnitState;
@@ -108,6 +110,22 @@ impl Observed {
             (Marker::Executed { .. }, Local::Silent { .. }) => self.past.log.as_ref().map(|log| log.cluster),
             _ => None,
         }
+    }
+
+    /// Returns what to report in place of a lost quorum, if this host has no quorum read and a peer refuses it. The
+    /// cluster may be healthy, and have revoked this host's certificate while it was off.
+    pub fn shut_out(&self) -> Option<Advice> {
+        let refusing = self.peers.iter().filter(|(_, port)| matches!(port, PeerSeen::HangsUp { .. }));
+        let names: Vec<_> = refusing.map(|(name, _)| name.as_str()).collect();
+        let first = names.first().filter(|_| self.view.is_none())?;
+        Some(Advice {
+            code: Code::EtcdUnknown,
+            what: format!("etcd on {} refuses this host, whose certificate may be revoked", names.join(", ")),
+            remedy: format!(
+                "run 'quorate etcd members' on {first}. If it has a quorum and does not list this host, switch this \
+                 host off. If it lists this host, run 'quorate apply --key KEY' on the workstation"
+            ),
+        })
     }
 
     /// Returns the same with a stand-in for each secret. What was compared with a secret is made to compare alike with

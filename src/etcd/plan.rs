@@ -45,6 +45,11 @@ pub fn plan(desired: &Desired, seen: &Observed) -> Plan<Action> {
             DISABLE_AUTH,
         ));
     }
+    if let Some(advice) = seen.shut_out() {
+        for blocked in plan.blocked.iter_mut().filter(|blocked| blocked.code == Code::NoQuorum) {
+            *blocked = advice.code.waiting(&blocked.what, &advice.what, "etcd accepting this host's certificate");
+        }
+    }
     // Before anything else, and also where everything else is blocked: a later generation depends on it.
     let may_form = seen.held == Held::Nothing && matches!(seen.data, DataDirectory::Absent | DataDirectory::Empty);
     if may_form && !desired.is_leaving() && is_to_be_noted(&seen.formers, &desired.phase, desired.generation) {

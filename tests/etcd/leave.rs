@@ -74,6 +74,31 @@ fn a_replaced_master_whose_certificate_is_revoked_reports_no_lost_quorum() {
 }
 
 #[test]
+fn a_replaced_master_that_missed_the_change_reports_a_lost_quorum_only_once_its_peers_are_down() {
+    with_etcd(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        let mut former = hosts.remove(2);
+        former.kill_etcd();
+        accept(&world, &mut hosts, &[1, 2, 4], 2);
+        converge(&mut hosts).await;
+        let serial = read_material(&former.paths).unwrap().serial().unwrap();
+        hosts.iter_mut().for_each(|host| host.desired.settings.revoked = vec![serial.clone()]);
+        converge(&mut hosts).await;
+
+        former.reconcile(Duration::from_secs(5)).await;
+        let summary = former.summary().await;
+        assert_eq!(summary.quorum, Quorum::Unknown, "{summary:?}");
+        assert!(summary.advice.iter().any(|it| it.what.contains("etcd on m1, m2 refuses")), "{summary:?}");
+        hosts[0].kill_etcd();
+        let summary = former.summary().await;
+        assert!(summary.advice.iter().any(|it| it.remedy.contains("members' on m2")), "{summary:?}");
+        hosts[1].kill_etcd();
+        assert_eq!(former.summary().await.quorum, Quorum::Lost);
+    });
+}
+
+#[test]
 fn five_shrink_to_three_by_two_that_leave_one_after_the_other() {
     with_etcd(NEWEST, |world| async move {
         let mut hosts = hosts(&world, &[1, 2, 3, 4, 5]);

@@ -165,6 +165,14 @@ async fn talk(
 
 /// Looks at the peer port of `name`.
 pub async fn members(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) -> PeerSeen {
+    match members_once(tls, name, address).await {
+        // A member that exits closes its connections too, but it accepts no second one.
+        PeerSeen::HangsUp { .. } => members_once(tls, name, address).await,
+        seen => seen,
+    }
+}
+
+async fn members_once(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) -> PeerSeen {
     let address = SocketAddr::new(address, PEER_PORT);
     let request = Request::get("/members").header("host", address.to_string()).body(Full::default());
     let answer = match request {
@@ -173,6 +181,7 @@ pub async fn members(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) 
     };
     match answer {
         Err(ProbeError::Refused(_)) => PeerSeen::NotListening,
+        Err(error @ ProbeError::Http { .. }) => PeerSeen::HangsUp { why: foreign::line(&error.to_string()) },
         Err(error) => PeerSeen::Silent { why: foreign::line(&error.to_string()) },
         Ok(answer) => read_members(&answer)
             .unwrap_or_else(|why| PeerSeen::Silent { why: format!("{address} gave no member list: {why}") }),

@@ -58,6 +58,11 @@ pub enum PeerSeen {
         /// The error, as text.
         why: String,
     },
+    /// It proves who it is, and closes the connection. etcd does that to a revoked certificate. It may hold anything.
+    HangsUp {
+        /// The error, as text.
+        why: String,
+    },
 }
 
 /// A member list behind a quorum read.
@@ -162,8 +167,10 @@ pub fn evidence<'a>(view: Option<&'a View>, peers: &BTreeMap<NodeName, PeerSeen>
                 return Evidence::NoQuorum { cluster: *cluster };
             }
             PeerSeen::Members { .. } => forming = Evidence::Forming,
-            PeerSeen::Silent { .. } if forming == Evidence::None => forming = Evidence::Unknown,
-            PeerSeen::Silent { .. } | PeerSeen::NotListening => {}
+            PeerSeen::Silent { .. } | PeerSeen::HangsUp { .. } if forming == Evidence::None => {
+                forming = Evidence::Unknown;
+            }
+            PeerSeen::Silent { .. } | PeerSeen::HangsUp { .. } | PeerSeen::NotListening => {}
         }
     }
     forming
@@ -193,6 +200,7 @@ mod tests {
             (PeerSeen::NotListening, PeerSeen::NotListening, Evidence::None),
             (PeerSeen::NotListening, silent(), Evidence::Unknown),
             (silent(), PeerSeen::NotListening, Evidence::Unknown),
+            (PeerSeen::HangsUp { why: "closed".into() }, PeerSeen::NotListening, Evidence::Unknown),
             (silent(), members(&[]), Evidence::Forming),
             (members(&[]), silent(), Evidence::Forming),
             (silent(), members(&["https://10.0.0.1:2379"]), Evidence::NoQuorum { cluster: 7 }),

@@ -84,7 +84,8 @@ async fn answering(desired: &Desired, view: &View, network: &dyn Network) -> BTr
         _ => None,
     });
     let asked = owners.map(|(name, address)| async move {
-        let silent = matches!(network.members(&name, address).await, PeerSeen::Silent { .. });
+        let silent =
+            matches!(network.members(&name, address).await, PeerSeen::Silent { .. } | PeerSeen::HangsUp { .. });
         (!silent).then_some(name)
     });
     join_all(asked).await.into_iter().flatten().collect()

@@ -115,7 +115,7 @@ fn not_alone(seen: &Observed) -> Option<Blocked> {
                      recovery with 'insteadOf: {name}'"
                 ),
             ),
-            PeerSeen::Silent { why } => (
+            PeerSeen::Silent { why } | PeerSeen::HangsUp { why } => (
                 format!("{name} does not show whether it runs etcd ({why}): it may have restored the cluster already"),
                 format!(
                     "{name} being switched on; or deliver a generation with 'formed' and the lost cluster's id here, \

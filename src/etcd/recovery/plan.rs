@@ -321,7 +321,7 @@ fn own_cluster(seen: &Observed, marker: Option<&Marker>) -> Option<u64> {
         Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. } | Marker::Removed { etcd, .. } => Some(*etcd),
         Marker::Executed { .. } => match &seen.recovery.as_ref()?.own_port {
             PeerSeen::Members { cluster, .. } => Some(*cluster),
-            PeerSeen::NotListening | PeerSeen::Silent { .. } => None,
+            PeerSeen::NotListening | PeerSeen::Silent { .. } | PeerSeen::HangsUp { .. } => None,
         },
         Marker::Recovering { .. } | Marker::Prepared { .. } | Marker::Committed { .. } => None,
     }

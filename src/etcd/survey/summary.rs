@@ -159,11 +159,13 @@ pub fn unasked(desired: &Desired, seen: &Observed, why: &str) -> Summary {
     summarise(desired, &seen, &Answers { not_asked: Some(why.into()), ..Answers::default() })
 }
 
-/// Returns the summary if this is a former master without a quorum read. A healthy cluster refuses its revoked
-/// certificate, so it must not report a lost quorum, which would invite a recovery.
+/// Returns the summary if this host has no quorum read, and is or may be a former master. A healthy cluster refuses its
+/// revoked certificate, so it must not report a lost quorum, which would invite a recovery.
 pub(super) fn from_outside(desired: &Desired, seen: &Observed) -> Option<Summary> {
     if !desired.is_leaving() || seen.view.is_some() {
-        return None;
+        let advice = seen.shut_out()?;
+        let summary = unasked(desired, seen, &advice.what);
+        return Some(Summary { advice: vec![advice], ..summary });
     }
     let mut summary = unasked(desired, seen, "the cluster may have revoked this former master's certificate");
     summary.advice.extend(seen.data_cluster().map(|_| {

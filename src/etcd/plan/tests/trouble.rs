@@ -248,3 +248,13 @@ fn fault_05_data_that_went_back_in_time_is_not_started() {
         }
     }
 }
+
+#[test]
+fn a_member_that_a_peer_refuses_does_not_wait_for_a_majority() {
+    let codes = |seen: &Observed| plan(&desired(), seen).blocked.iter().map(|it| it.code).collect::<Vec<_>>();
+    let mut seen = Observed { view: None, ..healthy() };
+    assert_eq!(codes(&seen), [Code::NoQuorum]);
+    seen.peers.insert(name(2), PeerSeen::HangsUp { why: "closed".into() });
+    assert_eq!(codes(&seen), [Code::EtcdUnknown]);
+    assert_eq!(Observed { peers: seen.peers, ..healthy() }.shut_out(), None, "a quorum read outweighs it");
+}
