@@ -1,6 +1,6 @@
 """Print the machine's idle share and its busiest programs once a second, until the file `ended` exists.
 
-Each line has the time, then NAME=PERCENT of all processors.
+Each line has the time, the number of page faults that read the disk, then NAME=PERCENT of all processors.
 """
 
 import collections
@@ -19,7 +19,11 @@ def sample():
     return ticks | {name: (name, machine[at]) for name, at in [("idle", 3), ("iowait", 4), ("steal", 7)]}, sum(machine)
 
 
-before, start = sample()
+def major_faults():
+    return int(dict(line.split() for line in pathlib.Path("/proc/vmstat").read_text().splitlines())["pgmajfault"])
+
+
+(before, start), faults = sample(), major_faults()
 for _ in range(7200):
     if pathlib.Path("ended").exists():
         break
@@ -29,5 +33,7 @@ for _ in range(7200):
     for pid, (name, count) in now.items():
         used[name] += count - before.get(pid, (name, 0))[1]
     shares = [("idle", used.pop("idle")), *used.most_common(8)]
-    print(f"{time.time():.1f}", *(f"{name}={100 * count // (end - start)}" for name, count in shares), flush=True)
+    earlier, faults = faults, major_faults()
+    columns = (f"{name}={100 * count // (end - start)}" for name, count in shares)
+    print(f"{time.time():.1f} faults={faults - earlier}", *columns, flush=True)
     before, start = now, end
