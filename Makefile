@@ -12,7 +12,7 @@ help:
 	@echo "make site            build the manual as a site, in target/site"
 	@echo
 	@echo "make check           run the linters and the quick tests"
-	@echo "make test            run what CI runs"
+	@echo "make test            run the main tests; CI adds the linters with LINT=1"
 	@echo "make test-SUITE      run a long suite, or test-all (CONTRIBUTING.md)"
 	@echo "make etcd ETCD=3.6   run the etcd faults with another etcd"
 	@echo "make dist-test       test the packages on Debian 12 and 13"

@@ -26,6 +26,7 @@ jobs:
       options: --privileged --init --cgroupns=host --volume /dev:/dev
     env:
       CARGO_INCREMENTAL: "0"
+      LINT: "1"
     steps:
       - uses: actions/checkout@v4
         with:
