@@ -118,12 +118,19 @@ impl Observed {
         let refusing = self.peers.iter().filter(|(_, port)| matches!(port, PeerSeen::HangsUp { .. }));
         let names: Vec<_> = refusing.map(|(name, _)| name.as_str()).collect();
         let first = names.first().filter(|_| self.view.is_none())?;
+        // A replacement may have the same name and address.
+        let member = match &self.held {
+            Held::Marker(Marker::Joining { member, .. } | Marker::Formed { member, .. }) => {
+                format!("member {member:x}")
+            }
+            _ => "this host".into(),
+        };
         Some(Advice {
             code: Code::EtcdUnknown,
             what: format!("etcd on {} refuses this host, whose certificate may be revoked", names.join(", ")),
             remedy: format!(
-                "run 'quorate etcd members' on {first}. If it has a quorum and does not list this host, switch this \
-                 host off. If it lists this host, run 'quorate apply --key KEY' on the workstation"
+                "run 'quorate etcd members' on {first}. If it has a quorum and does not list {member}, switch this \
+                 host off. Otherwise run 'quorate status --all' on the workstation"
             ),
         })
     }

@@ -250,6 +250,23 @@ fn fault_21_a_certificate_of_another_ca_is_unknown_and_not_the_absence_of_a_clus
 }
 
 #[test]
+fn a_certificate_of_a_ca_that_the_peers_do_not_trust_yet_is_not_taken_for_revoked() {
+    with_etcd(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        hosts[2].kill_etcd();
+        let pki = hosts[2].paths.node_pki();
+        let read_ca = || std::fs::read_to_string(pki.join("ca.crt")).unwrap();
+        let old_ca = read_ca();
+        World::new(world.etcd.clone()).issue(&pki, "m3", address(3));
+        std::fs::write(pki.join("ca.crt"), read_ca() + &old_ca).unwrap();
+        let seen = hosts[2].observe().await;
+        assert!(format!("{:?}", seen.peers).contains("received fatal alert"), "{:?}", seen.peers);
+        assert_eq!(seen.shut_out(), None, "{:?}", seen.peers);
+    });
+}
+
+#[test]
 fn fault_22_a_master_at_a_new_address_is_a_new_member() {
     with_etcd(NEWEST, |world| async move {
         let mut hosts = hosts(&world, &[1, 2, 3]);

@@ -1,5 +1,6 @@
 //! Checks that etcd starts in an image on trial.
 
+use crate::code::Code;
 use crate::etcd::local::storage;
 use crate::paths::Paths;
 use crate::status::{EtcdStatus, Status};
@@ -22,7 +23,7 @@ const FULL_BELOW_MIB: u64 = 128;
 struct Excuses {
     /// No rollout asked for this boot, so the member may not have run before it.
     may_be_stopped: bool,
-    /// Its peers are no quorum.
+    /// Its peers are no quorum, or refuse it.
     lacks_peers: bool,
     /// Its disk is full.
     is_full: bool,
@@ -47,7 +48,8 @@ pub(in crate::cli) async fn check(paths: &Paths, status: &Status, is_rollout: bo
     if status.host.is_none() || (status.etcd == EtcdStatus::Unformed && !is_rollout) {
         return Ok(());
     }
-    let lacks_peers = status.masters.len() > 1 && matches!(status.etcd, EtcdStatus::NoQuorum { .. });
+    let is_refused = status.warnings.iter().any(|warning| warning.code == Code::EtcdUnknown);
+    let lacks_peers = is_refused || (status.masters.len() > 1 && matches!(status.etcd, EtcdStatus::NoQuorum { .. }));
     let is_full = storage::free_mib(paths).is_some_and(|free| free < FULL_BELOW_MIB);
     let excuses = Excuses { may_be_stopped: !is_rollout, lacks_peers, is_full };
     let (bus, mut looks) = (Bus::connect().await?, Vec::new());

@@ -17,6 +17,7 @@ use jiff::Timestamp;
 use rustls::ClientConfig;
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde::Deserialize;
+use std::error::Error as _;
 use std::future::Future;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -157,10 +158,20 @@ async fn talk(
             let (parts, body) = answer.into_parts();
             Ok::<_, HttpError>(Response::from_parts(parts, http::whole(body, limit_bytes).await?))
         });
-        let answer = answer.await.map_err(|error| broke_off(error.to_string()))?;
+        let answer = answer.await.map_err(|error| match tls_cause(&error) {
+            Some(cause) => ProbeError::Tls { address, source: std::io::Error::other(cause.clone()) },
+            None => broke_off(error.to_string()),
+        })?;
         Ok((shown, answer))
     };
     within(deadline, address, talk).await?
+}
+
+/// Returns the TLS error behind a broken exchange. In TLS 1.3, a server rejects a client's certificate only after the
+/// client has finished its handshake.
+fn tls_cause(error: &HttpError) -> Option<&rustls::Error> {
+    std::iter::successors(error.source(), |cause| (*cause).source())
+        .find_map(|cause| cause.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref())
 }
 
 /// Looks at the peer port of `name`.

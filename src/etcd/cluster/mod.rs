@@ -58,7 +58,7 @@ pub enum PeerSeen {
         /// The error, as text.
         why: String,
     },
-    /// It proves who it is, and closes the connection. etcd does that to a revoked certificate. It may hold anything.
+    /// It proves who it is, and closes the connection without a TLS alert, as etcd does for a revoked certificate.
     HangsUp {
         /// The error, as text.
         why: String,

@@ -251,10 +251,12 @@ fn fault_05_data_that_went_back_in_time_is_not_started() {
 
 #[test]
 fn a_member_that_a_peer_refuses_does_not_wait_for_a_majority() {
-    let codes = |seen: &Observed| plan(&desired(), seen).blocked.iter().map(|it| it.code).collect::<Vec<_>>();
+    let awaited = |seen: &Observed| plan(&desired(), seen).blocked.remove(0).unblock;
     let mut seen = Observed { view: None, ..healthy() };
-    assert_eq!(codes(&seen), [Code::NoQuorum]);
+    assert_eq!(awaited(&seen), "a majority of the members being up and connected");
     seen.peers.insert(name(2), PeerSeen::HangsUp { why: "closed".into() });
-    assert_eq!(codes(&seen), [Code::EtcdUnknown]);
+    assert_eq!(awaited(&seen), "etcd accepting this host's certificate");
+    let remedy = seen.shut_out().unwrap().remedy;
+    assert!(remedy.contains("on m2") && remedy.contains("does not list member 3,"), "{remedy}");
     assert_eq!(Observed { peers: seen.peers, ..healthy() }.shut_out(), None, "a quorum read outweighs it");
 }
