@@ -18,6 +18,7 @@ const UPGRADES: &[Named<Lab>] = scenarios![
     upgrade::an_arbiter_is_replaced_before_a_rollback,
     upgrade::the_last_release_is_upgraded_and_rolled_back_without_losing_a_write,
     host::the_third_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation,
+    upgrade::the_fifth_release_is_upgraded_and_rolled_back,
     upgrade::the_fourth_release_is_upgraded_and_rolled_back,
     upgrade::the_third_release_is_upgraded_and_rolled_back,
     upgrade::the_second_release_is_upgraded_and_rolled_back,
@@ -36,7 +37,7 @@ const PACKAGE_UPGRADES: &[Named<Lab>] = scenarios![
 
 /// Its part on the whole cluster, which runs alone.
 const CLUSTER_UPGRADES: &[Named<Lab>] = scenarios![
-    kubernetes::a_whole_cluster_of_the_last_release_is_upgraded_and_rolled_back,
+    kubernetes::a_whole_cluster_of_the_fifth_release_is_upgraded_and_rolled_back,
     kubernetes::a_whole_cluster_of_the_fourth_release_is_freed_upgraded_and_rolled_back,
 ];
 

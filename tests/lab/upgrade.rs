@@ -24,11 +24,16 @@ const FIRST: &str = "b981ddc";
 const SECOND: &str = "ba6152c";
 const THIRD: &str = "5cdbffd5";
 const FOURTH: &str = "5205c58d";
-const LAST: &str = "d64ad06d";
+const FIFTH: &str = "d64ad06d";
+const LAST: &str = "76ba25e4";
 const LIMIT: Duration = Duration::from_secs(120);
 
 pub fn the_last_release_is_upgraded_and_rolled_back_without_losing_a_write(lab: &mut Lab) -> Result<()> {
     there_and_back(lab, LAST, |_, _| Ok(()))
+}
+
+pub fn the_fifth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+    there_and_back(lab, FIFTH, |_, _| Ok(()))
 }
 
 pub fn the_fourth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
@@ -51,7 +56,7 @@ pub fn the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps(lab: &
 pub fn an_arbiter_is_replaced_before_a_rollback(lab: &mut Lab) -> Result<()> {
     servers::seeded(lab, |lab, _| {
         let mut desk = arbiter::form(lab)?;
-        let old = lab.release(LAST)?;
+        let old = lab.release(FIFTH)?;
         for master in &lab.masters {
             let refusal = check_rollback(master, &old, 3)?;
             ensure!(refusal.contains("replace m1 by a server"), "{refusal}");
@@ -134,7 +139,7 @@ fn kept_all(lab: &Lab, written: &Written) -> Result<()> {
 
 /// m1 leads the formation, so each version leads once.
 pub fn masters_of_different_releases_form_one_cluster(lab: &mut Lab) -> Result<()> {
-    for commit in [FIRST, THIRD, FOURTH, LAST, SECOND] {
+    for commit in [FIRST, THIRD, FOURTH, FIFTH, LAST, SECOND] {
         let (old, new) = (lab.release(commit)?, lab.current());
         form(lab, [&old, &new, &new]).with_context(|| format!("{commit} leads"))?;
         form(lab, [&new, &old, &old]).with_context(|| format!("{commit} follows"))?;
@@ -218,7 +223,7 @@ fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
     lab.desk.prepare_edited(|starter| {
         // The releases' own 'init' wrote no heartbeat, and the first one does not know the field.
         let starter: String = starter.split_inclusive('\n').filter(|line| !line.contains("heartbeat:")).collect();
-        match (all(FIRST), [SECOND, THIRD, FOURTH, LAST].into_iter().any(all)) {
+        match (all(FIRST), [SECOND, THIRD, FOURTH, FIFTH, LAST].into_iter().any(all)) {
             // Forms that the first release accepted and the second refused.
             (true, _) => format!("%YAML 1.2\n---\n# \u{1f9d1}\u{200d}\u{1f692}\n{starter}"),
             (_, true) => format!("{starter}{backup}"),

@@ -57,7 +57,7 @@ impl Site {
 
 #[test]
 fn a_change_takes_one_command_with_masters_of_every_release() {
-    for release in ["b981ddc", "ba6152c", "5cdbffd5", "5205c58d", "d64ad06d"] {
+    for release in ["b981ddc", "ba6152c", "5cdbffd5", "5205c58d", "d64ad06d", "76ba25e4"] {
         let site = sealed(release);
         site.run(&format!("sed -i 's/renew: true/renew: false/' manifest.yaml; {APPLY}"));
         site.runs("manifest.yaml", 3);

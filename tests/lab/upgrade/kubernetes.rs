@@ -1,7 +1,7 @@
 //! A whole cluster that a release has set up changes to this tree and back. This file switches the machines;
 //! tests/kube/upgrade has the administrator's commands and the checks.
 
-use super::{FOURTH, LAST, until};
+use super::{FIFTH, FOURTH, until};
 use crate::harness::daemon::Daemon;
 use crate::harness::network::{BRIDGE, Cable, VIP};
 use crate::harness::whole::{self, NEW, Whole};
@@ -48,9 +48,9 @@ fn fail_over_between_releases(lab: &Lab, desk: &Workstation) -> Result<()> {
     Ok(())
 }
 
-pub fn a_whole_cluster_of_the_last_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+pub fn a_whole_cluster_of_the_fifth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, desk| {
-        let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(LAST).join("quorate");
+        let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(FIFTH).join("quorate");
         let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
         site.install(lab, desk, &old)?;
         desk.use_program(&old);
