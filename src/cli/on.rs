@@ -7,6 +7,7 @@ use crate::out;
 use anyhow::Result;
 use quorate_base::warnln;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// The options that stay on the workstation. Each takes a value.
 const OWN: [&str; 4] = ["--on", "--manifest", "--user", "--ssh-config"];
@@ -32,7 +33,8 @@ impl On {
         let (_, manifest) = cluster::manifest(&self.manifest)?;
         let master = cluster::one(&manifest, &self.login.login(), name)?;
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
-        let reply = master.forward(&without_own(words), &input()?)?;
+        let words = without_own(words);
+        let reply = master.forward(&words, wait(&words), &input()?)?;
         out::raw(&reply.output);
         if !reply.errors.is_empty() {
             warnln!("{name}: {}", reply.errors);
@@ -44,6 +46,12 @@ impl On {
 /// Returns the input of a verb that reads none.
 pub(super) fn no_input() -> Result<Vec<u8>> {
     Ok(Vec::new())
+}
+
+/// Returns the value of `--wait`, or zero.
+fn wait(words: &[String]) -> Duration {
+    let mut parts = words.iter().flat_map(|word| word.splitn(2, '=')).skip_while(|part| *part != "--wait");
+    parts.nth(1).and_then(|time| super::duration(time).ok()).unwrap_or_default()
 }
 
 fn without_own(mut words: impl Iterator<Item = String>) -> Vec<String> {
@@ -62,6 +70,13 @@ fn without_own(mut words: impl Iterator<Item = String>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_wait_is_found_in_both_spellings() {
+        for (line, seconds) in [("begin --wait 180m", 10_800), ("begin --wait=90s --json", 90), ("begin", 0)] {
+            assert_eq!(wait(&line.split(' ').map(String::from).collect::<Vec<_>>()).as_secs(), seconds, "{line}");
+        }
+    }
 
     #[test]
     fn only_the_workstations_options_are_removed() {

@@ -1,7 +1,7 @@
 //! The requests about a master's disk: its recovery key, and its wipe.
 
 use super::Result;
-use super::ssh::Connection;
+use super::ssh::{Connection, LONG, Limit, SLOW};
 use serde::Deserialize;
 use std::net::IpAddr;
 
@@ -48,7 +48,7 @@ pub struct Wiped {
 impl Connection {
     /// Returns the name and the recovery key of the encrypted disk. The master enrols a key if it has none.
     pub fn recovery_key(&self) -> Result<(String, String)> {
-        let output = self.output(&["timeout", "120", RECOVERY_KEY, "print"], &[])?;
+        let output = self.output_within(Limit::of(SLOW), &["timeout", "120", RECOVERY_KEY, "print"], &[])?;
         let is_word = |word: &str| word.chars().all(|it| it.is_ascii_alphanumeric() || it == '-');
         match String::from_utf8_lossy(&output).trim().split_once(' ') {
             Some((disk, key)) if is_word(disk) && is_word(key) => Ok((disk.into(), key.into())),
@@ -58,7 +58,7 @@ impl Connection {
 
     /// Has the master check that `key` opens its disk, and record that a workstation has it.
     pub fn confirm_recovery_key(&self, key: &str) -> Result {
-        self.output(&["timeout", "120", RECOVERY_KEY, "saved"], key.as_bytes()).map(drop)
+        self.output_within(Limit::of(SLOW), &["timeout", "120", RECOVERY_KEY, "saved"], key.as_bytes()).map(drop)
     }
 
     /// Returns etcd's members, healthy or not.
@@ -82,7 +82,7 @@ impl Connection {
         // Unlike a power-off on battery, a wipe can wait the 90 s that systemd gives a unit to stop.
         self.stop_reconciling_within(120)?;
         let _or_at_the_power_off = self.stop_pods();
-        let output = self.output(&["sh", "-c", WIPE], &[])?;
+        let output = self.output_within(Limit::of(LONG * 6), &["sh", "-c", WIPE], &[])?;
         let text = String::from_utf8_lossy(&output);
         let listed = |key: &str| text.lines().filter_map(|it| it.strip_prefix(key)).map(crate::foreign::line).collect();
         let says = |word: &str| text.lines().any(|line| line == word);

@@ -43,8 +43,7 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
         }
         _ => return None,
     }
-    let config = master.login.config.as_ref().map(|file| format!(" -F {}", word(&file.to_string_lossy())));
-    let ssh = format!("ssh{}", config.unwrap_or_default());
+    let ssh = ssh(master);
     let accept = format!("'{ssh} {user}@{address} true', and compare the fingerprint with that host's console");
     // ssh names the host, which may be a jump host or an alias.
     let host = between(errors, "Host key for ", " has changed").or_else(|| between(errors, "is known for ", " and"));
@@ -67,6 +66,30 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
     } else {
         format!("{}; '{ssh} -v {user}@{address} true' shows more", one_line(errors.as_bytes()))
     })
+}
+
+/// Returns whether a server hung up before the login, as sshd does beyond `MaxStartups`. ssh prints the same line
+/// when a jump host cannot reach the host, after that cause.
+pub(super) fn is_throttled(reply: &Reply) -> bool {
+    let says = |words: &[&str]| words.iter().any(|word| reply.errors.contains(word));
+    says(&["_exchange_identification", "Connection closed by UNKNOWN", "MaxStartups"])
+        && !says(&["open failed", "forwarding failed", "Connection refused", "No route to host", "timed out", "denied"])
+}
+
+/// Describes a login that has not ended within `limit`.
+pub(super) fn hung_login(master: &Connection, limit: &str) -> String {
+    let (ssh, user, address) = (ssh(master), &master.login.user, master.address);
+    format!("the login has not finished within {limit}; '{ssh} -v {user}@{address} true' shows what it waits for")
+}
+
+/// Describes a command that has been silent for `limit`.
+pub(super) fn hung_command(limit: &str) -> String {
+    format!("it accepts logins, but a command has hung for {limit} and may still run; check its disks and its console")
+}
+
+fn ssh(master: &Connection) -> String {
+    let config = master.login.config.as_ref().map(|file| format!(" -F {}", word(&file.to_string_lossy())));
+    format!("ssh{}", config.unwrap_or_default())
 }
 
 fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {

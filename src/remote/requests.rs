@@ -1,12 +1,12 @@
 //! The requests that a master answers, one method each. Files are read and written with the shell where that reaches
 //! masters of more releases.
 
-use super::ssh::{Connection, Reply};
+use super::ssh::{Connection, LONG, Limit, ORDINARY, Reply, SLOW};
 use super::status::Report;
 use super::{Delivery, Error, Receipt, Result};
 use crate::foreign;
 use crate::ident::Digest;
-use crate::kubernetes::{Request, UPLOADED_KUBEADM};
+use crate::kubernetes::{Request, Step, UPLOADED_KUBEADM};
 use crate::manifest::parse::parse_in_force;
 use crate::manifest::{DROPPED_BUNDLE, Manifest};
 use crate::paths::Paths;
@@ -16,6 +16,7 @@ use crate::pki::set::CertificateSet;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use std::io::Read;
 use std::time::Duration;
 
 const IN_FORCE: &str = "/var/lib/quorate/manifests/current/manifest.yaml";
@@ -105,7 +106,7 @@ impl Connection {
 
     /// Returns the status.
     pub fn status(&self) -> Result<Report> {
-        let reply = self.run(&["quorate", "status", "--json"], &[])?;
+        let reply = self.run(Limit::of(ORDINARY), &["quorate", "status", "--json"], std::io::empty())?;
         let Ok(document) = foreign::json::<serde_json::Value>(&reply.output) else {
             return Err(self.failed(1, format!("it has no status: {}", reply.errors)));
         };
@@ -155,14 +156,14 @@ impl Connection {
 
     /// Returns the digest and the date of the master's newest snapshot.
     pub fn newest_snapshot(&self) -> Result<Option<(Digest, Timestamp)>> {
-        self.answer(&["sh", "-ec", NEWEST_SNAPSHOT], &[])
+        self.answer_within(Limit::of(SLOW), &["sh", "-ec", NEWEST_SNAPSHOT], &[])
     }
 
     /// Restarts a full member with the raised quota. Returns false if it needs no restart.
     pub fn raise_quota(&self, accepts_pause: bool) -> Result<bool> {
         let words =
             [&["quorate", "etcd", "raise-quota", "--json"], accepts_pause.then_some("--yes").as_slice()].concat();
-        Ok(self.answer::<serde_json::Value>(&words, &[])?["restarted"] == true)
+        Ok(self.answer_within::<serde_json::Value>(Limit::of(LONG), &words, &[])?["restarted"] == true)
     }
 
     /// Keeps other workstations from delivering a rival of `manifest` for `time`, or with zero, ends that. Returns the
@@ -224,7 +225,8 @@ impl Connection {
 
     /// Runs reconcile now, ahead of its timer.
     pub fn reconcile(&self) -> Result {
-        self.output(&["timeout", "30", "systemctl", "start", "quorate-reconcile"], &[]).map(drop)
+        self.output_within(Limit::of(ORDINARY * 2), &["timeout", "30", "systemctl", "start", "quorate-reconcile"], &[])
+            .map(drop)
     }
 
     /// Returns the id of the current boot.
@@ -238,23 +240,28 @@ impl Connection {
             Some((wait, reason)) => vec![format!("--wait={}s", wait.as_secs()), format!("--reason={reason}")],
             None => vec!["--force".into()],
         };
-        self.succeeded(self.show(&command(&["reboot"], &flags), &[])?).map(drop)
+        let limit = Limit::of(SLOW.saturating_add(politely.unwrap_or_default().0));
+        self.succeeded(self.show(limit, &command(&["reboot"], &flags), &[])?).map(drop)
     }
 
     /// Returns the support bundle.
     pub fn report(&self) -> Result<Vec<u8>> {
-        self.output(&["quorate", "report", "--output", "-"], &[])
+        self.output_within(Limit::of(SLOW), &["quorate", "report", "--output", "-"], &[])
     }
 
     /// Runs the user's own `arguments`. Output streams, except for JSON, which must not mix with a login script's text.
-    pub fn forward(&self, arguments: &[String], input: &[u8]) -> Result<Reply> {
+    /// They may ask the master to `wait`.
+    pub fn forward(&self, arguments: &[String], wait: Duration, input: &[u8]) -> Result<Reply> {
+        let limit = Limit::of(LONG.saturating_add(wait));
         let (words, is_json) = (command(&[], arguments), arguments.iter().any(|word| word == "--json"));
-        Ok(if is_json { self.run(&words, input)? } else { self.show(&words, input)? })
+        Ok(if is_json { self.run(limit, &words, input)? } else { self.show(limit, &words, input)? })
     }
 
     /// Carries out one step of `quorate kubernetes`.
     pub fn kubernetes<T: DeserializeOwned>(&self, request: &Request) -> Result<T> {
-        match self.answer(&["quorate", "kubernetes", "step"], &self.json(request)?) {
+        let only_reads = matches!(request.step, Step::Survey | Step::Nodes | Step::Keys | Step::Settings);
+        let limit = Limit::of(if only_reads { ORDINARY * 4 } else { LONG });
+        match self.answer_within(limit, &["quorate", "kubernetes", "step"], &self.json(request)?) {
             Err(Error::Failed { code: 2, cause, .. }) => {
                 Err(self.failed(2, cause + "; install this version of quorate there"))
             }
@@ -264,7 +271,8 @@ impl Connection {
 
     /// Does the same, but gives up after so many seconds.
     pub fn kubernetes_within<T: DeserializeOwned>(&self, seconds: u32, request: &Request) -> Result<T> {
-        self.answer(
+        self.answer_within(
+            Limit::of(Duration::from_secs(u64::from(seconds) + 5)),
             &["timeout", "--verbose", "--kill-after=1", &seconds.to_string(), "quorate", "kubernetes", "step"],
             &self.json(request)?,
         )
@@ -282,17 +290,17 @@ impl Connection {
 
     /// Stores the kubeadm that an upgrade brings along.
     pub fn upload_kubeadm(&self, program: &[u8]) -> Result {
-        self.output(&["sh", "-c", UPLOAD, UPLOADED_KUBEADM], program).map(drop)
+        self.upload(&["sh", "-c", UPLOAD, UPLOADED_KUBEADM], program)
     }
 
     /// Saves a snapshot of etcd as `file` on the master.
     pub fn snapshot(&self, file: &str) -> Result {
-        self.output(&["quorate", "etcd", "snapshot", file], &[]).map(drop)
+        self.output_within(Limit::of(LONG), &["quorate", "etcd", "snapshot", file], &[]).map(drop)
     }
 
     /// Takes a backup. Returns false if the master took none, as where the manifest in force asks for none.
     pub fn take_backup(&self) -> Result<bool> {
-        let answer = self.output(&["quorate", "backup", "take", "--json"], &[])?;
+        let answer = self.output_within(Limit::of(LONG), &["quorate", "backup", "take", "--json"], &[])?;
         Ok(serde_json::from_slice(&answer).is_ok_and(|it: serde_json::Value| it["taken"].is_object()))
     }
 
@@ -300,7 +308,7 @@ impl Connection {
     #[cfg(target_os = "linux")]
     pub fn preflight(&self, text: &str, skip: &[crate::ident::NodeName]) -> Result<Vec<crate::preflight::Problem>> {
         let flags: Vec<_> = skip.iter().map(|name| format!("--skip={name}")).collect();
-        self.answer(&command(&["preflight", "--raw", "-"], &flags), text.as_bytes())
+        self.answer_within(Limit::of(SLOW), &command(&["preflight", "--raw", "-"], &flags), text.as_bytes())
     }
 
     /// Returns the progress of the migration.
@@ -316,7 +324,7 @@ impl Connection {
         let mut flags: Vec<String> = switches.into_iter().flatten().collect();
         flags.extend(consent.without.iter().map(|name| format!("--without={name}")));
         flags.extend(consent.accepted.iter().map(|loss| format!("--accept={loss}")));
-        self.succeeded(self.show(&command(&["migrate", "--wait=0s"], &flags), &[])?).map(drop)
+        self.succeeded(self.show(Limit::of(LONG), &command(&["migrate", "--wait=0s"], &flags), &[])?).map(drop)
     }
 
     fn drop_file(&self, name: &str, text: &str) -> Result<Timestamp> {
@@ -333,13 +341,28 @@ impl Connection {
         self.read(path)?.map(parse).transpose()
     }
 
-    /// Returns the parsed output. An error leaves that out, because it may hold keys.
+    /// Returns the parsed output of an ordinary request.
     pub(super) fn answer<T: DeserializeOwned>(&self, words: &[&str], input: &[u8]) -> Result<T> {
-        serde_json::from_slice(&self.output(words, input)?).map_err(|_| self.unreadable("unknown JSON"))
+        self.answer_within(Limit::of(ORDINARY), words, input)
+    }
+
+    /// Returns the parsed output. An error leaves that out, because it may hold keys.
+    pub(super) fn answer_within<T: DeserializeOwned>(&self, limit: Limit, words: &[&str], input: &[u8]) -> Result<T> {
+        serde_json::from_slice(&self.output_within(limit, words, input)?).map_err(|_| self.unreadable("unknown JSON"))
     }
 
     pub(super) fn output(&self, words: &[&str], input: &[u8]) -> Result<Vec<u8>> {
-        self.succeeded(self.run(words, input)?)
+        self.output_within(Limit::of(ORDINARY), words, input)
+    }
+
+    pub(super) fn output_within(&self, limit: Limit, words: &[&str], input: &[u8]) -> Result<Vec<u8>> {
+        self.succeeded(self.run(limit, words, input)?)
+    }
+
+    /// Streams `input` to `words`, for as long as that makes progress. After a failure, the command sees the end of
+    /// its input early, so it has to check that it got all of it.
+    pub(super) fn upload(&self, words: &[&str], input: impl Read + Send) -> Result {
+        self.succeeded(self.run(Limit::of(SLOW), words, input)?).map(drop)
     }
 
     fn succeeded(&self, Reply { code, output, errors }: Reply) -> Result<Vec<u8>> {

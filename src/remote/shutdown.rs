@@ -1,6 +1,6 @@
 //! The requests that stop a host's pods or the host itself. They need only a shell, so they reach workers too.
 
-use super::ssh::Connection;
+use super::ssh::{Connection, Limit};
 use super::{Error, Result};
 use std::time::Duration;
 
@@ -54,7 +54,8 @@ impl Connection {
     }
 
     fn limited(&self, seconds: u32, words: &[&str]) -> Result {
-        match self.output(&[&["timeout", "--kill-after=2", &seconds.to_string()], words].concat(), &[]) {
+        let limit = Limit::of(Duration::from_secs(u64::from(seconds) + 5));
+        match self.output_within(limit, &[&["timeout", "--kill-after=2", &seconds.to_string()], words].concat(), &[]) {
             Err(Error::Failed { master, code: code @ (124 | 137), .. }) => {
                 Err(Error::Failed { master, code, cause: format!("it has not finished within {seconds} s") })
             }

@@ -1,25 +1,56 @@
 //! Runs commands on a master with `ssh`. The destination is always a parsed IP address, and every word of a command
-//! is quoted, so no text of a manifest becomes an option or shell code.
+//! is quoted, so no text of a manifest becomes an option or shell code. Every command has a [`Limit`].
+
+mod exchange;
 
 use super::failure;
 use crate::foreign;
 use crate::ident::NodeName;
 use crate::manifest::Master;
+use exchange::{Aborted, exchange};
+use quorate_base::warnln;
 use std::collections::BTreeMap;
-use std::io::{self, Read, Write};
+use std::io::{self, IsTerminal, Read};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 /// The exit code by which ssh reports a failure of its own.
 pub(super) const SSH_FAILED: i32 = 255;
-/// More than the largest support bundle.
-const MOST_BYTES: u64 = 256 << 20;
+
+/// The silence allowed to a request that reads or writes a few small files.
+pub(super) const ORDINARY: Duration = Duration::from_secs(30);
+/// The silence allowed to one that asks other servers, or reads or syncs a whole database.
+pub(super) const SLOW: Duration = Duration::from_secs(10 * 60);
+/// The silence allowed to one that pulls images, restarts servers or overwrites a disk.
+pub(super) const LONG: Duration = Duration::from_secs(60 * 60);
+/// The time for a login while a person can answer ssh. sshd's default `LoginGraceTime` allows no more.
+const ATTENDED_LOGIN: Duration = Duration::from_secs(120);
+/// The time for any other login: ssh's `ConnectTimeout`, or the touch of a security key that an agent asks for.
+const UNATTENDED_LOGIN: Duration = Duration::from_secs(45);
 
 /// The remote command prints this before and after its output, which sets that apart from the text of login scripts.
 const MARKER: &str = "==quorate-output==";
 const MARK_BOTH: &str = r#"printf %s "$0"; printf %s "$0" >&2; "$@"; code=$?; printf %s "$0"; exit $code"#;
 const MARK_ERRORS: &str = r#"printf %s "$0" >&2; exec "$@""#;
+
+/// The times after which the workstation gives a request up.
+#[derive(Debug, Clone, Copy)]
+pub struct Limit {
+    /// The time until the command starts, which includes ssh's questions.
+    pub login: Duration,
+    /// The time for which the command may then take no input and give no output.
+    pub silence: Duration,
+}
+
+impl Limit {
+    /// Returns the limit with this `silence`, and with time for ssh's questions.
+    pub(super) fn of(silence: Duration) -> Self {
+        let is_attended = io::stdin().is_terminal() || io::stderr().is_terminal();
+        Self { login: if is_attended { ATTENDED_LOGIN } else { UNATTENDED_LOGIN }, silence }
+    }
+}
 
 /// The way to log in.
 #[derive(Debug, Clone)]
@@ -70,7 +101,20 @@ pub struct Reply {
 pub struct Unreachable {
     name: NodeName,
     address: IpAddr,
+    /// The class of the cause.
+    pub kind: Kind,
     cause: String,
+}
+
+/// The causes of [`Unreachable`] that callers tell apart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// The [`Limit`] ran out. The host may be on, and the command may still run.
+    Hung,
+    /// sshd or a jump host hung up before the login, so the command did not start.
+    Throttled,
+    /// Any other cause.
+    Other,
 }
 
 impl Connection {
@@ -78,20 +122,20 @@ impl Connection {
     ///
     /// # Errors
     /// ssh failed; the text has the remedy.
-    pub(super) fn run(&self, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
-        let reply = self.finish(exchange(self.command(MARK_BOTH, words).stdout(Stdio::piped()), input))?;
+    pub(super) fn run(&self, limit: Limit, words: &[&str], input: impl Read) -> Result<Reply, Unreachable> {
+        let reply = self.exchange(self.command(MARK_BOTH, words).stdout(Stdio::piped()), input, limit)?;
         match marked(&reply.output) {
             Some(output) => Ok(Reply { output: output.to_vec(), ..reply }),
-            None => Err(self.unreachable(failure::not_run(self, &one_line(&reply.output), &reply))),
+            None => Err(self.unreachable(Kind::Other, failure::not_run(self, &one_line(&reply.output), &reply))),
         }
     }
 
-    /// Runs `words` with their output on this process's own.
+    /// Runs `words` with their output on this process's own. The limit takes that output for silence.
     ///
     /// # Errors
     /// As [`Connection::run`].
-    pub(super) fn show(&self, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
-        self.finish(exchange(&mut self.command(MARK_ERRORS, words), input))
+    pub(super) fn show(&self, limit: Limit, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
+        self.exchange(&mut self.command(MARK_ERRORS, words), input, limit)
     }
 
     #[expect(clippy::disallowed_methods, reason = "the user's ssh brings their keys, agent and jump hosts")]
@@ -113,17 +157,33 @@ impl Connection {
         ssh
     }
 
-    fn finish(&self, reply: io::Result<Reply>) -> Result<Reply, Unreachable> {
-        let reply = reply
-            .map_err(|error| self.unreachable(format!("cannot run 'ssh': {error}; install the OpenSSH client")))?;
+    fn exchange(&self, ssh: &mut Command, input: impl Read, limit: Limit) -> Result<Reply, Unreachable> {
+        let Self { name, address, .. } = self;
+        let tell = |most| warnln!("note: still waiting for {name} ({address}), for at most {}", in_words(most));
+        let reply = exchange(ssh, input, limit, tell).map_err(|aborted| match aborted {
+            Aborted::Ssh(error) => {
+                self.unreachable(Kind::Other, format!("cannot run 'ssh': {error}; install the OpenSSH client"))
+            }
+            Aborted::Input(error) => self.unreachable(Kind::Other, format!("cannot read the file to send: {error}")),
+            Aborted::Login => self.unreachable(Kind::Hung, failure::hung_login(self, &in_words(limit.login))),
+            Aborted::Silence => self.unreachable(Kind::Hung, failure::hung_command(&in_words(limit.silence))),
+        })?;
         match failure::explain(self, &reply) {
-            Some(cause) => Err(self.unreachable(cause)),
+            Some(cause) if failure::is_throttled(&reply) => Err(self.unreachable(Kind::Throttled, cause)),
+            Some(cause) => Err(self.unreachable(Kind::Other, cause)),
             None => Ok(Reply { errors: one_line(reply.errors.as_bytes()), ..reply }),
         }
     }
 
-    fn unreachable(&self, cause: String) -> Unreachable {
-        Unreachable { name: self.name.clone(), address: self.address, cause }
+    fn unreachable(&self, kind: Kind, cause: String) -> Unreachable {
+        Unreachable { name: self.name.clone(), address: self.address, kind, cause }
+    }
+}
+
+fn in_words(time: Duration) -> String {
+    match time.as_secs() {
+        seconds @ ..180 => format!("{seconds} s"),
+        seconds => format!("{} min", seconds / 60),
     }
 }
 
@@ -135,21 +195,6 @@ pub fn together<M: Sync, T: Send>(masters: &[M], ask: impl Fn(&M) -> T + Sync) -
     })
 }
 
-fn exchange(ssh: &mut Command, input: &[u8]) -> io::Result<Reply> {
-    let mut child = ssh.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-    let (output, errors) = std::thread::scope(|scope| {
-        // If ssh ends before it has read its input, its exit code says why.
-        scope.spawn(move || stdin.map(|mut stdin| stdin.write_all(input)));
-        let errors = scope.spawn(|| read(stderr));
-        (read(stdout), errors.join().unwrap_or_else(|_| Ok(Vec::new())))
-    });
-    let code = child.wait()?.code().unwrap_or(SSH_FAILED);
-    let errors = String::from_utf8_lossy(&errors?).into_owned();
-    let errors = errors.split_once(MARKER).map_or(errors.as_str(), |(_, own)| own).to_owned();
-    Ok(Reply { code, output: output?, errors })
-}
-
 /// Returns the bytes between the first and the last marker.
 fn marked(output: &[u8]) -> Option<&[u8]> {
     let is_marker = |window: &[u8]| window == MARKER.as_bytes();
@@ -159,14 +204,6 @@ fn marked(output: &[u8]) -> Option<&[u8]> {
 
 pub(super) fn one_line(text: &[u8]) -> String {
     foreign::sentence(&String::from_utf8_lossy(text).split_whitespace().collect::<Vec<_>>().join(" "))
-}
-
-fn read(pipe: Option<impl Read>) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    if let Some(pipe) = pipe {
-        pipe.take(MOST_BYTES).read_to_end(&mut bytes)?;
-    }
-    Ok(bytes)
 }
 
 #[cfg(test)]
