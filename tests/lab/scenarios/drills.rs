@@ -1,5 +1,6 @@
 //! The emergency pages as drills: each causes a trouble and runs the page's commands. Only `--yes` and `--skip` are added.
 
+use super::poweroff::power_down;
 use super::safety::eventually;
 use super::servers::{HEALTHY, init, seeded, until};
 use super::workstation::install;
@@ -12,7 +13,7 @@ use std::time::{Duration, Instant};
 
 const APPLY: &str = "quorate apply --key ~/.ssh/id_ed25519";
 
-fn emergency(heading: &str) -> Result<Vec<String>> {
+pub(super) fn emergency(heading: &str) -> Result<Vec<String>> {
     blocks("emergencies.md", heading)
 }
 
@@ -21,7 +22,7 @@ fn recovery(heading: &str) -> Result<Vec<String>> {
 }
 
 /// Follows Getting started with the least quota, and writes a key.
-fn set_up(lab: &mut Lab) -> Result<Workstation> {
+pub(super) fn set_up(lab: &mut Lab) -> Result<Workstation> {
     let mut desk = lab.workstation()?;
     desk.run(&init()?)?;
     desk.edit("phase: genesis", "phase: genesis\n    quota: 128MiB")?;
@@ -39,7 +40,7 @@ fn await_service(master: &Master) -> Result<()> {
     Ok(())
 }
 
-fn await_health(lab: &Lab, desk: &Workstation) -> Result<()> {
+pub(super) fn await_health(lab: &Lab, desk: &Workstation) -> Result<()> {
     desk.await_output("quorate status --all", HEALTHY, 240)?;
     lab.masters.iter().try_for_each(await_service)
 }
@@ -223,35 +224,6 @@ pub fn a_snapshot_is_recovered_when_no_data_is_left(lab: &mut Lab) -> Result<()>
         let printed = desk.run("quorate recover 2>&1 | grep -o \"quorate recover --from m2 --snapshot [^' ]*\"")?;
         desk.run(&format!("{printed}\n{} --yes", recovery("Recover from a survivor")?[1]))?;
         await_service(&lab.masters[1])
-    })
-}
-
-/// Runs the page's command, and requires that every host is off within five minutes.
-pub(super) fn power_down(lab: &mut Lab, desk: &Workstation, command: &str, code: i32) -> Result<()> {
-    let start = Instant::now();
-    desk.expect(command, code, "m2  no longer answers")?;
-    for host in lab.masters.iter_mut().chain(&mut lab.workers).filter(|host| host.is_on()) {
-        host.await_off(Duration::from_secs(300).saturating_sub(start.elapsed()))?;
-    }
-    println!("  the site is off after {:.0?}", start.elapsed());
-    Ok(())
-}
-
-pub fn a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order(lab: &mut Lab) -> Result<()> {
-    seeded(lab, |lab, _| {
-        let desk = set_up(lab)?;
-        // This site has no Kubernetes.
-        let command = emergency("Power the site down")?[0].replace(" --workers", "");
-        for (dead, order) in [(None, [2, 1, 0]), (Some(0), [0, 2, 1])] {
-            dead.into_iter().try_for_each(|at: usize| lab.masters[at].cut_power())?;
-            power_down(lab, &desk, &command, if dead.is_some() { 8 } else { 0 })?;
-            for at in order {
-                lab.boot(at)?;
-                std::thread::sleep(Duration::from_secs(20));
-            }
-            await_health(lab, &desk)?;
-        }
-        Ok(())
     })
 }
 

@@ -1,8 +1,8 @@
 //! `quorate kubernetes` with real kubeadm and kubelet. This file switches the machines; tests/kube/lifecycle has the
 //! administrator's commands and the checks.
 
-use super::drills::power_down;
 use super::migration::admit;
+use super::poweroff::power_down;
 use super::safety::eventually;
 use super::servers::seeded;
 use super::turn::gone_down;

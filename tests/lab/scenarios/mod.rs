@@ -25,6 +25,7 @@ mod moment;
 mod oncall;
 mod packages;
 mod planned_chaos;
+mod poweroff;
 mod progress;
 mod recorded;
 mod recovery;
@@ -92,7 +93,7 @@ pub const DRILLS: &[Named<Lab>] = scenarios![
     drills::a_survivor_serves_alone_and_then_lost_masters_return_or_new_ones_join,
     drills::a_snapshot_is_recovered_when_no_data_is_left,
     drills::a_site_is_renumbered_also_beside_a_dead_master,
-    drills::a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order,
+    poweroff::a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order,
 ];
 
 /// Clusters that other software runs: `make test-migration`.
