@@ -105,6 +105,9 @@ pub struct Desired {
     pub cluster: ClusterId,
     /// The manifest's generation.
     pub generation: Generation,
+    /// The manifest's date.
+    #[serde(default)]
+    pub issued_at: jiff::Timestamp,
     /// Risks that the signer took knowingly.
     pub acknowledged: Acknowledgements,
     /// The manifest's digest; what masters compare when they attest.
@@ -127,6 +130,7 @@ impl Desired {
             earlier,
             cluster: manifest.cluster_id.clone(),
             generation: manifest.generation,
+            issued_at: manifest.issued_at,
             acknowledged: manifest.acknowledged.clone(),
             digest: manifest.digest,
             settings: manifest.settings.clone(),
@@ -158,6 +162,16 @@ impl Desired {
             EtcdPhase::Recovery(order) => order.lost != cluster,
             EtcdPhase::Genesis => true,
         }
+    }
+
+    /// Returns the date and generation of the manifest.
+    pub fn edition(&self) -> cluster::Edition {
+        cluster::Edition { issued_at: self.issued_at, generation: self.generation }
+    }
+
+    /// Returns the recovery that the manifest orders.
+    pub fn recovery(&self) -> Option<&crate::manifest::Recovery> {
+        if let EtcdPhase::Recovery(order) = &self.phase { Some(order) } else { None }
     }
 
     /// Returns whether `formed.follows` gives up `cluster`.

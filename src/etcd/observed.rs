@@ -112,6 +112,16 @@ impl Observed {
         }
     }
 
+    /// Returns whether this master has refuted the order in force.
+    pub fn is_refuted(&self) -> bool {
+        self.recovery.as_ref().is_some_and(|recovery| recovery.is_refuted)
+    }
+
+    /// Returns whether `cluster` is the current one, and has a quorum.
+    pub fn has_quorum(&self, cluster: u64) -> bool {
+        self.view.as_ref().is_some_and(|view| view.cluster == cluster)
+    }
+
     /// Returns what to report in place of a lost quorum, if this host has no quorum read and a peer refuses it. The
     /// cluster may be healthy, and have revoked this host's certificate while it was off.
     pub fn shut_out(&self) -> Option<Advice> {
@@ -178,4 +188,10 @@ pub struct RecoverySeen {
     pub now: jiff::Timestamp,
     /// The answer of this master's own peer port: etcd serves clients only once it has seen a leader, this at once.
     pub own_port: PeerSeen,
+    /// The peer port of the master that restores the data; asked only if the order discards a live cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_port: Option<PeerSeen>,
+    /// True if this master has read the given-up cluster with quorum under the order in force.
+    #[serde(default)]
+    pub is_refuted: bool,
 }

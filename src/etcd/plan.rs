@@ -145,6 +145,9 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
         DataDirectory::Absent | DataDirectory::Empty => empty::empty(desired, seen, material, marker),
     };
     if let Turn::Beside(blocked) = turn {
+        // The manifest lists the masters of another cluster, and no rule has checked that this one can reach that list.
+        let kept = plan.steps.iter().take_while(|step| !step.action.changes_members()).count();
+        plan.steps.truncate(kept);
         plan.block(blocked);
     }
     plan
@@ -190,6 +193,7 @@ fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Opt
     };
     if let (Some(own), EtcdPhase::Formed { cluster_id }) = (cluster, &desired.phase)
         && own != *cluster_id
+        && !seen.is_refuted()
     {
         let why = format!("this master's data is of etcd cluster {own:x}, the manifest names {cluster_id:x}");
         plan.block(other_cluster(desired, seen, *cluster_id, why));

@@ -318,11 +318,13 @@ object! {
         "from" from: NodeName = required("only one master's data can be kept, and only you can choose it"),
         /// SHA-256 of a snapshot to restore, in /var/lib/quorate/etcd/snapshots on 'from'.
         "snapshot" snapshot: Digest = default("the data that 'from' has"),
-        /// The backup to restore if no master has data. Deliver it to 'from' as 'backup.db'.
+        /// The backup to restore. 'quorate apply' copies it to 'from' as 'backup.db'.
         "backup" backup: DroppedBackup = default("the data that 'from' has, or 'snapshot'"),
         /// The 'from' of an earlier recovery of the same cluster, which this one cancels. Any data that it restored is
         /// archived.
         "insteadOf" instead_of: NodeName = default("there was no earlier recovery") like "m2",
+        /// The data that you give up on purpose: a survivor's `newer-data`, or a `live-cluster` that has a quorum.
+        "discards" discards: super::Discards = default("the source has to be the newest data of a lost cluster"),
         /// The deadline for starting the recovery, at most a day after 'issuedAt'.
         "expiresAt" expires_at: jiff::Timestamp = required("an old manifest must not be able to start a recovery")
             like "2026-11-23T06:00:00Z",

@@ -71,6 +71,7 @@ mod tests {
             snapshot: None,
             backup: None,
             instead_of: instead_of.map(|name| name.parse().unwrap()),
+            discards: None,
             expires_at: jiff::Timestamp::MAX,
         }
     }

@@ -259,6 +259,7 @@ fn criteria<'a>(
         image,
         clock,
         provisioning_awaited: false,
+        kept_cluster: kept.and_then(|kept| super::refuted::kept_cluster(paths, &kept.in_force.manifest.get().etcd)),
         has_marker: paths.markers().join(super::succession::MARKER).try_exists().unwrap_or(true),
     })
 }

@@ -25,6 +25,7 @@ pub mod next;
 pub mod parse;
 pub mod ranges;
 pub mod refusal;
+pub mod refuted;
 pub mod role;
 pub mod scalar;
 pub mod schema;
@@ -435,6 +436,25 @@ pub struct Recovery {
     pub instead_of: Option<NodeName>,
     /// `expiresAt`: not begun any more from then on.
     pub expires_at: jiff::Timestamp,
+    /// `discards`: the data that the signer gives up on purpose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discards: Option<Discards>,
+}
+
+impl Recovery {
+    /// Returns whether it stops a cluster that has a quorum.
+    pub fn discards_live_cluster(&self) -> bool {
+        self.discards == Some(Discards::LiveCluster)
+    }
+}
+
+/// `spec.etcd.recovery.discards`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Discards {
+    /// A survivor's data, which is newer than the source.
+    NewerData,
+    /// A cluster that works.
+    LiveCluster,
 }
 
 /// `spec.etcd.recovery.backup`: the backup that was dropped beside the manifest.

@@ -417,6 +417,7 @@ fn recovery(written: document::Recovery) -> Option<Recovery> {
         backup,
         instead_of: written.instead_of.map(|written| written.value),
         expires_at: written.expires_at?.value,
+        discards: written.discards.map(|written| written.value),
     })
 }
 

@@ -20,7 +20,7 @@ pub use target::{HttpUrl, HttpsUrl, Socket};
 
 use super::document::{ApiVersion, Day, Kind, Phase};
 use super::role::MasterRole;
-use super::{ApiService, Environment, Transport, VrrpChecksum, VrrpVersion};
+use super::{ApiService, Discards, Environment, Transport, VrrpChecksum, VrrpVersion};
 use crate::ident::{ClusterId, ClusterName, Digest, IdentError, LinkLabel, MachineId, NodeName};
 use crate::trust::moment;
 use crate::version::ImageVersion;
@@ -104,6 +104,7 @@ word_scalar! {
     Kind: "a known kind", "ClusterManifest" => Kind;
     Environment: "an environment", "production" => Environment::Production, "test" => Environment::Test;
     ApiService: "a choice of endpoints", "masters" => ApiService::Masters, "vip" => ApiService::Vip;
+    Discards: "a kind of data", "newer-data" => Discards::NewerData, "live-cluster" => Discards::LiveCluster;
     MasterRole: "a role", "server" => MasterRole::Server, "arbiter" => MasterRole::Arbiter;
     Transport: "a transport", "multicast" => Transport::Multicast, "unicast" => Transport::Unicast;
     VrrpVersion: "a version of VRRP", "v3" | "3" => VrrpVersion::V3, "v2" | "2" => VrrpVersion::V2;

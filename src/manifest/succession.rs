@@ -32,7 +32,7 @@ pub enum SuccessionError {
     /// The etcd cluster exists, and the new manifest names another.
     #[error(
         "the etcd cluster is {formed:016x} and 'etcd' names {named:016x}; a cluster's id never changes: keep \
-         'formed: {{ clusterId: \"{formed:016x}\" }}', or after a recovery add 'follows: \"{formed:016x}\"'"
+         'formed: {{ clusterId: \"{formed:016x}\" }}'. 'quorate fetch' gets the manifest in force"
     )]
     OtherEtcd {
         /// The cluster that exists.
@@ -42,8 +42,8 @@ pub enum SuccessionError {
     },
     /// It gives up an etcd cluster that is not the one in force.
     #[error(
-        "the etcd cluster is {formed:016x} and 'recovery' gives up {lost:016x}; read the id of the lost cluster from \
-         'quorate status' and sign again"
+        "the etcd cluster is {formed:016x} and 'recovery' gives up {lost:016x}; run 'quorate fetch', and if \
+         the quorum is lost, 'quorate recover'"
     )]
     OtherLost {
         /// The cluster that exists.
@@ -99,6 +99,17 @@ pub enum SuccessionError {
     },
 }
 
+/// Does what [`judge`] does on a host that has refuted the cluster id of `before`, and runs the cluster `kept`.
+///
+/// # Errors
+/// As [`judge`].
+pub fn judge_keeping(before: &Manifest, after: &Manifest, kept: Option<u64>) -> Result<(), SuccessionError> {
+    judge(before, after).or_else(|error| match kept {
+        Some(cluster_id) => judge(&Manifest { etcd: EtcdPhase::Formed { cluster_id }, ..before.clone() }, after),
+        None => Err(error),
+    })
+}
+
 /// Judges whether `after` may follow `before`. Which generation may follow which is `trust::rollback`'s question.
 ///
 /// # Errors
@@ -129,7 +140,10 @@ pub fn judge(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError>
         (EtcdPhase::Recovery(recovery), EtcdPhase::Genesis) => {
             return Err(SuccessionError::GenesisAgain { formed: recovery.lost });
         }
-        (EtcdPhase::Formed { cluster_id: formed }, EtcdPhase::Recovery(Recovery { lost, .. })) if formed != lost => {
+        // After a gap, it may give up a cluster that came from a recovery which this host has missed.
+        (EtcdPhase::Formed { cluster_id: formed }, EtcdPhase::Recovery(Recovery { lost, .. }))
+            if formed != lost && after.generation.0.saturating_sub(before.generation.0) <= 2 =>
+        {
             return Err(SuccessionError::OtherLost { formed: *formed, lost: *lost });
         }
         // After a recovery the cluster has an id that no manifest could know: the hosts compare it with what they run.
@@ -246,7 +260,7 @@ mod tests {
         assert_eq!(
             judge(&manifest(1, formed(7)), &manifest(2, formed(8))).unwrap_err().to_string(),
             "the etcd cluster is 0000000000000007 and 'etcd' names 0000000000000008; a cluster's id never changes: keep \
-             'formed: { clusterId: \"0000000000000007\" }', or after a recovery add 'follows: \"0000000000000007\"'"
+             'formed: { clusterId: \"0000000000000007\" }'. 'quorate fetch' gets the manifest in force"
         );
     }
 
@@ -261,6 +275,7 @@ mod tests {
                 snapshot: None,
                 backup: None,
                 instead_of: None,
+                discards: None,
                 expires_at: jiff::Timestamp::MAX,
             })
         };
@@ -358,6 +373,7 @@ mod tests {
             snapshot: None,
             backup: None,
             instead_of: instead_of.map(|name| name.parse().unwrap()),
+            discards: None,
             expires_at: jiff::Timestamp::MAX,
         })
     }

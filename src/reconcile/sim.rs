@@ -204,6 +204,7 @@ impl SimHost {
         (self.etcd == UnitState::Active).then(|| View {
             unreadable: None,
             unreadable_marks: BTreeMap::new(),
+            edition: None,
             cluster: ETCD_CLUSTER,
             members: self.listed.clone(),
             leader: MEMBER,

@@ -203,6 +203,7 @@ fn one_follower_takes_a_backup_and_it_brings_back_a_cluster_of_which_nothing_els
             snapshot: Some(record.snapshot),
             backup: Some(DroppedBackup { digest: record.snapshot, taken_at: Some(record.taken_at) }),
             instead_of: None,
+            discards: None,
             expires_at: "9999-01-01T00:00:00Z".parse().unwrap(),
         };
         hosts.iter_mut().for_each(|host| take(host, EtcdPhase::Recovery(order.clone())));
@@ -271,6 +272,7 @@ fn three_blank_masters_are_back_from_a_backup_in_a_time_that_is_told() {
             snapshot: Some(record.snapshot),
             backup: Some(DroppedBackup { digest: record.snapshot, taken_at: Some(record.taken_at) }),
             instead_of: None,
+            discards: None,
             expires_at: "9999-01-01T00:00:00Z".parse().unwrap(),
         };
         hosts.iter_mut().for_each(|host| take(host, EtcdPhase::Recovery(order.clone())));

@@ -32,6 +32,7 @@ fn direct(host: &mut Host, from: u8, lost: u64, expires_at: &str) {
         snapshot: None,
         backup: None,
         instead_of: None,
+        discards: None,
         expires_at: expires_at.parse().unwrap(),
     };
     take(host, EtcdPhase::Recovery(order));
@@ -211,6 +212,7 @@ fn a_snapshot_that_the_directive_names_by_its_digest_replaces_data_that_nobody_h
             snapshot: Some(digest),
             backup: None,
             instead_of: None,
+            discards: None,
             expires_at: NEVER_EXPIRES.parse().unwrap(),
         };
         std::fs::create_dir_all(&kept).unwrap();

@@ -118,6 +118,7 @@ impl Formation {
             phase: EtcdPhase::Genesis,
             follows: None,
             earlier: quorate::manifest::earlier::Earlier::Clear,
+            issued_at: Default::default(),
             acknowledged: Default::default(),
             settings: Default::default(),
             cluster: "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap(),

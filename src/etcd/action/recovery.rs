@@ -18,6 +18,11 @@ pub enum RecoveryStep {
         /// The snapshot to restore, if not the data of this master.
         snapshot: Option<Digest>,
     },
+    /// Note that the cluster which the manifest gives up has a quorum, so that the order is never carried out.
+    Refute {
+        /// That cluster.
+        live: u64,
+    },
     /// Restore the data into a new directory, as the first member of a new cluster.
     Restore {
         /// The recovery that is restored.
@@ -40,6 +45,7 @@ impl fmt::Display for RecoveryStep {
             RecoveryStep::Affirm { lost, .. } => {
                 write!(f, "affirm that etcd cluster {lost:x} is lost, and begin its recovery")
             }
+            RecoveryStep::Refute { live } => write!(f, "record that etcd cluster {live:x} works and is not given up"),
             RecoveryStep::Restore { begun: Begun { snapshot: Some(snapshot), .. } } => {
                 write!(f, "restore snapshot {} as a new etcd cluster", snapshot.short())
             }

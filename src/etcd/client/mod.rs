@@ -166,11 +166,12 @@ impl Endpoint {
         let genesis = self.recorded_genesis().await?;
         // All at once: each is at least as fresh as the read before.
         let list = self.ask("member list", READ_DEADLINE, MemberListRequest {});
-        let (list, status, change, recovered, marks, claimed, turn) = tokio::try_join!(
+        let (list, status, change, recovered, edition, marks, claimed, turn) = tokio::try_join!(
             list,
             self.status(),
             self.recorded_change(),
             self.recovered(),
+            self.recorded_edition(),
             self.marks(),
             self.claimed(),
             self.turn()
@@ -187,6 +188,7 @@ impl Endpoint {
             genesis: genesis.unwrap_or_default().map(|record| record.round.nonce),
             generation: change.unwrap_or_default().map(|record| record.generation),
             recovered: recovered.unwrap_or_default(),
+            edition,
             unreadable_marks: marks
                 .iter()
                 .filter_map(|(name, mark)| Some((name.clone(), mark.clone().err()?)))

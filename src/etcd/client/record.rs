@@ -2,6 +2,7 @@
 
 use super::messages::{Compare, PutRequest, RangeRequest, RequestOp};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
+use crate::etcd::cluster::Edition;
 use crate::etcd::marker::round::Round;
 use crate::ident::{Generation, NodeName};
 use serde::de::DeserializeOwned;
@@ -48,7 +49,28 @@ pub enum Stage {
     Done,
 }
 
+/// The key under which the cluster records the [`Edition`] of its latest manifest.
+pub const EDITION_KEY: &str = "/quorate/manifest";
+
 impl Endpoint {
+    /// Records `edition`, unless a later one is on record.
+    ///
+    /// # Errors
+    /// There is no quorum or no answer.
+    pub async fn record_edition(&self, edition: Edition) -> Result<(), ClientError> {
+        if self.recorded_edition().await? >= Some(edition) {
+            return Ok(());
+        }
+        let value = serde_json::to_vec(&edition).unwrap_or_default();
+        self.ask("manifest record", WRITE_DEADLINE, PutRequest { key: EDITION_KEY.into(), value, lease: 0 }).await?;
+        Ok(())
+    }
+
+    /// Reads the edition with quorum. Without a readable one, the generation of the last change decides.
+    pub(super) async fn recorded_edition(&self) -> Result<Option<Edition>, ClientError> {
+        Ok(self.recorded(RangeRequest::key(EDITION_KEY)).await?.unwrap_or_default())
+    }
+
     /// Records the genesis, unless a record is there.
     ///
     /// # Errors

@@ -80,7 +80,10 @@ pub struct View {
     pub generation: Option<Generation>,
     /// The recovery that the cluster came out of, as recorded in it.
     pub recovered: Option<Recovered>,
-    /// The error, if one of the three records above cannot be read. No membership changes while this is set.
+    /// The latest manifest under which its members ran; none if they run a release up to 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<Edition>,
+    /// The error, if the record of the genesis, a change or a recovery cannot be read. No membership changes while this is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable: Option<String>,
     /// The furthest state that each master recorded of its own member; any master could have written it.
@@ -107,6 +110,16 @@ impl View {
     pub fn replaces(&self, cluster: u64) -> bool {
         self.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&cluster))
     }
+}
+
+/// The age of a manifest. The date comes first, because a recovery drafted from an old file repeats a generation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Edition {
+    /// Its date.
+    pub issued_at: jiff::Timestamp,
+    /// Its generation.
+    pub generation: Generation,
 }
 
 /// The whole cluster in one look with quorum: what the turn is judged by.

@@ -8,6 +8,7 @@ use crate::etcd::recovery::snapshot;
 use crate::etcd::task::node::Node;
 use crate::etcd::{DataDirectory, EtcdError, observe};
 use crate::ident::ClusterId;
+use crate::manifest::{EtcdPhase, refuted};
 use crate::paths::Paths;
 use async_trait::async_trait;
 use std::path::PathBuf;
@@ -32,6 +33,14 @@ impl Node for Paths {
 
     fn write_marker(&self, marker: &Marker) -> Result<(), EtcdError> {
         Ok(store::write(self, marker)?)
+    }
+
+    fn is_refuted(&self, order: &EtcdPhase) -> bool {
+        refuted::has(self, order)
+    }
+
+    fn refute(&self, order: &EtcdPhase) -> Result<(), EtcdError> {
+        Ok(refuted::add(self, order)?)
     }
 
     fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, Formers) {

@@ -45,7 +45,13 @@ pub(crate) async fn look(
     seen.denied = denial.0.into_inner().filter(|_| seen.view.is_none());
     if needs::given_up(desired, &seen.held) {
         let own_port = network.members(&desired.me, desired.address).await;
-        seen.recovery = Some(RecoverySeen { now: node.now(), own_port });
+        let source = desired.recovery().filter(|order| order.discards_live_cluster()).map(|order| &order.from);
+        let source_port = match source.and_then(|name| desired.members.get_key_value(name)) {
+            Some((name, address)) => Some(network.members(name, *address).await),
+            None => None,
+        };
+        let is_refuted = node.is_refuted(&desired.phase);
+        seen.recovery = Some(RecoverySeen { now: node.now(), own_port, source_port, is_refuted });
     }
     if let Some(view) = seen.view.as_ref().filter(|_| needs::hashes(desired, seen, noted)) {
         seen.hashes = Some(daily::again(&seen.places, view, network).await);

@@ -44,6 +44,7 @@ pub(in crate::etcd) fn desired() -> Desired {
         phase: EtcdPhase::Genesis,
         follows: None,
         earlier: crate::manifest::earlier::Earlier::Clear,
+        issued_at: Default::default(),
         acknowledged: Default::default(),
         settings: Default::default(),
         cluster: "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap(),
@@ -108,6 +109,7 @@ pub(in crate::etcd) fn view(members: impl IntoIterator<Item = Listed>) -> Option
     Some(View {
         unreadable: None,
         unreadable_marks: BTreeMap::new(),
+        edition: None,
         cluster: ETCD,
         members,
         leader: 1,
@@ -252,6 +254,7 @@ pub(in crate::etcd) fn outline(desired: &Desired, seen: &Observed) -> String {
             Action::WriteMarker { marker: Marker::Recovering { .. } } => "aside",
             Action::WriteMarker { .. } => "marker",
             Action::Recovery(RecoveryStep::Affirm { .. }) => "affirm",
+            Action::Recovery(RecoveryStep::Refute { .. }) => "refute",
             Action::Recovery(RecoveryStep::Restore { .. }) => "restore",
             Action::Recovery(RecoveryStep::Record { .. }) => "record-recovery",
             Action::Care(CareStep::Take { .. }) => "take",

@@ -27,7 +27,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
         return Some(Code::RecoveryExpired.refused(
             RECOVER,
             why,
-            "for a later 'expiresAt', repeat 'quorate recover' with the same options and '--from' master, then apply",
+            "repeat 'quorate recover' with the same options, and apply its new draft",
         ));
     }
     if let Some(blocked) = another_may_be_under_way(desired, seen, order) {
@@ -35,7 +35,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
     }
     let ports = seen.peers.iter().chain(std::iter::once((&desired.me, &recovery.own_port)));
     let (up, voters) = running(desired, order.lost, ports);
-    (up >= quorum(voters)).then(|| {
+    (up >= quorum(voters) && !order.discards_live_cluster()).then(|| {
         let why = format!("{up} of {voters} voters of etcd cluster {:x} run: that is a majority", order.lost);
         Code::RecoveryNotNeeded.refused(RECOVER, why, "restore the network between them; the cluster is not lost")
     })

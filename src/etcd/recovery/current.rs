@@ -6,13 +6,20 @@ use crate::etcd::cluster::View;
 use crate::etcd::{Desired, Observed};
 use crate::manifest::EtcdPhase;
 use crate::plan::Blocked;
+use crate::systemd::UnitState;
 
 const STOPPED: &str = "etcd stays stopped";
 
 /// Returns the view of the current cluster, if `views` has one. Of equally good views, the first wins.
 pub fn choose(desired: &Desired, own: Option<u64>, views: &[View]) -> Option<View> {
+    let replaces = |other: &View, view: &View| {
+        // This master's manifest may be older than those of both clusters.
+        let is_outdated = other.edition.is_some() && other.edition < view.edition;
+        is_successor(desired, other, view.cluster) && !is_outdated
+    };
     let is_given_up = |view: &View| {
-        desired.gives_up(view.cluster) || views.iter().any(|other| is_successor(desired, other, view.cluster))
+        // A member has to see the quorum of its own cluster, to refute an order that gives it up.
+        (desired.gives_up(view.cluster) && own != Some(view.cluster)) || views.iter().any(|other| replaces(other, view))
     };
     // 'follows' names only the last of several lost clusters.
     let is_unrelated = |view: &View| {
@@ -44,6 +51,8 @@ pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
                 "run 'quorate etcd archive --yes' here; this master then joins as a new member",
             ))
         }
+        // Without a sight of the named cluster, 'follows' keeps a member from starting, and stops none that serves.
+        _ if seen.unit == UnitState::Active || seen.has_quorum(own) || seen.is_refuted() => None,
         (_, EtcdPhase::Formed { cluster_id }) if desired.gives_up(own) => Some(Code::RecoveryPending.waiting(
             STOPPED,
             format!("this master's data is of etcd cluster {own:x}, which the manifest gives up"),
@@ -58,17 +67,25 @@ pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
 
 /// Returns the refusal of a master that has missed the recovery of `lost`.
 pub fn outdated_manifest(view: &View, lost: u64) -> Blocked {
+    let View { cluster, from, .. } = view;
     Code::ClusterReplaced.refused(
         STOPPED,
-        format!("a recovery has replaced etcd cluster {lost:x} with {:x}, which {} runs", view.cluster, view.from),
+        match view.replaces(lost) {
+            true => format!("a recovery has replaced etcd cluster {lost:x} with {cluster:x}, which {from} runs"),
+            false => format!("{from} runs etcd cluster {cluster:x} under a later manifest than that of {lost:x}"),
+        },
         "deliver the current manifest with 'quorate apply --key KEY'; this master then archives any old data and joins",
     )
 }
 
-/// Returns whether the cluster of `view` has replaced `cluster`. A manifest that is newer than the recovery and keeps
-/// `cluster` has cancelled that recovery.
+/// Returns whether the cluster of `view` has replaced `cluster`. Of two clusters that meet, the one with the later
+/// manifest goes on. So a recovery beats the masters that missed it, and a manifest that keeps `cluster` cancels it.
 pub fn is_successor(desired: &Desired, view: &View, cluster: u64) -> bool {
-    view.replaces(cluster) && (is_named(desired, view) || view.generation > Some(desired.generation))
+    let is_later = match view.edition {
+        Some(edition) => view.cluster != cluster && edition > desired.edition(),
+        None => view.replaces(cluster) && view.generation > Some(desired.generation),
+    };
+    is_later || (view.replaces(cluster) && is_named(desired, view))
 }
 
 /// Returns whether the manifest names this cluster, or the recovery that made it.

@@ -8,6 +8,7 @@ use crate::etcd::cluster::{PeerSeen, Recovered};
 use crate::etcd::marker::{Begun, Marker, Stage};
 use crate::etcd::task::Task;
 use crate::ident::{Digest, NodeName};
+use crate::manifest::Recovery;
 use crate::plan::Hold;
 use crate::quorum::quorum;
 use futures_util::future::join_all;
@@ -25,7 +26,9 @@ impl Task<'_> {
     /// Affirms the loss and writes the marker, after which there is no way back.
     pub(crate) async fn affirm(&self, lost: u64, member: u64, snapshot: Option<Digest>) -> Result<(), EtcdError> {
         let (mut since, mut said) = (Instant::now(), String::new());
-        while since.elapsed() < AFFIRMED_AFTER {
+        // The other members of a live cluster stop after this one, and the restore waits for that.
+        let is_live = self.desired.recovery().is_some_and(Recovery::discards_live_cluster);
+        while !is_live && since.elapsed() < AFFIRMED_AFTER {
             let ports = self.look(lost).await?;
             let shows_it =
                 matches!(ports.get(&self.desired.me), Some(PeerSeen::Members { cluster, .. }) if *cluster == lost);
@@ -79,6 +82,9 @@ impl Task<'_> {
         let mut ports = BTreeMap::new();
         for (name, read, port) in join_all(asked).await {
             if let Some(view) = read {
+                if view.cluster == lost {
+                    self.node.refute(&self.desired.phase)?;
+                }
                 return Err(self.refused(format!("{name} reads etcd cluster {:x} with quorum", view.cluster)));
             }
             ports.insert(name.clone(), port);
@@ -102,6 +108,7 @@ impl Task<'_> {
                 stage: record::Stage::Done,
             })
             .await?;
+            own.record_edition(self.desired.edition()).await?;
             let mut given_up = view.recovered.map(|recovered| recovered.given_up).unwrap_or_default();
             if !given_up.contains(&begun.lost) {
                 given_up.push(begun.lost);

@@ -7,6 +7,7 @@
 pub mod begin;
 pub mod current;
 pub mod dropped;
+mod live;
 pub mod loss;
 pub mod plan;
 pub mod restore;

@@ -3,7 +3,7 @@
 //! Pure. It speaks up for a master that has begun a recovery, that a directive names, that has data of a cluster which
 //! is given up, or that has no data while a directive is in force. For all others the ordinary rows hold.
 
-use super::{RECOVER, begin, current};
+use super::{RECOVER, begin, current, live};
 use crate::code::Code;
 use crate::etcd::action::aside::{Ended, put_aside};
 use crate::etcd::cluster::{PeerSeen, View};
@@ -50,6 +50,10 @@ pub fn turn(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Turn
             (None, EtcdPhase::Recovery(order)) if own_cluster(seen, marker) == Some(order.lost) => {
                 with_data(desired, seen, order, marker)
             }
+            (None, EtcdPhase::Formed { cluster_id }) => match seen.data_cluster().filter(|own| own != cluster_id) {
+                Some(own) => refuted(desired, seen, own).unwrap_or(Turn::Ordinary),
+                None => Turn::Ordinary,
+            },
             _ => Turn::Ordinary,
         },
         (_, DataDirectory::Absent | DataDirectory::Empty, EtcdPhase::Recovery(order)) => {
@@ -57,6 +61,12 @@ pub fn turn(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Turn
         }
         _ => Turn::Ordinary,
     }
+}
+
+/// Returns the turn of a master that refutes the order to give up `cluster`, or has done so.
+fn refuted(desired: &Desired, seen: &Observed, cluster: u64) -> Option<Turn> {
+    let refusal = || live::refusal(desired, seen, cluster).map(Turn::Beside);
+    live::refutation(desired, seen, cluster).map(Turn::Instead).or_else(refusal)
 }
 
 /// Returns a master that has begun goes on from its marker, whatever the time.
@@ -82,6 +92,14 @@ fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Marker>, begun:
         return turn;
     }
     let why = format!("the recovery of etcd cluster {:x} is under way", begun.lost);
+    // The lost masters may have returned while this one was off. Restored data may have taken writes, so it goes on.
+    if (begun.stage, &seen.data) != (Stage::Aside, &DataDirectory::HasWal) && desired.recovery().is_some() {
+        match refuted(desired, seen, begun.lost) {
+            Some(Turn::Beside(blocked)) => return only(blocked),
+            Some(turn) => return turn,
+            None => {}
+        }
+    }
     match (begun.stage, &seen.data) {
         (Stage::Affirmed, DataDirectory::HasWal) => {
             let mut plan = stop(seen, &why);
@@ -100,6 +118,11 @@ fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Marker>, begun:
             ),
             _ => Turn::Ordinary,
         },
+        (Stage::Aside, _)
+            if let Some(wait) = desired.recovery().and_then(|it| live::still_running(desired, seen, it)) =>
+        {
+            only(wait)
+        }
         (Stage::Aside, _) => {
             let mut plan = stop(seen, &why);
             plan.step(Action::Recovery(Step::Restore { begun: begun.clone() }), why);
@@ -244,8 +267,17 @@ fn given_up(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Opti
 
 /// Returns a master with data of the cluster that the directive gives up.
 fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Option<&Marker>) -> Turn {
+    if let Some(turn) = refuted(desired, seen, order.lost) {
+        return turn;
+    }
+    if let Some(blocked) = live::gives_way(seen, order).filter(|_| order.from != desired.me) {
+        let mut plan = stop(seen, &blocked.why);
+        plan.block(blocked);
+        return Turn::Instead(plan);
+    }
     match &seen.view {
-        Some(view) if view.cluster == order.lost => return Turn::Beside(not_lost(desired, order)),
+        Some(view) if view.cluster == order.lost && order.discards_live_cluster() => {}
+        Some(view) if view.cluster == order.lost => return Turn::Beside(not_lost(order)),
         Some(view) => return Turn::Beside(unrecorded(view, order)),
         None => {}
     }
@@ -274,16 +306,14 @@ fn without_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Op
     if matches!(seen.unit, UnitState::Active | UnitState::Changing) {
         return Turn::Ordinary;
     }
-    let only = |blocked| {
-        let mut plan = Plan::default();
-        plan.block(blocked);
-        Turn::Instead(plan)
-    };
-    match &seen.view {
-        Some(view) if view.cluster == order.lost => return only(not_lost(desired, order)),
-        Some(view) if view.replaces(order.lost) => return Turn::Ordinary,
-        Some(view) => return only(unrecorded(view, order)),
-        None => {}
+    match (&seen.view, refuted(desired, seen, order.lost)) {
+        (Some(view), _) if view.replaces(order.lost) => return Turn::Ordinary,
+        (_, Some(Turn::Beside(blocked))) => return only(blocked),
+        (_, Some(turn)) => return turn,
+        (Some(view), _) if view.cluster == order.lost && order.discards_live_cluster() => {}
+        (Some(view), _) if view.cluster == order.lost => return only(not_lost(order)),
+        (Some(view), _) => return only(unrecorded(view, order)),
+        (None, _) => {}
     }
     if order.from != desired.me {
         return only(awaits(order));
@@ -345,18 +375,12 @@ fn affirm(order: &Recovery, member: u64) -> Plan<Action> {
     one(Action::Recovery(step), "spec.etcd.recovery names this master")
 }
 
-/// Only the recovering master knows that no new cluster exists, so only it advises cancelling the recovery.
-fn not_lost(desired: &Desired, Recovery { lost, from, .. }: &Recovery) -> Blocked {
+/// Only the recovering master knows that no new cluster exists, so the others do not advise cancelling the recovery.
+fn not_lost(Recovery { lost, from, .. }: &Recovery) -> Blocked {
     Code::RecoveryNotNeeded.refused(
         RECOVER,
         format!("etcd cluster {lost:x} reads with quorum: it is not lost"),
-        if *from == desired.me {
-            format!("sign a new generation with 'formed: {{ clusterId: \"{lost:016x}\" }}' in place of 'recovery'")
-        } else {
-            format!(
-                "connect this master to {from}, which may have recovered already, and follow 'quorate status' there"
-            )
-        },
+        format!("connect this master to {from}, which may have recovered already, and follow 'quorate status' there"),
     )
 }
 
@@ -375,8 +399,12 @@ fn awaits(order: &Recovery) -> Blocked {
 }
 
 fn refuse(why: String, unblock: &str) -> Turn {
+    only(Code::RecoveryConflict.refused(RECOVER, why, unblock))
+}
+
+fn only(blocked: Blocked) -> Turn {
     let mut plan = Plan::default();
-    plan.block(Code::RecoveryConflict.refused(RECOVER, why, unblock));
+    plan.block(blocked);
     Turn::Instead(plan)
 }
 

@@ -48,6 +48,7 @@ impl Restore<'_> {
             }
             RecoveryStep::Restore { begun } => self.restore(begun),
             RecoveryStep::Record { .. } => self.sweep(),
+            RecoveryStep::Refute { .. } => Ok(()),
         }
     }
 
@@ -176,8 +177,7 @@ impl Restore<'_> {
         }
         Err(self.task.refused(refusal.unwrap_or_else(|| {
             format!(
-                "no '{}' is dropped here; 'quorate backup decrypt' on the workstation writes it, and it belongs beside the \
-                 manifest, for example into '{}'",
+                "no '{}' is dropped here; 'quorate apply --backup FILE' copies it from the workstation into '{}'",
                 dropped::DATABASE,
                 self.task.paths.var_drop().display()
             )

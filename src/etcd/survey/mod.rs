@@ -115,6 +115,9 @@ pub async fn publish(
     let status = endpoint.status().await?;
     let mark = secret.seal(Mark::of(&status));
     tokio::try_join!(endpoint.put_mark(&desired.me, &mark), endpoint.put_notice(&desired.me, text))?;
+    if desired.may_be(status.cluster) {
+        endpoint.record_edition(desired.edition()).await?;
+    }
     Ok(status)
 }
 

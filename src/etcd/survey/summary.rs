@@ -186,7 +186,9 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         }
         Evidence::Quorum(view) => (Some(view.cluster), Quorum::Held),
         // Reporting the given-up cluster's quorum as lost would invite a second recovery of it.
-        _ if seen.data_cluster().is_some_and(|own| desired.gives_up(own)) => (None, Quorum::Unknown),
+        _ if seen.data_cluster().is_some_and(|own| desired.gives_up(own)) && !seen.is_refuted() => {
+            (None, Quorum::Unknown)
+        }
         Evidence::NoQuorum { cluster } if seen.denied.is_some() => (Some(cluster), Quorum::Unknown),
         Evidence::NoQuorum { cluster } => (own_cluster(seen).or(Some(cluster)), Quorum::Lost),
         // No peer shows a cluster, and this master has the data of one: it exists. As long as a member knows a leader,

@@ -6,6 +6,7 @@ use crate::etcd::marker::round::Nonce;
 use crate::etcd::marker::{Held, Marker};
 use crate::etcd::{DataDirectory, EtcdError};
 use crate::ident::ClusterId;
+use crate::manifest::EtcdPhase;
 use async_trait::async_trait;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -21,6 +22,10 @@ pub trait Node: std::fmt::Debug {
     fn marker(&self) -> Held;
     /// Makes `marker` durable.
     fn write_marker(&self, marker: &Marker) -> Result<(), EtcdError>;
+    /// Returns whether this master has refuted `order`.
+    fn is_refuted(&self, order: &EtcdPhase) -> bool;
+    /// Makes it durable that `order` is refuted.
+    fn refute(&self, order: &EtcdPhase) -> Result<(), EtcdError>;
     /// Returns the state of the data directory, and the masters that may form `cluster`.
     fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, Formers);
     /// Saves a snapshot from `endpoint`, and returns its path.

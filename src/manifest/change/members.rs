@@ -107,6 +107,15 @@ fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             "no master bootstraps a cluster again, even after losing its data",
             None,
         ),
+        (_, EtcdPhase::Recovery(order)) if before.etcd != after.etcd && order.discards_live_cluster() => effects.add(
+            Part::Etcd,
+            format!("the live etcd cluster {:016x} is stopped; '{}' restores older data", order.lost, order.from),
+            "the API is down until then; each master archives its data and joins the new cluster",
+            Some(&match order.backup.and_then(|backup| backup.taken_at) {
+                Some(time) => format!("every write since {time:.0} is gone"),
+                None => "every write since that snapshot is gone".into(),
+            }),
+        ),
         (_, EtcdPhase::Recovery(Recovery { lost, from, snapshot, expires_at, .. })) if before.etcd != after.etcd => effects.add(
             Part::Etcd,
             match snapshot {
@@ -117,7 +126,13 @@ fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
                 "unless a majority of the lost cluster still runs, and not after {expires_at}; all old data is archived, \
                  and the others join the new cluster one after another"
             ),
-            Some("writes that only the other masters had are gone"),
+            Some(snapshot.map_or("writes that only the other masters had are gone", |_| "writes after that snapshot are gone")),
+        ),
+        (EtcdPhase::Recovery(order), EtcdPhase::Formed { cluster_id }) if order.lost == *cluster_id => effects.add(
+            Part::Etcd,
+            format!("the recovery is cancelled, and etcd cluster {cluster_id:016x} stays"),
+            "its members keep their data",
+            None,
         ),
         (was, EtcdPhase::Formed { cluster_id }) if is_recovered(was) => effects.add(
             Part::Etcd,
@@ -128,8 +143,14 @@ fn phase(before: &Manifest, after: &Manifest, effects: &mut Effects) {
         (EtcdPhase::Formed { cluster_id: was }, EtcdPhase::Formed { cluster_id }) if after.follows == Some(*was) => effects.add(
             Part::Etcd,
             format!("etcd cluster {was:016x} is given up for {cluster_id:016x} without a recovery"),
-            "every member of the first cluster stops",
-            Some("if that cluster is the live one, the API goes down"),
+            "a master that sees a quorum of the first cluster refuses this; any other does not start its member again",
+            Some("if the first cluster is the right one and has no quorum, it stays down"),
+        ),
+        (EtcdPhase::Formed { cluster_id: was }, EtcdPhase::Formed { cluster_id }) if before.follows == Some(*cluster_id) && was != cluster_id => effects.add(
+            Part::Etcd,
+            format!("the etcd cluster is {cluster_id:016x} again"),
+            &format!("only a master that has refused {was:016x} and still runs that cluster accepts this"),
+            None,
         ),
         (was, is) if was != is => effects.add(
             Part::Etcd,
@@ -149,7 +170,7 @@ fn second_recovery(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     }
     effects.add(
         Part::Etcd,
-        format!("the recovery of etcd cluster {lost:016x} from '{instead}' is cancelled, even if it has finished"),
+        format!("any recovery of etcd cluster {lost:016x} from '{instead}' is cancelled, even if it has finished"),
         &format!("'{instead}' stops etcd, archives what it restored, and joins the cluster that '{from}' makes"),
         Some("every write that a cluster restored on that master accepted since is gone from the running cluster"),
     );

@@ -1,6 +1,7 @@
 //! The rules for `spec.etcd`: one phase, and a recovery that names one of the masters and does not last.
 
 use super::Found;
+use crate::manifest::Discards;
 use crate::manifest::document::{Etcd, Master};
 use crate::yaml::read::Written;
 use jiff::{SignedDuration, Timestamp};
@@ -51,6 +52,19 @@ pub(super) fn check(
             "keep one: 'snapshot' for a file that is already on the 'from' master, 'backup' for one that you deliver",
         );
         found.see(&snapshot.place, "the snapshot");
+    }
+    if let Some(discards) = recovery.discards.as_ref().filter(|it| it.value == Discards::LiveCluster)
+        && (recovery.snapshot.is_none() && recovery.backup.is_none())
+        && found.all_read("spec.etcd.recovery")
+    {
+        found.invalid(
+            "recovery-source",
+            "spec.etcd.recovery.discards",
+            &discards.place,
+            "a live cluster is discarded, and neither 'snapshot' nor 'backup' is named".into(),
+            "only a backup or a snapshot can replace a cluster that works",
+            "draft the recovery with 'quorate recover --backup FILE --discard-newer-data'",
+        );
     }
     if let (Some(from), Some(instead)) = (&recovery.from, &recovery.instead_of)
         && from.value == instead.value

@@ -28,6 +28,8 @@ pub(super) struct Criteria<'a> {
     pub provisioning_awaited: bool,
     /// True when this host has agreed to a bootstrap or been an etcd member, or may have.
     pub has_marker: bool,
+    /// The etcd cluster that runs here, if this host has refuted the id in force.
+    pub kept_cluster: Option<u64>,
 }
 
 /// A manifest that is signed and valid by itself.
@@ -145,7 +147,7 @@ fn judge(here: &Criteria<'_>, offer: &Manifest) -> Result<(), (Class, String)> {
     }
     image_suffices(here.image, offer).map_err(|why| (Class::Unsafe, why))?;
     let Some(before) = here.in_force else { return Ok(()) };
-    succession::judge(before, offer).map_err(|error| (Class::Unsafe, error.to_string()))?;
+    succession::judge_keeping(before, offer, here.kept_cluster).map_err(|error| (Class::Unsafe, error.to_string()))?;
     if here.has_marker {
         succession::judge_bootstrapped(before, offer).map_err(|why| (Class::Unsafe, why))?;
     }

@@ -62,6 +62,7 @@ fn sample(answering: &[u64], leader: u64, read: &Read) -> Sample {
         unreadable: None,
         marks: Default::default(),
         unreadable_marks: Default::default(),
+        edition: None,
         turn: crate::turn::Held::Free,
         claimed: Default::default(),
         from: name(leader),

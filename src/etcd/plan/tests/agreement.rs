@@ -103,7 +103,12 @@ impl Site {
                 still: self.etcd.members.iter().map(|entry| (entry.id, change::watch::LEAVE_WITHIN)).collect(),
                 ..Watched::default()
             },
-            recovery: Some(RecoverySeen { now: jiff::Timestamp::UNIX_EPOCH, own_port: self.port(host.is.address) }),
+            recovery: Some(RecoverySeen {
+                source_port: None,
+                is_refuted: false,
+                now: jiff::Timestamp::UNIX_EPOCH,
+                own_port: self.port(host.is.address),
+            }),
             ..fresh()
         };
         plan(&desired, &seen)
@@ -251,8 +256,15 @@ fn a_recovery_onto_any_masters_is_accepted_and_carried_out() {
         assert!(site.sign(&masters, sealed(ETCD).phase).unwrap_err().contains("'quorate help recovery'"));
         let survives = site.hosts.iter().any(|host| host.is.identity == masters[0].identity);
         let (from, snapshot) = (masters[0].name.clone(), (!survives).then(|| Digest::of(b"snapshot")));
-        let order =
-            Recovery { lost: ETCD, from, snapshot, backup: None, instead_of: None, expires_at: jiff::Timestamp::MAX };
+        let order = Recovery {
+            lost: ETCD,
+            from,
+            snapshot,
+            backup: None,
+            instead_of: None,
+            discards: None,
+            expires_at: jiff::Timestamp::MAX,
+        };
         site.sign(&masters, EtcdPhase::Recovery(order)).unwrap();
         site.carry_out();
     }

@@ -13,8 +13,15 @@ use crate::manifest::Recovery;
 fn phases() -> Vec<Desired> {
     let recovery = |from| {
         let expires_at = "2026-11-23T06:00:00Z".parse().unwrap();
-        let order =
-            Recovery { lost: ETCD, from: name(from), snapshot: None, backup: None, instead_of: None, expires_at };
+        let order = Recovery {
+            lost: ETCD,
+            from: name(from),
+            snapshot: None,
+            backup: None,
+            instead_of: None,
+            discards: None,
+            expires_at,
+        };
         Desired { phase: EtcdPhase::Recovery(order), ..desired() }
     };
     let without_me = Desired { members: [1, 2, 4].map(|number| (name(number), address(number))).into(), ..desired() };
@@ -90,7 +97,12 @@ fn every(check: &mut dyn FnMut(&Desired, &Observed)) {
                                         conditions: [1, 2, 4].map(|id| (id, Condition::Healthy)).into(),
                                         versions: [(1, "3.5.2".into())].into(),
                                         watched: Watched { still, applied, ..Watched::default() },
-                                        recovery: Some(RecoverySeen { now, own_port }),
+                                        recovery: Some(RecoverySeen {
+                                            source_port: None,
+                                            is_refuted: false,
+                                            now,
+                                            own_port,
+                                        }),
                                         past: highwater::Seen { log: panicked.then_some(log), ..Default::default() },
                                         files: panicked.then_some(note).into_iter().collect(),
                                         ..fresh()

@@ -15,6 +15,7 @@ use crate::systemd::UnitState;
 use std::collections::BTreeMap;
 
 mod backup;
+mod live;
 mod returned;
 
 /// The cluster that came out of the recovery of `ETCD`.
@@ -28,7 +29,8 @@ fn at(text: &str) -> jiff::Timestamp {
 fn directive(from: u8, snapshot: bool) -> Desired {
     let snapshot = snapshot.then(|| crate::ident::Digest::of(b"snapshot"));
     let expires_at = at("2026-11-23T06:00:00Z");
-    let order = Recovery { lost: ETCD, from: name(from), snapshot, backup: None, instead_of: None, expires_at };
+    let order =
+        Recovery { lost: ETCD, from: name(from), snapshot, backup: None, instead_of: None, discards: None, expires_at };
     Desired { phase: EtcdPhase::Recovery(order), ..desired() }
 }
 
@@ -56,7 +58,12 @@ fn survivor() -> Observed {
         local: Local::Silent { why: "no leader".into() },
         peers: [(name(1), down()), (name(2), down())].into(),
         view: None,
-        recovery: Some(RecoverySeen { now: at("2026-11-23T01:00:00Z"), own_port: of_lost() }),
+        recovery: Some(RecoverySeen {
+            source_port: None,
+            is_refuted: false,
+            now: at("2026-11-23T01:00:00Z"),
+            own_port: of_lost(),
+        }),
         ..healthy()
     }
 }
@@ -113,6 +120,7 @@ fn formed_as(etcd: u64) -> Held {
 fn a_recovery_is_not_begun_on_any_doubt() {
     let order = directive(3, false);
     let late = survivor().recovery.map(|recovery| RecoverySeen { now: at("2026-11-23T06:00:00Z"), ..recovery });
+    let refuted = survivor().recovery.map(|recovery| RecoverySeen { is_refuted: true, ..recovery });
     let two_up: BTreeMap<_, _> = [(name(1), of_lost()), (name(2), PeerSeen::NotListening)].into();
     let learner = Listed { role: Role::Learner, ..voter(1) };
     let one_learns = PeerSeen::Members { cluster: ETCD, members: vec![learner, voter(2), voter(3), voter(4)] };
@@ -125,7 +133,7 @@ fn a_recovery_is_not_begun_on_any_doubt() {
     let table = [
         ("'spec.etcd.recovery' expired", Observed { recovery: late, ..survivor() }),
         ("2 of 3 voters", Observed { peers: two_up, ..survivor() }),
-        ("it is not lost", Observed { view: view([voter(1), voter(2), voter(3)]), ..survivor() }),
+        ("it is not lost", Observed { recovery: refuted, ..survivor() }),
         (
             "has no record that it was recovered from",
             Observed { view: view([voter(1)]).map(|view| View { cluster: NEW, ..view }), ..survivor() },
@@ -320,7 +328,7 @@ fn a_sealed_manifest_ends_what_was_begun_and_did_not_become_its_cluster() {
     assert_eq!(outline(&sealed(0xbeef), &restored), "REFUSE", "a wrong id is not enough");
     // Two clusters met: each came out of the same lost one, and the signed manifest names the one that goes on.
     assert_eq!(outline(&follows(0xbeef), &runs_alone(formed_as(NEW), NEW, 3)), "stop removed archive");
-    assert_eq!(outline(&sealed(0xbeef), &runs_alone(formed_as(NEW), NEW, 3)), "REFUSE");
+    assert_eq!(outline(&sealed(0xbeef), &runs_alone(formed_as(NEW), NEW, 3)), "refute");
     assert_eq!(outline(&follows(NEW), &runs_alone(formed_as(NEW), NEW, 3)), "");
 }
 

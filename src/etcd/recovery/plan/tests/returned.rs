@@ -40,7 +40,6 @@ fn one_witness_of_the_recovery_stops_etcd_and_keeps_the_data() {
     for (desired, views, hold, code) in [
         (sealed(ETCD), vec![old(), new()], "REFUSE", Code::ClusterReplaced),
         (desired(), vec![old(), new()], "REFUSE", Code::ClusterReplaced),
-        (follows(ETCD), vec![old()], "WAIT", Code::RecoveryPending),
         (follows(0xa), vec![old(), unrecorded], "REFUSE", Code::DataOfOtherCluster),
     ] {
         let running = returned(&desired, &views);
@@ -53,12 +52,19 @@ fn one_witness_of_the_recovery_stops_etcd_and_keeps_the_data() {
 }
 
 #[test]
+fn without_a_witness_follows_only_keeps_a_member_from_starting() {
+    let running = returned(&follows(ETCD), &[]);
+    assert_eq!(outline(&follows(ETCD), &running), "REFUSE");
+    assert_eq!(outline(&follows(ETCD), &Observed { unit: UnitState::Inactive, ..running }), "WAIT");
+}
+
+#[test]
 fn a_cancelled_recovery_an_unrelated_cluster_and_a_mistyped_id_stop_no_member() {
     let cancelled = Desired { generation: Generation(6), ..sealed(ETCD) };
     assert_eq!(outline(&cancelled, &returned(&cancelled, &[old(), new()])), "");
     let unrelated = View { recovered: None, ..new() };
     assert_eq!(outline(&sealed(ETCD), &returned(&sealed(ETCD), &[old(), unrelated])), "");
-    assert_eq!(outline(&sealed(0xbad), &returned(&sealed(0xbad), &[old()])), "REFUSE");
+    assert_eq!(outline(&sealed(0xbad), &returned(&sealed(0xbad), &[old()])), "refute");
 }
 
 #[test]
@@ -82,7 +88,7 @@ fn survivors_and_empty_masters_do_not_take_the_old_majority_for_the_cluster() {
 fn no_remedy_gives_up_the_recovered_cluster() {
     for desired in [follows(ETCD), follows(0xa), directive(2, false)] {
         let empty = Observed { view: choose(&desired, None, &[old()]), ..wiped(removed()) };
-        for seen in [returned(&desired, &[old()]), empty] {
+        for seen in [returned(&desired, &[]), empty] {
             let remedy = &plan(&desired, &seen).blocked[0].unblock;
             assert!(!remedy.contains("follows:") && !remedy.contains(&format!("{ETCD:016x}")), "{remedy}");
         }

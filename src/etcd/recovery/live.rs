@@ -1,0 +1,79 @@
+//! Decides what a master does when the manifest gives up a cluster that works. It refutes the order, unless the signer
+//! discards that cluster on purpose. Pure.
+
+use super::RECOVER;
+use crate::code::Code;
+use crate::etcd::cluster::PeerSeen;
+use crate::etcd::{Action, Desired, Observed, RecoveryStep};
+use crate::manifest::{EtcdPhase, Recovery};
+use crate::plan::{Blocked, Plan};
+use crate::quorum::quorum;
+
+/// Returns the step that refutes the order in force, if this look shows that `given_up` has a quorum.
+pub(super) fn refutation(desired: &Desired, seen: &Observed, given_up: u64) -> Option<Plan<Action>> {
+    // Another master cannot tell a mistaken recovery from one that has finished behind a partition.
+    let is_judge = desired.recovery().is_none_or(|order| order.from == desired.me && !order.discards_live_cluster());
+    (is_judge && seen.has_quorum(given_up) && !seen.is_refuted()).then(|| {
+        let mut plan = Plan::default();
+        let step = Action::Recovery(RecoveryStep::Refute { live: given_up });
+        plan.step(step, "the manifest gives up a cluster that has a quorum");
+        plan
+    })
+}
+
+/// Returns the refusal of a refuted order, which gives up the cluster `live`.
+pub(super) fn refusal(desired: &Desired, seen: &Observed, live: u64) -> Option<Blocked> {
+    let has = if seen.has_quorum(live) { "has" } else { "had" };
+    seen.is_refuted().then(|| match &desired.phase {
+        EtcdPhase::Formed { cluster_id } => Code::ClusterIdMismatch.refused(
+            "the etcd cluster is not given up",
+            format!("the manifest names etcd cluster {cluster_id:x}, but this master's cluster {live:x} {has} a quorum"),
+            format!(
+                "if a recovery made {cluster_id:016x}, connect this master to it. Otherwise write 'formed: {{ clusterId: \
+                 \"{live:016x}\" }}' and run 'quorate apply --key KEY'"
+            ),
+        ),
+        _ => Code::RecoveryNotNeeded.refused(
+            RECOVER,
+            format!("etcd cluster {live:x} {has} a quorum under this order: it is not lost, and the order is void"),
+            if seen.has_quorum(live) {
+                "run 'quorate apply --key KEY', which cancels the recovery"
+            } else {
+                "if the quorum is now lost for good, run 'quorate recover' for a new order"
+            },
+        ),
+    })
+}
+
+/// Returns why this member stops for an order that discards its live cluster. The source stops first, once it has
+/// checked the backup. So an order that the source cannot carry out stops no member.
+pub(super) fn gives_way(seen: &Observed, order: &Recovery) -> Option<Blocked> {
+    let recovery = seen.recovery.as_ref()?;
+    let has_begun = match recovery.source_port.as_ref()? {
+        PeerSeen::NotListening => recovery.now < order.expires_at,
+        PeerSeen::Members { cluster, .. } => *cluster != order.lost,
+        PeerSeen::Silent { .. } | PeerSeen::HangsUp { .. } => false,
+    };
+    has_begun.then(|| {
+        let why = format!("the manifest discards etcd cluster {:x}, and {} has left it", order.lost, order.from);
+        Code::RecoveryPending.waiting("etcd stays stopped", why, format!("{} restoring the backup", order.from))
+    })
+}
+
+/// Returns why the source may not start a new cluster yet: a majority of the discarded one may still take writes.
+pub(super) fn still_running(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
+    let peers = desired.peers().map(|(name, _)| name);
+    let running: Vec<_> = peers.filter(|name| seen.peers.get(name) != Some(&PeerSeen::NotListening)).collect();
+    let may_write = seen.has_quorum(order.lost) || running.len() >= quorum(desired.members.len());
+    (order.discards_live_cluster() && may_write).then(|| {
+        let names = crate::manifest::host::joined(running, ", ");
+        Code::RecoveryPending.waiting(
+            RECOVER,
+            format!("{names} may still run etcd cluster {:x}", order.lost),
+            format!(
+                "them getting this manifest and stopping etcd before {:.0}; after that, a new draft",
+                order.expires_at
+            ),
+        )
+    })
+}

@@ -1,0 +1,68 @@
+//! Orders that give up a cluster which works.
+
+use super::*;
+use crate::etcd::cluster::Edition;
+use crate::etcd::recovery::current::{choose, obstacle};
+use crate::manifest::Discards;
+
+fn with(seen: Observed, is_refuted: bool, source_port: Option<PeerSeen>) -> Observed {
+    Observed { recovery: survivor().recovery.map(|it| RecoverySeen { is_refuted, source_port, ..it }), ..seen }
+}
+
+fn discarding(from: u8) -> Desired {
+    let mut desired = directive(from, true);
+    let EtcdPhase::Recovery(order) = &mut desired.phase else { panic!() };
+    order.discards = Some(Discards::LiveCluster);
+    desired
+}
+
+#[test]
+fn a_master_that_has_seen_the_quorum_never_carries_the_order_out() {
+    let wrong_id = Desired { follows: Some(ETCD), ..sealed(NEW) };
+    for order in [directive(3, false), directive(3, true), wrong_id] {
+        assert_eq!(outline(&order, &with(healthy(), false, None)), "refute");
+        assert_eq!(outline(&order, &with(healthy(), true, None)), "REFUSE");
+        let booted = with(Observed { unit: UnitState::Inactive, ..survivor() }, true, None);
+        assert_eq!(outline(&order, &booted), "start REFUSE");
+        assert_eq!(obstacle(&order, &booted), None, "it may hold the VIP");
+    }
+    let blank = |is_refuted, view| with(Observed { view, ..wiped(Held::Nothing) }, is_refuted, None);
+    assert_eq!(outline(&directive(3, true), &blank(false, healthy().view)), "refute");
+    assert_eq!(outline(&directive(3, true), &blank(true, None)), "REFUSE");
+    let interrupted = Observed { held: begun(Stage::Affirmed), view: healthy().view, ..survivor() };
+    assert_eq!(outline(&directive(3, false), &interrupted), "refute");
+    assert_eq!(outline(&directive(3, false), &with(interrupted, true, None)), "REFUSE");
+}
+
+#[test]
+fn a_live_cluster_is_discarded_by_its_source_first_and_restored_once_it_takes_no_writes() {
+    assert_eq!(outline(&discarding(3), &with(healthy(), false, None)), "affirm");
+    let silent = || PeerSeen::Silent { why: "timed out".into() };
+    for (port, expected) in [
+        (of_lost(), "WAIT"),
+        (silent(), "WAIT"),
+        (PeerSeen::NotListening, "stop WAIT"),
+        (PeerSeen::Members { cluster: NEW, members: vec![voter(2)] }, "stop WAIT"),
+    ] {
+        assert_eq!(outline(&discarding(2), &with(healthy(), false, Some(port))), expected);
+    }
+    for (m1, m2, expected) in
+        [(of_lost(), of_lost(), "WAIT"), (silent(), silent(), "WAIT"), (silent(), PeerSeen::NotListening, "restore")]
+    {
+        let seen = Observed { peers: [(name(1), m1), (name(2), m2)].into(), ..wiped(begun(Stage::Aside)) };
+        assert_eq!(outline(&discarding(3), &seen), expected);
+    }
+}
+
+#[test]
+fn of_two_clusters_that_meet_the_one_with_the_later_manifest_goes_on() {
+    let desired = Desired { issued_at: at("2026-11-23T00:00:00Z"), generation: Generation(9), ..sealed(ETCD) };
+    for (date, expected) in [("2026-11-22T00:00:00Z", ""), ("2026-11-24T00:00:00Z", "stop REFUSE")] {
+        let edition = Some(Edition { issued_at: at(date), generation: Generation(3) });
+        for other in [followed([voter(2)]), view([voter(2)])] {
+            let views = [healthy().view.unwrap(), View { cluster: NEW, edition, ..other.unwrap() }];
+            let seen = Observed { view: choose(&desired, Some(ETCD), &views), ..healthy() };
+            assert_eq!(outline(&desired, &seen), expected, "{date}");
+        }
+    }
+}
