@@ -4,6 +4,7 @@
 //! encryption into the store (`sealed`, `store`), is read back, decrypted by this master's own key and restored
 //! (`scratch`). Only what was restored counts. The store's own records are all that the masters share.
 
+pub mod context;
 pub mod keep;
 pub mod kubernetes;
 mod paced;
@@ -59,6 +60,9 @@ pub struct Record {
     /// Kubernetes' keys, encrypted by [`kubernetes::seal`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes_keys: Option<String>,
+    /// SHA-256 of the file that [`context::seal`] wrote; none from releases up to 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub context: Option<Digest>,
 }
 
 /// The content of a backup as its restoration showed it.
@@ -184,6 +188,7 @@ pub(crate) mod tests {
             snapshot_bytes: 8,
             proven: proven.then_some(Proven { at: taken_at, revision: 7, keys: 5, hash: 9 }),
             kubernetes_keys: None,
+            context: None,
         }
     }
 

@@ -8,8 +8,8 @@ pub mod directory;
 pub mod fault;
 mod transport;
 
-use super::{Record, paced};
-use crate::ident::{ClusterId, NodeName};
+use super::{Record, context, paced};
+use crate::ident::{ClusterId, Digest, NodeName};
 use crate::manifest::Store as Place;
 use crate::paths::Paths;
 use bucket::{Access, Bucket};
@@ -173,16 +173,47 @@ impl Store {
     /// Reads a record. The inner error is a fault of that file alone.
     async fn read(&self, stem: &str) -> Result<Result<Option<Record>, String>, StoreError> {
         let name = format!("{stem}{RECORD}");
-        let bytes = match &self.files {
-            Files::Directory(directory) => directory.read(&name, MOST_RECORD_BYTES),
-            Files::Bucket(bucket) => bucket.read(&name, MOST_RECORD_BYTES).await?,
-        };
+        let bytes = self.read_file(&name, MOST_RECORD_BYTES).await?;
         let decode = |bytes: Vec<u8>| match crate::record::read::<Record>(&bytes) {
             Ok(record) if record.cluster == self.cluster && record.stem() == stem => Ok(record),
             Ok(_) => Err("it describes another backup".into()),
             Err(error) => Err(crate::foreign::line(&error.to_string())),
         };
         Ok(bytes.and_then(|bytes| bytes.map(decode).transpose()))
+    }
+
+    async fn read_file(&self, name: &str, most_bytes: usize) -> Result<Result<Option<Vec<u8>>, String>, StoreError> {
+        Ok(match &self.files {
+            Files::Directory(directory) => directory.read(name, most_bytes),
+            Files::Bucket(bucket) => bucket.read(name, most_bytes).await?,
+        })
+    }
+
+    async fn write_file(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
+        match &self.files {
+            Files::Directory(directory) => directory.write(name, &bytes)?,
+            Files::Bucket(bucket) => bucket.write(name, bytes).await?,
+        }
+        Ok(())
+    }
+
+    /// Reads the encrypted manifest and history of a backup. The inner error is a fault of that file alone.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn context(&self, record: &Record) -> Result<Result<Vec<u8>, String>, StoreError> {
+        let name = context_name(&record.stem());
+        let read = self.read_file(&name, context::MOST_BYTES).await?;
+        let is_whole = |bytes: &Vec<u8>| Some(Digest::of(bytes)) == record.context;
+        Ok(read.and_then(|bytes| bytes.filter(is_whole).ok_or(format!("'{name}' is missing or damaged"))))
+    }
+
+    /// Writes that file.
+    ///
+    /// # Errors
+    /// It cannot be kept.
+    pub async fn keep_context(&self, record: &Record, sealed: Vec<u8>) -> Result<(), StoreError> {
+        self.write_file(&context_name(&record.stem()), sealed).await
     }
 
     /// Returns a new file for the backup `stem`: in a directory under a name that no reader takes for one, and for a
@@ -252,11 +283,7 @@ impl Store {
         let name = format!("{}{RECORD}", record.stem());
         // A record is strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(record).unwrap_or_default() + "\n";
-        match &self.files {
-            Files::Directory(directory) => directory.write(&name, text.as_bytes())?,
-            Files::Bucket(bucket) => bucket.write(&name, text.into_bytes()).await?,
-        }
-        Ok(())
+        self.write_file(&name, text.into_bytes()).await
     }
 
     /// Copies the encrypted file of a backup to the new file `to`, as it is in the store.
@@ -290,7 +317,7 @@ impl Store {
     /// # Errors
     /// It cannot be removed.
     pub async fn remove(&self, stem: &str) -> Result<(), StoreError> {
-        for name in [format!("{stem}{OBJECT}"), format!("{stem}{RECORD}")] {
+        for name in [format!("{stem}{OBJECT}"), context_name(stem), format!("{stem}{RECORD}")] {
             match &self.files {
                 Files::Directory(directory) => directory.remove(&name)?,
                 Files::Bucket(bucket) => bucket.remove(&name).await?,
@@ -314,6 +341,10 @@ impl Store {
 
 fn failed(attempt: &'static str, path: &Path, source: io::Error) -> StoreError {
     StoreError::File { attempt, path: path.to_owned(), source }
+}
+
+fn context_name(stem: &str) -> String {
+    format!("{stem}.{}", context::EXTENSION)
 }
 
 fn folder(cluster: &ClusterId) -> String {

@@ -278,9 +278,17 @@ impl Taker<'_> {
         let file = written.inspect_err(|_| {
             let _removed = fs::remove_file(&part);
         })?;
+        let context = super::context::seal(self.paths, &self.backup.recipients, &own).unwrap_or_else(|error| {
+            quorate_base::warnln!("warning: this backup lacks the manifest and the history: {error}");
+            None
+        });
+        record.context = context.as_deref().map(crate::ident::Digest::of);
         let taken = Taken { snapshot: record.snapshot, revisions: (before, inspector.own.revision().await?), held };
         // Retention only removes files that have a record. If this run dies, the next one supplies it.
         durable::replace(&self.paths.backup_pending(), &serde_json::to_vec(&record).unwrap_or_default(), 0o600, None)?;
+        if let Some(context) = context {
+            store.keep_context(&record, context).await.inspect_err(|_| drop(fs::remove_file(&part)))?;
+        }
         store.finish(&part, &file, &record).await?;
         // While it is open, the uploaded file still takes up room.
         drop(file);
@@ -320,6 +328,11 @@ impl Taker<'_> {
         record: &Record,
     ) -> Result<Proven, TakeError> {
         let unproven = |why: String| TakeError::Unproven { object: record.object_name(), why };
+        if record.context.is_some() {
+            let context = store.context(record).await?.map_err(unproven)?;
+            super::context::open(&context, key)
+                .map_err(|error| unproven(format!("its manifest is damaged: {error}")))?;
+        }
         let path = scratch.snapshot();
         let file = |source| ScratchError::File { attempt: "write", path: path.clone(), source };
         let mut checked = Checked::new(BufWriter::new(Paced::new(File::create(&path).map_err(file)?)));
@@ -359,6 +372,7 @@ impl Taker<'_> {
             snapshot_bytes: 0,
             proven: None,
             kubernetes_keys: None,
+            context: None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! `quorate backup list`, `fetch`, `verify`, `decrypt` and `rehearse`: the workstation's part, which needs no cluster.
 
+use crate::backup::context::{self, Context as BackupContext};
 use crate::backup::scratch::{Scratch, Tools};
 use crate::backup::sealed::{self, Key};
 use crate::backup::store::Store;
@@ -155,6 +156,17 @@ pub(super) fn list(args: &StoreArgs, json: bool) -> Result<Exit> {
 }
 
 pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
+    let (to, record) = download(args)?;
+    if json {
+        out::json(&json!({ "file": to, "record": record }));
+    } else {
+        sayln!("'{}': whole, taken by {} at {}", to.display(), record.by, record.taken_at);
+    }
+    Ok(Exit::Fine)
+}
+
+/// Copies the files of a backup out of the store, and returns the path of the encrypted snapshot.
+fn download(args: &FetchArgs) -> Result<(PathBuf, Record)> {
     let (store, runtime) = (open(&args.from)?, runtime()?);
     let (records, unreadable) = runtime.block_on(store.records()).context(Exit::Failed)?;
     let chosen = match &args.name {
@@ -184,6 +196,12 @@ pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
         whole(&part, record)?;
         fs::rename(&part, &to).with_context(|| format!("cannot name '{}'", to.display())).context(Exit::Failed)?;
     }
+    if record.context.is_some() {
+        match runtime.block_on(store.context(record)).context(Exit::Failed)? {
+            Ok(sealed) => durable::replace(&to.with_extension(context::EXTENSION), &sealed, 0o600, None)?,
+            Err(why) => quorate_base::warnln!("warning: {why}"),
+        }
+    }
     beside(&to, &format!("{}.json", record.stem()), record)?;
     if let Some(other) = kubernetes::newest(&records).filter(|_| record.kubernetes_keys.is_none()) {
         quorate_base::warnln!(
@@ -191,12 +209,7 @@ pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
             other.object_name()
         );
     }
-    if json {
-        out::json(&json!({ "file": to, "record": record }));
-    } else {
-        sayln!("'{}': whole, taken by {} at {}", to.display(), record.by, record.taken_at);
-    }
-    Ok(Exit::Fine)
+    Ok((to, record.clone()))
 }
 
 /// Returns a new file for this user alone.
@@ -205,7 +218,7 @@ fn create(path: &Path) -> Result<File> {
     file.with_context(|| format!("cannot create '{}'", path.display())).context(Exit::Failed)
 }
 
-fn beside(file: &Path, name: &str, record: &Record) -> Result<()> {
+fn beside(file: &Path, name: &str, record: &impl serde::Serialize) -> Result<()> {
     let text = serde_json::to_string_pretty(record)? + "\n";
     durable::replace(&file.with_file_name(name), text.as_bytes(), 0o600, None).context(Exit::Failed)
 }
@@ -239,11 +252,37 @@ fn record_of(file: &Path) -> Result<Option<Record>> {
     }
 }
 
-/// Kubernetes' decrypted keys, if the backup has them.
-type Keys = Option<Zeroizing<Vec<u8>>>;
+/// The decrypted parts of a backup beside its snapshot, as far as it has them.
+struct Extras {
+    keys: Option<Zeroizing<Vec<u8>>>,
+    context: Option<BackupContext>,
+}
+
+/// The content of backup.json.
+#[derive(serde::Serialize)]
+struct Label<'a> {
+    #[serde(flatten)]
+    record: &'a Record,
+    #[serde(flatten)]
+    context: Option<&'a BackupContext>,
+}
+
+/// Decrypts the manifest and the history. The data can be restored without them, so a fault is only a warning.
+fn context_of(file: &Path, record: &Record, key: &Key) -> Option<BackupContext> {
+    record.context?;
+    let path = file.with_extension(context::EXTENSION);
+    let opened = crate::limited::read(&path, context::MOST_BYTES as u64).and_then(|it| context::open(&it, key));
+    let warn = |error: &io::Error| {
+        quorate_base::warnln!(
+            "warning: cannot read the manifest and the revocations in '{}': {error}; copy that file from the store",
+            path.display()
+        );
+    };
+    opened.inspect_err(warn).ok()
+}
 
 /// Decrypts into `to`, and holds what came out against the record.
-fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(W, Written, Keys)> {
+fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(W, Written, Extras)> {
     if let Some(record) = record {
         whole(&args.file, record)?;
     }
@@ -270,7 +309,8 @@ fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(
             let keys = record.and_then(|it| it.kubernetes_keys.as_ref()).map(|keys| kubernetes::open(keys, &key));
             let damaged =
                 "cannot decrypt 'kubernetesKeys' in the record; remove that field, and use another backup's keys";
-            Ok((to, written, keys.transpose().context(damaged).context(Exit::Refused)?))
+            let keys = keys.transpose().context(damaged).context(Exit::Refused)?;
+            Ok((to, written, Extras { keys, context: record.and_then(|it| context_of(&args.file, it, &key)) }))
         }
     }
 }
@@ -316,13 +356,13 @@ pub(super) fn verify(args: &FileArgs, json: bool) -> Result<Exit> {
     Ok(Exit::Fine)
 }
 
-pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
-    let record = record_of(&args.from.file)?;
+/// Writes backup.db, Kubernetes' keys and, last, backup.json. Returns whether the backup has those keys.
+fn write_decrypted(args: &DecryptArgs, record: Option<&Record>) -> Result<(Written, bool)> {
     fs::create_dir_all(&args.into).map_err(durable::failed("create", &args.into)).context(Exit::Failed)?;
     let path = args.into.join(dropped::DATABASE);
     let file = create(&path)?;
-    let opened = opened(&args.from, record.as_ref(), BufWriter::new(file));
-    let (file, written, keys) = opened.inspect_err(|_| {
+    let opened = opened(&args.from, record, BufWriter::new(file));
+    let (file, written, Extras { keys, context }) = opened.inspect_err(|_| {
         let _removed = fs::remove_file(&path);
     })?;
     let file = file.into_inner().map_err(io::IntoInnerError::into_error);
@@ -332,15 +372,41 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
     if args.into.canonicalize()?.ancestors().any(|folder| folder.join(".git").exists()) {
         crate::gitignore::add(&args.into, &[dropped::DATABASE, kubernetes::FILE]).context(Exit::Failed)?;
     }
-    if let Some(record) = &record {
-        beside(&path, dropped::LABEL, record)?;
+    if let Some(keys) = &keys {
+        durable::replace(&args.into.join(kubernetes::FILE), keys, 0o600, None).context(Exit::Failed)?;
     }
-    if let Some(keys) = keys {
-        let path = args.into.join(kubernetes::FILE);
-        durable::replace(&path, &keys, 0o600, None).context(Exit::Failed)?;
-        if !json {
-            sayln!("'{}': Kubernetes' private keys, for 'quorate kubernetes up --keys'", path.display());
-        }
+    if let Some(record) = record {
+        beside(&path, dropped::LABEL, &Label { record, context: context.as_ref() })?;
+    }
+    Ok((written, keys.is_some()))
+}
+
+/// Decrypts an encrypted backup, or the newest of a store, into its own folder below `parent`. Returns its backup.db.
+pub(in crate::cli) fn unpack(source: &Path, identity: &Path, parent: &Path) -> Result<PathBuf> {
+    let folder = parent.join("restore");
+    fs::create_dir_all(&folder).map_err(durable::failed("create", &folder)).context(Exit::Failed)?;
+    crate::gitignore::add(&folder, &["*"]).context(Exit::Failed)?;
+    let (file, record) = if source.extension().is_some_and(|it| it == "age") {
+        let missing = || format!("'{}' is missing; copy it from the store", source.with_extension("json").display());
+        (source.to_owned(), record_of(source)?.with_context(missing).context(Exit::Usage)?)
+    } else {
+        let from = StoreArgs { store: source.to_owned(), cluster: None, credentials: None };
+        download(&FetchArgs { from, name: None, into: folder.clone() })?
+    };
+    let into = folder.join(record.stem());
+    let path = into.join(dropped::DATABASE);
+    let _of_an_earlier_run = fs::remove_file(&path);
+    write_decrypted(&DecryptArgs { from: FileArgs { file, identity: identity.to_owned() }, into }, Some(&record))?;
+    sayln!("'{}' holds every secret of the cluster: remove it when the cluster is back", folder.display());
+    Ok(path)
+}
+
+pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
+    let (record, path) = (record_of(&args.from.file)?, args.into.join(dropped::DATABASE));
+    let (written, has_keys) = write_decrypted(args, record.as_ref())?;
+    if has_keys && !json {
+        let keys = args.into.join(kubernetes::FILE);
+        sayln!("'{}': Kubernetes' private keys, for 'quorate kubernetes up --keys'", keys.display());
     } else if !json {
         sayln!("this backup has no Kubernetes keys; a cluster made by kubeadm needs those of another backup");
     }

@@ -1,6 +1,7 @@
 //! `quorate backup take`: what quorate-backup.service runs.
 
 use crate::backup::CLEANUP_REMEDY;
+use crate::backup::store::Store;
 use crate::backup::take::{Looked, Taker};
 use crate::cli::Exit;
 use crate::cli::on::{On, no_input};
@@ -52,6 +53,17 @@ pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
         tell(&looked);
     }
     Ok(exit)
+}
+
+pub(super) fn newest(root: &Path) -> Result<Exit> {
+    let paths = Paths::below(root);
+    let in_force = in_force_or_first(&paths).context(Exit::Failed)?.context("no manifest is in force")?;
+    let manifest = in_force.manifest.get();
+    let backup = manifest.backup.as_ref().context("the manifest in force has no 'backup'")?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let store = Store::on_host(&paths, &backup.to, &manifest.cluster_id).context(Exit::Failed)?;
+    out::json(&runtime.block_on(store.newest(crate::clock::now())).context(Exit::Failed)?);
+    Ok(Exit::Fine)
 }
 
 fn tell(looked: &Looked) {

@@ -3,6 +3,8 @@
 mod desk;
 mod host;
 
+pub(super) use desk::unpack;
+
 use super::Exit;
 use anyhow::Result;
 use clap::Subcommand;
@@ -30,13 +32,16 @@ const EXIT_CODES: &str = "Exit codes: 0 done, or nothing to do; 3 the backup fai
 enum Verb {
     /// On a master, or with --on: take a backup and test it by a restore
     Take(host::TakeArgs),
+    /// Print the record of the newest proven backup in this master's store, for 'quorate recover'
+    #[command(hide = true)]
+    Newest,
     /// List the backups in a store
     List(desk::StoreArgs),
     /// Copy a backup from a store, the newest proven one unless another is named
     Fetch(desk::FetchArgs),
     /// Verify a backup, and print the manifest lines that restore it
     Verify(desk::FileArgs),
-    /// Decrypt a backup into backup.db and backup.json, to be dropped on a master
+    /// Decrypt a backup into backup.db and backup.json, for 'quorate recover'
     Decrypt(desk::DecryptArgs),
     /// Restore a backup into a temporary etcd, and report its contents and the time taken
     Rehearse(desk::RehearseArgs),
@@ -49,6 +54,7 @@ enum Verb {
 pub fn run(args: &BackupArgs) -> Result<Exit> {
     match &args.verb {
         Verb::Take(take) => host::take(take, &args.root, args.json),
+        Verb::Newest => host::newest(&args.root),
         Verb::List(list) => desk::list(list, args.json),
         Verb::Fetch(fetch) => desk::fetch(fetch, args.json),
         Verb::Verify(file) => desk::verify(file, args.json),
