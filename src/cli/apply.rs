@@ -3,6 +3,7 @@
 mod delivery;
 mod dry_run;
 mod prepare;
+mod recovery;
 mod steps;
 mod trust;
 
@@ -49,6 +50,9 @@ pub struct ApplyArgs {
     /// Change the CA at once, although etcd loses its quorum until you restart its members
     #[arg(long)]
     accept_ca_outage: bool,
+    /// The decrypted backup.db that the manifest restores, if it is not beside the manifest
+    #[arg(long, value_name = "FILE")]
+    backup: Option<PathBuf>,
     /// Deliver this signed trust file first
     #[arg(long, value_name = "FILE")]
     trust: Option<PathBuf>,
@@ -84,6 +88,7 @@ pub(super) struct Change {
     days: Option<u16>,
     trust: Option<TrustFile>,
     base: Option<PathBuf>,
+    backup: Option<PathBuf>,
     accepts: Accepts,
 }
 
@@ -116,6 +121,7 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
         days: args.days,
         trust: args.trust.as_deref().map(TrustFile::read).transpose()?,
         base: args.base.clone(),
+        backup: args.backup.clone(),
         accepts: Accepts { risks: args.yes, overwriting: args.overwrite, ca_outage: args.accept_ca_outage },
         ..Change::confirmed(args.manifest.clone(), args.login.login(), args.skip.clone(), args.wait)
     };
@@ -135,6 +141,6 @@ impl Change {
     /// Returns a change whose risks the operator has accepted by another command.
     pub(super) fn confirmed(file: PathBuf, login: Login, skip: Vec<NodeName>, wait: Duration) -> Self {
         let accepts = Accepts { risks: true, ..Accepts::default() };
-        Self { file, pki: "pki".into(), login, skip, wait, days: None, trust: None, base: None, accepts }
+        Self { file, pki: "pki".into(), login, skip, wait, days: None, trust: None, base: None, backup: None, accepts }
     }
 }

@@ -24,7 +24,8 @@ mod confirm;
 mod consent;
 #[cfg(target_os = "linux")]
 mod console;
-pub mod diff;
+pub mod decrypted;
+mod diff;
 mod draft;
 #[cfg(target_os = "linux")]
 pub mod enrol;

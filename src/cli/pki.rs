@@ -130,10 +130,23 @@ fn create(dir: &Path, has_passphrase: bool) -> Result<CaCertificate> {
 /// Returns a new CA, which `draft` then pins. Nothing is written.
 pub(super) fn create_for(draft: &mut Draft) -> Result<Authority> {
     let authority = Authority::create(&profile::authority(now()))?;
-    if let Ok(text) = pin::in_any_style(draft.text.as_bytes(), &fingerprint(authority.certificate())?) {
+    let ca = fingerprint(authority.certificate())?;
+    if draft.manifest.ca.is_some() {
+        let text = crate::manifest::next::with_authorities(&draft.text, ca, &[]);
+        draft.set(text.context("cannot edit 'spec.pki'; write it without YAML anchors, with 'trust' before 'ca'")?)?;
+    } else if let Ok(text) = pin::in_any_style(draft.text.as_bytes(), &ca) {
         draft.set(text)?;
     }
     Ok(authority)
+}
+
+/// Stores a new cluster CA, and archives the certificate of one whose key is lost.
+pub(super) fn keep_instead(ca_directory: &CaDirectory, authority: &Authority) -> Result<()> {
+    if ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
+        let old = crate::ident::Digest::of(&report::read(&ca_directory.ca())?);
+        sayln!("the old CA's certificate is in {}", foreign::path(&ca_directory.archive_authority(old)?));
+    }
+    keep(ca_directory, authority)
 }
 
 /// Stores a new cluster CA.

@@ -9,6 +9,7 @@ pub mod listing;
 pub mod plan;
 pub mod poll;
 pub mod progress;
+pub mod recovery;
 pub mod requests;
 mod shutdown;
 pub mod ssh;

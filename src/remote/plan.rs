@@ -6,6 +6,7 @@ mod follow;
 pub mod keys;
 pub mod origin;
 pub mod recovery;
+mod restore;
 pub mod wipe;
 
 use super::cluster::{Cluster, Host};
@@ -36,6 +37,17 @@ pub struct Folder<'a> {
     pub days: Option<u16>,
     /// True if the operator brings a trust file that a master lacks.
     pub has_new_trust: bool,
+    /// The backup that the manifest restores, if it is at hand.
+    pub backup: Option<Backup>,
+}
+
+/// The parts of a decrypted backup that a plan needs.
+#[derive(Debug, Clone, Default)]
+pub struct Backup {
+    /// The cluster's history at its time.
+    pub history: History,
+    /// True if Kubernetes' keys lie beside it.
+    pub has_keys: bool,
 }
 
 /// The state of the signature file.
@@ -53,7 +65,7 @@ pub enum Signature {
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[serde(tag = "do", content = "masters", rename_all = "camelCase")]
 pub enum Step {
-    /// Create the CA of a new cluster, and pin it.
+    /// Create the CA of a new or restored cluster, and pin it.
     CreateCa,
     /// Make the file the next generation.
     Raise,
@@ -75,10 +87,14 @@ pub enum Step {
     Seed(Vec<NodeName>),
     /// Evict the pods from these running masters, which the manifest removes.
     Drain(Vec<NodeName>),
+    /// Copy the backup to the master that restores it.
+    CopyBackup(Vec<NodeName>),
     /// Deliver the manifest and the bundles, and wait.
     Deliver,
     /// Deliver a generation with the id of the new etcd cluster.
     Seal,
+    /// Start Kubernetes on new masters, with the keys in the backup.
+    RestoreKubernetes,
     /// Stop the containers on the drained masters, and remove their Nodes.
     StopNodes(Vec<NodeName>),
     /// Restart these control planes, whose caches describe a lost etcd cluster.
@@ -96,12 +112,12 @@ pub enum Step {
 impl Step {
     /// Returns whether it can make an API server ready that is not.
     pub fn starts_server(&self) -> bool {
-        matches!(self, Step::Restart(_) | Step::Configure | Step::Join(_))
+        matches!(self, Step::Restart(_) | Step::Configure | Step::Join(_) | Step::RestoreKubernetes)
     }
 
     /// Returns whether it works on Kubernetes. If such a step fails, the retired certificates are still revoked.
     pub fn is_kubernetes(&self) -> bool {
-        matches!(self, Step::StopNodes(_) | Step::Restart(_) | Step::Configure | Step::Join(_) | Step::RemoveNodes(_))
+        self.starts_server() || matches!(self, Step::StopNodes(_) | Step::RemoveNodes(_))
     }
 }
 
@@ -121,6 +137,8 @@ impl fmt::Display for Step {
             Step::Drain(names) => write!(f, "drain {}", joined(names, ", ")),
             Step::StopNodes(names) => write!(f, "stop the containers on {}", joined(names, ", ")),
             Step::Restart(names) => write!(f, "restart the control plane on {}", joined(names, ", ")),
+            Step::CopyBackup(names) => write!(f, "copy the backup to {}", joined(names, ", ")),
+            Step::RestoreKubernetes => f.write_str("start Kubernetes with the backup's keys"),
             Step::Deliver => f.write_str("deliver the manifest and wait for the masters"),
             Step::Seal => f.write_str("seal the new etcd cluster"),
             Step::Configure => f.write_str("update Kubernetes' certificates, addresses and endpoint"),
@@ -237,27 +255,35 @@ pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Pl
         return Err(Obstacle::LastServer(name.clone()));
     }
     let ca = cluster.ca(file).or(folder.pki.ca).or_else(|| folder.pki.bundles.values().next()?.set.node.ca);
-    let creates_ca = folder.pki.ca.or(file.ca).is_none()
+    let mut creates_ca = folder.pki.ca.or(file.ca).is_none()
         && file.etcd == EtcdPhase::Genesis
         && folder.signature == Signature::Missing
         && cluster.newest().is_none();
-    let history = folder.pki.history(file, cluster, now);
+    let mut history = folder.pki.history(file, cluster, now);
+    restore::remember(&mut history, folder, cluster, now);
     let can_issue = folder.has_key && (creates_ca || (ca.is_some() && ca == folder.pki.ca));
     let keys = Keys { folder, cluster, history: &history, ca: ca.filter(|_| !creates_ca), can_issue, now };
-    let supplies = keys.supplies()?;
+    let mut supplies = keys.supplies()?;
     let mut lacking = supplied(&supplies, &[Supply::NoCa]);
     lacking.retain(|name| folder.has_key && !is_unchanged(name, file, cluster));
     if !lacking.is_empty() {
-        return Err(Obstacle::NoCa(lacking));
+        creates_ca = restore::may_create_ca(folder, cluster);
+        if !creates_ca {
+            return Err(Obstacle::NoCa(lacking));
+        }
+        supplies.values_mut().for_each(|supply| *supply = Supply::NewKeys);
     }
+    let ca = ca.filter(|_| !creates_ca);
     let mut steps = Vec::from_iter(creates_ca.then_some(Step::CreateCa));
     steps.extend(preparation(folder, cluster, &supplies));
     let facts = Facts { history: &history, manifest: file, ca, usage: keys.usage_after(&supplies), now };
     let mut undone = Vec::new();
     if unseeded.is_empty() {
         steps.extend(follow::running_former(file, cluster).map(Step::Drain));
+        steps.extend(restore::copy(folder, cluster));
         steps.push(Step::Deliver);
-        let (taken, omitted) = follow::split(follow_ups(cluster, &facts), folder, cluster);
+        let later = restore::complete(follow_ups(cluster, &facts), folder, cluster, &facts);
+        let (taken, omitted) = follow::split(later, folder, cluster);
         steps.extend(taken);
         undone = left_undone(&steps, &omitted, &supplies, &facts);
     } else {
@@ -307,8 +333,7 @@ pub fn may_skip_first_generation(manifest: &Manifest, cluster: &Cluster) -> bool
 /// Returns whether the master that restores a lost cluster can do so before the others have booted. A blank one cannot.
 pub fn can_recover_alone(manifest: &Manifest, cluster: &Cluster) -> bool {
     let EtcdPhase::Recovery(order) = &manifest.etcd else { return false };
-    // The operator copies a backup to the master first.
-    order.backup.is_none() && knows_lost_cluster(&order.from, cluster)
+    knows_lost_cluster(&order.from, cluster)
 }
 
 /// Returns whether this master answers with a manifest from before the recovery.

@@ -2,6 +2,7 @@
 
 use super::delivery::guard_ca;
 use super::{Change, Mode};
+use crate::cli::decrypted::Decrypted;
 use crate::cli::draft::{Draft, refuse_outdated};
 use crate::cli::signed::{Signed, Stale, covers, review, signature_of};
 use crate::cli::{Exit, cluster, diff, folder, pki, sign};
@@ -14,7 +15,7 @@ use crate::pki::history::{History, Retirement};
 use crate::pki::issue::Authority;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::{Supply, is_unchanged};
-use crate::remote::plan::{Folder, Obstacle, Plan, Signature, Step, plan};
+use crate::remote::plan::{Backup, Folder, Obstacle, Plan, Signature, Step, plan};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 
@@ -27,6 +28,8 @@ pub(super) struct Prepared {
     pub directory: CaDirectory,
     /// The CA of a new cluster, which is not stored yet.
     pub new_ca: Option<Authority>,
+    /// The backup that the manifest restores, if it is at hand.
+    pub backup: Option<Decrypted>,
     pub plan: Plan,
 }
 
@@ -41,8 +44,13 @@ impl Change {
         } else if !self.accepts.overwriting {
             refuse_outdated(&self.file, &draft.manifest, &cluster)?;
         }
+        let backup = self.guard_data(mode, &mut draft, &cluster)?;
         guard_ca(self, &draft.manifest, &cluster)?;
-        let folder = self.folder(mode, &draft, &directory, &cluster)?;
+        let mut folder = self.folder(mode, &draft, &directory, &cluster)?;
+        folder.backup = backup.as_ref().map(|it| Backup {
+            history: History::read(it.label.history.as_deref().unwrap_or_default()),
+            has_keys: it.kubernetes_keys().is_some(),
+        });
         let is_new =
             cluster.newest().is_none() && draft.manifest.ca.is_none() && folder.signature == Signature::Missing;
         if is_new && draft.manifest.etcd == EtcdPhase::Genesis && directory.is_used()? && directory.owners()?.is_empty()
@@ -72,7 +80,7 @@ impl Change {
         } else if signed.is_none() {
             sign::refuse_dates(&draft.path, &draft.manifest)?;
         }
-        Ok(Prepared { draft, signed, cluster, directory, new_ca, plan })
+        Ok(Prepared { draft, signed, cluster, directory, new_ca, backup, plan })
     }
 
     fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
@@ -109,7 +117,7 @@ impl Change {
         let lacking = self.trust.as_ref().map(|trust| trust.lacking(cluster)).transpose()?;
         let has_new_trust = lacking.is_some_and(|masters| !masters.is_empty());
         let has_key = mode != Mode::Deliver;
-        Ok(Folder { manifest: &draft.manifest, signature, pki, has_key, days: self.days, has_new_trust })
+        Ok(Folder { manifest: &draft.manifest, signature, pki, has_key, days: self.days, has_new_trust, backup: None })
     }
 
     /// Names the files that the plan does not use, and refuses a needed bundle that does not fit.
@@ -121,7 +129,12 @@ impl Change {
         signed: Option<&Signed>,
     ) -> Result<()> {
         let place = foreign::path(&self.pki);
-        if folder.has_key && cluster.ca(folder.manifest).is_some_and(|ca| Some(ca) != folder.pki.ca) {
+        let lacks_ca = folder.has_key && cluster.ca(folder.manifest).is_some_and(|ca| Some(ca) != folder.pki.ca);
+        if lacks_ca && plan.steps.contains(&Step::CreateCa) {
+            warnln!(
+                "note: '{place}' lacks the cluster's CA, so the restored cluster gets a new one; to keep it, name it with --dir"
+            );
+        } else if lacks_ca {
             warnln!(
                 "warning: '{place}' lacks the cluster's CA, so nothing is issued; if it is lost, see 'quorate help trust'"
             );

@@ -2,7 +2,7 @@
 
 use super::delivery::{self, Bundles, Claim};
 use super::prepare::Prepared;
-use super::{Change, Mode};
+use super::{Change, Mode, recovery};
 use crate::cli::draft::{Draft, refuse_outdated};
 use crate::cli::kubernetes::{self, Masters, retire};
 use crate::cli::sign::Signer;
@@ -134,6 +134,14 @@ impl Run<'_, '_> {
             }
             Step::RecoveryKeys(names) => recovery_keys::save_all(&change.file, &self.state.cluster, names)?,
             Step::Seed(names) => self.seed(names)?,
+            Step::CopyBackup(_) => {
+                delivery::check(&self.state.cluster, &self.signed)?;
+                recovery::copy_backup(&self.signed.manifest, &self.state.cluster, self.state.backup.as_ref())?;
+            }
+            Step::RestoreKubernetes => {
+                let keys = self.state.backup.as_ref().and_then(|backup| backup.kubernetes_keys());
+                keys.iter().try_for_each(|keys| kubernetes::restore(self.masters(), keys))?;
+            }
             Step::Deliver => self.deliver()?,
             Step::Seal => self.seal()?,
             Step::Drain(names) => {
@@ -159,7 +167,7 @@ impl Run<'_, '_> {
         let Prepared { draft, cluster, directory, new_ca, plan, .. } = &mut self.state;
         let manifest = &self.signed.manifest;
         draft.is_unedited()?;
-        new_ca.take().iter().try_for_each(|ca| pki::keep(directory, ca))?;
+        new_ca.take().iter().try_for_each(|ca| pki::keep_instead(directory, ca))?;
         let mut bundles = pki::supply(directory, manifest, cluster, plan, self.change.days)?;
         for (name, _) in plan.supplies.iter().filter(|(_, supply)| matches!(supply, Supply::Bundle | Supply::Spare)) {
             bundles.insert(name.clone(), String::from_utf8(report::read(&directory.bundle(name))?)?);
@@ -276,9 +284,14 @@ impl Run<'_, '_> {
         if self.state.draft.manifest.etcd == phase {
             return Err(anyhow!("no master reports the new etcd cluster; repeat this command")).context(Exit::Waiting);
         }
+        let restorer = recovery::restorer(&self.signed.manifest, &self.state.cluster);
+        if let Some(host) = restorer.filter(|_| self.state.backup.is_some()) {
+            host.connection.remove_backup().unwrap_or_else(|error| warnln!("warning: backup.db stays on {error}"));
+        }
         self.sign_and_deliver("seal the etcd cluster")?;
         let is_managed = self.state.cluster.runs_kubeadm() && self.signed.manifest.api.is_some();
-        if matches!(phase, EtcdPhase::Recovery(_)) && !is_managed {
+        let is_new = self.state.plan.steps.contains(&Step::RestoreKubernetes);
+        if matches!(phase, EtcdPhase::Recovery(_)) && !is_managed && !is_new {
             sayln!(
                 "Restart any API server, controller manager or scheduler that ran: its cache describes the lost cluster."
             );

@@ -6,6 +6,7 @@ mod disable_auth;
 mod disarm;
 mod lock_memory;
 mod move_data;
+mod position;
 mod upkeep;
 
 use super::Exit;
@@ -75,6 +76,9 @@ enum Verb {
     Archive(archive::ArchiveArgs),
     /// Archive a bootstrap that cannot finish, so that the masters of the manifest in force form the cluster
     Reset(archive::ArchiveArgs),
+    /// Print the revision and the voters of this master's member, for 'quorate recover'
+    #[command(hide = true)]
+    Position,
     /// Keep etcd's database in memory (quorate-etcd-memory.service)
     #[command(hide = true)]
     LockMemory {
@@ -108,6 +112,7 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
             Verb::MoveData(how) => move_data::run(&paths, how, args.json).await,
             Verb::Archive(how) => archive::run(&paths, how, archive::Scope::Data, args.json).await,
             Verb::Reset(how) => archive::run(&paths, how, archive::Scope::Bootstrap, args.json).await,
+            Verb::Position => Ok(position::run(&paths).await),
             Verb::LockMemory { database } => lock_memory::run(database).await,
             Verb::Defrag => upkeep::defrag(&paths, &inspector().await?, args.json).await,
             Verb::RaiseQuota { yes } => upkeep::raise_quota(&paths, *yes, args.json).await,

@@ -14,6 +14,7 @@ mod upgrade;
 
 pub(super) use follow::{join, readdress, restart, restart_recovered};
 pub(super) use masters::Masters;
+pub(super) use up::restore;
 
 use super::Exit;
 use crate::kubernetes::Error;

@@ -14,6 +14,14 @@ use std::path::{Path, PathBuf};
 /// Arguments of `quorate kubernetes up`.
 #[derive(Debug, clap::Args)]
 pub(super) struct UpArgs {
+    #[command(flatten)]
+    options: Options,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+#[derive(Debug, clap::Args)]
+struct Options {
     /// Your own kubeadm settings, as for 'kubeadm init --config'; the masters remember them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -28,12 +36,13 @@ pub(super) struct UpArgs {
     /// After a restore of etcd: kubernetes-keys.json from 'quorate backup decrypt'
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
-    #[command(flatten)]
-    common: CommonArgs,
 }
 
 pub(super) fn run(args: &UpArgs) -> Result<()> {
-    let mut masters = Masters::open(&args.common)?;
+    set_up(Masters::open(&args.common)?, &args.options)
+}
+
+fn set_up(mut masters: Masters, args: &Options) -> Result<()> {
     config::load(&mut masters, args.config.as_deref(), Checker::Kubeadm)?;
     let keys = args.keys.as_deref().map(|file| keys(file, &masters.manifest)).transpose()?;
     if let Some(keys) = &keys {
@@ -94,10 +103,28 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
             [Step::Ready, Step::SpreadDns, Step::Ready].into_iter().try_for_each(|step| masters.ask(first, step))
         })?;
     }
-    if !args.common.dry_run {
+    if !masters.is_dry_run {
         advise(&masters.manifest, &masters.ask::<Vec<Node>>(first, Step::Nodes)?);
     }
     Ok(())
+}
+
+/// Starts Kubernetes on a restored etcd, with the `keys` of its backup.
+pub(in crate::cli) fn restore(masters: Masters, keys: &Path) -> Result<()> {
+    let options = Options {
+        config: None,
+        files: FileArgs::default(),
+        cni: Vec::new(),
+        schedulable: None,
+        keys: Some(keys.into()),
+    };
+    let again = || {
+        format!(
+            "Kubernetes is not restored; run 'quorate kubernetes up --keys {}'",
+            crate::remote::word(&foreign::path(keys))
+        )
+    };
+    set_up(masters, &options).map_err(super::classed).with_context(again)
 }
 
 pub(super) fn join_all(masters: &Masters, plan: &plan::Up<'_>) -> Result<()> {

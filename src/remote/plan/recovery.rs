@@ -1,29 +1,20 @@
-//! Chooses the data from which a lost etcd cluster is recovered.
+//! Chooses the data from which a lost etcd cluster is recovered. [`draft`] writes that choice into the manifest, and
+//! [`guard`] checks before the delivery that it still holds.
+
+pub mod age;
+pub mod draft;
+pub mod guard;
+pub mod remains;
 
 use crate::code::Code;
-use crate::ident::{Digest, NodeName};
-use crate::manifest::host::joined;
-use crate::manifest::{EtcdPhase, Manifest};
-use crate::quorum::quorum;
+use crate::ident::{Digest, Generation, NodeName};
+use crate::manifest::earlier::{self, Earlier};
+use crate::manifest::{Discards, EtcdPhase, Manifest, Recovery};
 use crate::remote::cluster::Cluster;
-use crate::remote::requests::Reached;
-use crate::remote::status::Summary;
-use jiff::Timestamp;
+use age::Age;
+use remains::{Data, Disk, majority, newest};
 
-const RESTORE: &str = "restore a backup with 'quorate recover --backup backup.db'; see 'quorate help recovery'";
-
-/// The state of etcd's files on a master that answers.
-#[derive(Debug, Clone)]
-pub struct Disk {
-    /// The master.
-    pub name: NodeName,
-    /// True if its member's files exist, and it does not refuse them.
-    pub has_data: bool,
-    /// The member's last position, which is also recorded without the data.
-    pub reached: Option<Reached>,
-    /// Its newest snapshot, if it has no data.
-    pub snapshot: Option<(Digest, Timestamp)>,
-}
+const DISCARD: &str = "--discard-newer-data";
 
 /// The data that becomes the new cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,11 +27,33 @@ pub enum Source {
     Backup {
         /// Its digest.
         digest: Digest,
-        /// Its date.
-        taken_at: Timestamp,
-        /// The etcd cluster that it is of.
-        cluster: u64,
+        /// Its age.
+        age: Age,
+        /// The generation that was in force when it was taken.
+        generation: Generation,
     },
+}
+
+/// A backup that exists, and that the operator has not named.
+#[derive(Debug, Clone)]
+pub struct Stored {
+    /// Its age.
+    pub age: Age,
+    /// The options of `recover` that restore it.
+    pub options: String,
+}
+
+/// The operator's command.
+#[derive(Debug)]
+pub struct Request<'a> {
+    /// Its first words, up to the manifest's path.
+    pub command: &'a str,
+    /// The master that it names.
+    pub from: Option<&'a NodeName>,
+    /// The data that it names.
+    pub source: Source,
+    /// True if it discards newer data on purpose.
+    pub discards: bool,
 }
 
 /// A recovery to draft.
@@ -54,95 +67,241 @@ pub struct Choice {
     pub instead_of: Option<NodeName>,
     /// The data.
     pub source: Source,
+    /// The data that the manifest has to give up by name.
+    pub discards: Option<Discards>,
+    /// A warning about newer data that is not restored.
+    pub warning: Option<String>,
 }
 
-impl Choice {
-    /// Returns the entry for `spec.etcd`.
-    pub fn entry(&self, expires_at: Timestamp) -> String {
-        let Self { lost, from, .. } = self;
-        let instead = self.instead_of.as_ref().map(|name| format!(", insteadOf: \"{name}\"")).unwrap_or_default();
-        let source = match self.source {
-            Source::Member => String::new(),
-            Source::Snapshot(digest) => format!(", snapshot: \"{digest}\""),
-            Source::Backup { digest, taken_at, .. } => {
-                format!(", backup: {{ sha256: \"{digest}\", takenAt: \"{taken_at}\" }}")
+/// Everything that is known of a cluster's data.
+#[derive(Debug)]
+pub struct Evidence<'a> {
+    /// The operator's manifest.
+    pub file: &'a Manifest,
+    /// The masters' manifests and statuses.
+    pub cluster: &'a Cluster,
+    /// The data of those that answer.
+    pub disks: &'a [Disk],
+    /// The newest backup that was found.
+    pub backup: Option<&'a Stored>,
+}
+
+/// Chooses the recovery. It never takes older data than it can see, unless the `request` discards the newer.
+///
+/// # Errors
+/// None is needed or possible; the text says what to do.
+pub fn choose(evidence: &Evidence<'_>, request: &Request<'_>) -> Result<Choice, String> {
+    let Evidence { file, cluster, disks, .. } = *evidence;
+    let live = cluster.etcd_ids();
+    let lost = live.first().copied().or(evidence.lost_cluster(request.source));
+    let survivors: Vec<_> = disks.iter().filter(|disk| disk.survives(lost)).collect();
+    let before = evidence.in_force().filter(|it| !matches!(it.etcd, EtcdPhase::Recovery(_)));
+    let works = match (live.first(), majority(before, file, &survivors)) {
+        _ if live.len() > 1 => return Err("the masters run different etcd clusters; see 'quorate status --all'".into()),
+        (Some(id), _) => Some((
+            format!("etcd cluster {id:016x} has a quorum"),
+            "replace a lost master's entry and run 'quorate apply --key KEY'",
+        )),
+        (None, Some(names)) => Some((
+            format!("{names} are a majority and have their data, so nothing need be lost"),
+            "repair what 'quorate status --all' names",
+        )),
+        (None, None) => None,
+    };
+    match (&works, request.source) {
+        (Some((why, remedy)), Source::Member) => return Err(format!("{why}; {remedy}")),
+        (Some((why, _)), _) if !request.discards => {
+            return Err(format!(
+                "{why}. To go back to older data on purpose, and lose every later write, add {DISCARD}"
+            ));
+        }
+        _ => {}
+    }
+    let best = newest(file, survivors.iter().copied());
+    let from = match (request.from, request.source) {
+        (Some(name), Source::Member) if evidence.disk(name).is_some_and(|disk| disk.data != Data::Usable) => {
+            return Err(format!("{name} has no usable data; run '{}' without --from", request.command));
+        }
+        (Some(name), _) => name,
+        (None, Source::Member) => &best.ok_or_else(|| evidence.without_survivor(request.command))?.name,
+        (None, _) => evidence.restorer(lost).ok_or("the manifest has no server")?,
+    };
+    // A master begins only the recovery of the cluster that it was a member of.
+    let lost = evidence.disk(from).and_then(|disk| disk.age.cluster).filter(|_| works.is_none()).or(lost);
+    let lost =
+        lost.ok_or("the manifest has no 'spec.etcd.formed', so the lost cluster is unknown; use its newest version")?;
+    evidence.check_order_in_force(request, lost, from)?;
+    let (discards, warning) = match works {
+        Some(_) if evidence.disk(from).is_none_or(|disk| !disk.survives(Some(lost))) => {
+            return Err(format!("{from} is no working member; name one with --from"));
+        }
+        Some(_) if disks.iter().any(|disk| disk.is_old_release) => {
+            return Err("masters of 0.6.0 and earlier cannot discard a live cluster; upgrade them first".into());
+        }
+        Some(_) => (Some(Discards::LiveCluster), best.map(|it| format!("the live data is discarded ({})", it.age))),
+        None => evidence.weigh(request, from, best)?,
+    };
+    let instead_of = evidence.cancels(lost, from, request.source);
+    Ok(Choice { lost, from: from.clone(), instead_of, source: request.source, discards, warning })
+}
+
+impl<'a> Evidence<'a> {
+    fn in_force(&self) -> Option<&'a Manifest> {
+        self.cluster.newest().map(|(_, found)| &found.manifest)
+    }
+
+    fn disk(&self, name: &NodeName) -> Option<&'a Disk> {
+        self.disks.iter().find(|disk| disk.name == *name)
+    }
+
+    /// Returns the etcd cluster that the latest known generation names.
+    fn lost_cluster(&self, source: Source) -> Option<u64> {
+        let is_sealed = matches!(self.file.etcd, EtcdPhase::Formed { .. });
+        let latest = self.in_force().filter(|it| !is_sealed || it.generation >= self.file.generation);
+        let latest = latest.unwrap_or(self.file);
+        let mut ages = self.disks.iter().map(|disk| disk.age);
+        match (&latest.etcd, source) {
+            (_, Source::Backup { age, generation, .. }) if generation > latest.generation => age.cluster,
+            (EtcdPhase::Formed { cluster_id }, _) => Some(*cluster_id),
+            // The recovered cluster may have been lost before it was sealed.
+            (EtcdPhase::Recovery(order), _) => {
+                let since = ages.filter(|age| age.time > Some(latest.issued_at)).filter_map(|age| age.cluster);
+                since.into_iter().find(|cluster| *cluster != order.lost).or(Some(order.lost))
+            }
+            (EtcdPhase::Genesis, Source::Backup { age, .. }) => age.cluster,
+            (EtcdPhase::Genesis, _) => ages.find_map(|age| age.cluster),
+        }
+    }
+
+    /// Returns the server that restores a backup: if possible, one that answers and was a member of the lost cluster.
+    fn restorer(&self, lost: Option<u64>) -> Option<&'a NodeName> {
+        let rank = |name: &&NodeName| {
+            let disk = self.disk(name);
+            let is_of_other = disk.is_some_and(|it| it.age.cluster.is_some() && it.age.cluster != lost);
+            let is_blank = !super::knows_lost_cluster(name, self.cluster);
+            (disk.is_none(), is_blank, is_of_other, disk.is_none_or(|it| !it.survives(lost)))
+        };
+        self.file.servers().map(|server| &server.entry().name).min_by_key(rank)
+    }
+
+    /// Refuses to replace an order that may have been carried out on a master which does not answer.
+    fn check_order_in_force(&self, request: &Request<'_>, lost: u64, from: &NodeName) -> Result<(), String> {
+        match self.in_force().map(|it| &it.etcd) {
+            Some(EtcdPhase::Recovery(order))
+                if order.lost == lost
+                    && self.disk(&order.from).is_none()
+                    && (request.from, request.source) == (None, Source::Member) =>
+            {
+                Err(format!(
+                    "a recovery from {0} is in force, and may have finished; switch {0} on. If it is destroyed, run \
+                     '{1} --from {from}'",
+                    order.from, request.command
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Compares the source with the `best` survivor and the newest backup. Returns what it discards, and a warning.
+    fn weigh(
+        &self,
+        request: &Request<'_>,
+        from: &NodeName,
+        best: Option<&Disk>,
+    ) -> Result<(Option<Discards>, Option<String>), String> {
+        let (command, disk) = (request.command, self.disk(from));
+        let (what, age) = match request.source {
+            Source::Member => (from.to_string(), disk.map(|it| it.age)),
+            Source::Snapshot(digest) => {
+                let found = disk.and_then(|it| it.snapshot).filter(|it| it.0 == digest);
+                ("the snapshot".into(), Some(found.map(|it| it.1).unwrap_or_default()))
+            }
+            Source::Backup { age, .. } => ("this backup".into(), Some(age)),
+        };
+        // A master that is off for a new address compares its data with the others' itself.
+        let backup = self.backup.filter(|it| age.is_some_and(|age| !age.covers(&it.age)));
+        let age = age.unwrap_or_default();
+        let survivor = best.filter(|it| (request.source, &it.name) != (Source::Member, from) && !age.covers(&it.age));
+        let (other, newer, remedy) = match (survivor, backup) {
+            (Some(it), _) if backup.is_none_or(|backup| it.age.covers(&backup.age)) => {
+                (it.name.to_string(), it.age, format!("'{command}' alone"))
+            }
+            (_, Some(it)) => ("a backup".into(), it.age, format!("'{command} {}'", it.options)),
+            _ => return Ok((None, None)),
+        };
+        let is_known = age.compare(&newer).is_some();
+        let has = if is_known { "has" } else { "may have" };
+        let why = format!("{other} {has} newer data ({newer}) than {what} ({age})");
+        let is_meant = match (request.source, survivor) {
+            // A restore leaves the other backups in the store.
+            (Source::Backup { .. }, None) => true,
+            (Source::Backup { .. }, Some(it)) => request.discards || request.from == Some(&it.name),
+            _ => request.discards,
+        };
+        if is_meant {
+            let is_understood = survivor.is_some() && self.disks.iter().all(|disk| !disk.is_old_release);
+            return Ok((is_understood.then_some(Discards::NewerData), Some(why)));
+        }
+        Err(match is_known {
+            true => format!("{why}; run {remedy}. {DISCARD} would lose that data"),
+            false => format!(
+                "{why}; a master tells its revision while its etcd runs, so repeat this command in a minute. If that \
+                 does not help, add {DISCARD}"
+            ),
+        })
+    }
+
+    /// Returns the master of an earlier order, which the new one has to cancel.
+    fn cancels(&self, lost: u64, from: &NodeName, source: Source) -> Option<NodeName> {
+        let order = |it: &'a Manifest| match &it.etcd {
+            EtcdPhase::Recovery(order) if order.lost == lost => Some(order),
+            _ => None,
+        };
+        // A mere draft must not turn off a blank master's check for a second cluster.
+        let drafted = order(self.file).filter(|it| it.from == *from || source == Source::Member);
+        let named = |it: &Recovery| if it.from == *from { it.instead_of.clone() } else { Some(it.from.clone()) };
+        let remembered = || {
+            let (snapshot, backup, instead_of, discards) = (None, None, None, None);
+            let expires_at = jiff::Timestamp::MAX;
+            let order = Recovery { lost, from: from.clone(), snapshot, backup, instead_of, expires_at, discards };
+            match earlier::judge(&self.disk(from)?.accepted, &order) {
+                Earlier::From { master, .. } => Some(master),
+                _ => None,
             }
         };
-        format!(
-            "recovery: {{ lostClusterId: \"{lost:016x}\", from: \"{from}\"{instead}{source}, expiresAt: {expires_at:.0} }}"
-        )
+        self.in_force().and_then(order).and_then(named).or_else(remembered).or_else(|| named(drafted?))
+    }
+
+    /// Names the newest of the snapshots, the backups, and the data of an earlier etcd cluster.
+    fn without_survivor(&self, command: &str) -> String {
+        let members = self.disks.iter().filter(|disk| disk.data == Data::Usable);
+        let members = members.map(|it| ("another etcd cluster's data", it.age, format!("--from {}", it.name)));
+        let snapshots = self.disks.iter().filter_map(|disk| {
+            disk.snapshot.map(|(digest, age)| ("a snapshot", age, format!("--from {} --snapshot {digest}", disk.name)))
+        });
+        let backup = self.backup.map(|it| ("a backup", it.age, it.options.clone()));
+        let best = members.chain(snapshots).chain(backup).reduce(|best, other| {
+            let order = other.1.compare(&best.1).unwrap_or(other.1.time.cmp(&best.1.time));
+            if order.is_gt() { other } else { best }
+        });
+        let restore = format!("restore a backup with '{command} --backup STORE --identity KEY'");
+        match best {
+            _ if self.disks.is_empty() => {
+                format!(
+                    "no master answers; if they are off for new addresses, add '--from NAME'. If all are lost, {restore}"
+                )
+            }
+            Some((what, age, options)) => format!(
+                "no master that answers has etcd's data; the newest copy found is {what} ({age}): run '{command} {options}'"
+            ),
+            None => format!("no master that answers has etcd's data; {restore}"),
+        }
     }
 }
 
 /// Returns whether a master refuses to start etcd on its files.
-pub fn refuses_data(status: &Summary) -> bool {
+pub fn refuses_data(status: &crate::remote::status::Summary) -> bool {
     [Code::DataDamaged, Code::DataRolledBack, Code::DataNotOwn].into_iter().any(|code| status.is_blocked_by(code))
-}
-
-/// Chooses the recovery for the operator's `file`, from the master that they have `named` or else the newest survivor.
-///
-/// # Errors
-/// None is needed or possible; the text says what to do.
-pub fn choose(
-    file: &Manifest,
-    cluster: &Cluster,
-    disks: &[Disk],
-    named: Option<&NodeName>,
-    source: Source,
-) -> Result<Choice, String> {
-    if let Some(id) = cluster.etcd_ids().first() {
-        return Err(format!(
-            "etcd cluster {id:016x} has a quorum; replace a lost master's entry and run 'quorate apply --key KEY'"
-        ));
-    }
-    let in_force = cluster.newest().map(|(_, found)| &found.manifest);
-    let (lost, earlier) = match (&in_force.unwrap_or(file).etcd, source) {
-        (EtcdPhase::Recovery(order), Source::Member) if in_force.is_some() && named.is_none() => {
-            return Err(format!(
-                "a recovery from {0} is in force; see 'quorate plan --on {0}'. To renew or change it, add '--from NAME'",
-                order.from
-            ));
-        }
-        (EtcdPhase::Recovery(order), _) => (Some(order.lost), Some(order)),
-        (EtcdPhase::Formed { cluster_id }, _) => (Some(*cluster_id), None),
-        (EtcdPhase::Genesis, Source::Backup { cluster, .. }) => (Some(cluster), None),
-        (EtcdPhase::Genesis, _) => (disks.iter().find_map(|disk| Some(disk.reached?.cluster)), None),
-    };
-    let survives = |disk: &&Disk| disk.has_data && disk.reached.is_none_or(|it| Some(it.cluster) == lost);
-    let survivors: Vec<_> = disks.iter().filter(survives).collect();
-    if let Some(before) = in_force.filter(|_| earlier.is_none()) {
-        check_minority(before, file, &survivors)?;
-    }
-    let is_server = |name: &&NodeName| file.servers().any(|server| server.name == **name);
-    let newest = survivors
-        .iter()
-        .max_by_key(|disk| (disk.reached.map(|it| it.applied), is_server(&&disk.name)))
-        .map(|disk| &disk.name);
-    let from = match (named, source, newest) {
-        (Some(name), Source::Member, _) if disks.iter().any(|disk| disk.name == *name && !survives(&disk)) => {
-            return Err(format!("{name} has no usable data of that cluster; name another master, or {RESTORE}"));
-        }
-        (Some(name), ..) | (None, Source::Member, Some(name)) => name,
-        (None, _, Some(name)) => {
-            return Err(format!(
-                "{name} has newer data; run 'quorate recover' alone, or to discard it, add '--from {name}'"
-            ));
-        }
-        (None, Source::Member, None) => return Err(without_survivor(disks)),
-        (None, _, None) => disks
-            .iter()
-            .map(|it| &it.name)
-            .chain(file.voters.iter().map(|it| &it.name))
-            .find(is_server)
-            .ok_or(RESTORE)?,
-    };
-    let lost =
-        lost.ok_or("the manifest has no 'spec.etcd.formed', so the lost cluster is unknown; use its newest version")?;
-    // A mere draft must not turn off a blank master's check for a second cluster.
-    let earlier = earlier.filter(|it| in_force.is_some() || it.from == *from || matches!(source, Source::Member));
-    let instead_of =
-        earlier.and_then(|it| if it.from == *from { it.instead_of.clone() } else { Some(it.from.clone()) });
-    Ok(Choice { lost, from: from.clone(), instead_of, source })
 }
 
 /// Returns whether the data comes from the arbiter, and no server that answers has Kubernetes' keys.
@@ -150,32 +309,5 @@ pub fn lacks_keys(file: &Manifest, cluster: &Cluster, from: &NodeName) -> bool {
     file.api.is_some() && file.arbiter().is_some_and(|arbiter| arbiter.name == *from) && !cluster.runs_kubeadm()
 }
 
-/// Refuses if the survivors can form a quorum again. At new addresses they cannot.
-fn check_minority(before: &Manifest, file: &Manifest, survivors: &[&Disk]) -> Result<(), String> {
-    let address = |manifest: &Manifest, name| manifest.master(name).map(|master| master.address);
-    let staying: Vec<_> =
-        survivors.iter().map(|it| &it.name).filter(|it| address(before, it) == address(file, it)).collect();
-    if staying.len() < quorum(before.voters.len()) {
-        return Ok(());
-    }
-    let names = joined(staying, ", ");
-    Err(format!(
-        "{names} are a majority and have their data, so nothing need be lost; repair what 'quorate status --all' names"
-    ))
-}
-
-fn without_survivor(disks: &[Disk]) -> String {
-    let snapshots = disks.iter().filter_map(|disk| Some((&disk.name, disk.snapshot?)));
-    match snapshots.max_by_key(|(_, (_, date))| *date) {
-        Some((name, (digest, date))) => format!(
-            "no master that answers has etcd's data; for the snapshot of {date}, run 'quorate recover --from {name} \
-             --snapshot {digest}', or {RESTORE}"
-        ),
-        None if disks.is_empty() => {
-            format!(
-                "no master answers; if they are off for new addresses, add '--from NAME'. If all are lost, {RESTORE}"
-            )
-        }
-        None => format!("no master that answers has etcd's data; {RESTORE}"),
-    }
-}
+#[cfg(test)]
+mod tests;

@@ -7,39 +7,42 @@ use crate::pki::issue::Authority;
 use crate::pki::profile;
 use crate::pki::set::CertificateSet;
 use crate::remote::cluster::Answer;
-use crate::remote::requests::{self, InForce, Reached};
+use crate::remote::requests::{self, InForce};
 use crate::remote::ssh::Login;
 use crate::yaml::read::Scalar;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
 const NOW: &str = "2026-12-01T00:00:00Z";
-const FORMED: (&str, &str) = ("phase: genesis", "formed: { clusterId: \"00000000000000ab\" }");
+pub(super) const FORMED: (&str, &str) = ("phase: genesis", "formed: { clusterId: \"00000000000000ab\" }");
 const SECOND: (&str, &str) = ("generation: 1", "generation: 2");
 const LATER: (&str, &str) = ("2026-11-22T20", "2026-11-23T20");
 const RENAMED: (&str, &str) = ("name: prod", "name: other");
 const REPLACED: [(&str, &str); 4] = [FORMED, ("m3", "m4"), ("10.20.0.13", "10.20.0.14"), ("00:03", "00:04")];
 
-fn manifest(edits: &[(&str, &str)]) -> Manifest {
+pub(super) fn text(edits: &[(&str, &str)]) -> String {
     let text =
         include_str!("../../../spec/examples/servers.yaml").replace("\nspec:", "\nspec:\n  api: { renew: true }");
-    let text = edits.iter().fold(text, |text, (from, to)| {
+    edits.iter().fold(text, |text, (from, to)| {
         assert!(text.contains(from), "{from}");
         text.replace(from, to)
-    });
-    parse("", text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}")).manifest
+    })
 }
 
-fn names(list: &str) -> Vec<NodeName> {
+pub(super) fn manifest(edits: &[(&str, &str)]) -> Manifest {
+    parse("", text(edits).as_bytes()).unwrap_or_else(|findings| panic!("{findings}")).manifest
+}
+
+pub(super) fn names(list: &str) -> Vec<NodeName> {
     list.split_whitespace().map(|name| name.parse().unwrap()).collect()
 }
 
-fn healthy() -> Value {
+pub(super) fn healthy() -> Value {
     json!({ "version": "0.4.0", "phase": "converged", "etcd": { "clusterId": "00000000000000ab" } })
 }
 
 /// Returns the masters of `file`, each with its manifest in force, or without an answer.
-fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) -> Cluster {
+pub(super) fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) -> Cluster {
     let login = Login { user: "root".into(), config: None, moves: Default::default() };
     let host = |(master, found): (&Master, Option<&Manifest>)| {
         let answer = found.map(|manifest| Answer {
@@ -54,7 +57,15 @@ fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) ->
 
 fn folder(manifest: &Manifest) -> Folder<'_> {
     let pki = Pki { ca: Some(CaCertificate::from_text(CA.certificate()).unwrap().fingerprint()), ..Pki::default() };
-    Folder { manifest, signature: Signature::Outdated, pki, has_key: true, days: None, has_new_trust: false }
+    Folder {
+        manifest,
+        signature: Signature::Outdated,
+        pki,
+        has_key: true,
+        days: None,
+        has_new_trust: false,
+        backup: None,
+    }
 }
 
 static CA: LazyLock<Authority> =
@@ -206,35 +217,23 @@ fn the_ca_changes_only_beside_the_one_in_use() {
 }
 
 #[test]
-fn a_recovery_starts_from_the_newest_survivor_of_a_minority() {
-    let mut five = manifest(&[FORMED]);
-    five.voters.extend_from_within(..2);
-    let down = json!({ "etcd": { "state": "noQuorum" } });
-    let digest = crate::ident::Digest::of(b"");
-    let backup = recovery::Source::Backup { digest, taken_at: Timestamp::UNIX_EPOCH, cluster: 0xab };
-    let member = recovery::Source::Member;
-    let (lost, intact) = ((0xab, 9, false), (0xab, 5, true));
-    for (status, members, named, source, expected) in [
-        (&down, &[intact, (0xab, 7, true), (0xcd, 9, true)][..], "", member, "00ab\", from: \"m2\", expiresAt"),
-        (&down, &[lost, lost, intact], "", member, "from: \"m3\""),
-        (&healthy(), &[intact], "", member, "has a quorum"),
-        (&down, &[intact; 3], "m1", member, "majority"),
-        (&down, &[(0xcd, 5, true)], "", member, "restore a backup"),
-        (&down, &[lost], "", member, "--from m1 --snapshot e3b0"),
-        (&down, &[lost, intact], "m1", member, "m1 has no usable data"),
-        (&down, &[lost, intact], "", backup, "m2 has newer data"),
-        (&down, &[], "", backup, "from: \"m1\", backup: {"),
-    ] {
-        let disk = |(name, &(cluster, applied, has_data)): (_, &(_, _, bool))| {
-            let snapshot = (!has_data).then_some((digest, Timestamp::UNIX_EPOCH));
-            recovery::Disk { name, has_data, reached: Some(Reached { cluster, applied }), snapshot }
-        };
-        let disks: Vec<_> = names("m1 m2 m3").into_iter().zip(members).map(disk).collect();
-        let cluster = cluster(&five, [Some(&five); 3], status);
-        let chosen = recovery::choose(&five, &cluster, &disks, named.parse().ok().as_ref(), source);
-        let said = chosen.map_or_else(|why| why, |choice| choice.entry(Timestamp::UNIX_EPOCH));
-        assert!(said.contains(expected), "{expected}: {said}");
-    }
+fn a_restore_on_blank_masters_replaces_a_lost_ca_and_revokes_the_lost_keys() {
+    let ca = folder(&manifest(&[])).pki.ca.unwrap();
+    let order = format!(
+        "recovery: {{ lostClusterId: \"ab\", from: m1, backup: {{ sha256: \"{ca}\" }}, expiresAt: 2026-11-23T00:00:00Z }}"
+    );
+    let (file, all) = (Manifest { ca: Some(ca), ..manifest(&[("phase: genesis", &order)]) }, names("m1 m2 m3"));
+    let mut backup = Backup { has_keys: true, ..Backup::default() };
+    file.voters.iter().for_each(|master| backup.history.add_installed(issued(&CA, &file, master).issued()));
+    let mut blank = cluster(&file, [None; 3], &healthy());
+    blank.hosts.iter_mut().for_each(|host| host.answer = Ok(Answer::default()));
+    let with_ca = Folder { backup: Some(backup), signature: Signature::Missing, ..folder(&file) };
+    let steps = [Sign, NewKeys(all.clone()), CopyBackup(names("m1")), Deliver, Seal, RestoreKubernetes];
+    assert_eq!(plan(&with_ca, &blank), Ok([&steps[..], &[Revoke(all)]].concat()));
+    let without_ca = Folder { pki: Pki::default(), ..with_ca };
+    assert_eq!(plan(&without_ca, &blank), Ok([&[CreateCa], &steps[..]].concat()));
+    blank.hosts[1] = cluster(&file, [Some(&manifest(&[FORMED])); 3], &json!({})).hosts.remove(1);
+    assert!(matches!(plan(&without_ca, &blank), Err(Obstacle::NoCa(_))), "m2 could not see its old peers");
 }
 
 #[test]

@@ -1,0 +1,64 @@
+//! The part of `quorate apply` that checks a destructive order against the masters, and delivers a backup.
+
+use super::{Change, Mode};
+use crate::cli::Exit;
+use crate::cli::decrypted::Decrypted;
+use crate::cli::draft::Draft;
+use crate::foreign;
+use crate::manifest::next::with_phase;
+use crate::manifest::{EtcdPhase, Manifest};
+use crate::remote::cluster::{Cluster, Host};
+use crate::remote::plan::recovery::guard;
+use crate::remote::word;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::{sayln, warnln};
+
+impl Change {
+    /// Cancels a void recovery, and refuses a file that would give up a working cluster or newer data. Returns the
+    /// backup that the file restores, if that is at hand.
+    pub(super) fn guard_data(&self, mode: Mode, draft: &mut Draft, cluster: &Cluster) -> Result<Option<Decrypted>> {
+        let path = word(&foreign::path(&self.file));
+        if let Some(id) = guard::void_order(&draft.manifest, cluster) {
+            let why = format!("etcd cluster {id:016x} has a quorum, so the recovery in force is void");
+            if mode == Mode::Deliver {
+                return Err(anyhow!("{why}; cancel it with 'quorate apply {path} --key KEY'")).context(Exit::Refused);
+            }
+            sayln!("{why}");
+            let sealed = with_phase(&draft.text, &format!("formed: {{ clusterId: \"{id:016x}\" }}"));
+            draft.set(sealed.context("cannot edit 'spec.etcd'; write it without YAML anchors")?)?;
+        }
+        let file = &draft.manifest;
+        let backup = Decrypted::ordered(&self.file, file, self.backup.as_deref()).context(Exit::Usage)?;
+        let disks = if guard::needs_disks(file, cluster) { cluster.disks()? } else { Vec::new() };
+        guard::check(&path, file, cluster, &disks, backup.as_ref().map(|it| it.label.age())).context(Exit::Refused)?;
+        Ok(backup)
+    }
+}
+
+/// Returns the master that restores the data, if it answers.
+pub(super) fn restorer<'a>(manifest: &Manifest, cluster: &'a Cluster) -> Option<&'a Host> {
+    let EtcdPhase::Recovery(order) = &manifest.etcd else { return None };
+    cluster.hosts.iter().find(|host| host.master.name == order.from && host.answer.is_ok())
+}
+
+/// Copies the backup to the master that restores it, unless that has it.
+pub(super) fn copy_backup(manifest: &Manifest, cluster: &Cluster, backup: Option<&Decrypted>) -> Result<()> {
+    let (EtcdPhase::Recovery(order), Some(host)) = (&manifest.etcd, restorer(manifest, cluster)) else { return Ok(()) };
+    let Some(digest) = order.snapshot else { return Ok(()) };
+    if host.connection.has_backup(digest)? {
+        return Ok(());
+    }
+    let Some(Decrypted { path, .. }) = backup else {
+        let why = format!("{} lacks the backup; name its backup.db with '--backup FILE'", order.from);
+        // A lost cluster's master waits until someone drops the file.
+        if order.discards_live_cluster() {
+            return Err(anyhow!(why)).context(Exit::Usage);
+        }
+        warnln!("warning: {why}");
+        return Ok(());
+    };
+    let shown = foreign::path(path);
+    sayln!("{}  copy '{shown}'", order.from);
+    let file = std::fs::File::open(path).with_context(|| format!("cannot read '{shown}'"))?;
+    host.connection.copy_backup(digest, file).context(Exit::Failed)
+}

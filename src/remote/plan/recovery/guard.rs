@@ -1,0 +1,143 @@
+//! Keeps `apply` from giving up an etcd cluster that works, or data that is newer than a recovery's source. The file may
+//! be old, and the masters may have returned since it was drafted.
+
+use super::age::Age;
+use super::remains::{Disk, majority, newest};
+use crate::ident::NodeName;
+use crate::manifest::succession::{self, SuccessionError};
+use crate::manifest::{EtcdPhase, Manifest, Recovery};
+use crate::remote::cluster::{Cluster, Host};
+
+/// The reason why the file is not delivered. `file` is its path as a word of a command.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The masters work without the drafted recovery.
+    #[error("{why}, so the recovery in the file is not delivered; discard that draft with 'quorate fetch {file}'")]
+    NotLost {
+        /// The evidence.
+        why: String,
+        /// The file.
+        file: String,
+    },
+    /// The recovery is in force and may have finished, while the old cluster runs too.
+    #[error(
+        "etcd cluster {0:016x} has a quorum, but {1} is not part of it and may have recovered it; connect {1} to the \
+         other masters, and repeat this command"
+    )]
+    Split(u64, NodeName),
+    /// A master with newer data has returned.
+    #[error(
+        "{0} has newer data ({1}) than the recovery in the file restores; draft it again with 'quorate recover {2}'"
+    )]
+    Newer(NodeName, Age, String),
+    /// The file names another cluster than the one that works.
+    #[error(
+        "the file gives up etcd cluster {0:016x}, which has a quorum; write 'formed: {{ clusterId: \"{0:016x}\" }}' in \
+         'spec.etcd'. If a recovery has replaced that cluster, switch its masters off, or the recovered ones on"
+    )]
+    Live(u64),
+    /// A master accepts the working cluster only if the file gives its own up.
+    #[error(
+        "{0} has the manifest of etcd cluster {1:016x}, which has no quorum, while {2:016x} has one; for {0} to join \
+         that, write 'formed: {{ clusterId: \"{2:016x}\", follows: \"{1:016x}\" }}' in 'spec.etcd'"
+    )]
+    Stranded(NodeName, u64, u64),
+}
+
+/// Returns the cluster to seal in place of the file's recovery, if the master that would carry it out runs that cluster
+/// with a quorum. Only that master knows that nothing was recovered.
+pub fn void_order(file: &Manifest, cluster: &Cluster) -> Option<u64> {
+    let EtcdPhase::Recovery(order) = &file.etcd else { return None };
+    let is_in_force = cluster.in_force().any(|(_, found)| found.manifest.etcd == file.etcd);
+    let source = cluster.hosts.iter().find(|host| host.master.name == order.from)?;
+    let is_void = match order.discards_live_cluster() {
+        true => source.status()?.is_blocked_by(crate::code::Code::RecoveryExpired),
+        false => true,
+    };
+    quorum_of(source).filter(|id| is_in_force && is_void && *id == order.lost)
+}
+
+/// Returns whether [`check`] needs the masters' disks: the file has a recovery that its master has not got yet.
+pub fn needs_disks(file: &Manifest, cluster: &Cluster) -> bool {
+    let EtcdPhase::Recovery(order) = &file.etcd else { return false };
+    !order.discards_live_cluster()
+        && !cluster.in_force().any(|(host, found)| host.master.name == order.from && found.manifest.etcd == file.etcd)
+}
+
+/// Checks the phase of `file`, which is at `path`. `backup` is the age of the backup that it names, if that is at hand.
+///
+/// # Errors
+/// It would stop a working cluster or lose newer data.
+pub fn check(
+    path: &str,
+    file: &Manifest,
+    cluster: &Cluster,
+    disks: &[Disk],
+    backup: Option<Age>,
+) -> Result<(), Refusal> {
+    let live = cluster.etcd_ids();
+    let order = match &file.etcd {
+        EtcdPhase::Genesis => return Ok(()),
+        EtcdPhase::Formed { cluster_id } => return check_id(file, cluster, *cluster_id),
+        EtcdPhase::Recovery(order) => order,
+    };
+    let is_in_force = cluster.in_force().any(|(_, found)| found.manifest.etcd == file.etcd);
+    let not_lost = |why| Err(Refusal::NotLost { why, file: path.into() });
+    let mut kept = live.iter().filter(|id| !(**id == order.lost && order.discards_live_cluster()));
+    match kept.next() {
+        Some(id) if !is_in_force => return not_lost(format!("etcd cluster {id:016x} has a quorum")),
+        Some(id) if *id == order.lost && live.len() == 1 => return Err(Refusal::Split(*id, order.from.clone())),
+        Some(_) => return Ok(()),
+        None => {}
+    }
+    let survivors: Vec<_> = disks.iter().filter(|disk| disk.survives(Some(order.lost))).collect();
+    let before = cluster.oldest().filter(|it| !matches!(it.etcd, EtcdPhase::Recovery(_)));
+    if let Some(names) = majority(before, file, &survivors) {
+        return not_lost(format!("{names} are a majority and have their data"));
+    }
+    // An order for an older release cannot say that it discards newer data on purpose.
+    let may_discard = order.discards.is_some() || disks.iter().any(|disk| disk.is_old_release);
+    let is_newer = |it: &&Disk| {
+        (order.snapshot.is_some() || it.name != order.from) && !source_age(order, disks, backup).covers(&it.age)
+    };
+    match newest(file, survivors.into_iter().filter(is_newer)).filter(|_| !may_discard) {
+        Some(it) => Err(Refusal::Newer(it.name.clone(), it.age, path.into())),
+        None => Ok(()),
+    }
+}
+
+fn source_age(order: &Recovery, disks: &[Disk], backup: Option<Age>) -> Age {
+    let disk = disks.iter().find(|disk| disk.name == order.from);
+    match (order.backup, order.snapshot) {
+        (Some(named), _) => backup.unwrap_or(Age { time: named.taken_at, ..Age::default() }),
+        (None, Some(digest)) => {
+            disk.and_then(|it| it.snapshot).filter(|it| it.0 == digest).map(|it| it.1).unwrap_or_default()
+        }
+        (None, None) => disk.map(|it| it.age).unwrap_or_default(),
+    }
+}
+
+fn check_id(file: &Manifest, cluster: &Cluster, named: u64) -> Result<(), Refusal> {
+    let live = cluster.etcd_ids();
+    if !live.contains(&named) {
+        return live.first().map_or(Ok(()), |id| Err(Refusal::Live(*id)));
+    }
+    // If both run, the cluster's own manifest says which is the recovered one.
+    let is_in_force = |id: &u64| {
+        cluster.newest().is_some_and(|(_, found)| found.manifest.etcd == EtcdPhase::Formed { cluster_id: *id })
+    };
+    if let Some(id) = file.follows.filter(|id| *id != named && live.contains(id) && is_in_force(id)) {
+        return Err(Refusal::Live(id));
+    }
+    let stranded = cluster.in_force().filter(|(host, _)| quorum_of(host).is_none()).find_map(|(host, found)| {
+        let Err(SuccessionError::OtherEtcd { formed, .. }) = succession::judge(&found.manifest, file) else {
+            return None;
+        };
+        Some(Refusal::Stranded(host.master.name.clone(), formed, named)).filter(|_| !live.contains(&formed))
+    });
+    stranded.map_or(Ok(()), Err)
+}
+
+fn quorum_of(host: &Host) -> Option<u64> {
+    host.status()?.etcd_id()
+}

@@ -1,0 +1,89 @@
+//! The data that the masters have after a loss, and whether it can still form a quorum.
+
+use super::age::Age;
+use crate::ident::{Digest, NodeName};
+use crate::manifest::Manifest;
+use crate::manifest::host::joined;
+use crate::quorum::quorum;
+use std::fmt;
+use std::net::IpAddr;
+
+/// The state of etcd's files on a master that answers.
+#[derive(Debug, Clone)]
+pub struct Disk {
+    /// The master.
+    pub name: NodeName,
+    /// The state of its member's files.
+    pub data: Data,
+    /// Their age. Its cluster, entry and time are recorded outside the data, and outlive it.
+    pub age: Age,
+    /// The addresses of the voters in its member's own list, if that member runs.
+    pub voters: Option<Vec<IpAddr>>,
+    /// True if it has not seen its member become a voter.
+    pub is_joining: bool,
+    /// True if it runs a release up to 0.6.0, which tells no revision and does not know `discards`.
+    pub is_old_release: bool,
+    /// Its newest snapshot, if it has no data.
+    pub snapshot: Option<(Digest, Age)>,
+    /// The manifests that it has accepted, oldest first.
+    pub accepted: Vec<Manifest>,
+}
+
+/// The state of a member's files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Data {
+    /// There are none.
+    Missing,
+    /// The master does not start etcd on them.
+    Refused,
+    /// They can be used.
+    Usable,
+}
+
+impl Disk {
+    /// Returns whether it has usable data that may be of `cluster`.
+    pub fn survives(&self, cluster: Option<u64>) -> bool {
+        self.data == Data::Usable && self.age.cluster.is_none_or(|own| Some(own) == cluster)
+    }
+}
+
+impl fmt::Display for Disk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, age, .. } = self;
+        match (self.data, age.cluster) {
+            (Data::Usable, Some(cluster)) => write!(f, "{name}  has etcd cluster {cluster:016x}: {age}")?,
+            (Data::Usable, None) => write!(f, "{name}  has etcd data of unknown age")?,
+            (Data::Refused, _) => write!(f, "{name}  refuses its etcd data; 'quorate status --on {name}' says why")?,
+            (Data::Missing, Some(_)) => {
+                write!(f, "{name}  has lost its etcd data; if a disk is only not mounted, mount it instead")?;
+            }
+            (Data::Missing, None) => write!(f, "{name}  has never been an etcd member")?,
+        }
+        self.snapshot.iter().try_for_each(|(_, age)| write!(f, "\n{name}  has a snapshot: {age}"))
+    }
+}
+
+/// Returns the disk with the newest data. Of equal ones, a server of `file` comes before its arbiter.
+pub(super) fn newest<'a>(file: &Manifest, disks: impl Iterator<Item = &'a Disk>) -> Option<&'a Disk> {
+    let rank = |it: &Disk| (file.servers().any(|server| server.name == it.name), it.age.entry);
+    disks.reduce(|best, other| {
+        let order = other.age.compare(&best.age).unwrap_or(std::cmp::Ordering::Equal);
+        if order.then(rank(other).cmp(&rank(best))).is_gt() { other } else { best }
+    })
+}
+
+/// Returns the names of the `survivors`, if they are a majority of etcd's voters. A master that `file` moves to another
+/// address cannot be reached by the others. Without a member list, the masters of `before` stand for it.
+pub(super) fn majority(before: Option<&Manifest>, file: &Manifest, survivors: &[&Disk]) -> Option<String> {
+    let listed = newest(file, survivors.iter().copied().filter(|it| it.voters.is_some()));
+    let voters = listed.and_then(|it| it.voters.clone()).or_else(|| {
+        let learns = |name: &NodeName| survivors.iter().any(|it| it.name == *name && it.is_joining);
+        Some(before?.voters.iter().filter(|it| !learns(&it.name)).map(|it| it.address).collect())
+    })?;
+    let votes = |name: &&NodeName| {
+        let address = |manifest: &Manifest| manifest.master(name).map(|master| master.address);
+        address(file).is_some_and(|it| voters.contains(&it) && before.is_none_or(|was| address(was) == Some(it)))
+    };
+    let voting: Vec<_> = survivors.iter().map(|it| &it.name).filter(votes).collect();
+    (voting.len() >= quorum(voters.len())).then(|| joined(voting, ", "))
+}

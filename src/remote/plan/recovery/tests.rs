@@ -1,0 +1,186 @@
+use super::guard::{Refusal, check, void_order};
+use super::*;
+use crate::manifest::parse::parse;
+use crate::remote::plan::tests::{FORMED, cluster, healthy, manifest, names, text};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+const LOST: u64 = 0xab;
+
+fn minute(number: i64) -> Timestamp {
+    "2026-12-01T00:00:00Z".parse::<Timestamp>().unwrap() + jiff::SignedDuration::from_mins(number)
+}
+
+fn age(revision: Option<i64>, at: i64) -> Age {
+    Age { cluster: Some(LOST), revision, entry: None, time: Some(minute(at)) }
+}
+
+fn survivor(name: &str, revision: i64) -> Disk {
+    Disk {
+        name: name.parse().unwrap(),
+        data: Data::Usable,
+        age: age(Some(revision), revision),
+        voters: None,
+        is_joining: false,
+        is_old_release: false,
+        snapshot: None,
+        accepted: Vec::new(),
+    }
+}
+
+fn backup(age: Age) -> Source {
+    Source::Backup { digest: Digest::of(b""), age, generation: Generation(1) }
+}
+
+fn down() -> Value {
+    json!({ "etcd": { "state": "noQuorum" } })
+}
+
+/// Returns the masters of `in_force`, of which those with a disk answer.
+fn masters(in_force: &Manifest, disks: &[Disk], status: &Value) -> Cluster {
+    let answers = ["m1", "m2", "m3"].map(|name| disks.iter().any(|it| it.name.as_str() == name).then_some(in_force));
+    cluster(in_force, answers, status)
+}
+
+/// Returns the refusal, or the drafted text.
+fn recover(status: &Value, disks: &[Disk], stored: Option<Age>, from: &str, source: Source, discards: bool) -> String {
+    let file = manifest(&[FORMED]);
+    let (cluster, from) = (masters(&file, disks, status), from.parse().ok());
+    let stored = stored.map(|age| Stored { age, options: "--backup STORE".into() });
+    let evidence = Evidence { file: &file, cluster: &cluster, disks, backup: stored.as_ref() };
+    let chosen = choose(&evidence, &Request { command: "quorate recover", from: from.as_ref(), source, discards });
+    chosen.map_or_else(|why| why, |choice| draft::write(&text(&[FORMED]), &cluster, &choice, minute(99)).unwrap())
+}
+
+#[test]
+fn the_newest_copy_is_chosen_and_no_advice_names_an_older_one() {
+    let (m2, member) = (survivor("m2", 50), Source::Member);
+    let stopped = Disk { age: age(None, 50), ..m2.clone() };
+    let emptied = Disk { data: Data::Missing, snapshot: Some((Digest::of(b""), age(None, 50))), ..m2.clone() };
+    let earlier_cluster = Disk { age: Age { cluster: Some(0xcd), ..age(Some(900), 10) }, ..m2.clone() };
+    let (older, same, newer) = (age(Some(40), 40), age(Some(50), 50), age(Some(60), 60));
+    for (disk, stored, from, source, expected) in [
+        (&m2, Some(older), "", member, "from: \"m2\", expiresAt"),
+        (
+            &m2,
+            Some(newer),
+            "",
+            member,
+            "than m2 (revision 50, 2026-12-01T00:50:00Z); run 'quorate recover --backup STORE'",
+        ),
+        (&m2, Some(newer), "m2", member, "a backup has newer data"),
+        (&m2, None, "", backup(newer), "from: \"m2\", backup: {"),
+        (&m2, None, "", backup(same), "from: \"m2\", backup: {"),
+        (&m2, None, "", backup(older), "run 'quorate recover' alone"),
+        (&m2, Some(newer), "", backup(older), "run 'quorate recover --backup STORE'"),
+        (&m2, None, "m1", backup(older), "m2 has newer data"),
+        (&m2, None, "m2", backup(older), "discards: \"newer-data\""),
+        (&stopped, None, "", backup(newer), "backup: {"),
+        (&stopped, None, "", backup(older), "m2 has newer data"),
+        (&stopped, None, "", backup(same), "m2 may have newer data"),
+        (&emptied, Some(older), "", member, "--from m2 --snapshot e3b0"),
+        (&emptied, Some(newer), "", member, "run 'quorate recover --backup STORE'"),
+        (&emptied, None, "m2", member, "m2 has no usable data"),
+        (&earlier_cluster, Some(older), "", member, "run 'quorate recover --backup STORE'"),
+        (&earlier_cluster, None, "", member, "run 'quorate recover --from m2'"),
+    ] {
+        let said = recover(&down(), std::slice::from_ref(disk), stored, from, source, false);
+        assert!(said.contains(expected), "{expected}: {said}");
+    }
+    assert!(recover(&down(), &[], None, "", backup(older), false).contains("from: \"m1\", backup: {"));
+}
+
+#[test]
+fn a_majority_is_counted_among_the_voters_of_etcd() {
+    let addresses = |hosts: &[u8]| Some(hosts.iter().map(|host| [10, 20, 0, *host].into()).collect());
+    for (voters, is_joining, expected) in [
+        (None, false, "m2, m3 are a majority"),
+        (addresses(&[11, 12, 13]), true, "m2, m3 are a majority"),
+        (addresses(&[11, 12]), false, "from: \"m2\""),
+        (None, true, "from: \"m2\""),
+        (addresses(&[11, 12, 13, 14]), false, "from: \"m2\""),
+    ] {
+        let disks = [Disk { voters, ..survivor("m2", 50) }, Disk { is_joining, ..survivor("m3", 40) }];
+        let said = recover(&down(), &disks, None, "", Source::Member, false);
+        assert!(said.contains(expected), "{expected}: {said}");
+    }
+}
+
+#[test]
+fn a_working_cluster_is_discarded_only_on_purpose() {
+    let (disks, older) = (["m1", "m2", "m3"].map(|name| survivor(name, 50)), backup(age(Some(40), 40)));
+    for status in [healthy(), down()] {
+        assert!(recover(&status, &disks, None, "m2", older, false).ends_with("add --discard-newer-data"));
+        assert!(!recover(&status, &disks, None, "", Source::Member, true).contains("recovery:"));
+        let drafted = recover(&status, &disks, None, "", older, true);
+        assert!(drafted.contains("discards: \"live-cluster\", expiresAt: 2026-12-01T02:39:00Z"), "{drafted}");
+    }
+    let old = disks.map(|disk| Disk { is_old_release: true, ..disk });
+    assert!(recover(&healthy(), &old, None, "", older, true).contains("upgrade them first"));
+}
+
+#[test]
+fn a_survivor_that_has_missed_generations_accepts_the_draft() {
+    let (before, latest) = (manifest(&[FORMED]), [FORMED, ("generation: 1", "generation: 4")]);
+    let (disks, file) = ([survivor("m2", 50)], manifest(&latest));
+    let cluster = masters(&before, &disks, &down());
+    let request = Request { command: "", from: None, source: Source::Member, discards: false };
+    let choice = choose(&Evidence { file: &file, cluster: &cluster, disks: &disks, backup: None }, &request).unwrap();
+    let mut drafted = text(&latest);
+    for _ in 0..2 {
+        drafted = draft::write(&drafted, &cluster, &choice, minute(99)).unwrap();
+        let order = parse("", drafted.as_bytes()).unwrap().manifest;
+        assert_eq!((order.generation, crate::manifest::succession::follows(&before, &order)), (Generation(5), Ok(())));
+    }
+}
+
+#[test]
+fn a_draft_is_checked_again_before_its_delivery() {
+    let (before, m2) = (manifest(&[FORMED]), survivor("m2", 50));
+    let drafted = |source, discards| {
+        let text = recover(&down(), std::slice::from_ref(&m2), None, "", source, discards);
+        parse("", text.as_bytes()).unwrap().manifest
+    };
+    let verdict = |file: &Manifest, disks: &[Disk], status: &Value, backup| {
+        check("m.yaml", file, &masters(&before, disks, status), disks, backup).map_err(|why| why.to_string())
+    };
+    let (order, alone, older) = (drafted(Source::Member, false), [m2.clone()], age(Some(40), 40));
+    assert_eq!(verdict(&order, &alone, &down(), None), Ok(()));
+    assert!(verdict(&order, &alone, &healthy(), None).unwrap_err().ends_with("'quorate fetch m.yaml'"));
+    assert!(verdict(&order, &[m2.clone(), survivor("m3", 40)], &down(), None).unwrap_err().contains("are a majority"));
+    let learner = Disk { is_joining: true, ..survivor("m3", 60) };
+    assert!(verdict(&order, &[m2.clone(), learner], &down(), None).unwrap_err().starts_with("m3 has newer data"));
+    assert!(verdict(&drafted(backup(age(Some(60), 60)), false), &alone, &down(), Some(older)).is_err());
+    let on_purpose = drafted(backup(older), true);
+    assert_eq!(verdict(&on_purpose, &alone, &down(), Some(older)), Ok(()));
+    assert!(verdict(&on_purpose, &alone, &healthy(), Some(older)).is_err(), "it discards a survivor, not a cluster");
+
+    // Only the master that would carry the order out knows that it has not.
+    assert_eq!(void_order(&order, &masters(&order, &alone, &healthy())), Some(LOST));
+    let others = masters(&order, &[survivor("m1", 50)], &healthy());
+    assert_eq!(void_order(&order, &others), None);
+    assert_eq!(check("", &order, &others, &[], None), Err(Refusal::Split(LOST, names("m2").remove(0))));
+}
+
+#[test]
+fn no_cluster_id_gives_up_a_cluster_that_has_a_quorum() {
+    let before = manifest(&[FORMED]);
+    let running = cluster(&before, [Some(&before); 3], &healthy());
+    for (generation, follows) in [(2, None), (2, Some(LOST)), (9, Some(LOST)), (9, Some(0xef))] {
+        let etcd = EtcdPhase::Formed { cluster_id: 0xcd };
+        let file = Manifest { generation: Generation(generation), etcd, follows, ..before.clone() };
+        assert_eq!(check("", &file, &running, &[], None), Err(Refusal::Live(LOST)));
+    }
+    assert!(!Refusal::Live(LOST).to_string().contains("follows"));
+    assert_eq!(check("", &before, &running, &[], None), Ok(()));
+}
+
+#[test]
+fn an_old_file_takes_the_revocations_and_the_ca_of_the_backup() {
+    let pki = format!("\nspec:\n  pki: {{ ca: \"sha256:{}\", revoked: [AB] }}", Digest::of(b"new"));
+    let kept = manifest(&[("generation: 1", "generation: 4"), ("\nspec:", &pki)]);
+    let pki = format!("\nspec:\n  pki: {{ ca: \"sha256:{}\", revoked: [CD] }}", Digest::of(b"stolen"));
+    let merged = draft::inheriting_keys(&text(&[("\nspec:", &pki)]), &kept).unwrap();
+    let merged = parse("", merged.as_bytes()).unwrap().manifest;
+    assert_eq!((merged.ca, merged.settings.revoked.len()), (kept.ca, 2));
+}

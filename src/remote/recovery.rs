@@ -1,0 +1,138 @@
+//! The requests of a recovery: the data that a master has, the backups that it sees, and the delivery of one.
+
+use super::cluster::{Cluster, Host};
+use super::plan::recovery::age::Age;
+use super::plan::recovery::refuses_data;
+use super::plan::recovery::remains::{Data, Disk};
+use super::ssh::{Connection, Limit, SLOW, together};
+use super::{Error, Result};
+use crate::ident::{ClusterId, Digest, Generation};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::io::Read;
+use std::net::IpAddr;
+
+const BACKUP: &str = "/var/lib/quorate/drop/backup.db";
+/// Prints the time of the member's last quorum, and whether it is still joining.
+const MARKS: &str = r#"cd /var/lib/quorate/etcd 2>/dev/null || exec echo '[null, false]'
+    time=null; [ ! -e reached.json ] || time=$(date -u -r reached.json '+"%FT%TZ"')
+    grep -qs '"joining"' member.json && echo "[$time, true]" || echo "[$time, false]""#;
+const HAS_FILE: &str = r#"[ -e "$0" ] && [ "$(sha256sum <"$0")" = "$1  -" ] && echo true || echo false"#;
+/// Syncs each block, so that etcd's log does not wait behind the whole file. A part of one must not fill the disk.
+const UPLOAD: &str = r#"umask 077; mkdir -p "${0%/*}"
+    dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && [ "$(sha256sum <"$0.new")" = "$1  -" ] &&
+        exec mv "$0.new" "$0"
+    rm -f "$0.new"; echo "the copy of the backup is incomplete; check the space in ${0%/*}" >&2; exit 1"#;
+/// The time for listing a backup store, which may have died with the masters.
+const LISTED_WITHIN_S: u32 = 20;
+
+/// The output of `quorate etcd position`: what a running member tells without a quorum.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Position {
+    /// Its etcd cluster.
+    pub cluster: u64,
+    /// The revision of its data.
+    pub revision: Option<i64>,
+    /// The addresses of the voters in its member list.
+    pub voters: Vec<IpAddr>,
+}
+
+/// The fields of a backup's record that a recovery needs.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Label {
+    /// The cluster that it is of.
+    pub cluster: ClusterId,
+    /// The generation that was in force.
+    pub generation: Generation,
+    /// The digest of the decrypted snapshot.
+    pub snapshot: Digest,
+    /// The text of that generation; only in a decrypted backup.json, and not from releases up to 0.6.0.
+    pub manifest: Option<String>,
+    /// Its signatures.
+    pub signature: Option<String>,
+    /// The cluster's history.
+    pub history: Option<String>,
+    etcd: String,
+    taken_at: Timestamp,
+    proven: Option<Proven>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Proven {
+    revision: i64,
+}
+
+impl Label {
+    /// Returns the age of the backup.
+    pub fn age(&self) -> Age {
+        let (cluster, revision) =
+            (u64::from_str_radix(&self.etcd, 16).ok(), self.proven.as_ref().map(|it| it.revision));
+        Age { cluster, revision, entry: None, time: Some(self.taken_at) }
+    }
+}
+
+impl Cluster {
+    /// Returns the data of each master that answers.
+    pub fn disks(&self) -> Result<Vec<Disk>> {
+        let hosts: Vec<_> = self.hosts.iter().filter(|host| host.answer.is_ok()).collect();
+        together(&hosts, |host| disk(host)).into_iter().collect()
+    }
+}
+
+fn disk(host: &Host) -> Result<Disk> {
+    let master = &host.connection;
+    let data = match master.has_data()? {
+        true if host.status().is_some_and(refuses_data) => Data::Refused,
+        true => Data::Usable,
+        false => Data::Missing,
+    };
+    let reached = match master.reached() {
+        Err(Error::Unreadable(..)) => None,
+        reached => reached?,
+    };
+    let (time, is_joining) = master.answer(&["sh", "-c", MARKS], &[])?;
+    let position = master.answer_within::<Option<Position>>(Limit::of(SLOW), &["quorate", "etcd", "position"], &[]);
+    let is_old_release = matches!(position, Err(Error::TooOld(_)));
+    let position = match position {
+        Err(error @ Error::Unreachable(_)) => return Err(error),
+        position => position.ok().flatten(),
+    };
+    // The note is of the cluster before, until a master has had a quorum in its new one.
+    let reached = reached.filter(|it| position.as_ref().is_none_or(|now| now.cluster == it.cluster));
+    let age = Age {
+        cluster: position.as_ref().map(|it| it.cluster).or(reached.map(|it| it.cluster)),
+        revision: position.as_ref().and_then(|it| it.revision),
+        entry: reached.map(|it| it.applied),
+        time: reached.and(time),
+    };
+    let snapshot = if data == Data::Usable { None } else { master.newest_snapshot()? };
+    let snapshot = snapshot.map(|(digest, time)| (digest, Age { time: Some(time), ..Age::default() }));
+    let mut accepted = master.earlier()?;
+    accepted.sort_by_key(|manifest| manifest.generation);
+    let (name, voters) = (host.master.name.clone(), position.map(|it| it.voters));
+    Ok(Disk { name, data, age, voters, is_joining, is_old_release, snapshot, accepted })
+}
+
+impl Connection {
+    /// Returns the newest proven backup in the store of the master's manifest.
+    pub fn newest_backup(&self) -> Result<Option<Label>> {
+        let words = ["timeout", "--kill-after=1", &LISTED_WITHIN_S.to_string(), "quorate", "backup", "newest"];
+        self.answer_within(Limit::of(super::ssh::ORDINARY), &words, &[])
+    }
+
+    /// Returns whether the master has the backup with this digest in its drop directory.
+    pub fn has_backup(&self, digest: Digest) -> Result<bool> {
+        self.answer_within(Limit::of(SLOW), &["sh", "-c", HAS_FILE, BACKUP, &digest.to_string()], &[])
+    }
+
+    /// Puts a backup there, if it arrives with this digest.
+    pub fn copy_backup(&self, digest: Digest, file: impl Read + Send) -> Result {
+        self.upload(&["sh", "-c", UPLOAD, BACKUP, &digest.to_string()], file)
+    }
+
+    /// Removes that copy, which has all of the cluster's secrets.
+    pub fn remove_backup(&self) -> Result {
+        self.output(&["rm", "-f", BACKUP], &[]).map(drop)
+    }
+}
