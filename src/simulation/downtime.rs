@@ -57,7 +57,8 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
     let fresh = world.with(|state| [state.chance.draw(); 4]).map(u64::to_be_bytes).concat();
     let secret = seat.with(|machine| machine.kept.secret.get_or_insert(Secret::of(fresh.try_into().unwrap())).clone());
     if let Ok(member) = survey::publish(&desired.etcd(), &seat, &secret, serde_json::to_vec(&notice).unwrap()).await {
-        seat.with(|machine| machine.kept.mark = Some(Mark::of(&member)));
+        let now = world.now();
+        seat.with(|machine| (machine.kept.mark, machine.kept.marked_at) = (Some(Mark::of(&member)), Some(now)));
     }
     status.turn = world.with(|state| serde_json::from_str(&state.etcd.shown(me)?.1.values.get(TURN_KEY)?.text).ok());
     seat.with(|machine| machine.status = Some(status.clone()));

@@ -5,7 +5,7 @@ use super::downtime::request;
 use super::manifests::{self, Intent, MACHINES};
 use super::{Shared, life, recovery, unit};
 use crate::etcd::marker::{Held, Marker};
-use crate::manifest::succession;
+use crate::manifest::{Manifest, succession};
 use crate::trust::Verified;
 use crate::turn::Owner;
 use jiff::SignedDuration;
@@ -303,7 +303,11 @@ fn sign(world: &Shared, event: Event) {
 /// Signs the manifest of `next`, where a host with the newest one would accept it, and drops it everywhere within so
 /// many milliseconds.
 pub(super) fn publish(world: &Shared, next: &Intent, within_ms: u64) {
-    let manifest = next.manifest();
+    publish_as(world, next, next.manifest(), within_ms);
+}
+
+/// Does the same with a `manifest` that the workstation has written for `next`.
+pub(super) fn publish_as(world: &Shared, next: &Intent, manifest: Verified<Manifest>, within_ms: u64) {
     let Some((newest, last)) = world.with(|state| state.newest.clone()) else { return };
     if let Err(why) = succession::follows(last.get(), manifest.get()) {
         world.tell("*", format_args!("not signed: {why}"));

@@ -37,6 +37,9 @@ pub(super) enum Law {
     PodsLeaveFirst,
     AServerStays,
     ArbiterOnlyVotes,
+    OneWriterInReach,
+    NoAvoidableLoss,
+    HealthyGoesOn,
 }
 
 impl fmt::Display for Law {
@@ -60,6 +63,9 @@ impl fmt::Display for Law {
             Law::VipStays => "planned work never leaves a working API without a VIP",
             Law::PodsLeaveFirst => "planned work takes an API server away from pods before it takes its member away",
             Law::AServerStays => "planned work never takes the last server away",
+            Law::OneWriterInReach => "two clusters that reach each other do not both go on taking writes",
+            Law::NoAvoidableLoss => "no acknowledged write is lost that a reachable survivor or the offered backup had",
+            Law::HealthyGoesOn => "no command stops a healthy cluster, unless it discards that on purpose",
             Law::ArbiterOnlyVotes => "the arbiter never holds the VIP",
             Law::NothingExpires => "no certificate expires while a quorum runs",
             Law::Converges => "once the faults stop, every master is as its manifest says within the bound",
@@ -70,6 +76,8 @@ impl fmt::Display for Law {
 #[derive(Debug, Default)]
 pub(super) struct Laws {
     pub(super) broken: Option<(Law, String)>,
+    /// The laws that assume a single cluster, in a world where lost masters return behind a partition.
+    pub(super) waived: &'static [Law],
     /// The clusters that acknowledged a write, but for those that a signed directive gives up.
     pub(super) accepting: BTreeSet<Id>,
     pub(super) acknowledged: BTreeSet<String>,
@@ -93,7 +101,9 @@ impl Laws {
     }
 
     pub(super) fn break_it(&mut self, law: Law, how: String) {
-        self.broken.get_or_insert((law, how));
+        if !self.waived.contains(&law) {
+            self.broken.get_or_insert((law, how));
+        }
     }
 
     /// Takes note that `machine` asked how the members are.

@@ -33,6 +33,7 @@ pub(super) fn address(machine: usize) -> IpAddr {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Intent {
     pub(super) generation: u64,
+    pub(super) issued: Timestamp,
     pub(super) masters: Vec<usize>,
     /// The one of them that only votes.
     pub(super) arbiter: Option<usize>,
@@ -51,7 +52,6 @@ pub(super) struct Intent {
 pub(super) struct Order {
     pub(super) lost: u64,
     pub(super) from: usize,
-    pub(super) issued: Timestamp,
 }
 
 impl Intent {
@@ -59,6 +59,7 @@ impl Intent {
     pub(super) fn first(masters: Vec<usize>) -> Self {
         Self {
             generation: 1,
+            issued: sim::now(),
             masters,
             arbiter: None,
             formed: None,
@@ -79,13 +80,18 @@ impl Intent {
     }
 
     pub(super) fn manifest(&self) -> Verified<Manifest> {
+        signed(&self.text())
+    }
+
+    pub(super) fn text(&self) -> String {
+        let issued = self.issued;
         let masters = self.masters.iter().map(|machine| {
             let (name, address) = (name(*machine), address(*machine));
             let role = if self.arbiter == Some(*machine) { " role: arbiter," } else { "" };
             format!("    - {{ name: {name},{role} address: {address}, identity: {{ hostname: {name} }} }}\n")
         });
         let phase = match (&self.recovery, self.formed) {
-            (Some(Order { lost, from, issued }), _) => {
+            (Some(Order { lost, from }), _) => {
                 let (from, expires) = (name(*from), issued.checked_add(DIRECTIVE_COUNTS).unwrap());
                 format!("recovery: {{ lostClusterId: \"{lost:016x}\", from: {from}, expiresAt: {expires} }}")
             }
@@ -95,8 +101,7 @@ impl Intent {
                 format!("formed: {{ clusterId: \"{id:016x}\"{follows} }}")
             }
         };
-        let issued = self.recovery.as_ref().map_or_else(sim::now, |order| order.issued);
-        let text = format!(
+        format!(
             "apiVersion: quorate/v1\nkind: ClusterManifest\nmetadata:\n  name: world\n  \
              clusterId: 3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10\n  generation: {}\n  issuedAt: {issued}\nspec:\n  \
              vip: {{ addresses: [10.20.0.100], interface: eth0 }}\n  masters:\n{}  vrrp: {{ routerId: 51 }}\n  etcd:\n    \
@@ -104,11 +109,12 @@ impl Intent {
             self.generation,
             masters.collect::<String>(),
             self.snapshot_count
-        );
-        Verified::assumed(
-            parse("world.yaml", text.as_bytes()).unwrap_or_else(|error| panic!("{error}\n{text}")).manifest,
         )
     }
+}
+
+pub(super) fn signed(text: &str) -> Verified<Manifest> {
+    Verified::assumed(parse("world.yaml", text.as_bytes()).unwrap_or_else(|error| panic!("{error}\n{text}")).manifest)
 }
 
 /// The key and certificate of each machine, made once for all worlds: no decision rests on their bytes.

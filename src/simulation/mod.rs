@@ -14,6 +14,7 @@
 //! | [`progress`], [`operator`] | work that overlaps or fails for good, and the remedies that end it |
 //! | [`work`], [`interrupted`] | migrations and network trials, and a fault after each of their steps |
 //! | [`recovery`] | a quorum that is lost for good, and what its administrators sign then |
+//! | [`workstation`], [`mistakes`] | the shipped decisions of `recover` and `apply`, and an operator who errs with them |
 //! | [`returned`] | lost masters that return with their disks after the recovery |
 //! | [`pairs`], [`database`] | two troubles at once, and a full database as one of them |
 //! | [`faults`] | what happens to them; each seed draws which kinds there are |
@@ -36,6 +37,7 @@ mod kubernetes;
 mod laws;
 mod life;
 mod manifests;
+mod mistakes;
 mod network;
 mod node;
 mod operator;
@@ -50,6 +52,7 @@ mod tests;
 mod unit;
 mod wire;
 mod work;
+mod workstation;
 
 use crate::etcd::change::watch::Record;
 use crate::etcd::local::highwater::Mark;
@@ -59,7 +62,7 @@ use crate::etcd::marker::formers::Formers;
 use crate::etcd::marker::round::Nonce;
 use crate::ident::NodeName;
 use crate::manifest::earlier::{self, Earlier};
-use crate::manifest::{EtcdPhase, Identity, Manifest, Master, former, succession};
+use crate::manifest::{EtcdPhase, Identity, Manifest, Master, former, refuted, succession};
 use crate::paths::Paths;
 use crate::reconcile::Desired;
 use crate::reconcile::sim::{self, SimHost};
@@ -88,6 +91,10 @@ struct Kept {
     held: Held,
     formers: Formers,
     mark: Option<Mark>,
+    /// The time at which it noted the mark.
+    marked_at: Option<Timestamp>,
+    /// The names of the orders that it has refuted.
+    refuted: BTreeSet<String>,
     secret: Option<Secret>,
     /// The manifests that it accepted, oldest first.
     accepted: Vec<Verified<Manifest>>,
@@ -107,6 +114,8 @@ impl Kept {
             held: Held::Nothing,
             formers: Formers::NotSeen,
             mark: None,
+            marked_at: None,
+            refuted: BTreeSet::new(),
             secret: None,
             accepted: Vec::new(),
             archive: BTreeMap::new(),
@@ -185,6 +194,8 @@ impl Drop for Watchman {
 struct State {
     etcd: Etcd,
     database: database::Database,
+    /// The store, oldest first.
+    backups: Vec<workstation::Backup>,
     wire: Wire,
     machines: Vec<Machine>,
     chance: Chance,
@@ -241,6 +252,7 @@ impl World {
         let state = State {
             etcd,
             database: Default::default(),
+            backups: Vec::new(),
             wire: Wire::new(),
             machines: (0..manifests::MACHINES).map(machine).collect(),
             chance: Chance::of(seed, 1),
@@ -367,10 +379,7 @@ impl World {
     /// Drops a manifest on `machine`, which takes it by the rules of the ratchet and of succession, or does not.
     fn drop_manifest(&self, machine: usize, manifest: &Verified<Manifest>) {
         let generation = manifest.get().generation;
-        let refused = self.with(|state| {
-            let accepted = &state.machines[machine].kept.accepted;
-            accepted.last().and_then(|before| succession::follows(before.get(), manifest.get()).err())
-        });
+        let refused = self.with(|state| state.refusal(machine, manifest.get()));
         let who = manifests::name(machine);
         if self.with(|state| state.machines[machine].kept.accepted.last() == Some(manifest)) {
             return;
@@ -389,6 +398,18 @@ impl World {
 }
 
 impl State {
+    /// Returns why `machine` would not accept `manifest`.
+    fn refusal(&self, machine: usize, manifest: &Manifest) -> Option<String> {
+        let kept = &self.machines[machine].kept;
+        let before = kept.accepted.last()?.get();
+        let why = succession::follows(before, manifest).err()?;
+        let is_refuted =
+            matches!(before.etcd, EtcdPhase::Formed { .. }) && kept.refuted.contains(&refuted::name(&before.etcd));
+        let own = self.etcd.hosts[machine].disk.as_ref().map(|disk| disk.cluster).filter(|_| is_refuted);
+        (manifest.generation <= before.generation || succession::judge_keeping(before, manifest, own).is_err())
+            .then_some(why)
+    }
+
     fn machine_of(&self, name: &NodeName) -> Option<usize> {
         (0..self.machines.len()).find(|machine| manifests::name(*machine) == *name)
     }

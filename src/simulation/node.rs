@@ -23,6 +23,7 @@ use crate::kubernetes;
 use crate::kubernetes::presence::Presence;
 use crate::kubernetes::relief::Server;
 use crate::lock::LockError;
+use crate::manifest::{EtcdPhase, refuted};
 use crate::systemd::UnitState;
 use crate::turn::backoff::Failure;
 use crate::turn::{BootId, Maintenance, Owner};
@@ -52,6 +53,15 @@ impl Node for Seat {
 
     fn write_marker(&self, marker: &Marker) -> Result<(), EtcdError> {
         self.change(|machine| machine.kept.held = Held::Marker(marker.clone()));
+        Ok(())
+    }
+
+    fn is_refuted(&self, order: &EtcdPhase) -> bool {
+        self.with(|machine| machine.kept.refuted.contains(&refuted::name(order)))
+    }
+
+    fn refute(&self, order: &EtcdPhase) -> Result<(), EtcdError> {
+        self.change(|machine| machine.kept.refuted.extend([refuted::name(order)]));
         Ok(())
     }
 

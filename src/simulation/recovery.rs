@@ -2,9 +2,11 @@
 
 use super::manifests::{self, Order};
 use super::seat::{Seat, failed};
+use super::workstation::{Options, Workstation};
 use super::{Shared, faults, life};
 use crate::etcd::Desired;
 use crate::etcd::marker::Begun;
+use crate::manifest::{EtcdPhase, Manifest};
 use crate::quorum::quorum;
 use crate::reconcile::host::StepError;
 use quorate_testkit::etcd::Id;
@@ -46,15 +48,33 @@ pub(super) fn lose_quorum(world: &Shared, one: usize, all_but_one: bool, after: 
     });
 }
 
-pub(super) fn order(world: &Shared, lost: Id, from: usize) {
+fn order(world: &Shared, lost: Id, from: usize) {
     let issued = world.now().round(jiff::Unit::Second).unwrap();
     let next = world.with(|state| {
         let (newest, _) = state.newest.clone()?;
         state.laws.give_up(lost);
-        let recovery = Some(Order { lost, from, issued });
-        Some(manifests::Intent { generation: newest.generation + 1, formed: None, recovery, ..newest })
+        let recovery = Some(Order { lost, from });
+        Some(manifests::Intent { generation: newest.generation + 1, formed: None, recovery, issued, ..newest })
     });
     next.into_iter().for_each(|next| faults::publish(world, &next, 60_000));
+}
+
+/// Has `quorate recover` draft the recovery, and delivers that everywhere.
+pub(super) async fn draft(world: &Shared) {
+    let (newest, _) = world.with(|state| state.newest.clone()).unwrap();
+    let mut desk = Workstation::new(world, &newest.text());
+    desk.recover(&Options::default()).await.unwrap();
+    let manifest = manifests::signed(&desk.file);
+    let Manifest { generation, issued_at: issued, etcd: EtcdPhase::Recovery(order), .. } = manifest.get().clone()
+    else {
+        panic!("{}", desk.file)
+    };
+    let recovery = world.with(|state| {
+        state.laws.give_up(order.lost);
+        Some(Order { lost: order.lost, from: state.machine_of(&order.from).unwrap() })
+    });
+    let next = manifests::Intent { generation: generation.0, formed: None, recovery, issued, ..newest };
+    faults::publish_as(world, &next, manifest, 60_000);
 }
 
 /// Does what a master asks for that refused a directive because it missed a generation: drops that one first.
@@ -94,7 +114,8 @@ impl Seat {
     pub(super) fn restore(&self, desired: &Desired, begun: &Begun) -> Result<(), StepError> {
         self.world.change(|state| {
             let kept = &mut state.machines[self.me].kept;
-            let Some(data) = kept.archive.get(&begun.archive()).cloned() else {
+            let backup = |digest| state.backups.iter().find(|it| it.digest == digest).map(|it| &it.data);
+            let Some(data) = begun.snapshot.map_or(kept.archive.get(&begun.archive()), backup).cloned() else {
                 return Err(failed("restore", format!("there is no archive '{}'", begun.archive())));
             };
             kept.touched += 1;

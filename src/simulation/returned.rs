@@ -31,7 +31,7 @@ pub(super) async fn seal(world: &Shared) {
 pub(super) async fn recover(world: &Shared, lost: &[usize]) -> u64 {
     let old = cluster_of(world, SURVIVOR).unwrap();
     lost.iter().for_each(|machine| life::power_off(world, *machine));
-    recovery::order(world, old, SURVIVOR);
+    recovery::draft(world).await;
     sleep(SETTLES).await;
     recovery::seal(world, old);
     sleep(SETTLES).await;

@@ -406,9 +406,30 @@ pub const MUTANTS: &[Mutant] = &[
     etcd(
         "a cluster whose majority runs is given up",
         "src/etcd/recovery/begin.rs",
-        "(up >= quorum(voters)).then(|| {",
-        "(up > quorum(voters)).then(|| {",
+        "(up >= quorum(voters) &&",
+        "(up > quorum(voters) &&",
         "etcd::",
+    ),
+    etcd(
+        "operator: every survivor counts as newer than a backup",
+        "src/remote/plan/recovery.rs",
+        "(Source::Member, from) && !age.covers(&it.age)",
+        "(Source::Member, from)",
+        "simulation::mistakes::a_stale",
+    ),
+    etcd(
+        "operator: a recovery stays armed after its cluster has healed",
+        "src/etcd/observed.rs",
+        "|recovery| recovery.is_refuted)",
+        "|recovery| recovery.is_refuted && self.view.is_some())",
+        "simulation::mistakes::a_recovery",
+    ),
+    etcd(
+        "operator: 'follows' stops a cluster that has a quorum",
+        "src/etcd/recovery/current.rs",
+        "_ if seen.unit == UnitState::Active || seen.has_quorum(own) || seen.is_refuted() => None,",
+        "_ if seen.unit == UnitState::Active && own == 0 => None,",
+        "simulation::mistakes::an_old",
     ),
     // Trust
     etcd(

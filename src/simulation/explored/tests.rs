@@ -93,8 +93,8 @@ fn a_quorum_that_is_lost_for_good_is_recovered() {
         place = stage.after(&place, Event::Wipe(machine)).place;
     }
     place.give_up();
-    let recovery = Some(Order { lost, from: 0, issued: stage.time() });
-    stage.sign(&Intent { generation: 2, recovery, ..first });
+    let recovery = Some(Order { lost, from: 0 });
+    stage.sign(&Intent { generation: 2, recovery, issued: stage.time(), ..first });
     holds("a recovery", faults, &stage, place, ALL);
 }
 

@@ -1,0 +1,233 @@
+//! An operator who errs: they keep old files, repeat and abandon commands, and follow every printed advice, while
+//! masters die, lag, return and are partitioned.
+
+mod ledger;
+mod operator;
+
+use super::laws::Law;
+use super::manifests::{self, Intent};
+use super::workstation::{Backup, Options, revision};
+use super::{Shared, World, faults, life, returned, story};
+use crate::ident::Digest;
+use crate::remote::plan::recovery::age::Age;
+use operator::Operator;
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::task::LocalSet;
+use tokio::time::sleep;
+
+/// Long enough for every master to look at the others several times, and for a recovery.
+const SETTLES: Duration = Duration::from_secs(600);
+/// Seeds of `make test-simulation`; `SEEDS` names another number, and `SEED` one.
+const SEEDS: u64 = 60;
+/// These assume one cluster. [`ledger`] has the laws for a world in which lost masters return.
+const WAIVED: &[Law] = &[Law::OneCluster, Law::NoWriteLost, Law::OneAway, Law::EnoughVoters];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Event {
+    Off(usize),
+    /// It comes back at once, with an empty disk.
+    Destroy(usize),
+    Boot(usize),
+    /// It reaches no other master.
+    Isolate(usize),
+    /// Every master is on, and reaches all others.
+    Heal,
+    TakeBackup,
+    /// The operator's commands. They follow the advice of a refusal.
+    Draft,
+    DraftFromBackup,
+    Apply,
+    Edit,
+    GoBackToBackup,
+    /// They take one of their earlier files.
+    OldFile(usize),
+    /// They put the id of another etcd cluster into the file, and with `true` add `follows`.
+    OldId(bool),
+    /// They sign the file and drop it on every master that is on, as a seed or a URL does.
+    DropByHand,
+    /// The next event comes within seconds, and may interrupt the work of the last.
+    Hurry,
+}
+use Event::*;
+
+async fn happen(world: &Shared, operator: &mut Operator, event: Event) {
+    world.tell("*", format_args!("{event:?}"));
+    let masters = 0..operator.masters;
+    let boot = |at: usize| {
+        if !world.with(|state| state.machines[at].on) {
+            returned::boot(world, &[at]);
+        }
+    };
+    match event {
+        Off(at) => life::power_off(world, at),
+        Destroy(at) => {
+            life::power_off(world, at);
+            faults::new_disk(world, at);
+            boot(at);
+        }
+        Boot(at) => boot(at),
+        Isolate(at) => world.change(|state| {
+            state.etcd.cut.extend(masters.filter(|other| *other != at).map(|other| (at.min(other), at.max(other))));
+            state.etcd.changed();
+        }),
+        Heal => {
+            world.change(|state| {
+                state.etcd.cut.clear();
+                state.etcd.changed();
+            });
+            masters.for_each(boot);
+        }
+        TakeBackup => take_backup(world),
+        Draft => drop(operator.recover(Options::default()).await),
+        DraftFromBackup | GoBackToBackup => {
+            let backup = world.with(|state| state.backups.last().cloned());
+            let discards = event == GoBackToBackup;
+            if backup.is_some() && operator.recover(Options { backup, discards, from: None }).await && discards {
+                operator.apply().await;
+            }
+        }
+        Apply => operator.apply().await,
+        Edit => {
+            operator.edit();
+            operator.apply().await;
+        }
+        OldFile(number) => operator.take_old_file(number),
+        OldId(follows) => operator.write_old_id(follows),
+        DropByHand => operator.drop_by_hand().await,
+        Hurry => {}
+    }
+}
+
+fn take_backup(world: &Shared) {
+    let time = Some(world.now());
+    world.with(|state| {
+        let Some(leader) = state.leader() else { return };
+        let data = state.etcd.hosts[leader].disk.clone().unwrap();
+        let age = Age { cluster: Some(data.cluster), revision: revision(&data), entry: None, time };
+        let generation = state.machines[leader].kept.accepted.last().unwrap().get().generation;
+        state.backups.push(Backup { digest: Digest::of(&state.backups.len().to_be_bytes()), data, age, generation });
+    });
+}
+
+/// Lives through `events` on a sealed cluster. Then all masters return, and the advice has to lead to a healthy one.
+fn live(seed: u64, masters: usize, events: &[Event]) {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    LocalSet::new().block_on(&runtime, async {
+        let world = &Rc::new(World::new(seed));
+        story::begin(world, masters, seed);
+        story::heal(world).await;
+        returned::seal(world).await;
+        let sealed: Intent = world.with(|state| {
+            state.laws.waived = WAIVED;
+            state.newest.clone().unwrap().0
+        });
+        let mut operator = Operator::new(world, &sealed, seed % 2 == 1);
+        let is_broken = || world.with(|state| state.laws.broken.is_some());
+        for (at, event) in events.iter().enumerate() {
+            let healthy = operator.ledger.healthy().filter(|_| at == 0 || events[at - 1] != Hurry);
+            happen(world, &mut operator, *event).await;
+            if *event == Hurry || events.get(at + 1) == Some(&Hurry) {
+                sleep(Duration::from_millis(world.with(|state| state.chance.within(0, 30_000)))).await;
+                continue;
+            }
+            sleep(SETTLES).await;
+            if matches!(event, Apply | Edit | DropByHand) && !operator.discards_on_purpose() {
+                operator.ledger.require_running(healthy);
+            }
+        }
+        if !is_broken() {
+            happen(world, &mut operator, Heal).await;
+            operator.restore_health().await;
+        }
+        let (broken, told) = world.with(|state| (state.laws.broken.take(), state.told.join("\n")));
+        assert!(
+            broken.is_none() && !world.fell.get(),
+            "{told}\nseed {seed}, {masters} masters: {events:?}\n{broken:?}"
+        );
+    });
+}
+
+/// Draws troubles, each of a few events, with the operator's commands and mistakes between them.
+fn draw(seed: u64) -> (usize, Vec<Event>) {
+    let mut chance = quorate_testkit::chance::Chance::of(seed, 2);
+    let masters = if chance.once_in(4) { 5 } else { 3 };
+    let mut events = vec![TakeBackup];
+    for _ in 0..chance.within(5, 10) {
+        let all: Vec<_> = (0..masters).collect();
+        let one = chance.one_of(&all).unwrap();
+        let others = all.iter().copied().filter(|other| *other != one).take(masters / 2 + 1);
+        let drawn = match chance.within(0, 18) {
+            0 | 1 => others.map(Off).chain([Draft]).collect(),
+            2 => others.map(Destroy).collect(),
+            3 => vec![Off(one), Edit, TakeBackup],
+            4 => vec![Boot(one)],
+            5 => vec![Isolate(one)],
+            6 | 7 => vec![Heal],
+            8 => vec![Draft, Apply],
+            9 => vec![DraftFromBackup, Apply],
+            10 | 11 => vec![Apply],
+            12 => vec![OldFile(usize::try_from(chance.within(0, 8)).unwrap()), Apply],
+            13 => vec![OldId(chance.once_in(2)), Apply],
+            14 => vec![OldId(true), DropByHand],
+            15 => vec![DropByHand],
+            16 => vec![GoBackToBackup],
+            _ => vec![Off(one), Boot(one)],
+        };
+        events.extend(drawn.into_iter().chain(chance.once_in(5).then_some(Hurry)));
+    }
+    (masters, events)
+}
+
+#[test]
+fn random_mistakes_keep_the_laws() {
+    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
+    let seeds = number("SEED").map_or(0..number("SEEDS").unwrap_or(SEEDS), |seed| seed..seed + 1);
+    for seed in seeds.filter(|seed| *seed < manifests::ARBITER_SEEDS) {
+        let (masters, events) = draw(seed);
+        live(seed, masters, &events);
+    }
+}
+
+#[test]
+fn a_stale_survivor_does_not_displace_a_newer_backup() {
+    // In the first world no master can list the store; in the second, the operator does not think of the backup.
+    for (seed, draft) in [(0, DraftFromBackup), (1, Draft)] {
+        live(seed, 3, &[Off(1), Edit, Edit, TakeBackup, Destroy(0), Destroy(2), Boot(1), draft, Apply]);
+    }
+    live(0, 3, &[TakeBackup, Off(0), Off(2), DraftFromBackup, Apply]);
+}
+
+#[test]
+fn a_recovery_of_a_cluster_that_has_healed_is_never_carried_out() {
+    for delivery in [Apply, DropByHand] {
+        live(0, 3, &[Off(0), Off(2), Draft, Heal, delivery, Isolate(1), Heal]);
+    }
+    live(0, 3, &[Off(0), Off(2), Draft, Heal, DropByHand, Apply, Destroy(1), Destroy(2), Draft, Apply]);
+}
+
+#[test]
+fn an_old_cluster_id_stops_no_healthy_cluster() {
+    live(0, 3, &[OldId(false), Apply, OldId(true), Apply]);
+    live(0, 3, &[OldId(true), DropByHand, Off(0), Off(1), Off(2), Heal, Isolate(1), Edit]);
+}
+
+#[test]
+fn a_survivor_that_returns_with_newer_data_replaces_the_drafted_one() {
+    live(0, 5, &[Off(0), Edit, Off(1), Destroy(2), Destroy(3), Off(4), Boot(0), Draft, Boot(1), Apply]);
+}
+
+#[test]
+fn of_two_recoveries_only_the_later_goes_on() {
+    live(0, 3, &[Off(0), Off(2), Draft, Apply, Off(1), Boot(0), OldFile(0), Draft, Apply, Heal]);
+}
+
+#[test]
+fn a_return_to_a_backup_ends_in_one_cluster_also_if_it_is_interrupted_or_a_master_is_dead() {
+    live(0, 3, &[TakeBackup, Edit, GoBackToBackup]);
+    live(0, 3, &[TakeBackup, Off(2), GoBackToBackup]);
+    live(0, 3, &[TakeBackup, Isolate(0), GoBackToBackup]);
+    for (seed, at) in (0..6).zip([0, 1].into_iter().cycle()) {
+        live(seed, 3, &[TakeBackup, GoBackToBackup, Hurry, Off(at), Boot(at)]);
+    }
+}
