@@ -120,7 +120,7 @@ fn into(lab: &mut Lab, store: &Store) -> anyhow::Result<()> {
     }
     let journal = lab.masters[1].must("journalctl", &["--no-pager", "--lines=20", "--unit=quorate-backup"])?;
     let files = store.files();
-    ensure!(files.len() == 2, "{files:?}\n{journal}");
+    ensure!(files.len() == 3, "{files:?}\n{journal}");
     lab.desk.put("s3.credentials", KEY.as_bytes())?;
     let asked = ["manifest.yaml", "--credentials", "s3.credentials"];
     let listed = lab.desk.quorate(&[&["backup", "list"], &asked[..]].concat())?;
@@ -137,7 +137,8 @@ fn into(lab: &mut Lab, store: &Store) -> anyhow::Result<()> {
 
     // QUORATE_RUNS=10 measures for tests/benches/results.md.
     let runs = std::env::var("QUORATE_RUNS").map_or(Ok(1), |text| text.parse())?;
-    let file = files[0].rsplit('/').next().context("no name")?;
+    let file =
+        files.iter().find(|name| name.ends_with(".age")).context("no backup")?.rsplit('/').next().context("no name")?;
     let genesis = lab.desk.file("manifest.yaml")?;
     let mut times = Vec::new();
     for _ in 0..runs {

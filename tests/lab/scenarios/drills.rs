@@ -11,13 +11,13 @@ use anyhow::{Context as _, Result, ensure};
 use etcd_client::{AlarmAction, AlarmOptions, AlarmType, Client};
 use std::time::{Duration, Instant};
 
-const APPLY: &str = "quorate apply --key ~/.ssh/id_ed25519";
+pub(super) const APPLY: &str = "quorate apply --key ~/.ssh/id_ed25519";
 
 pub(super) fn emergency(heading: &str) -> Result<Vec<String>> {
     blocks("emergencies.md", heading)
 }
 
-fn recovery(heading: &str) -> Result<Vec<String>> {
+pub(super) fn recovery(heading: &str) -> Result<Vec<String>> {
     blocks("lost-quorum.md", heading)
 }
 

@@ -31,6 +31,7 @@ mod recorded;
 mod recovery;
 mod remedies;
 mod renewal;
+mod restore;
 mod roll;
 pub mod safety;
 pub mod servers;
@@ -92,6 +93,9 @@ pub const DRILLS: &[Named<Lab>] = scenarios![
     drills::a_corrupt_member_is_replaced_also_beside_a_dead_master,
     drills::a_survivor_serves_alone_and_then_lost_masters_return_or_new_ones_join,
     drills::a_snapshot_is_recovered_when_no_data_is_left,
+    restore::a_fresh_clone_or_an_empty_folder_restores_a_backup_and_its_revocations,
+    restore::a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master,
+    restore::a_draft_or_an_old_id_stops_no_cluster_that_works,
     drills::a_site_is_renumbered_also_beside_a_dead_master,
     poweroff::a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order,
 ];

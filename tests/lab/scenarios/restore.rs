@@ -1,0 +1,159 @@
+//! Drills of docs/lost-quorum.md with backups, old files and drafts. Only `--yes` and `--skip` are added.
+
+use super::drills::{APPLY, await_health, recovery, set_up};
+use super::safety::eventually;
+use super::servers::{seeded, until};
+use super::workstation::install;
+use crate::harness::Lab;
+use crate::harness::master::{DropPlace, Master};
+use crate::harness::workstation::Workstation;
+use anyhow::{Result, ensure};
+
+const GIT: &str = "git -c user.name=ops -c user.email=ops@example.net";
+
+fn mount_stores(lab: &Lab) -> Result<()> {
+    let mount = "mount -t tmpfs tmpfs /mnt && mkdir /mnt/backup";
+    lab.masters.iter().try_for_each(|master| master.must("sh", &["-c", mount]).map(drop))
+}
+
+fn set_up_with_backups(lab: &mut Lab) -> Result<Workstation> {
+    let desk = set_up(lab)?;
+    mount_stores(lab)?;
+    let key = desk.run("cut -d' ' -f1,2 ~/.ssh/id_ed25519.pub")?;
+    let backup = format!("\nspec:\n  backup: {{ to: {{ directory: /mnt/backup }}, recipients: [\"{}\"] }}", key.trim());
+    desk.edit("\nspec:", &backup)?;
+    desk.run(APPLY)?;
+    Ok(desk)
+}
+
+/// Takes a backup, and copies m1's store to the workstation.
+fn back_up(desk: &Workstation) -> Result<()> {
+    desk.expect("quorate backup take --on m1", 0, "taken and proven")?;
+    desk.run("rm -rf ~/store; scp -qr root@10.20.0.11:/mnt/backup ~/store").map(drop)
+}
+
+fn opens_etcd(desk: &Workstation, bundle: &str) -> Result<bool> {
+    let request = format!("curl -fs --noproxy '*' --cacert pki/ca.crt --cert {bundle} https://10.20.0.11:2379/version");
+    Ok(desk.ask(&request)?.status.success())
+}
+
+pub fn a_fresh_clone_or_an_empty_folder_restores_a_backup_and_its_revocations(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let (mut desk, page) = (set_up_with_backups(lab)?, recovery("Restore a backup")?);
+        // As in a pipeline, git never learns of the revocation.
+        desk.run(&format!(
+            "git init -q; git add manifest.yaml pki; {GIT} commit -qm site; git clone -q --bare . ~/git"
+        ))?;
+        desk.run("cp pki/ca.key ~/ca.key; cp pki/nodes/m3/node.pem ~/stolen.pem")?;
+        ensure!(opens_etcd(&desk, "~/stolen.pem")?, "the check cannot see a valid key");
+        desk.run(&format!("quorate pki issue --anew m3; {APPLY} --yes; cp pki/nodes/m1/node.pem ~/lost.pem"))?;
+        back_up(&desk)?;
+        for folder in ["git clone -q ~/git .; cp ~/ca.key pki", "true"] {
+            lab.wipe_all()?;
+            desk.run(&format!("find . -mindepth 1 -delete; rm ~/.ssh/known_hosts; {folder}"))?;
+            desk.expect(&page[0].replace("STORE", "~/store"), 0, "now recovers etcd from the backup")?;
+            desk.expect(&format!("{} --yes", page[1]), 75, "boot m1, m2, m3")?;
+            install(lab, &mut desk, &[0, 1, 2])?;
+            mount_stores(lab)?;
+            desk.expect(&page[2], 0, "is in force on 3 of 3 masters")?;
+            await_health(lab, &desk)?;
+            ensure!(opens_etcd(&desk, "pki/nodes/m1/node.pem")?, "the new key does not open etcd");
+            for bundle in ["~/stolen.pem", "~/lost.pem"] {
+                ensure!(!opens_etcd(&desk, bundle)?, "{bundle} opens the restored etcd");
+            }
+            lab.masters[0].must("test", &["!", "-e", "/var/lib/quorate/drop/backup.db"])?;
+        }
+        Ok(())
+    })
+}
+
+fn reads(master: &Master, key: &str) -> Result<String> {
+    Ok(master.etcdctl(&["get", key, "--print-value-only"])?.trim().to_owned())
+}
+
+pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let desk = set_up_with_backups(lab)?;
+        let page = recovery("Go back to a backup")?[0].replace("STORE", "~/store");
+        back_up(&desk)?;
+        for (round, skip) in [(1, ""), (2, "--skip m3")] {
+            lab.masters[0].etcdctl(&["del", "witness"])?;
+            lab.masters[0].etcdctl(&["put", "later", "after-the-backup"])?;
+            if !skip.is_empty() {
+                lab.masters[2].cut_power()?;
+                eventually("a write", || lab.masters[0].etcdctl(&["put", "other", "x"]).map(drop))?;
+            }
+            desk.expect(&page.replace(" --discard-newer-data", ""), 3, "add --discard-newer-data")?;
+            desk.expect(&format!("{page} {skip}"), 3, "risk: every write since")?;
+            ensure!(reads(&lab.masters[1], "later")? == "after-the-backup", "a draft has changed the cluster");
+            desk.run(&format!("{APPLY} --yes {skip}"))?;
+            if !skip.is_empty() {
+                lab.boot_all()?;
+                desk.accept_host_key(lab.masters[2].address, 90)?;
+                lab.masters[2].must("sh", &["-c", "mount -t tmpfs tmpfs /mnt && mkdir /mnt/backup"])?;
+                desk.run(&recovery("If lost masters return")?[0])?;
+            }
+            await_health(lab, &desk)?;
+            for master in &lab.masters {
+                ensure!(reads(master, "later")?.is_empty(), "{} has a later write", master.name);
+                let archives =
+                    "grep -rl after-the-backup /var/lib/quorate-etcd/archive | cut -d/ -f6 | sort -u | wc -l";
+                let count = master.must("sh", &["-c", archives])?;
+                ensure!(count.trim() == round.to_string(), "{} has it in {count} archives", master.name);
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Signs the file as it is, and drops it on each master without the workstation's checks.
+fn drop_by_hand(lab: &Lab, desk: &Workstation) -> Result<()> {
+    desk.run("quorate sign --key ~/.ssh/id_ed25519")?;
+    let [text, signature] = ["manifest.yaml", "manifest.yaml.sig"].map(|name| std::fs::read(desk.folder.join(name)));
+    let (text, signature) = (text?, signature?);
+    let files = [("manifest.yaml.sig", &signature[..]), ("manifest.yaml", &text[..])];
+    lab.masters.iter().try_for_each(|master| master.put_drop(DropPlace::Run, &files))
+}
+
+pub fn a_draft_or_an_old_id_stops_no_cluster_that_works(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let desk = set_up(lab)?;
+        let live = super::recovery::cluster(lab, 1)?;
+        let cut_others = |lab: &mut Lab| [0, 2].into_iter().try_for_each(|at| lab.masters[at].cut_power());
+        let heal = |lab: &mut Lab| {
+            lab.boot_all()?;
+            lab.masters.iter().try_for_each(|master| desk.accept_host_key(master.address, 90).map(drop))?;
+            until("the quorum", || Ok(lab.masters.iter().all(|it| it.etcdctl(&["put", "other", "x"]).is_ok())))
+        };
+        cut_others(lab)?;
+        desk.await_output("quorate recover", "To discard this draft", 120)?;
+        heal(lab)?;
+        desk.expect(&format!("{APPLY} --yes"), 3, "discard that draft with 'quorate fetch manifest.yaml'")?;
+
+        drop_by_hand(lab, &desk)?;
+        desk.await_output("! quorate status --on m2", "void", 90)?;
+        cut_others(lab)?;
+        desk.await_output("! quorate plan --on m2", "lost for good", 120)?;
+        heal(lab)?;
+        desk.await_output(&format!("{APPLY} --dry-run"), "is void", 90)?;
+        desk.run(APPLY)?;
+        await_health(lab, &desk)?;
+
+        let (right, wrong) = (format!("clusterId: \"{live}\""), format!("clusterId: \"1111\", follows: \"{live}\""));
+        desk.run("quorate next")?;
+        desk.edit(&right, &wrong)?;
+        desk.expect(&format!("{APPLY} --yes"), 3, "which has a quorum")?;
+        drop_by_hand(lab, &desk)?;
+        for master in &lab.masters {
+            desk.await_output(&format!("! quorate status --on {}", master.name), "is not given up", 90)?;
+        }
+        lab.masters.iter_mut().try_for_each(Master::cut_power)?;
+        heal(lab)?;
+        eventually("a holder of the VIP", || lab.holder().map(drop))?;
+        desk.edit(&wrong, &right)?;
+        desk.run(APPLY)?;
+        await_health(lab, &desk)?;
+        ensure!(super::recovery::cluster(lab, 1)? == live, "the cluster was replaced");
+        Ok(())
+    })
+}
