@@ -17,9 +17,6 @@ use jiff::Timestamp;
 use quorate_base::sayln;
 use std::path::{Path, PathBuf};
 
-/// The commits of the generation in force are among so many of the last that were applied.
-const RECENT_SOURCES: usize = 16;
-
 /// A manifest file with the edits that are not yet saved.
 #[derive(Debug)]
 pub(super) struct Draft {
@@ -45,13 +42,14 @@ impl Draft {
     /// Otherwise it refuses an outdated file, unless that `overwrites`.
     pub(super) fn follow(&mut self, cluster: &Cluster, base: Option<&Path>, overwrites: bool) -> Result<()> {
         let (history, tracked) = (cluster.history(now()), Tracked::find(&self.path));
+        let in_force = cluster.newest().map(|(_, found)| &found.manifest);
         let checkout = tracked.as_ref().map(|tracked| {
-            let recent = history.sources().rev().take(RECENT_SOURCES).map(|(_, commit)| commit);
-            let included = recent.filter(|commit| tracked.includes(commit)).collect();
+            let mut included = origin::decisive(&history, in_force);
+            included.retain(|commit| tracked.includes(commit));
             Checkout { commit: &tracked.commit, manifest: &tracked.manifest, included }
         });
         self.source = checkout.as_ref().and_then(|it| it.source_of(&self.manifest, &history));
-        let Some(in_force) = cluster.newest().map(|(_, found)| &found.manifest) else { return Ok(()) };
+        let Some(in_force) = in_force else { return Ok(()) };
         let merge =
             |text: &str| inheriting(text, in_force).and_then(|it| Some((parse("", it.as_bytes()).ok()?.manifest, it)));
         let base = base.map(cluster::manifest).transpose()?.map(|(text, file)| merge(&text).map_or(file, |it| it.0));

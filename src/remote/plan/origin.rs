@@ -14,13 +14,19 @@ pub struct Checkout<'a> {
     pub commit: &'a Commit,
     /// Its content there.
     pub manifest: &'a Manifest,
-    /// The recorded commits that the checked-out history includes.
+    /// Those of the [`decisive`] commits that the checked-out history includes.
     pub included: Vec<&'a Commit>,
 }
 
 /// Returns the commit that `in_force` was made from.
 pub fn source<'a>(history: &'a History, in_force: &Manifest) -> Option<&'a Commit> {
     history.sources().rfind(|(digest, _)| *digest == in_force.digest).map(|(_, commit)| commit)
+}
+
+/// Returns the recorded commits that decisions depend on: those of `in_force`, and the last one.
+pub fn decisive<'a>(history: &'a History, in_force: Option<&Manifest>) -> Vec<&'a Commit> {
+    let own = history.sources().filter(|(digest, _)| in_force.is_some_and(|it| it.digest == *digest));
+    own.chain(history.sources().next_back()).map(|(_, commit)| commit).collect()
 }
 
 /// The operator's file, and the evidence of what it was made from.
@@ -78,5 +84,23 @@ impl Checkout<'_> {
         let last = history.sources().next_back().map(|(_, commit)| commit);
         let is_latest = last.is_none_or(|last| self.included.contains(&last) || last.time < self.commit.time);
         (is_latest && says_the_same(file, self.manifest)).then(|| self.commit.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ident::{Digest, Generation};
+    use crate::manifest::host::tests::edited;
+    use crate::pki::history::Record;
+
+    #[test]
+    fn the_commit_in_force_is_found_behind_any_number_of_undelivered_ones() {
+        let in_force = edited(&[]).unwrap();
+        let commit = |time| Commit { time, id: time.to_string(), blob: String::new() };
+        let seed = |time: i64| Record::Source(Generation(2), Digest::of(&time.to_be_bytes()), commit(time));
+        let applied = Record::Source(in_force.generation, in_force.digest, commit(0));
+        let history = History((1..100).map(seed).chain([applied]).collect());
+        assert_eq!(decisive(&history, Some(&in_force)), [&commit(0), history.sources().next_back().unwrap().1]);
     }
 }
