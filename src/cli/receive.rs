@@ -2,14 +2,16 @@
 
 use super::Exit;
 use super::reconcile::exit_of_refused;
+use crate::etcd::local::storage;
 use crate::ident::Digest;
-use crate::manifest::intake::{Class, Mode, Verdict, intake_from, rehearse};
+use crate::manifest::identity::HostFacts;
+use crate::manifest::intake::{Class, Mode, Verdict, in_force, intake_from, rehearse};
 use crate::manifest::source::{DROPPED_MANIFEST, Origin, Where};
-use crate::manifest::{DROPPED_BUNDLE, identity, signature_file};
+use crate::manifest::{DROPPED_BUNDLE, Manifest, Master, identity, signature_file};
 use crate::paths::Paths;
-use crate::reconcile::observe;
+use crate::reconcile::{admission, observe};
 use crate::remote::{Delivery, Receipt};
-use crate::{durable, out, trust};
+use crate::{durable, network, out, trust};
 use anyhow::{Context, Result, anyhow};
 use std::io::Read;
 use std::path::Path;
@@ -57,10 +59,15 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
     if let Some(expected) = &delivery.master {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
         let facts = runtime.block_on(observe::facts(&paths));
-        let found = &identity::which(&manifest, &facts).context(Exit::Refused)?.name;
+        let me = identity::which(&manifest, &facts).context(Exit::Refused)?;
+        let found = &me.name;
         if found != expected {
             let other = anyhow!("the host at this address is {found}; correct 'address' or 'identity' of {expected}");
             return Err(other).context(Exit::Refused);
+        }
+        // The links of the running system are not those of another root.
+        if args.check && args.root == Path::new("/") {
+            runtime.block_on(admit(&manifest, me, &facts, &paths))?;
         }
     }
     let progress = crate::migration::store::progress(&paths)?;
@@ -77,6 +84,19 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
     }
     out::json(&receipt);
     Ok(Exit::Fine)
+}
+
+/// Fails if reconcile would refuse a part of `manifest` that it does not refuse now.
+async fn admit(manifest: &Manifest, me: &Master, identity: &HostFacts, paths: &Paths) -> Result<()> {
+    let facts = admission::Facts {
+        links: network::kernel::observe().await,
+        sources: observe::sources(manifest, me),
+        database_bytes: storage::database_bytes(paths),
+    };
+    let before = in_force(paths)?.map(|found| found.manifest.get().clone());
+    let before = before.as_ref().and_then(|before| Some((before, identity::which(before, identity).ok()?)));
+    let Some(why) = admission::refusal(manifest, me, before, &facts) else { return Ok(()) };
+    Err(anyhow!("it refuses the manifest: {why}")).context(Exit::Refused)
 }
 
 fn judge(delivery: &Delivery, file: &Path, paths: &Paths) -> Result<Verdict> {

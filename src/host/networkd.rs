@@ -21,6 +21,11 @@ pub fn device(links: &[Link], at: usize) -> Option<String> {
     vlan(links, at).or_else(|| bond(links, at)).map(|name| format!("quorate-{name}"))
 }
 
+/// Returns the names of the bond and the VLAN that `links[at]` needs.
+pub fn created(links: &[Link], at: usize) -> impl Iterator<Item = String> + use<> {
+    bond(links, at).into_iter().chain(vlan(links, at)).map(|name| format!("quorate-{name}"))
+}
+
 pub(super) fn vlan(links: &[Link], at: usize) -> Option<String> {
     links[at].vlan.map(|id| if at == 0 { "vlan".into() } else { format!("v{id}") })
 }

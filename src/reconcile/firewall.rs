@@ -40,6 +40,12 @@ pub fn firewall(desired: &Desired, observed: &Observed) -> (Option<Firewall>, Op
     (if manifest.settings.metrics { firewall.map(with_metrics) } else { firewall }, blocked)
 }
 
+/// Returns the refusal of a host with these `sources` once the members are the masters of `manifest`.
+pub(super) fn refusal(manifest: &manifest::Manifest, sources: &BTreeMap<IpAddr, IpAddr>) -> Option<Blocked> {
+    let masters = manifest.voters.iter().map(|master| master.address).collect();
+    decide(manifest.firewall.as_ref()?, &masters, &Members::NotYet, None, sources).1
+}
+
 /// Guards the metrics port too, and admits masters and clients to it.
 fn with_metrics(mut firewall: Firewall) -> Firewall {
     firewall.ports.push(METRICS_PORT);

@@ -278,7 +278,7 @@ impl Host for Machine {
             api_server: crate::kubernetes::master::api_server::presence(&self.paths),
             network,
             vrrp: observe::vrrp(&self.paths, vrrpd),
-            sources: observe::sources(desired),
+            sources: observe::sources(desired.manifest(), desired.me()),
             cluster,
             storage: self.storage.look(&self.paths),
             maintenance: maintenance(&self.paths),

@@ -4,6 +4,7 @@
 //! order, the lock, the deadline and the status document. It never carries out anything that is not in a plan.
 
 pub mod account;
+pub mod admission;
 pub mod api_server;
 pub mod apply;
 pub mod attempt;

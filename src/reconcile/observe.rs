@@ -175,10 +175,8 @@ pub async fn api_shown(desired: &Desired) -> Option<Seen> {
 
 /// Returns from which address this host speaks to each other master, as its routes have it; a master to which there is
 /// none is left out. Asks the kernel alone: a datagram socket that is connected sends nothing.
-pub fn sources(desired: &Desired) -> BTreeMap<IpAddr, IpAddr> {
-    let manifest = desired.manifest();
-    let others =
-        manifest.voters.iter().filter(|master| manifest.firewall.is_some() && master.name != desired.me().name);
+pub fn sources(manifest: &Manifest, me: &Master) -> BTreeMap<IpAddr, IpAddr> {
+    let others = manifest.voters.iter().filter(|master| manifest.firewall.is_some() && master.name != me.name);
     let source = |peer: IpAddr| {
         let any: IpAddr = if peer.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         let socket = UdpSocket::bind((any, 0)).ok()?;
