@@ -1,6 +1,7 @@
 //! Decides from the operator's folder and the masters' answers what `quorate apply --key` does.
 
 pub mod ca;
+pub mod drift;
 pub mod folder;
 mod follow;
 pub mod keys;
@@ -229,16 +230,6 @@ pub struct Plan {
     pub history: History,
     /// The work that the steps leave.
     pub undone: Vec<Undone>,
-}
-
-impl Plan {
-    /// Returns whether the cluster differs from the file, or has unfinished work.
-    pub fn has_drift(&self, manifest: &Manifest, cluster: &Cluster) -> bool {
-        self.steps.iter().any(|step| !matches!(step, Step::Keep | Step::Deliver | Step::RecoveryKeys(_)))
-            || cluster.hosts.iter().any(|host| host.recovery_key() == Some(None))
-            || self.undone.iter().any(|undone| !matches!(undone, Undone::Skipped(_)))
-            || cluster.holders(manifest) < cluster.hosts.len()
-    }
 }
 
 /// Plans a run.

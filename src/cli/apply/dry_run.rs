@@ -6,7 +6,7 @@ use crate::cli::signed::signature_of;
 use crate::cli::{Exit, pki, report};
 use crate::manifest::succession;
 use crate::remote::Delivery;
-use crate::remote::plan::Step;
+use crate::remote::plan::{Step, drift};
 use crate::trust::envelope::Envelope;
 use crate::trust::signing;
 use crate::{foreign, out};
@@ -26,6 +26,9 @@ pub(super) fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool
         prepared.show();
         let has_drift = prepared.plan.has_drift(prepared.manifest(), &prepared.cluster);
         document = describe(&prepared, has_drift);
+        for (name, why) in drift::unconverged(prepared.manifest(), &prepared.cluster) {
+            sayln!("{name}  has not converged: {why}");
+        }
         document["unchecked"] = json!(check(change, &prepared, key)?);
         sayln!("{}nothing was changed", if has_drift { "" } else { "the cluster matches the file; " });
         Ok(has_drift)

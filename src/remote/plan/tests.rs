@@ -262,11 +262,43 @@ fn a_repeated_apply_makes_up_for_the_restart_after_a_recovery() {
     assert_eq!(plan(&folder(&file), &sealed), Ok(vec![Keep, Deliver, Step::Restart(names("m1 m2 m3"))]));
 }
 
+fn converged_on(file: &Manifest) -> Value {
+    let mut status = healthy();
+    status["at"] = NOW.into();
+    status["manifest"] = json!({ "digest": file.digest });
+    status["hostSettings"] = json!({ "digest": file.digest, "state": "applied" });
+    status
+}
+
+#[test]
+fn one_master_that_is_not_known_to_have_converged_is_drift() {
+    let file = manifest(&[FORMED]);
+    let with = |field: &str, value: Value| {
+        let mut status = converged_on(&file);
+        status[field] = value;
+        serde_json::from_value(status).ok()
+    };
+    for (status, expected) in [
+        (with("phase", "converged".into()), false),
+        (with("phase", "refused".into()), true),
+        (with("phase", "failed".into()), true),
+        (with("phase", "waiting".into()), true),
+        (with("hostSettings", json!({ "digest": file.digest, "state": "reverted" })), true),
+        (with("findings", json!([{ "code": "status-stale" }])), true),
+        (None, true),
+    ] {
+        let mut cluster = cluster(&file, [Some(&file); 3], &converged_on(&file));
+        cluster.hosts[1].answer.as_mut().unwrap().status.clone_from(&status);
+        let planned = super::plan(&folder(&file), &cluster, NOW.parse().unwrap()).unwrap();
+        assert_eq!(planned.has_drift(&file, &cluster), expected, "{status:?}");
+    }
+}
+
 #[test]
 fn each_folder_gets_the_recovery_keys_but_only_a_missing_one_is_drift() {
     let file = manifest(&[FORMED]);
     for is_saved in [false, true] {
-        let mut cluster = cluster(&file, [Some(&file); 3], &healthy());
+        let mut cluster = cluster(&file, [Some(&file); 3], &converged_on(&file));
         cluster.hosts[1].answer.as_mut().unwrap().keys.recovery_key = Some(is_saved.then_some(file.digest));
         let planned = super::plan(&folder(&file), &cluster, NOW.parse().unwrap()).unwrap();
         assert_eq!(planned.steps, [Keep, RecoveryKeys(names("m2")), Deliver]);
