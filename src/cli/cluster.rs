@@ -44,6 +44,11 @@ pub(super) fn manifest(file: &Path) -> Result<(String, Manifest)> {
 /// Finds the masters that the cluster of `file` has now.
 pub(super) fn listing(file: &Manifest, login: &Login, skip: &[NodeName]) -> Result<Listing> {
     let listing = list(login, file, skip);
+    compare(file, &listing).map(|()| listing)
+}
+
+/// Refuses a listing with a master of another cluster, and names masters that differ from those of `file`.
+pub(super) fn compare(file: &Manifest, listing: &Listing) -> Result<()> {
     let Manifest { voters: masters, generation, .. } = &listing.manifest;
     if let Some(Master { name, address, .. }) = masters.iter().find(|it| listing.foreign.contains(&it.address)) {
         let why = anyhow!(
@@ -56,7 +61,7 @@ pub(super) fn listing(file: &Manifest, login: &Login, skip: &[NodeName]) -> Resu
         let names = joined(masters.iter().map(|master| &master.name), ", ");
         warnln!("note: your file differs from generation {generation}, which is in force; using its masters {names}");
     }
-    Ok(listing)
+    Ok(())
 }
 
 /// Returns the connection to one master, which may be in the cluster, in `file`, or in both.

@@ -1,21 +1,28 @@
 //! `quorate poweroff`: shuts a whole site down in order: workers, the masters' pods, etcd, the masters.
 
+mod search;
+
 use super::Exit;
 use super::cluster::{self, LoginArgs};
 use crate::kubernetes::{Node, Request, Step};
 use crate::manifest::Manifest;
 use crate::manifest::host::joined;
 use crate::remote::poll::{Poll, poll};
-use crate::remote::ssh::{Connection, together};
-use crate::remote::{self, Error};
+use crate::remote::ssh::{Connection, Kind, together};
+use crate::remote::{self, HURRIED_LOGIN};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
+use search::{Answers, Found};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-/// Each host powers off by itself after this time, since the workstation may lose its power first.
+/// Each host powers off by itself this long after the start, since the workstation may lose its power first.
 const AT_THE_LATEST: Duration = Duration::from_secs(200);
 const LISTED_WITHIN_S: u32 = 20;
+/// The time for which a login is repeated while a server throttles it.
+const THROTTLED_FOR: Duration = Duration::from_secs(30);
+/// The time for a last login to a master that hung. It outlasts the timeouts of a name or directory server that is off.
+const LATE_LOGIN: Duration = Duration::from_secs(60);
 const SILENT_WITHIN: Duration = Duration::from_secs(40);
 /// Long enough for the answer to arrive before sshd stops.
 const MOMENT: Duration = Duration::from_secs(2);
@@ -41,6 +48,31 @@ pub struct PoweroffArgs {
     login: LoginArgs,
 }
 
+/// The moment at which every host's timer fires.
+#[derive(Clone, Copy)]
+struct Deadline {
+    start: Instant,
+}
+
+impl Deadline {
+    fn left(self) -> Duration {
+        AT_THE_LATEST.saturating_sub(self.start.elapsed()).max(MOMENT)
+    }
+
+    fn arm(self, host: &Connection, login: Duration) -> remote::Result {
+        host.power_off_after(self.left(), login)
+    }
+}
+
+/// Repeats `request` while its login is throttled. Such a request has not started.
+fn persist<T>(request: impl Fn() -> remote::Result<T>) -> remote::Result<T> {
+    let ask = |_| match request() {
+        Err(error) if error.unreachable() == Some(Kind::Throttled) => Poll::Pending(String::new(), Err(error)),
+        ended => Poll::Ready(ended),
+    };
+    poll(THROTTLED_FOR, Duration::from_secs(1), |_| {}, ask)
+}
+
 /// The failures so far. None ends the shutdown, because the battery does not wait.
 #[derive(Default)]
 struct Failures(usize);
@@ -51,14 +83,15 @@ impl Failures {
         self.0 += 1;
     }
 
-    /// Runs one stage on all `hosts` at once, and drops those that do not answer.
+    /// Runs one stage on all `hosts` at once, and drops those that are off or hang.
     fn stage(&mut self, hosts: &mut Vec<Connection>, what: &str, act: impl Fn(&Connection) -> remote::Result + Sync) {
         if !hosts.is_empty() {
             sayln!("{}  {what}", joined(hosts.iter().map(|host| &host.name), ", "));
         }
-        let mut errors = together(hosts, act).into_iter().map(Result::err);
+        let mut errors = together(hosts, |host| persist(|| act(host))).into_iter().map(Result::err);
         hosts.retain(|_| {
-            !matches!(errors.next().flatten().inspect(|error| self.add(error)), Some(Error::Unreachable(_)))
+            let error = errors.next().flatten().inspect(|error| self.add(error));
+            error.and_then(|error| error.unreachable()).is_none_or(|kind| kind == Kind::Throttled)
         });
     }
 }
@@ -67,40 +100,89 @@ impl Failures {
 ///
 /// # Errors
 /// A host did not answer, or did not stop in order.
+#[expect(clippy::disallowed_methods, reason = "the battery drains by the real clock")]
 pub fn run(args: &PoweroffArgs) -> Result<Exit> {
-    let login = args.login.login();
-    let listing = cluster::listing(&cluster::manifest(&args.manifest)?.1, &login, &[])?;
+    let deadline = (!args.dry_run).then(|| Deadline { start: Instant::now() });
+    let (file, login) = (cluster::manifest(&args.manifest)?.1, args.login.login());
+    let found = search::find(&file, &login, deadline);
     let mut failures = Failures::default();
-    let mut masters = Vec::new();
-    for master in &listing.manifest.voters {
-        match listing.silent.get(&master.address) {
-            Some(error @ Error::Unreachable(_)) => failures.add(error),
-            _ => masters.push(login.to(master)),
-        }
+    match cluster::compare(&file, &found.listing) {
+        Err(error) if !found.armed.is_empty() => failures.add(error.root_cause()),
+        compared => compared?,
     }
-    // The file may be outdated, and an address reused.
-    let mut is_blank = together(&masters, |master| matches!(master.in_force(), Ok(None))).into_iter();
-    for host in masters.extract_if(.., |_| is_blank.next() == Some(true)) {
-        failures
-            .add(format!("the host at {} stays on: it has no manifest, so it may not be {}", host.address, host.name));
-    }
-    if !args.dry_run {
-        let latest = format!("power off in {} s at the latest", AT_THE_LATEST.as_secs());
-        failures.stage(&mut masters, &latest, |master| arm(master).and_then(|()| master.stop_reconciling()));
-    }
-    let workers = if args.workers { workers(&listing.manifest, &masters, &mut failures) } else { Vec::new() };
-    if args.dry_run {
-        for host in workers.iter().chain(&masters) {
-            host.log_in().map_or_else(|error| failures.add(error), |()| sayln!("{}  would power off", host.name));
-        }
+    let all = found.listing.manifest.voters.iter().map(|master| login.to(master));
+    let (masters, late) = sort(all.collect(), &file, &found, &mut failures);
+    let list = |masters: &[Connection], failures: &mut Failures| {
+        if args.workers { workers(&found.listing.manifest, masters, failures) } else { Vec::new() }
+    };
+    if let Some(deadline) = deadline {
+        std::thread::scope(|scope| {
+            scope.spawn(|| together(&late, |host| arm_late(host, &file, &found.answers, deadline)));
+            let masters = arm(masters, &found, deadline, &mut failures);
+            let workers = arm(list(&masters, &mut failures), &found, deadline, &mut failures);
+            shut_down(masters, workers, &mut failures);
+        });
     } else {
-        shut_down(masters, workers, &mut failures);
+        let all = [list(&masters, &mut failures), masters].concat();
+        for (host, answer) in all.iter().zip(together(&all, |host| persist(|| host.ping()))) {
+            answer.map_or_else(|error| failures.add(error), |()| sayln!("{}  would power off", host.name));
+        }
     }
     if failures.0 > 0 {
         return Err(anyhow!("not every host could be shut down in order; check those named above"))
             .context(Exit::Failed);
     }
     Ok(Exit::Fine)
+}
+
+/// Returns the masters that take part in the stages, and those that may be on but have not answered. Names all others.
+fn sort(
+    all: Vec<Connection>,
+    file: &Manifest,
+    found: &Found,
+    failures: &mut Failures,
+) -> (Vec<Connection>, Vec<Connection>) {
+    for address in found.armed.iter().filter(|address| all.iter().all(|host| host.address != **address)) {
+        failures.add(format!("the former master at {address} powers off too: the newer manifest was read too late"));
+    }
+    let (mut masters, mut late) = (Vec::new(), Vec::new());
+    for host in all {
+        // The file may be outdated, and an address reused.
+        let stays = |why| format!("the host at {} stays on: {why}, so it may not be {}", host.address, host.name);
+        match &found.answers[&host.address] {
+            Ok(None) => failures.add(stays("it has no manifest")),
+            Ok(Some(own)) if own.cluster_id != file.cluster_id => failures.add(stays("it is of another cluster")),
+            Err(error) if error.unreachable().is_some() => {
+                failures.add(error);
+                late.extend((error.unreachable() != Some(Kind::Other)).then_some(host));
+            }
+            _ => masters.push(host),
+        }
+    }
+    (masters, late)
+}
+
+/// Sets the timer of those `hosts` that have none yet, and returns those that go on.
+fn arm(mut hosts: Vec<Connection>, found: &Found, deadline: Deadline, failures: &mut Failures) -> Vec<Connection> {
+    let arm = |host: &Connection| match found.armed.contains(&host.address) {
+        true => Ok(()),
+        false => deadline.arm(host, HURRIED_LOGIN),
+    };
+    failures.stage(&mut hosts, &format!("power off in {} s at the latest", deadline.left().as_secs()), arm);
+    hosts
+}
+
+/// Sets the timer of a master that takes no part in the stages. If no other master has vouched for it, it has to do so.
+fn arm_late(host: &Connection, file: &Manifest, answers: &Answers, deadline: Deadline) {
+    let is_listed = answers.values().flatten().flatten().any(|it| it.cluster_id == file.cluster_id);
+    let own = || Answers::from([(host.address, persist(|| host.manifest_after(LATE_LOGIN)))]);
+    if (is_listed || search::is_master(host.address, file, &own()))
+        && persist(|| deadline.arm(host, LATE_LOGIN)).is_ok()
+    {
+        sayln!("{}  powers off in {} s, without the stages", host.name, deadline.left().as_secs());
+    } else {
+        warnln!("quorate: {} may have no timer; power it off at its console", host.name);
+    }
 }
 
 /// Returns the Nodes that are no masters, as the first master with a working API lists them.
@@ -113,7 +195,7 @@ fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures)
     let lists = together(masters, |master| {
         let cluster = manifest.cluster_id.clone();
         let request = Request { cluster, master: master.name.clone(), settings: Default::default(), step: Step::Nodes };
-        master.kubernetes_within::<Vec<Node>>(LISTED_WITHIN_S, &request)
+        persist(|| master.kubernetes_within::<Vec<Node>>(LISTED_WITHIN_S, &request))
     });
     let nodes = lists.into_iter().reduce(Result::or).transpose().unwrap_or_else(|error| {
         failures.add(format!("the workers stay on, because the API does not list them: {error}"));
@@ -136,30 +218,30 @@ fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures)
     workers
 }
 
-fn arm(host: &Connection) -> remote::Result {
-    host.power_off_after(AT_THE_LATEST)
-}
-
 fn shut_down(mut masters: Vec<Connection>, mut workers: Vec<Connection>, failures: &mut Failures) {
-    failures.stage(&mut workers, "stop the pods", |worker| arm(worker).and_then(|()| worker.stop_pods()));
-    failures.stage(&mut workers, "power off", |worker| worker.power_off_after(MOMENT));
+    let power_off = |host: &Connection| host.power_off_after(MOMENT, HURRIED_LOGIN);
+    failures.stage(&mut masters, "stop reconciling", Connection::stop_reconciling);
+    failures.stage(&mut workers, "stop the pods", Connection::stop_pods);
+    failures.stage(&mut workers, "power off", power_off);
     failures.stage(&mut masters, "stop the pods", Connection::stop_pods);
     // The first master stops last, so that it has the newest data.
     let mut others = masters.split_off(masters.len().min(1));
     failures.stage(&mut others, "stop etcd", Connection::stop_member);
     failures.stage(&mut masters, "stop etcd", Connection::stop_member);
     masters.append(&mut others);
-    failures.stage(&mut masters, "power off", |master| master.power_off_after(MOMENT));
+    failures.stage(&mut masters, "power off", power_off);
     let all = [workers, masters].concat();
     for (host, is_silent) in all.iter().zip(together(&all, falls_silent)) {
         match is_silent {
             true => sayln!("{}  no longer answers", host.name),
-            false => failures.add(format!("{} still answers; look at its console", host.name)),
+            false => failures.add(format!("{} may still be on; look at its console", host.name)),
         }
     }
 }
 
+/// A login that hangs or is throttled does not show that the host is off.
 fn falls_silent(host: &Connection) -> bool {
-    let ask = |_| if host.log_in().is_err() { Poll::Ready(true) } else { Poll::Pending(String::new(), false) };
+    let is_off = || host.ping().is_err_and(|error| error.unreachable() == Some(Kind::Other));
+    let ask = |_| if is_off() { Poll::Ready(true) } else { Poll::Pending(String::new(), false) };
     poll(SILENT_WITHIN, MOMENT, |_| {}, ask)
 }

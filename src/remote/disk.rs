@@ -80,7 +80,7 @@ impl Connection {
     /// Destroys the host's keys and data, and has it power off.
     pub fn wipe(&self) -> Result<Wiped> {
         // Unlike a power-off on battery, a wipe can wait the 90 s that systemd gives a unit to stop.
-        self.stop_reconciling_within(120)?;
+        self.stop_reconciling_within(None, 120)?;
         let _or_at_the_power_off = self.stop_pods();
         let output = self.output_within(Limit::of(LONG * 6), &["sh", "-c", WIPE], &[])?;
         let text = String::from_utf8_lossy(&output);

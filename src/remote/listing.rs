@@ -2,7 +2,7 @@
 
 use super::ssh::Login;
 use crate::ident::NodeName;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, Master};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
@@ -22,6 +22,15 @@ pub struct Listing {
 
 /// Asks the masters of `file`, and those of each newer manifest that one of them has.
 pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
+    search(file, skip, |master, _| Ok(login.to(master).in_force()?.map(|found| found.manifest)))
+}
+
+/// Does the same with `ask`, which returns a master's manifest in force. It also gets the masters that come next.
+pub fn search(
+    file: &Manifest,
+    skip: &[NodeName],
+    mut ask: impl FnMut(&Master, &VecDeque<Master>) -> super::Result<Option<Manifest>>,
+) -> Listing {
     let (mut asked, mut foreign, mut silent) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
     let mut newest: Option<Manifest> = None;
     let mut lists = BTreeMap::new();
@@ -30,7 +39,7 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
         if skip.contains(&master.name) || !asked.insert(master.address) {
             continue;
         }
-        let answer = login.to(&master).in_force().map(|found| found.map(|found| found.manifest));
+        let answer = ask(&master, &queue);
         if let Ok(Some(found)) = &answer
             && found.cluster_id == file.cluster_id
         {

@@ -16,13 +16,14 @@ pub mod ssh;
 pub mod status;
 
 pub use failure::word;
+pub use shutdown::HURRIED_LOGIN;
 
 use crate::ident::NodeName;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// The reason why a request has no answer.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     /// The command did not run to its end.
     #[error(transparent)]
@@ -43,6 +44,13 @@ pub enum Error {
     /// The answer has an unknown form.
     #[error("cannot read the answer of {0} ({1}); use its version of quorate here")]
     Unreadable(NodeName, String),
+}
+
+impl Error {
+    /// Returns why the command did not run to its end; none if it did.
+    pub fn unreachable(&self) -> Option<ssh::Kind> {
+        if let Self::Unreachable(error) = self { Some(error.kind) } else { None }
+    }
 }
 
 /// A result with this module's error.

@@ -94,7 +94,11 @@ impl Connection {
 
     /// Returns the manifest in force.
     pub fn in_force(&self) -> Result<Option<InForce>> {
-        let Some(text) = self.read(IN_FORCE)? else { return Ok(None) };
+        self.in_force_within(Limit::of(ORDINARY))
+    }
+
+    pub(super) fn in_force_within(&self, limit: Limit) -> Result<Option<InForce>> {
+        let Some(text) = self.read_within(limit, IN_FORCE)? else { return Ok(None) };
         let parsed = parse_in_force(self.name.as_str(), text.as_bytes()).map_err(|why| self.unreadable(why))?;
         Ok(Some(InForce { manifest: parsed.manifest, text }))
     }
@@ -269,10 +273,10 @@ impl Connection {
         }
     }
 
-    /// Does the same, but gives up after so many seconds.
+    /// Does the same in a hurry, and gives up after so many seconds.
     pub fn kubernetes_within<T: DeserializeOwned>(&self, seconds: u32, request: &Request) -> Result<T> {
         self.answer_within(
-            Limit::of(Duration::from_secs(u64::from(seconds) + 5)),
+            Limit { login: super::HURRIED_LOGIN, ..Limit::beyond(seconds) },
             &["timeout", "--verbose", "--kill-after=1", &seconds.to_string(), "quorate", "kubernetes", "step"],
             &self.json(request)?,
         )
@@ -332,7 +336,11 @@ impl Connection {
     }
 
     fn read(&self, path: &str) -> Result<Option<String>> {
-        let text = String::from_utf8(self.output(&["sh", "-c", READ, path], &[])?);
+        self.read_within(Limit::of(ORDINARY), path)
+    }
+
+    fn read_within(&self, limit: Limit, path: &str) -> Result<Option<String>> {
+        let text = String::from_utf8(self.output_within(limit, &["sh", "-c", READ, path], &[])?);
         Ok(Some(text.map_err(|why| self.unreadable(format!("{path}: {why}")))?).filter(|text| !text.is_empty()))
     }
 

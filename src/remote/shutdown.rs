@@ -2,7 +2,13 @@
 
 use super::ssh::{Connection, Limit};
 use super::{Error, Result};
+use crate::manifest::Manifest;
 use std::time::Duration;
+
+/// The time for a login while the battery drains. It exceeds ssh's `ConnectTimeout`, so ssh can name a host that is off.
+pub const HURRIED_LOGIN: Duration = Duration::from_secs(25);
+/// The time for a request that starts no work.
+const HURRIED_ANSWER: Duration = Duration::from_secs(10);
 
 const STOP_CONTAINERS: &str = include_str!("stop-containers.sh");
 /// Without these files, kubelet starts no pod and registers no Node after a boot.
@@ -19,21 +25,33 @@ const REST: &str =
     systemctl stop 'quorate-handover.*'";
 
 impl Connection {
+    /// Returns the manifest in force, if the login takes less than `login` and the answer follows at once.
+    pub fn manifest_after(&self, login: Duration) -> Result<Option<Manifest>> {
+        Ok(self.in_force_within(Limit { login, silence: HURRIED_ANSWER })?.map(|found| found.manifest))
+    }
+
+    /// Logs in, in a hurry.
+    pub fn ping(&self) -> Result {
+        self.output_within(Limit { login: HURRIED_LOGIN, silence: HURRIED_ANSWER }, &["true"], &[]).map(drop)
+    }
+
     /// Stops kubelet and the pods' containers for good.
     pub fn retire_node(&self) -> Result {
-        self.limited(120, &["sh", "-c", STOP_CONTAINERS])?;
-        self.limited(30, &["sh", "-ec", ARCHIVE])
+        self.limited(None, 120, &["sh", "-c", STOP_CONTAINERS])?;
+        self.limited(None, 30, &["sh", "-ec", ARCHIVE])
     }
 
     /// Stops them until the next boot, if kubelet runs.
     pub fn stop_pods(&self) -> Result {
-        self.limited(55, &["sh", "-c", &format!("systemctl --quiet is-active kubelet || exit 0\n{STOP_CONTAINERS}")])
+        let script = format!("systemctl --quiet is-active kubelet || exit 0\n{STOP_CONTAINERS}");
+        self.limited(Some(HURRIED_LOGIN), 55, &["sh", "-c", &script])
     }
 
     /// Has the host power off after `delay`, whatever becomes of this process.
-    pub fn power_off_after(&self, delay: Duration) -> Result {
+    pub fn power_off_after(&self, delay: Duration, login: Duration) -> Result {
         let timer = format!("--on-active={}", delay.as_secs());
         self.limited(
+            Some(login),
             10,
             &[&["systemd-run", "--quiet", "--timer-property=AccuracySec=1", &timer], &POWER_OFF[..]].concat(),
         )
@@ -41,20 +59,22 @@ impl Connection {
 
     /// Ends quorate's own work on a master that is about to power off.
     pub fn stop_reconciling(&self) -> Result {
-        self.stop_reconciling_within(15)
+        self.stop_reconciling_within(Some(HURRIED_LOGIN), 15)
     }
 
-    pub(super) fn stop_reconciling_within(&self, seconds: u32) -> Result {
-        self.limited(seconds, &["sh", "-ec", REST])
+    pub(super) fn stop_reconciling_within(&self, login: Option<Duration>, seconds: u32) -> Result {
+        self.limited(login, seconds, &["sh", "-ec", REST])
     }
 
     /// Stops the VRRP daemon and etcd.
     pub fn stop_member(&self) -> Result {
-        self.limited(20, &["systemctl", "stop", "quorate-vrrpd", "quorate-etcd"])
+        self.limited(Some(HURRIED_LOGIN), 20, &["systemctl", "stop", "quorate-vrrpd", "quorate-etcd"])
     }
 
-    fn limited(&self, seconds: u32, words: &[&str]) -> Result {
-        let limit = Limit::of(Duration::from_secs(u64::from(seconds) + 5));
+    /// Has the host end `words` after so many seconds. Without a limit for the `login`, ssh has time for questions.
+    fn limited(&self, login: Option<Duration>, seconds: u32, words: &[&str]) -> Result {
+        let limit = Limit::beyond(seconds);
+        let limit = Limit { login: login.unwrap_or(limit.login), ..limit };
         match self.output_within(limit, &[&["timeout", "--kill-after=2", &seconds.to_string()], words].concat(), &[]) {
             Err(Error::Failed { master, code: code @ (124 | 137), .. }) => {
                 Err(Error::Failed { master, code, cause: format!("it has not finished within {seconds} s") })

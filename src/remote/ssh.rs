@@ -50,6 +50,11 @@ impl Limit {
         let is_attended = io::stdin().is_terminal() || io::stderr().is_terminal();
         Self { login: if is_attended { ATTENDED_LOGIN } else { UNATTENDED_LOGIN }, silence }
     }
+
+    /// Returns the limit for a command that the host itself ends after so many seconds.
+    pub(super) fn beyond(seconds: u32) -> Self {
+        Self::of(Duration::from_secs(u64::from(seconds) + 5))
+    }
 }
 
 /// The way to log in.

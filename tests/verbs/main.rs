@@ -18,6 +18,7 @@ mod host;
 mod import;
 mod kubernetes;
 mod lifetime;
+mod poweroff;
 mod releases;
 mod schemas;
 mod site;
