@@ -13,6 +13,7 @@ pub mod recovery;
 pub mod requests;
 mod shutdown;
 pub mod ssh;
+pub mod standstill;
 pub mod status;
 
 pub use failure::word;

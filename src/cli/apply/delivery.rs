@@ -14,6 +14,7 @@ use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
 use crate::remote::progress::{Progress, progress, runs};
 use crate::remote::ssh::{Connection, together};
+use crate::remote::standstill::{STUCK_FOR, Standstill};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
 use quorate_base::{sayln, warnln};
@@ -22,8 +23,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 const PAUSE: Duration = Duration::from_secs(2);
-/// A master that is stuck for longer than a period of its timer has tried again in vain.
-const STUCK_FOR: Duration = Duration::from_secs(45);
 /// A claim has to last until the masters have accepted the manifest. From then on, they refuse its rivals themselves.
 const CLAIM: Duration = Duration::from_secs(120);
 /// A skipped master that is only restarting is healthy again by then.
@@ -135,8 +134,9 @@ impl Claim {
         let all: Vec<_> = masters.iter().chain(&self.former).collect();
         let delivered: Vec<_> = all.iter().zip(together(&all, |target| target.deliver())).collect();
         let follow = |is_full: Option<&AtomicBool>| {
+            let refusing = masters.iter().map(|it| (it.connection.name.clone(), AtomicBool::new(false))).collect();
             together(&delivered, |(target, at)| {
-                at.map_or(Exit::Failed, |at| target.follow(manifest, change, at, server_follows, is_full))
+                at.map_or(Exit::Failed, |at| target.follow(manifest, change, at, server_follows, is_full, &refusing))
             })
         };
         let is_full = AtomicBool::new(false);
@@ -228,7 +228,7 @@ impl Target {
     }
 
     /// Returns `Pending` if only a restart is left, which waits for a skipped master or a later step. It ends early once
-    /// any master has set `is_full`, which means that it needs [`raise_quota`].
+    /// any master has set `is_full`, which means that it needs [`raise_quota`], and once all masters are `refusing`.
     fn follow(
         &self,
         manifest: &Manifest,
@@ -236,12 +236,14 @@ impl Target {
         delivered: Timestamp,
         server_follows: bool,
         is_full: Option<&AtomicBool>,
+        refusing: &BTreeMap<NodeName, AtomicBool>,
     ) -> Exit {
         let name = &self.connection.name;
         if self.delivery.master.is_none() {
             return Exit::Fine;
         }
         let (mut last_moved, mut last_free) = (Duration::ZERO, Duration::ZERO);
+        let mut standstill = Standstill::default();
         let ask = |elapsed: Duration| {
             let moved = self.moved.as_ref().and_then(|moved| moved.status().ok());
             let report = moved.map_or_else(|| self.connection.status(), Ok);
@@ -255,7 +257,10 @@ impl Target {
             if !current.is_some_and(|it| it.summary.restarts_after(&change.skip, server_follows)) {
                 last_free = elapsed;
             }
-            let (state, line) = match report {
+            let refusal = standstill.observe(report.as_ref().ok(), manifest, delivered, elapsed);
+            refusing[name].store(refusal.is_some(), Ordering::Relaxed);
+            let all_refuse = refusing.values().all(|it| it.load(Ordering::Relaxed));
+            let (state, mut line) = match report {
                 Ok(report) => progress(&report.summary, manifest, delivered),
                 Err(error) => (Progress::Pending, format!("no answer from {error}")),
             };
@@ -267,8 +272,15 @@ impl Target {
                 Progress::Reverted => Exit::Reverted,
                 Progress::Pending if elapsed.saturating_sub(last_free) >= SKIPPED_FOR => Exit::Pending,
                 Progress::Stuck if elapsed.saturating_sub(last_moved) >= STUCK_FOR => Exit::Failed,
-                Progress::Stuck | Progress::Pending => return Poll::Pending(line, Exit::Waiting),
+                Progress::Stuck | Progress::Pending => match refusal.filter(|_| all_refuse) {
+                    Some(refusal) => {
+                        line = refusal;
+                        Exit::Failed
+                    }
+                    None => return Poll::Pending(line, Exit::Waiting),
+                },
             };
+            refusing[name].store(exit == Exit::Failed, Ordering::Relaxed);
             sayln!("{name}  {line}");
             Poll::Ready(exit)
         };
