@@ -98,6 +98,7 @@ pub const DRILLS: &[Named<Lab>] = scenarios![
     restore::a_draft_or_an_old_id_stops_no_cluster_that_works,
     drills::a_site_is_renumbered_also_beside_a_dead_master,
     poweroff::a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order,
+    poweroff::the_hosts_power_off_by_their_timers_when_the_workstation_dies,
 ];
 
 /// Clusters that other software runs: `make test-migration`.

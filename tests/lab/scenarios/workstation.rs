@@ -9,6 +9,15 @@ use std::time::{Duration, Instant};
 
 const APPLY: &str = "quorate apply --key ~/.ssh/id_ed25519";
 
+/// Mounts and links the operator's files below the wiped directories. Second names for etcd's logs show whether those
+/// are overwritten or only removed. The container shares this machine's disk, which must not be trimmed.
+const BESIDE_THE_DATA: &str = r#"mount --bind /bin/true "$(command -v fstrim)"
+    cd /var; mkdir -p logs own/mounted/empty own/linked 'lib/quorate-etcd/a mount'; touch lib/quorate/file
+    ln $(find lib/quorate* -name '*.wal') --backup=numbered logs
+    echo kept | tee own/mounted/last.db own/file own/linked/last.db
+    mount --bind own/mounted 'lib/quorate-etcd/a mount'; mount --bind own/file lib/quorate/file
+    ln -s /var/own/linked lib/quorate-etcd/link"#;
+
 /// Boots the masters at these places from their seeds.
 pub(super) fn install(lab: &mut Lab, desk: &mut Workstation, places: &[usize]) -> Result<()> {
     for at in places {
@@ -89,10 +98,21 @@ pub fn a_master_that_missed_its_replacement_is_wiped_and_a_member_is_not(lab: &m
         desk.expect(wipe, 3, "add '--name m3'")?;
         desk.expect(&format!("{wipe} --name m2"), 3, "nothing was wiped")?;
         desk.expect(&secrets, 0, ".wal")?;
+        lab.masters[3].must("sh", &["-ec", BESIDE_THE_DATA])?;
+        let var = lab.masters[3].var();
+        let logs = format!("grep -rl a-secret-value '{}/logs'", var.display());
+        desk.expect(&logs, 0, ".wal")?;
         let said = desk.run(&format!("{wipe} --name m3 --manifest outdated.yaml"))?;
         ensure!(said.contains("may remain") && said.contains("etcd's data are overwritten"), "{said}");
         lab.masters[3].await_off(Duration::from_secs(90))?;
         desk.expect(&secrets, 1, "")?;
+        desk.expect(&logs, 1, "")?;
+        for spared in ["/var/lib/quorate-etcd/a mount", "/var/lib/quorate/file", "/var/own/linked"] {
+            ensure!(said.contains(&format!("'{spared}' was not overwritten")), "{said}");
+        }
+        let own =
+            desk.run(&format!("cd '{}/own'; cat mounted/last.db file linked/last.db; ls mounted", var.display()))?;
+        ensure!(own == "kept\nkept\nkept\nempty\nlast.db\n", "the wipe has changed what it spared: {own}");
 
         desk.edit(desk.run("grep 'name: \"m1\"' manifest.yaml")?.trim(), &third.trim().replace("m3", "m5"))?;
         desk.expect(&format!("{APPLY} --yes"), 75, "seeds/m5.iso")?;
@@ -119,7 +139,15 @@ pub fn of_two_administrators_one_wins_and_the_other_fetches(lab: &mut Lab) -> Re
         desk.expect(&format!("cd {loser}; {APPLY}"), 3, &format!("is called '{loser}' instead of '{winner}'"))?;
         desk.run(&format!("cd {loser}; quorate fetch; cmp manifest.yaml ../{winner}/manifest.yaml; quorate apply"))?;
 
+        let typo = format!("sed 's/\"m2\",/& host: {{ ports: [eth9] }},/' {winner}/manifest.yaml");
+        for flags in ["--dry-run --unsigned", "--key ~/.ssh/id_ed25519 --yes"] {
+            desk.expect(&format!("{typo} >typo.yaml; quorate apply typo.yaml {flags}"), 3, "no network port 'eth9'")?;
+        }
+        desk.run(&format!("cd {winner}; quorate apply --dry-run --unsigned --exit-code"))?;
+
         desk.expect("quorate maintenance begin --on m2 --reason 'a disk'", 0, "a disk")?;
+        let drift = format!("cd {winner}; quorate apply --dry-run --unsigned --exit-code || test $? = 4");
+        desk.await_output(&drift, "m2  has not converged", 90)?;
         desk.expect("quorate turn --on m1", 75, "m2 holds the reboot lock")?;
         // The lab's processes start with SIGTERM blocked.
         desk.expect("timeout --foreground -s KILL 15 quorate status --watch --all", 137, "m3  ")?;
