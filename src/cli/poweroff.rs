@@ -239,7 +239,7 @@ fn shut_down(mut masters: Vec<Connection>, mut workers: Vec<Connection>, failure
     }
 }
 
-/// A login that hangs or is throttled does not show that the host is off.
+/// Returns whether the host stops answering. A login that hangs or is throttled does not show that.
 fn falls_silent(host: &Connection) -> bool {
     let is_off = || host.ping().is_err_and(|error| error.unreachable() == Some(Kind::Other));
     let ask = |_| if is_off() { Poll::Ready(true) } else { Poll::Pending(String::new(), false) };

@@ -73,7 +73,7 @@ fn refusals(manifest: &Manifest, me: &Master, present: Option<&Network>, facts: 
     found
 }
 
-/// A recovery replaces the database.
+/// Returns the refusal of a quota that the database exceeds, unless a recovery replaces that database.
 fn quota(manifest: &Manifest, facts: &Facts) -> Option<String> {
     let (quota, database) = (manifest.settings.quota?, facts.database_bytes?);
     (database > quota.0 && matches!(manifest.etcd, EtcdPhase::Formed { .. })).then(|| {

@@ -25,7 +25,7 @@ pub(super) const ORDINARY: Duration = Duration::from_secs(30);
 pub(super) const SLOW: Duration = Duration::from_secs(10 * 60);
 /// The silence allowed to one that pulls images, restarts servers or overwrites a disk.
 pub(super) const LONG: Duration = Duration::from_secs(60 * 60);
-/// The time for a login while a person can answer ssh. sshd's default `LoginGraceTime` allows no more.
+/// The time for a login while a person can answer ssh. It is sshd's default `LoginGraceTime`.
 const ATTENDED_LOGIN: Duration = Duration::from_secs(120);
 /// The time for any other login: ssh's `ConnectTimeout`, or the touch of a security key that an agent asks for.
 const UNATTENDED_LOGIN: Duration = Duration::from_secs(45);
