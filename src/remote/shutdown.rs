@@ -66,9 +66,9 @@ impl Connection {
         self.limited(login, seconds, &["sh", "-ec", REST])
     }
 
-    /// Stops the VRRP daemon and etcd.
+    /// Stops the VRRP daemon and etcd. systemd kills them after 10 s and 20 s, and etcd can need that beside a dead peer.
     pub fn stop_member(&self) -> Result {
-        self.limited(Some(HURRIED_LOGIN), 20, &["systemctl", "stop", "quorate-vrrpd", "quorate-etcd"])
+        self.limited(Some(HURRIED_LOGIN), 35, &["systemctl", "stop", "quorate-vrrpd", "quorate-etcd"])
     }
 
     /// Has the host end `words` after so many seconds. Without a limit for the `login`, ssh has time for questions.
