@@ -10,8 +10,8 @@ const ATTEMPTS: usize = 4;
 pub struct Answers {
     /// `/readyz`.
     pub ready: Result,
-    /// A request with a service account token from before the change.
-    pub token: Result,
+    /// A request with a service account token; none if no server has issued one.
+    pub token: Option<Result>,
     /// The reading of Secrets that other masters wrote.
     pub secrets: Result,
 }
@@ -32,7 +32,7 @@ pub fn judge(rounds: &[Answers]) -> Fitness {
     let fault = match rounds.last() {
         None => return Fitness::NotYet("the API server has not been checked".into()),
         Some(Answers { ready: Err(why), .. }) => return Fitness::NotYet(format!("the API server is not ready: {why}")),
-        Some(Answers { token: Err(why), .. }) => {
+        Some(Answers { token: Some(Err(why)), .. }) => {
             format!("the API server rejects pods' tokens; check its 'service-account-…' flags and keys ({why})")
         }
         Some(Answers { secrets: Err(why), .. }) => {
@@ -54,7 +54,7 @@ mod tests {
         let round = |letter| {
             let [ready, token, secrets] =
                 ['r', 't', 's'].map(|it| if it == letter { Err(Error::Failed("no".into())) } else { Ok(()) });
-            Answers { ready, token, secrets }
+            Answers { ready, token: Some(token), secrets }
         };
         format!("{:?}", judge(&rounds.chars().map(round).collect::<Vec<_>>()))
     }

@@ -11,11 +11,14 @@ use zeroize::Zeroizing;
 const SECRET: &str = "quorate-proof";
 /// Stored Secrets may need older keys than a new one.
 const STORED: &str = "/api/v1/secrets?limit=20";
+/// The namespaces whose service account `default` gives the token. It has no role, and admission webhooks often exempt
+/// only the second.
+const TOKEN_NAMESPACES: [&str; 2] = ["kube-public", "kube-system"];
 
 /// The things that worked before a change.
 pub(super) struct Witness {
-    /// A token of the service account `kube-public/default`, which has no role.
-    token: Zeroizing<String>,
+    /// A service account token, if the server has issued one.
+    token: Option<Zeroizing<String>>,
     /// The API paths of Secrets.
     secrets: Vec<String>,
 }
@@ -24,14 +27,8 @@ impl Local<'_> {
     /// Takes a witness from the first server that is ready, this master's last. Returns none if the API is down.
     pub(super) fn witness(&self) -> Result<Option<Witness>> {
         let peers = self.site.manifest.servers().filter(|master| master.name != self.site.me.name);
-        let mut taken = Ok(None);
-        for master in peers.chain([self.site.me]).filter(|master| self.serves(master).is_ok()) {
-            taken = self.witness_at(&master).map(Some);
-            if taken.is_ok() {
-                break;
-            }
-        }
-        taken.map_err(|error| Error::Failed(format!("cannot get a token to check the API server with: {error}")))
+        let ready = peers.chain([self.site.me]).find(|master| self.serves(master).is_ok());
+        ready.map(|master| self.witness_at(&master)).transpose()
     }
 
     fn witness_at(&self, master: &Master) -> Result<Witness> {
@@ -46,16 +43,20 @@ impl Local<'_> {
         let _written = run(&["apply", "--server-side", "--force-conflicts", "--validate=false", &file]);
         let mut secrets = vec![format!("/api/v1/namespaces/kube-system/secrets/{SECRET}"), STORED.into()];
         secrets.retain(|path| run(&["get", "--raw", path]).is_ok());
-        Ok(Witness { token: self.token(master)?, secrets })
+        Ok(Witness { token: self.token(master), secrets })
     }
 
-    fn token(&self, master: &Master) -> Result<Zeroizing<String>> {
-        let words = ["create", "token", "default", "--namespace=kube-public", "--server", &self.site.server(master)];
-        programs::kubectl_unscoped(self.paths, &words).map(Zeroizing::new)
+    /// Returns a new token. A refusal says nothing about the server, since an admission webhook can block the request.
+    fn token(&self, master: &Master) -> Option<Zeroizing<String>> {
+        let server = self.site.server(master);
+        TOKEN_NAMESPACES.into_iter().find_map(|namespace| {
+            let words = ["create", "token", "default", "--namespace", namespace, "--server", &server];
+            programs::kubectl_unscoped(self.paths, &words).ok().map(Zeroizing::new)
+        })
     }
 
     /// Waits until this master's server is fit for clients, and calls `withdraw` if it is ready and unfit. Without a
-    /// `witness`, as after a restore, it has to read the stored Secrets and accept a new token.
+    /// `witness`, as after a restore, it has to read the stored Secrets and accept any token that it issues.
     pub(super) fn prove(&self, witness: Option<&Witness>, withdraw: impl FnOnce() -> Result) -> Result {
         let rounds = RefCell::new(Vec::new());
         let check = || {
@@ -84,16 +85,11 @@ impl Local<'_> {
     fn try_out(&self, witness: Option<&Witness>) -> Answers {
         let read = |path: &str| self.ask("default", &["get", "--raw", path]).map(drop);
         let ready = self.serves(&self.site.me);
-        match witness {
-            Some(Witness { token, secrets }) => {
-                Answers { ready, token: self.log_in(token), secrets: secrets.iter().try_for_each(|path| read(path)) }
-            }
-            None => Answers {
-                ready,
-                token: self.token(&self.site.me).and_then(|it| self.log_in(&it)),
-                secrets: read(STORED),
-            },
-        }
+        let token = witness
+            .and_then(|it| it.token.clone())
+            .or_else(|| ready.as_ref().ok().and_then(|()| self.token(&self.site.me)));
+        let secrets = witness.map_or_else(|| read(STORED), |it| it.secrets.iter().try_for_each(|path| read(path)));
+        Answers { ready, token: token.map(|token| self.log_in(&token)), secrets }
     }
 
     fn log_in(&self, token: &str) -> Result {
