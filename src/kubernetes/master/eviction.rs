@@ -12,14 +12,19 @@ use std::time::{Duration, Instant};
 const LIMIT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Cordons `node`, evicts its pods and waits until they are gone. The error names one that is left.
+/// Cordons `node`, evicts the pods that it has then, and waits until they are gone. The error names one that is left.
 #[expect(clippy::disallowed_methods, reason = "a driver: it waits by the real clock")]
 pub(super) fn evict(paths: &Paths, node: &str) -> Result {
     let (start, mut refusals) = (Instant::now(), BTreeMap::new());
     programs::kubectl(paths, &["cordon", node])?;
+    let mut found = None;
     loop {
         let on_node = list(paths, "--all-namespaces", &format!("={node}"), "")?;
-        let here = movable(&on_node);
+        let mut here = movable(&on_node);
+        // The replacement of a pod that tolerates the cordon may land here again, any number of times.
+        let found: &Vec<_> =
+            found.get_or_insert_with(|| here.iter().map(|pod| pod["metadata"]["uid"].clone()).collect());
+        here.retain(|pod| found.contains(&pod["metadata"]["uid"]));
         let Some(first) = here.first() else { return Ok(()) };
         if start.elapsed() >= LIMIT {
             let (count, (namespace, name), limit) = (here.len(), id(first), LIMIT.as_secs());
