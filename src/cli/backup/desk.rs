@@ -79,12 +79,12 @@ pub struct DecryptArgs {
 pub struct RehearseArgs {
     #[command(flatten)]
     from: FileArgs,
-    /// etcd, 3.5 or later
-    #[arg(long, value_name = "PROGRAM", default_value = "etcd")]
-    etcd: PathBuf,
-    /// etcdutl of the same version
-    #[arg(long, value_name = "PROGRAM", default_value = "etcdutl")]
-    etcdutl: PathBuf,
+    /// etcd, 3.5 or later [default: the one beside etcdutl]
+    #[arg(long, value_name = "PROGRAM")]
+    etcd: Option<PathBuf>,
+    /// etcdutl of the same version [default: that of a quorate-etcd package, or else the one in PATH]
+    #[arg(long, value_name = "PROGRAM")]
+    etcdutl: Option<PathBuf>,
     /// Directory for the temporary restore
     #[arg(long, value_name = "DIR", default_value = "/var/tmp")]
     place: PathBuf,
@@ -429,13 +429,13 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
 pub(super) fn rehearse(args: &RehearseArgs, json: bool) -> Result<Exit> {
     let began = Instant::now();
     let record = record_of(&args.from.file)?;
+    let tools: Tools = super::tools::find(args.etcd.as_deref(), args.etcdutl.as_deref()).context(Exit::Failed)?;
     let place = args.place.join(format!("quorate-rehearsal-{}", std::process::id()));
     let mut scratch = Scratch::make(&place).context(Exit::Failed)?;
     let file = create(&scratch.snapshot())?;
     let (mut file, written, _) = opened(&args.from, record.as_ref(), BufWriter::new(file))?;
     file.flush().context(Exit::Failed)?;
     let runtime = runtime()?;
-    let tools = Tools { etcd: args.etcd.clone(), etcdutl: args.etcdutl.clone() };
     let restored =
         runtime.block_on(async { scratch.restore(&tools, written.digest).await.map(|(_, restored)| restored) });
     let restored = restored.context(Exit::Failed)?;

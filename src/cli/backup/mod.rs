@@ -2,6 +2,7 @@
 
 mod desk;
 mod host;
+mod tools;
 
 pub(super) use desk::unpack;
 
