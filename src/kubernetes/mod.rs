@@ -12,6 +12,7 @@ pub mod eviction;
 pub mod hardening;
 pub mod input;
 pub mod kubeconfig;
+pub mod marks;
 #[cfg(target_os = "linux")]
 pub mod master;
 mod older;
@@ -20,6 +21,7 @@ pub mod pod;
 pub mod presence;
 pub mod proof;
 pub mod relief;
+pub mod retirement;
 pub mod service;
 pub mod settings;
 pub mod state;
@@ -198,8 +200,10 @@ pub enum Step {
     Restart,
     /// Evict the pods from the Node of a master that is about to leave.
     Drain(String),
-    /// Archive and delete the Node of a former master.
+    /// Archive and delete the Node of a former master whose containers the workstation has stopped.
     RemoveNode(String),
+    /// Do the same for any other former master, if its host is off. Releases up to 0.6.0 lack this step.
+    RemoveNodeIfOff(String),
     /// Let ordinary pods run on this master, or keep them off.
     Schedule(bool),
     /// Apply the objects in this YAML text.

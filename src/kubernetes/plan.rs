@@ -2,7 +2,6 @@
 
 use super::version::Version;
 use super::{Error, Node, Result, Survey, Work};
-use crate::manifest::Master;
 
 /// The first kubeadm that can run the checks of an upgrade alone.
 pub const OLDEST: Version = Version { minor: 32, patch: 0 };
@@ -83,21 +82,6 @@ pub fn up(masters: &[Survey], has_keys: bool) -> Result<Up<'_>> {
         ));
     }
     Ok(Up { first, start, version, joiners: new().filter(|master| master.name != first.name).collect() })
-}
-
-/// Returns the Node that the former master `name` has left behind. A renamed master that kept its host name leaves none:
-/// that Node is the only one at a master's address.
-pub fn left_behind<'a>(name: &str, nodes: &'a [Node], masters: &[std::net::IpAddr]) -> Option<&'a Node> {
-    let node = nodes.iter().find(|node| node.is_master && node.name == name)?;
-    let is_taken_over = |address| nodes.iter().any(|other| other.name != name && other.addresses.contains(address));
-    node.addresses.iter().all(|address| !masters.contains(address) || is_taken_over(address)).then_some(node)
-}
-
-/// Returns the Node of a host that leaves. A migrated master's Node may have another name.
-pub fn node_of<'a>(host: &Master, nodes: &'a [Node], masters: &[std::net::IpAddr]) -> Option<&'a Node> {
-    let mut others =
-        nodes.iter().filter(|node| node.is_master && node.addresses.iter().all(|it| !masters.contains(it)));
-    others.find(|node| node.addresses.contains(&host.address) || node.name == host.name.as_str())
 }
 
 /// Orders the members for `work`: an interrupted one, which holds the lock, then unhealthy ones, and the VIP's holder last.

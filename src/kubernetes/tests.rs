@@ -213,26 +213,6 @@ fn resumed_work_restores_the_files_that_a_power_cut_emptied_or_lost() {
 }
 
 #[test]
-fn a_former_master_leaves_a_node_behind_unless_it_was_only_renamed() {
-    let node = |name: &str, host: u8| Node {
-        name: name.into(),
-        kubelet: None,
-        is_master: true,
-        is_ready: false,
-        addresses: vec![[10, 0, 0, host].into()],
-    };
-    let masters = [[10, 0, 0, 4].into()];
-    for (nodes, expected) in [
-        (vec![node("m3", 3), node("m4", 4)], true),
-        (vec![node("m3", 4), node("m4", 4)], true),
-        (vec![node("m3", 4)], false),
-        (vec![Node { is_master: false, ..node("m3", 3) }], false),
-    ] {
-        assert_eq!(plan::left_behind("m3", &nodes, &masters).is_some(), expected, "{nodes:?}");
-    }
-}
-
-#[test]
 fn only_a_minor_version_beyond_the_labs_gets_a_warning() {
     let releases = include_str!("../../tests/kube/cluster/version").split(['(', ' ', ')']);
     let newest = releases.filter_map(|word| word.parse::<Version>().ok()).max().unwrap();

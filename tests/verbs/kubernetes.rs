@@ -1,5 +1,7 @@
 //! The workstation's part of changes, renewals and upgrades, and the keys in a backup.
 
+mod master;
+
 use super::site::Site;
 use quorate::backup::kubernetes::{open, seal};
 use quorate::kubernetes::Keys;

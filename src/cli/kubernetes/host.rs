@@ -18,16 +18,25 @@ use crate::reconcile::observe;
 use anyhow::{Context, Result, bail};
 use quorate_base::{sayln, warnln};
 use serde_json::{Value, json};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The workstation shows the obstacle after this time, and asks again.
 const STEP_PATIENCE: Duration = Duration::from_secs(15);
 
-pub(super) fn step() -> Result<()> {
+/// Arguments of `quorate kubernetes step` and `tend`.
+#[derive(Debug, clap::Args)]
+pub(super) struct HostArgs {
+    /// Use the files below this directory in place of '/'
+    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
+    root: PathBuf,
+}
+
+pub(super) fn step(args: &HostArgs) -> Result<()> {
     let request = serde_json::from_reader(std::io::stdin().lock()).ok();
     let Request { cluster, master, settings, step } =
         request.context("cannot read the request").context(Exit::Usage)?;
-    let paths = Paths::default();
+    let paths = Paths::below(&args.root);
     let in_force = intake::in_force(&paths)?.context("no manifest is in force; run 'quorate apply'")?;
     runtime()?.block_on(async {
         let local = local(&paths, in_force.manifest.get(), settings).await?;
@@ -41,8 +50,8 @@ pub(super) fn step() -> Result<()> {
     })
 }
 
-pub(super) fn tend() -> Result<()> {
-    let paths = Paths::default();
+pub(super) fn tend(args: &HostArgs) -> Result<()> {
+    let paths = Paths::below(&args.root);
     let Some(in_force) = intake::in_force(&paths)? else { return Ok(()) };
     if let Err(error) = track_nodes(&paths) {
         warnln!("cannot see which nodes are Ready: {error}");
@@ -63,6 +72,11 @@ pub(super) fn tend() -> Result<()> {
             sayln!("undid the interrupted 'quorate kubernetes configure'");
         }
         // Before a renewal, which may wait for minutes or fail.
+        match local.mark_node() {
+            Ok(true) => sayln!("gave this master's node the control plane's labels and taints again"),
+            Ok(false) => {}
+            Err(error) => warnln!("cannot check the labels of this master's node: {error}"),
+        }
         let switches = local.keep_endpoints();
         if is_renewal_due(&paths, &local, api.renew)? {
             observe::absence(&paths).await?.renew_unattended(&local).await?;
@@ -132,7 +146,8 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         Step::Apply(objects) => local.apply(&objects)?,
         Step::Restart => return Ok(restart(local).await?.into()),
         Step::Drain(name) => local.drain(&name)?,
-        Step::RemoveNode(name) => local.remove_node(&name)?,
+        Step::RemoveNode(name) => local.remove_node(&name, true).await?,
+        Step::RemoveNodeIfOff(name) => local.remove_node(&name, false).await?,
         Step::Ready => local.check_ready()?,
         Step::SpreadDns => local.spread_dns()?,
         // A step outlives its SSH connection, and may have ended since the survey.

@@ -48,11 +48,11 @@ enum Verb {
     #[cfg(target_os = "linux")]
     /// Carry out one request of the workstation from standard input
     #[command(hide = true)]
-    Step,
+    Step(host::HostArgs),
     #[cfg(target_os = "linux")]
     /// Renew this master's certificates if they are due (quorate-kubernetes.service)
     #[command(hide = true)]
-    Tend,
+    Tend(host::HostArgs),
 }
 
 /// Runs the verb.
@@ -67,9 +67,9 @@ pub fn run(args: &KubernetesArgs) -> Result<Exit> {
         Verb::Renew(args) => renew::run(args),
         Verb::Upgrade(args) => upgrade::run(args),
         #[cfg(target_os = "linux")]
-        Verb::Step => host::step(),
+        Verb::Step(args) => host::step(args),
         #[cfg(target_os = "linux")]
-        Verb::Tend => host::tend(),
+        Verb::Tend(args) => host::tend(args),
     };
     done.map(|()| Exit::Fine).map_err(classed)
 }

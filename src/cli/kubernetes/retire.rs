@@ -1,10 +1,10 @@
-//! Takes former masters out of Kubernetes. A Node is deleted only when its containers no longer run.
+//! Takes former masters out of Kubernetes. A Node is deleted only when its containers have stopped or its host is off.
 
 use super::masters::Masters;
 use crate::cli::Exit;
 use crate::ident::NodeName;
-use crate::kubernetes::{Node, Step, plan};
-use crate::manifest::Master;
+use crate::kubernetes::{Node, Step, retirement};
+use crate::manifest::{Manifest, Master};
 use crate::remote::{self, progress};
 use anyhow::{Result, anyhow};
 use quorate_base::{sayln, warnln};
@@ -34,22 +34,59 @@ impl<'a> Nodes<'a> {
         Err(first_error.unwrap_or_else(|| anyhow!("--skip leaves no master")))
     }
 
-    /// Stops the containers on the former `host` if it answers, and deletes its `node`. Returns false if the Node stays.
+    /// Returns the Node of `host`, which counts as a master's from now on even if it has lost its label.
+    fn find(&mut self, host: &Master, has_control_plane: Option<bool>) -> Option<Node> {
+        self.all
+            .iter_mut()
+            .for_each(|node| node.is_master |= retirement::has_lost_label(node, host, has_control_plane));
+        retirement::node_of(host, &self.all, &self.addresses).cloned()
+    }
+
+    /// Asks a former master whether it has a control plane, but only if a Node without the label has its address.
+    fn has_control_plane(&self, host: &Master) -> Option<bool> {
+        let matters = self.all.iter().any(|node| !node.is_master && node.addresses.contains(&host.address));
+        let status = (matters && !self.masters.skip.contains(&host.name)).then(|| self.masters.login.to(host).status());
+        Some(status?.ok()?.document["kubernetes"].is_object())
+    }
+
+    /// Stops the containers on the former `host` if it answers, and deletes its `node`. Returns false if the Node stays
+    /// for a known reason, and fails if the master cannot tell whether the host is off.
     fn remove(&self, name: &NodeName, node: &Node, host: Option<&Master>) -> Result<bool> {
-        let kept = |why: String| {
-            sayln!("{name}  keeps its node: {why}");
-            Ok(false)
+        let remedy = format!(
+            "make sure that the old {name} is off, run 'kubectl delete node {}', and repeat this command",
+            node.name
+        );
+        let kept = |why: &str| {
+            sayln!("{name}  keeps its node: {why}; {remedy}");
+            false
         };
-        match host.map_or(Ok(false), |host| self.stop_containers(host)) {
-            Err(error) => return kept(format!("cannot stop its containers: {error}")),
-            Ok(false) if node.is_ready => return kept("it is still Ready".into()),
-            Ok(_) => {}
-        }
+        let step = match host.map_or(Ok(false), |host| self.stop_containers(host)) {
+            Err(error) => return Ok(kept(&format!("cannot stop its containers: {error}"))),
+            Ok(false) if node.is_ready => return Ok(kept("it is still Ready")),
+            Ok(false) => Step::RemoveNodeIfOff,
+            Ok(true) => Step::RemoveNode,
+        };
         sayln!("{name}  remove its node");
-        match self.masters.ask(self.asked, Step::RemoveNode(node.name.clone())) {
-            Err(error) if Exit::of(&error) == Exit::Refused => kept(format!("{error:#}")),
-            removed => removed.map(|()| true),
+        let Err(error) = self.masters.ask::<()>(self.asked, step(node.name.clone())) else { return Ok(true) };
+        match Exit::of(&error) {
+            Exit::Usage => Ok(kept(&format!("the release on {} cannot tell whether it is off", self.asked))),
+            Exit::Refused => Ok(kept(&error.root_cause().to_string())),
+            exit => {
+                kept(&error.root_cause().to_string());
+                Err(anyhow!("the Kubernetes node of {name} is not removed; {remedy}").context(exit))
+            }
         }
+    }
+
+    /// Removes the `node` of `host`, and fails if it stays although a new master needs its name.
+    fn free(&self, host: &Master, node: &Node) -> Result<()> {
+        let name = &host.name;
+        if !self.remove(name, node, Some(host))? && self.masters.manifest.master(name).is_some() {
+            let why =
+                format!("switch the old {name} off, run 'kubectl delete node {}', and repeat this command", node.name);
+            return Err(anyhow!(why).context(Exit::Failed));
+        }
+        Ok(())
     }
 
     /// Returns false if the former master does not answer, or if its address leads to a host that must keep running.
@@ -74,12 +111,13 @@ impl<'a> Nodes<'a> {
 /// Evicts the pods from a master that is about to leave, while its kubelet still has an API server.
 pub(in crate::cli) fn drain(masters: &Masters, host: &Master) -> Result<()> {
     let name = &host.name;
-    let drained = Nodes::list(masters).and_then(|nodes| match plan::node_of(host, &nodes.all, &nodes.addresses) {
-        Some(node) => {
-            sayln!("{name}  drain its node");
-            masters.ask(nodes.asked, Step::Drain(node.name.clone()))
-        }
-        None => Ok(()),
+    let drained = Nodes::list(masters).and_then(|mut nodes| {
+        let Some(node) = nodes.find(host, Some(true)) else {
+            sayln!("{name}  has no node to drain");
+            return Ok(());
+        };
+        sayln!("{name}  drain its node");
+        masters.ask(nodes.asked, Step::Drain(node.name))
     });
     match drained {
         Err(error) if Exit::of(&error) == Exit::Usage => {
@@ -93,13 +131,13 @@ pub(in crate::cli) fn drain(masters: &Masters, host: &Master) -> Result<()> {
 
 /// Stops the containers of a master that has just left, and removes its Node, which a new one of that name would take over.
 pub(in crate::cli) fn stop(masters: &Masters, host: &Master) -> Result<()> {
-    let nodes = Nodes::list(masters)?;
-    let name = &host.name;
-    let Some(node) = plan::node_of(host, &nodes.all, &nodes.addresses) else { return Ok(()) };
-    if !nodes.remove(name, node, Some(host))? && masters.manifest.master(name).is_some() {
-        let why =
-            format!("switch the old {name} off, run 'kubectl delete node {}', and repeat this command", node.name);
-        return Err(anyhow!(why).context(Exit::Failed));
+    let mut nodes = Nodes::list(masters)?;
+    if let Some(node) = nodes.find(host, Some(true)) {
+        return nodes.free(host, &node);
+    }
+    // Containers outlive a deleted Node, and kubelet would register it again at its next start.
+    if let Err(error) = nodes.stop_containers(host) {
+        warnln!("warning: cannot stop the containers on {error}; switch {} off", host.name);
     }
     Ok(())
 }
@@ -107,30 +145,43 @@ pub(in crate::cli) fn stop(masters: &Masters, host: &Master) -> Result<()> {
 /// Does the same for a master that is about to join, if an interrupted run has left the Node of its predecessor.
 pub(super) fn free_name(masters: &Masters, name: &NodeName) -> Result<()> {
     let Some(now) = masters.manifest.master(name) else { return Ok(()) };
-    let others = masters.manifest.voters.iter().filter(|it| it.name != *name && !masters.skip.contains(&it.name));
-    let mut earlier = Vec::new();
-    for other in others {
-        earlier.extend(masters.to(&other.name)?.earlier()?);
-    }
-    earlier.sort_by_key(|manifest| manifest.generation);
+    let earlier = earlier(masters)?;
     let was = earlier.iter().filter_map(|it| it.master(name)).rfind(|was| was.address != now.address);
-    was.map_or(Ok(()), |was| stop(masters, was))
+    let Some(was) = was else { return Ok(()) };
+    let mut nodes = Nodes::list(masters)?;
+    let has_control_plane = nodes.has_control_plane(was);
+    nodes.find(was, has_control_plane).map_or(Ok(()), |node| nodes.free(was, &node))
 }
 
 /// Removes the Nodes of these former masters, and returns those that it leaves because they may run pods.
 pub(in crate::cli) fn remove_nodes(masters: &Masters, former: &[NodeName]) -> Result<Vec<NodeName>> {
-    let nodes = Nodes::list(masters)?;
-    let earlier = masters.to(nodes.asked)?.earlier()?;
-    let mut left = Vec::new();
+    let mut nodes = Nodes::list(masters)?;
+    let earlier = earlier(masters)?;
+    let (mut left, mut outcome) = (Vec::new(), Ok(()));
     for name in former {
-        let last = earlier.iter().filter(|it| it.master(name).is_some()).max_by_key(|it| it.generation);
-        let host = last.and_then(|manifest| manifest.master(name));
-        let node = plan::left_behind(name.as_str(), &nodes.all, &nodes.addresses);
-        if let Some(node) = node.or_else(|| plan::node_of(host?, &nodes.all, &nodes.addresses))
-            && !nodes.remove(name, node, host)?
-        {
-            left.push(name.clone());
+        let host = earlier.iter().rev().find_map(|manifest| manifest.master(name));
+        let has_control_plane = host.and_then(|host| nodes.has_control_plane(host));
+        let found = host.and_then(|host| nodes.find(host, has_control_plane));
+        let Some(node) = retirement::left_behind(name.as_str(), &nodes.all, &nodes.addresses).or(found.as_ref()) else {
+            if nodes.all.iter().any(|node| !node.is_master && node.name == name.as_str()) {
+                sayln!("{name}  keeps its node: it lacks the control plane's label, and may be a worker's now");
+            }
+            continue;
+        };
+        match nodes.remove(name, node, host) {
+            Ok(is_removed) => left.extend((!is_removed).then(|| name.clone())),
+            Err(error) => outcome = outcome.and(Err(error)),
         }
     }
-    Ok(left)
+    outcome.map(|()| left)
+}
+
+/// Returns the manifests that any master has accepted, the oldest first. A new master knows none of the former ones.
+fn earlier(masters: &Masters) -> Result<Vec<Manifest>> {
+    let mut all = Vec::new();
+    for master in masters.manifest.voters.iter().filter(|it| !masters.skip.contains(&it.name)) {
+        all.extend(masters.login.to(master).earlier()?);
+    }
+    all.sort_by_key(|manifest| manifest.generation);
+    Ok(all)
 }

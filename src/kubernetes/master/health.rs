@@ -5,7 +5,7 @@ use super::{Local, certificates, files, logs, pods, programs, work};
 use crate::foreign;
 use crate::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
 use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, plan, workloads};
+use crate::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, marks, plan, workloads};
 use crate::manifest::{Manifest, Master};
 use crate::paths::Paths;
 use crate::pki::handshake;
@@ -110,7 +110,7 @@ pub(super) fn node(node: &Value) -> Node {
     Node {
         name: foreign::line(node["metadata"]["name"].as_str().unwrap_or_default()),
         kubelet: status["nodeInfo"]["kubeletVersion"].as_str().and_then(Version::within),
-        is_master: node["metadata"]["labels"].get("node-role.kubernetes.io/control-plane").is_some(),
+        is_master: node["metadata"]["labels"].get(marks::CONTROL_PLANE).is_some(),
         is_ready: workloads::is_ready(node),
         addresses: items(&status["addresses"]).filter_map(|it| it["address"].as_str()?.parse().ok()).collect(),
     }

@@ -119,7 +119,7 @@ impl Local<'_> {
         let here = format!("--field-selector=spec.nodeName={name}");
         let all = programs::get(self.paths, &["pods", "--all-namespaces", &here, "--server", &server])?;
         for (namespace, name) in items(&all["items"]).filter_map(workloads::node_agent) {
-            self.ask(namespace, &["delete", "pod", name, "--wait=false", "--ignore-not-found"])?;
+            programs::delete(|words| self.ask(namespace, words), &["pod", name], "--wait=false")?;
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ mod kubelet;
 mod kubelet_access;
 pub mod logs;
 mod pods;
+mod probe;
 mod programs;
 mod publish;
 mod renew;

@@ -3,7 +3,7 @@
 use crate::durable::failed;
 use crate::foreign;
 use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Result};
+use crate::kubernetes::{Error, Result, items};
 use crate::paths::Paths;
 use serde_json::Value;
 use std::io::Write;
@@ -22,12 +22,13 @@ pub(super) fn run(program: &str, words: &[&str]) -> Result<String> {
 #[expect(clippy::disallowed_methods, reason = "these programs are Kubernetes' interface")]
 fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Result<String> {
     let mut command = Command::new(program);
-    let output =
-        command.args(words).env_remove("KUBECONFIG").envs(variables.iter().copied()).output().map_err(|error| {
-            Error::Failed(format!(
-                "cannot run '{program}': {error}; install its package, or build the image with KUBERNETES=RELEASE"
-            ))
-        })?;
+    // From 1.34 on, root's ~/.kube/kuberc changes kubectl's defaults, and can make it cancel a deletion without an error.
+    command.env_remove("KUBECONFIG").env("KUBERC", "off");
+    let output = command.args(words).envs(variables.iter().copied()).output().map_err(|error| {
+        Error::Failed(format!(
+            "cannot run '{program}': {error}; install its package, or build the image with KUBERNETES=RELEASE"
+        ))
+    })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
@@ -78,6 +79,25 @@ pub(super) fn kubectl_with(paths: &Paths, kubeconfig: &Path, words: &[&str]) -> 
 
 pub(super) fn get(paths: &Paths, words: &[&str]) -> Result<Value> {
     json(&kubectl(paths, &[&["get"], words, &["--output=json"]].concat())?)
+}
+
+/// Deletes the `objects` with `kubectl`, and checks that each is gone or terminating. The flag `wait` limits the wait.
+pub(super) fn delete(kubectl: impl Fn(&[&str]) -> Result<String>, objects: &[&str], wait: &str) -> Result {
+    let run = |verb, flag| kubectl(&[&[verb], objects, &["--ignore-not-found", flag]].concat());
+    let staying = || -> Result<Vec<Value>> {
+        let found = json(&run("get", "--output=json")?)?;
+        let all = items(&found["items"]).chain([&found]).map(|object| &object["metadata"]);
+        Ok(all.filter(|it| it["deletionTimestamp"].is_null()).filter_map(|it| it.get("uid").cloned()).collect())
+    };
+    let before = staying()?;
+    run("delete", wait)?;
+    if staying()?.iter().any(|uid| before.contains(uid)) {
+        let objects = objects.join(" ");
+        return Err(Error::Failed(format!(
+            "'kubectl delete {objects}' succeeded, but deleted nothing; check this master's kubectl, and repeat this command"
+        )));
+    }
+    Ok(())
 }
 
 /// Reads kubectl's output. With `--ignore-not-found` it may be empty, which is null.

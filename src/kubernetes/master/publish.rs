@@ -40,7 +40,8 @@ impl Local<'_> {
                 self.restart_proxy(&mark)?;
                 // A rolling update stops at the first node that has lost the API with the old endpoint.
                 if url.is_some() && endpoint::is_gone(self.site.manifest, old.trim_start_matches("https://")) {
-                    self.ask(SYSTEM, &["delete", "pods", "--selector=k8s-app=kube-proxy", "--wait=false"])?;
+                    let pods = ["pods", "--selector=k8s-app=kube-proxy"];
+                    programs::delete(|words| self.ask(SYSTEM, words), &pods, "--wait=false")?;
                 }
             }
         }

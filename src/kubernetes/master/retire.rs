@@ -1,10 +1,10 @@
 //! Drains and deletes the Node of another master, which leaves the cluster.
 
-use super::api_server::CONNECT_LIMIT;
-use super::{Local, eviction, files, health, kubelet, programs};
+use super::probe::probe;
+use super::{Local, eviction, files, health, programs};
 use crate::kubernetes::eviction::unmanaged;
+use crate::kubernetes::retirement::{Probe, check_ended};
 use crate::kubernetes::{Error, Result};
-use std::net::{IpAddr, SocketAddr, TcpStream};
 
 impl Local<'_> {
     /// Evicts the pods of a Node. One that is not Ready would never report them gone, and is only cordoned.
@@ -28,22 +28,21 @@ impl Local<'_> {
     /// Saves a Node among this master's records, and deletes it. Kubernetes then starts its pods elsewhere.
     ///
     /// # Errors
-    /// Its kubelet runs. `NotReady` proves nothing: that kubelet lost its API server with the membership.
-    pub fn remove_node(&self, name: &str) -> Result {
+    /// Its pods may run, unless the workstation `has_stopped` them, or the Node stays. `NotReady` proves nothing: that
+    /// kubelet lost its API server with the membership.
+    pub async fn remove_node(&self, name: &str, has_stopped: bool) -> Result {
         let node = programs::get(self.paths, &["node", name, "--ignore-not-found"])?;
         if node.is_null() {
             return Ok(());
         }
-        let manifest = self.site.manifest;
-        let runs_kubelet = |address: &IpAddr| {
-            !manifest.vip.addresses.contains(address)
-                && manifest.servers().all(|master| master.address != *address)
-                && TcpStream::connect_timeout(&SocketAddr::new(*address, kubelet::PORT), CONNECT_LIMIT).is_ok()
-        };
-        if health::node(&node).addresses.first().is_some_and(runs_kubelet) {
-            return Err(Error::Refused(format!("kubelet still runs on {name}, so its pods may too")));
+        let (manifest, mut probes) = (self.site.manifest, Vec::new());
+        for address in health::node(&node).addresses.into_iter().filter(|it| !manifest.vip.addresses.contains(it)) {
+            let is_reassigned = manifest.voters.iter().any(|master| master.address == address);
+            probes.push(if is_reassigned { Probe::Reassigned } else { probe(address).await? });
         }
+        check_ended(name, has_stopped, &probes)?;
         files::save(&self.paths.kubernetes_work().join("removed").join(format!("{name}.json")), &node)?;
-        programs::kubectl(self.paths, &["delete", "node", name, "--wait=false"]).map(drop)
+        // A finalizer can hold the Node, and its pods with it.
+        programs::delete(|words| programs::kubectl(self.paths, words), &["node", name], "--timeout=10s")
     }
 }

@@ -34,7 +34,7 @@ impl Local<'_> {
                 )?;
             }
             Some(Change::Retract) => {
-                self.ask("default", &["delete", "endpointslice", OWN_SLICE, "--ignore-not-found"])?;
+                programs::delete(|words| self.ask("default", words), &["endpointslice", OWN_SLICE], "--wait=false")?;
             }
             None => {}
         }

@@ -3,13 +3,11 @@
 use super::kubelet::{Kubelet, flags_file};
 use super::{Local, certificates, eviction, files, nodes, programs};
 use crate::etcd::service::settings::quota_bytes;
+use crate::kubernetes::marks::{self, CONTROL_PLANE, NO_BALANCER};
 use crate::kubernetes::settings::Settings;
 use crate::kubernetes::{Error, Result, items, workloads};
 use serde_json::{Value, json};
 
-const TAINT: &str = "node-role.kubernetes.io/control-plane";
-/// MetalLB announces nothing from a node with this label.
-const LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 const DNS: &str = "--selector=k8s-app=kube-dns";
 
 impl Local<'_> {
@@ -22,7 +20,7 @@ impl Local<'_> {
         let change = |verb, what: String| programs::kubectl(self.paths, &[verb, "node", &name, &what, "--overwrite"]);
         if is_schedulable {
             let node = programs::get(self.paths, &["node", &name])?;
-            let is_tainted = items(&node["spec"]["taints"]).any(|taint| taint["key"] == TAINT);
+            let is_tainted = items(&node["spec"]["taints"]).any(|taint| taint["key"] == CONTROL_PLANE);
             // The taint goes last, so it also shows that an earlier attempt may have missed the restart.
             if self.reserve_memory()? || is_tainted {
                 programs::run("systemctl", &["restart", "kubelet"])?;
@@ -30,17 +28,30 @@ impl Local<'_> {
                 let silent = || Error::Failed("kubelet does not answer".into());
                 programs::wait(|| (kubelet.answers() == Some(true)).then_some(()).ok_or_else(silent))?;
             }
-            change("label", format!("{LABEL}-"))?;
+            change("label", format!("{NO_BALANCER}-"))?;
             if is_tainted {
-                change("taint", format!("{TAINT}-"))?;
+                change("taint", format!("{CONTROL_PLANE}-"))?;
             }
         } else {
-            change("taint", format!("{TAINT}:NoSchedule"))?;
-            change("label", format!("{LABEL}="))?;
+            change("taint", format!("{CONTROL_PLANE}:NoSchedule"))?;
+            change("label", format!("{NO_BALANCER}="))?;
         }
         let mut stored: Settings = files::load(&self.paths.kubeadm_settings())?;
         stored.set_schedulable(is_schedulable);
         files::save(&self.paths.kubeadm_settings(), &stored)
+    }
+
+    /// Gives this master's Node the labels and taints of a join, if it lacks the control plane's label. Returns whether
+    /// it did.
+    ///
+    /// # Errors
+    /// The API does not answer, or refuses the change.
+    pub fn mark_node(&self) -> Result<bool> {
+        let name = certificates::node_name(self.paths)?;
+        let node = programs::get(self.paths, &["node", &name, "--ignore-not-found"])?;
+        let Some(patch) = marks::patch(&node, &self.stored()?) else { return Ok(false) };
+        programs::kubectl(self.paths, &["patch", "node", &name, "--type=merge", "--patch", &patch.to_string()])
+            .map(|_| true)
     }
 
     /// Returns whether kubelet's flags have changed.
@@ -78,7 +89,7 @@ impl Local<'_> {
         let Some(pod) = workloads::crowded(&pods).filter(|_| self.site.manifest.servers().count() > 1) else {
             return Ok(());
         };
-        programs::kubectl(self.paths, &["delete", "pod", pod, "--timeout=2m"]).map(drop)
+        programs::delete(|words| programs::kubectl(self.paths, words), &["pod", pod], "--timeout=2m")
     }
 
     /// Checks that pods can use Services and DNS.
