@@ -2,6 +2,8 @@
 //!
 //! `TEAM_SEEDS=FIRST-LAST` chooses the random histories. `TEAM_PROGRAM` gives the workstations another quorate.
 
+mod etcd;
+mod kubernetes;
 mod masters;
 mod pipeline;
 mod world;
@@ -17,7 +19,7 @@ fn simulate(seed: u64) {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(state >> 33).unwrap() % limit
     };
-    let mut world = World::new();
+    let mut world = World::with_kubernetes();
     for event in 0..EVENTS {
         let (folder, other, live) = (FOLDERS[below(3)], FOLDERS[below(3)], world.live());
         let master = world.dead.clone().unwrap_or_else(|| live[below(live.len())].clone());
@@ -25,7 +27,7 @@ fn simulate(seed: u64) {
             world.must(folder, "quorate fetch");
         }
         world.interruption = (below(3) == 0).then(|| (10 + below(60), (below(2) == 0).then_some(other)));
-        match (below(13), world.dead.is_some()) {
+        match (below(15), world.dead.is_some()) {
             (0, _) => world.change(folder, &format!("sed -i 's/^  name: .*/  name: prod{event}/' manifest.yaml")),
             (1, _) => {
                 world.change(folder, &format!("sed -i 's/\\[10.20.0.1..\\]/[10.20.0.{}]/' manifest.yaml", 101 + event))
@@ -36,6 +38,7 @@ fn simulate(seed: u64) {
             (6, _) => world.rotate_secrets_key(folder, event),
             (7, false) if live.len() == 3 => world.grow(folder),
             (7..=10, false) => world.replace_ca(folder),
+            (13.., false) => world.lose_quorum(folder, &master),
             (_, false) => world.switch_off(&master),
             (_, true) => {
                 world.must(&master, "rm off");
@@ -53,6 +56,28 @@ fn random_histories_keep_the_laws() {
     let seeds = std::env::var("TEAM_SEEDS").unwrap_or("3-3".into());
     let (first, last) = seeds.split_once('-').unwrap();
     (first.parse().unwrap()..=last.parse().unwrap()).for_each(simulate);
+}
+
+#[test]
+fn masters_that_return_after_a_recovery_are_retired_like_any_other() {
+    let mut world = World::with_kubernetes();
+    world.lose_quorum("b", "m2");
+    world.replace("a", "m3");
+    world.switch_off("m1");
+    world.replace("c", "m1");
+}
+
+#[test]
+fn a_skipped_master_keeps_its_node_until_it_is_off() {
+    let world = World::with_kubernetes();
+    world.masters.add_blank("m4");
+    let command = format!("sed -i 's/m3/m4/g; s/10.20.0.13/10.20.0.14/' manifest.yaml; {APPLY} --skip m3");
+    assert!(world.must("a", &command).contains("m3  keeps its node: it is still Ready"));
+    // With the new manifest, its Node is no longer Ready.
+    world.must("m3", "cp ../a/manifest.yaml* run/quorate/drop; ../bin/quorate status </dev/null");
+    let (code, said) = world.run("a", &command);
+    assert!(code == 8 && said.contains("'kubectl delete node m3'"), "{said}");
+    world.must("a", &format!("test -e ../m3/node; touch ../m3/off; {command}; test ! -e ../m3/node"));
 }
 
 #[test]
@@ -133,7 +158,7 @@ fn a_forgotten_request_spares_a_newer_key() {
 
 #[test]
 fn the_key_of_secrets_reaches_masters_that_the_folder_does_not_list() {
-    let mut world = World::new();
+    let mut world = World::with_kubernetes();
     world.grow("a");
     world.rotate_secrets_key("b", 1);
 }

@@ -1,6 +1,7 @@
 //! Masters behind a stand-in `ssh`, each below a folder. The shipped code judges and installs what they receive.
 //! etcd and Kubernetes are modelled: a member accepts what its installed CAs and its manifest allow.
 
+use super::etcd::Etcd;
 use crate::site::Site;
 use quorate::manifest::Manifest;
 use quorate::manifest::intake::{Mode, intake};
@@ -35,7 +36,13 @@ exec sh -c "$command"
 const QUORATE: &str = r#"#!/bin/bash
 [ "$1" != receive ] || exec 'PROGRAM' "$@" --root "$PWD"
 exec 3<>/dev/tcp/127.0.0.1/PORT
-read -r request; echo "${PWD##*/} $request" >&3; read -r answer <&3; echo "$answer"
+read -r request; echo "${PWD##*/} $request" >&3; read -r answer <&3
+[ "${answer:0:1}" != '"' ] || { echo "$answer" >&2; exit 8; }
+echo "$answer"
+"#;
+
+const CRICTL: &str = r#"#!/bin/sh
+if [ "$1" = stop ]; then rm containers; elif [ -e containers ]; then cat containers; fi
 "#;
 
 #[derive(Clone)]
@@ -43,6 +50,7 @@ pub struct Masters {
     root: PathBuf,
     /// Every certificate that a master has had.
     pub ever_installed: Arc<Mutex<BTreeSet<Issued>>>,
+    pub etcd: Arc<Mutex<Etcd>>,
 }
 
 impl Masters {
@@ -52,8 +60,13 @@ impl Masters {
         site.write("script", SSH);
         site.write("master", QUORATE.replace("PORT", &port).replace("PROGRAM", env!("CARGO_BIN_EXE_quorate")));
         site.run("install script ssh; install -D master bin/quorate; ln -s /bin/true bin/systemctl");
-        site.run("ssh-keygen -q -t ed25519 -N '' -f key");
-        let masters = Self { root: site.0.path().into(), ever_installed: Arc::default() };
+        site.write("script", CRICTL);
+        site.run("install script bin/crictl; ssh-keygen -q -t ed25519 -N '' -f key");
+        let masters = Self {
+            root: site.0.path().into(),
+            ever_installed: Arc::default(),
+            etcd: Arc::new(Mutex::new(Etcd::new())),
+        };
         let server = masters.clone();
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
@@ -77,7 +90,15 @@ impl Masters {
         [paths.run_drop(), paths.state()].iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
     }
 
-    fn paths(&self, name: &str) -> Paths {
+    pub fn file(&self, name: &str, file: &str) -> PathBuf {
+        self.root.join(name).join(file)
+    }
+
+    pub fn is_on(&self, name: &str) -> bool {
+        !self.file(name, "off").exists()
+    }
+
+    pub fn paths(&self, name: &str) -> Paths {
         Paths::below(self.root.join(name))
     }
 
@@ -110,14 +131,35 @@ impl Masters {
         let me = manifest.master(&name.parse().unwrap());
         let is_converged = me.is_some_and(|me| (0..6).any(|_| self.install(name, &Desired::new(manifest, me))));
         self.ever_installed.lock().unwrap().extend(self.installed(name).map(|set| set.issued()).unwrap_or_default());
-        let voters = manifest.voters.len() + usize::from(self.root.join(name).join("extra-voter").exists());
+        let mut etcd = self.etcd.lock().unwrap();
+        let has_quorum = etcd.run(name, manifest, |name| self.is_on(name));
+        let member =
+            |name: &str| json!({ "name": name, "member": if etcd.absent.contains(name) { "absent" } else { "voter" } });
+        let mut members: Vec<_> = manifest.voters.iter().map(|master| member(master.name.as_str())).collect();
+        members.extend(self.file(name, "extra-voter").exists().then(|| member("extra")));
+        let voters = members.iter().filter(|it| it["member"] == "voter").count();
+        let state = if has_quorum {
+            self.store_data(name, etcd.id);
+            json!({ "state": "quorate", "clusterId": format!("{:016x}", etcd.id), "voters": voters })
+        } else {
+            members.iter_mut().for_each(|it| it["member"] = "unknown".into());
+            json!({ "state": "noQuorum" })
+        };
         let left = (me.is_none() && self.sees_its_removal(name, manifest)).then(|| json!({ "code": "member-left" }));
         json!({
-            "version": "0.5.0", "at": now, "host": name, "phase": if is_converged { "converged" } else { "waiting" },
-            "manifest": { "digest": manifest.digest }, "masters": vec![json!({ "member": "voter" }); voters],
-            "etcd": { "state": "quorate", "clusterId": "00000000000000ab", "voters": voters },
-            "blocked": Vec::from_iter(left),
+            "version": "0.5.0", "at": now, "host": name, "phase": if is_converged && has_quorum { "converged" } else { "waiting" },
+            "manifest": { "digest": manifest.digest }, "masters": members, "etcd": state,
+            "blocked": Vec::from_iter(left), "kubernetes": self.control_plane(name),
         })
+    }
+
+    /// Writes the files by which `quorate recover` knows a survivor.
+    fn store_data(&self, name: &str, cluster: u64) {
+        for file in ["etcd/member/wal/0.wal", "etcd/member/snap/db", "quorate/etcd/reached.json"] {
+            let file = self.file(name, "var/lib").join(file);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, json!({ "cluster": cluster, "applied": 100 }).to_string()).unwrap();
+        }
     }
 
     /// Returns whether a former master has read the member list. Its file `slow` delays that by so many runs.
@@ -145,25 +187,5 @@ impl Masters {
         let plan = pki::plan::plan(desired, &seen);
         plan.steps.iter().for_each(|step| pki::host::execute(&self.paths(name), &step.action).unwrap());
         plan.is_empty()
-    }
-
-    /// Answers a step of `quorate kubernetes`. The files of a change are kept in `configured`.
-    fn step(&self, name: &str, request: &Value) -> Value {
-        let (step, version) = (&request["step"], json!({ "minor": 34, "patch": 3 }));
-        match step.as_str().unwrap_or_else(|| step.as_object().unwrap().keys().next().unwrap()) {
-            "Survey" => json!({
-                "name": name, "holds_vip": false, "etcd_has_cluster": true, "unfinished": [],
-                "control_plane": version, "kubeadm": version, "kubelet": version,
-            }),
-            "Settings" => json!({ "ClusterConfiguration": { "apiServer": { "extraArgs": [
-                { "name": "encryption-provider-config", "value": "/etc/kubernetes/pki/encryption.yaml" }
-            ] } } }),
-            "Compare" => json!({ "names": [], "lines": ["replace the file"], "lost": [] }),
-            "Configure" => {
-                fs::write(self.root.join(name).join("configured"), step["Configure"]["files"].to_string()).unwrap();
-                Value::Null
-            }
-            _ => json!([]),
-        }
     }
 }

@@ -3,7 +3,7 @@
 use super::masters::Masters;
 use crate::site::Site;
 use quorate::ident::Digest;
-use quorate::manifest::Manifest;
+use quorate::manifest::{EtcdPhase, Manifest};
 use quorate::pki::ledger::Issued;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +16,8 @@ pub struct World {
     /// The number of machines so far.
     machines: usize,
     pub dead: Option<String>,
+    /// The majority that is off during a recovery.
+    lost: Vec<String>,
     /// The keys that an administrator has asked to replace, and whether they are stolen.
     ordered: BTreeMap<Digest, bool>,
     /// The folder that made the newest CA, and the CAs before it.
@@ -36,8 +38,8 @@ impl World {
         ["m1", "m2", "m3"].iter().for_each(|name| masters.add_blank(name));
         site.run(r#"[ -z "${TEAM_PROGRAM:-}" ] || ln -s "$TEAM_PROGRAM" quorate"#);
         site.run("mkdir a; cd a; quorate init | sed 's/^spec:/&\\n  api: { renew: true }/' >manifest.yaml");
-        let (ordered, old_cas) = Default::default();
-        Self { site, masters, machines: 3, dead: None, ordered, ca_folder: "a", old_cas, interruption: None }
+        let (ordered, old_cas, lost) = Default::default();
+        Self { site, masters, machines: 3, dead: None, lost, ordered, ca_folder: "a", old_cas, interruption: None }
     }
 
     /// Returns a sealed cluster. `b` is a copy of `a`; `c` has the CA and no master's key.
@@ -60,16 +62,21 @@ impl World {
         said
     }
 
+    pub fn machines(&self) -> impl Iterator<Item = String> {
+        (1..=self.machines).map(|n| format!("m{n}"))
+    }
+
     pub fn in_force(&self) -> Manifest {
-        (1..=self.machines)
-            .filter_map(|n| self.masters.manifest(&format!("m{n}")))
-            .max_by_key(|it| it.generation)
-            .unwrap()
+        self.machines().filter_map(|name| self.masters.manifest(&name)).max_by_key(|it| it.generation).unwrap()
+    }
+
+    fn skipped(&self) -> impl Iterator<Item = &String> {
+        self.dead.iter().chain(&self.lost)
     }
 
     pub fn live(&self) -> Vec<String> {
         let names = self.in_force().voters.into_iter().map(|master| master.name.to_string());
-        names.filter(|name| Some(name) != self.dead.as_ref()).collect()
+        names.filter(|name| self.skipped().all(|it| it != name)).collect()
     }
 
     pub fn files(&self, folder: &str) -> String {
@@ -79,7 +86,7 @@ impl World {
     fn snapshot(&self) -> Snapshot {
         let state =
             |name: &str| Some((self.masters.manifest(name)?.digest, self.masters.installed(name).map(|it| it.node)));
-        (1..=self.machines).map(|n| format!("m{n}")).filter_map(|name| Some((name.clone(), state(&name)?))).collect()
+        self.machines().filter_map(|name| Some((name.clone(), state(&name)?))).collect()
     }
 
     fn run_timers(&self) {
@@ -87,7 +94,7 @@ impl World {
     }
 
     fn command(&self) -> String {
-        APPLY.to_owned() + &self.dead.as_ref().map(|name| format!(" --skip {name}")).unwrap_or_default()
+        self.skipped().fold(APPLY.into(), |command, name| format!("{command} --skip {name}"))
     }
 
     /// Applies the folder's file under all laws. Returns false if it is refused.
@@ -114,6 +121,7 @@ impl World {
         self.dead = self.dead.take().filter(|name| self.in_force().master(&name.parse().unwrap()).is_some());
         self.check_plan(&before, &said);
         self.check_retired();
+        self.check_kubernetes();
         self.run_timers();
         true
     }
@@ -149,7 +157,7 @@ impl World {
         let (manifest, live) = (self.in_force(), self.live());
         let is_stolen =
             |name: &&String| self.ordered.get(&self.masters.installed(name).unwrap().node.key) == Some(&true);
-        let keepers = live.iter().chain(self.dead.iter().filter(|name| !is_stolen(name)));
+        let keepers = live.iter().chain(self.skipped().filter(|name| !is_stolen(name)));
         let used: BTreeSet<_> =
             keepers.flat_map(|name| self.masters.installed(name).unwrap().issued()).map(|it| it.key).collect();
         for certificate in self.masters.ever_installed.lock().unwrap().iter() {
@@ -231,6 +239,27 @@ impl World {
     pub fn switch_off(&mut self, name: &str) {
         self.site.write(&format!("{name}/off"), "");
         self.dead = Some(name.into());
+    }
+
+    /// Follows docs/lost-quorum.md: a majority without the `survivor` goes off, the cluster is recovered, and they return.
+    pub fn lose_quorum(&mut self, folder: &'static str, survivor: &str) {
+        self.refresh(folder);
+        let (files, (code, _)) = (self.files(folder), self.run(folder, "quorate recover"));
+        assert!(code == 3 && self.files(folder) == files, "law: a cluster with a quorum is not recovered");
+
+        let (live, old) = (self.live(), self.masters.etcd.lock().unwrap().id);
+        self.lost = live.iter().filter(|name| *name != survivor).take(live.len() / 2 + 1).cloned().collect();
+        self.lost.iter().for_each(|name| self.site.write(&format!("{name}/off"), ""));
+        // After an interruption, a colleague may have finished the recovery.
+        self.change(folder, "quorate recover || [ $? = 3 ]");
+        let (manifest, sealed) = (self.in_force(), EtcdPhase::Formed { cluster_id: old + 1 });
+        assert_eq!((manifest.etcd, manifest.follows), (sealed, Some(old)), "law: one recovery is made and sealed");
+
+        // The page has their Nodes deleted, so kubelet registers them without the label.
+        for name in std::mem::take(&mut self.lost) {
+            self.must(&name, "rm off; echo bare >node");
+        }
+        self.change(folder, "true");
     }
 
     /// Brings a master that is back up to date.
