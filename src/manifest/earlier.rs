@@ -8,6 +8,7 @@
 use super::{EtcdPhase, Manifest, Recovery};
 use crate::ident::{Generation, NodeName};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The knowledge of this host about recoveries before the one in force.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +18,8 @@ pub enum Earlier {
     NotAsked,
     /// No other recovery of the cluster may be under way.
     Clear,
+    /// The same, and the lost cluster came after these. A master that still runs one has not recovered it.
+    After(Vec<u64>),
     /// This host accepted nothing before the directive.
     Nothing,
     /// Another master was asked, and no directive since ended that.
@@ -38,7 +41,10 @@ pub fn judge<'a>(before: impl IntoIterator<Item = &'a Manifest>, order: &Recover
     let mut known = false;
     let mut open: Option<(Generation, &NodeName)> = None;
     let ends = |later: &Recovery, first: &NodeName| later.from == *first || later.instead_of.as_ref() == Some(first);
+    let mut clusters = BTreeSet::new();
     for manifest in before {
+        clusters.extend(manifest.follows);
+        clusters.extend(if let EtcdPhase::Formed { cluster_id } = manifest.etcd { Some(cluster_id) } else { None });
         match &manifest.etcd {
             EtcdPhase::Recovery(first) if first.lost == order.lost => {
                 // Whoever signed 'insteadOf' knew of the one before.
@@ -50,8 +56,10 @@ pub fn judge<'a>(before: impl IntoIterator<Item = &'a Manifest>, order: &Recover
             EtcdPhase::Genesis | EtcdPhase::Formed { .. } | EtcdPhase::Recovery(_) => known = true,
         }
     }
+    clusters.remove(&order.lost);
     match open {
         Some((generation, master)) if !ends(order, master) => Earlier::From { generation, master: master.clone() },
+        _ if !clusters.is_empty() => Earlier::After(clusters.into_iter().collect()),
         _ if known || order.instead_of.is_some() => Earlier::Clear,
         _ => Earlier::Nothing,
     }
@@ -93,7 +101,8 @@ mod tests {
     #[test]
     fn a_recovery_is_held_against_everything_that_was_accepted_before_it() {
         let m2 = |generation| Earlier::From { generation: Generation(generation), master: "m2".parse().unwrap() };
-        let table: [(&str, Vec<Manifest>, Recovery, Earlier); 12] = [
+        let table: [(&str, Vec<Manifest>, Recovery, Earlier); 13] = [
+            ("a later cluster", vec![formed(1, 5), formed(4, LOST)], order("m1", None), Earlier::After(vec![5])),
             ("a new or wiped host", vec![], order("m1", None), Earlier::Nothing),
             ("who signed knew of the other one", vec![], order("m1", Some("m2")), Earlier::Clear),
             ("the cluster before its loss", vec![formed(1, LOST)], order("m1", None), Earlier::Clear),

@@ -5,7 +5,7 @@ mod ledger;
 mod operator;
 
 use super::laws::Law;
-use super::manifests::{self, Intent};
+use super::manifests::Intent;
 use super::workstation::{Backup, Options, revision};
 use super::{Shared, World, faults, life, returned, story};
 use crate::ident::Digest;
@@ -19,7 +19,7 @@ use tokio::time::sleep;
 /// Long enough for every master to look at the others several times, and for a recovery.
 const SETTLES: Duration = Duration::from_secs(600);
 /// Seeds of `make test-simulation`; `SEEDS` names another number, and `SEED` one.
-const SEEDS: u64 = 60;
+const SEEDS: u64 = 40;
 /// These assume one cluster. [`ledger`] has the laws for a world in which lost masters return.
 const WAIVED: &[Law] = &[Law::OneCluster, Law::NoWriteLost, Law::OneAway, Law::EnoughVoters];
 
@@ -183,7 +183,7 @@ fn draw(seed: u64) -> (usize, Vec<Event>) {
 fn random_mistakes_keep_the_laws() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let seeds = number("SEED").map_or(0..number("SEEDS").unwrap_or(SEEDS), |seed| seed..seed + 1);
-    for seed in seeds.filter(|seed| *seed < manifests::ARBITER_SEEDS) {
+    for seed in seeds {
         let (masters, events) = draw(seed);
         live(seed, masters, &events);
     }
@@ -220,6 +220,12 @@ fn a_survivor_that_returns_with_newer_data_replaces_the_drafted_one() {
 #[test]
 fn of_two_recoveries_only_the_later_goes_on() {
     live(0, 3, &[Off(0), Off(2), Draft, Apply, Off(1), Boot(0), OldFile(0), Draft, Apply, Heal]);
+}
+
+#[test]
+fn masters_that_have_missed_a_recovery_neither_block_the_next_nor_stay_out() {
+    live(0, 3, &[TakeBackup, Off(0), Off(2), Draft, Apply, Boot(0), Apply, GoBackToBackup]);
+    live(0, 5, &[Off(0), Off(1), Off(3), Draft, Apply, Destroy(1), Destroy(2), Destroy(3)]);
 }
 
 #[test]

@@ -147,8 +147,8 @@ impl Workstation {
             self.refuse_outdated(&cluster)?;
         }
         let mut text = self.file.clone();
-        if let Some(id) = guard::void_order(&self.manifest(), &cluster) {
-            text = with_phase(&text, &format!("formed: {{ clusterId: \"{id:016x}\" }}")).unwrap();
+        if let Some((entry, _)) = guard::settled(&self.manifest(), &cluster) {
+            text = with_phase(&text, &entry).unwrap();
         }
         let file = manifests::signed(&text).get().clone();
         let disks = if guard::needs_disks(&file, &cluster) { self.disks(&cluster) } else { Vec::new() };

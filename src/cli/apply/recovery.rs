@@ -14,18 +14,18 @@ use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
 
 impl Change {
-    /// Cancels a void recovery, and refuses a file that would give up a working cluster or newer data. Returns the
+    /// Ends a void or finished recovery, and refuses a file that would give up a working cluster or newer data. Returns the
     /// backup that the file restores, if that is at hand.
     pub(super) fn guard_data(&self, mode: Mode, draft: &mut Draft, cluster: &Cluster) -> Result<Option<Decrypted>> {
         let path = word(&foreign::path(&self.file));
-        if let Some(id) = guard::void_order(&draft.manifest, cluster) {
-            let why = format!("etcd cluster {id:016x} has a quorum, so the recovery in force is void");
+        if let Some((entry, why)) = guard::settled(&draft.manifest, cluster) {
             if mode == Mode::Deliver {
-                return Err(anyhow!("{why}; cancel it with 'quorate apply {path} --key KEY'")).context(Exit::Refused);
+                return Err(anyhow!("{why}; run 'quorate apply {path} --key KEY'")).context(Exit::Refused);
             }
             sayln!("{why}");
-            let sealed = with_phase(&draft.text, &format!("formed: {{ clusterId: \"{id:016x}\" }}"));
-            draft.set(sealed.context("cannot edit 'spec.etcd'; write it without YAML anchors")?)?;
+            draft.set(
+                with_phase(&draft.text, &entry).context("cannot edit 'spec.etcd'; write it without YAML anchors")?,
+            )?;
         }
         let file = &draft.manifest;
         let backup = Decrypted::ordered(&self.file, file, self.backup.as_deref()).context(Exit::Usage)?;

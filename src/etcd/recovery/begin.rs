@@ -47,7 +47,7 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
     let lost = order.lost;
     let refused = |why: String, unblock: String| Some(Code::RecoveryConflict.refused(RECOVER, why, unblock));
     match &desired.earlier {
-        Earlier::Clear => {}
+        Earlier::Clear | Earlier::After(_) => {}
         Earlier::From { generation, master } => {
             return refused(
                 format!(
@@ -93,8 +93,9 @@ fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery
         }
     }
     // What came out of the other recovery may have lost its quorum again, and shows itself at its peer port alone.
+    let is_known = |id: &u64| *id == lost || matches!(&desired.earlier, Earlier::After(ids) if ids.contains(id));
     seen.peers.iter().find_map(|(name, port)| match port {
-        PeerSeen::Members { cluster, .. } if *cluster != lost => Some(Code::RecoveryConflict.waiting(
+        PeerSeen::Members { cluster, .. } if !is_known(cluster) => Some(Code::RecoveryConflict.waiting(
             RECOVER,
             format!("{name} runs etcd cluster {cluster:x}, which may have come out of another recovery of {lost:x}"),
             format!("{name} receiving this manifest; to discard its data, sign the recovery with 'insteadOf: {name}'"),

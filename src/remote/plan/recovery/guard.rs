@@ -3,6 +3,7 @@
 
 use super::age::Age;
 use super::remains::{Disk, majority, newest};
+use crate::code::Code;
 use crate::ident::NodeName;
 use crate::manifest::succession::{self, SuccessionError};
 use crate::manifest::{EtcdPhase, Manifest, Recovery};
@@ -30,12 +31,12 @@ pub enum Refusal {
         "{0} has newer data ({1}) than the recovery in the file restores; draft it again with 'quorate recover {2}'"
     )]
     Newer(NodeName, Age, String),
-    /// The file names another cluster than the one that works.
+    /// The file names another cluster than the one that works, and the remedy for that.
     #[error(
-        "the file gives up etcd cluster {0:016x}, which has a quorum; write 'formed: {{ clusterId: \"{0:016x}\" }}' in \
-         'spec.etcd'. If a recovery has replaced that cluster, switch its masters off, or the recovered ones on"
+        "the file gives up etcd cluster {0:016x}, which has a quorum; {1}. If a recovery has replaced that cluster, \
+         switch the recovered masters on"
     )]
-    Live(u64),
+    Live(u64, String),
     /// A master accepts the working cluster only if the file gives its own up.
     #[error(
         "{0} has the manifest of etcd cluster {1:016x}, which has no quorum, while {2:016x} has one; for {0} to join \
@@ -44,17 +45,24 @@ pub enum Refusal {
     Stranded(NodeName, u64, u64),
 }
 
-/// Returns the cluster to seal in place of the file's recovery, if the master that would carry it out runs that cluster
-/// with a quorum. Only that master knows that nothing was recovered.
-pub fn void_order(file: &Manifest, cluster: &Cluster) -> Option<u64> {
-    let EtcdPhase::Recovery(order) = &file.etcd else { return None };
-    let is_in_force = cluster.in_force().any(|(_, found)| found.manifest.etcd == file.etcd);
-    let source = cluster.hosts.iter().find(|host| host.master.name == order.from)?;
-    let is_void = match order.discards_live_cluster() {
-        true => source.status()?.is_blocked_by(crate::code::Code::RecoveryExpired),
-        false => true,
-    };
-    quorum_of(source).filter(|id| is_in_force && is_void && *id == order.lost)
+/// Returns the entry of `spec.etcd` that replaces the file's recovery before the delivery, and the reason.
+pub fn settled(file: &Manifest, cluster: &Cluster) -> Option<(String, String)> {
+    let EtcdPhase::Recovery(order @ Recovery { lost, .. }) = &file.etcd else { return None };
+    cluster.in_force().find(|(_, found)| found.manifest.etcd == file.etcd)?;
+    let source = cluster.hosts.iter().find(|host| host.master.name == order.from).and_then(Host::status);
+    // Only the master that would carry the order out knows that it has not.
+    let is_void = source.is_some_and(|it| {
+        it.etcd_id() == Some(*lost) && (!order.discards_live_cluster() || it.is_blocked_by(Code::RecoveryExpired))
+    });
+    if is_void {
+        let why = format!("etcd cluster {lost:016x} has a quorum, so the recovery in force is void");
+        return Some((format!("formed: {{ clusterId: \"{lost:016x}\" }}"), why));
+    }
+    let recovered = cluster.etcd_ids().into_iter().find(|id| id != lost)?;
+    let is_refused = |found: &Manifest| found.generation < file.generation && succession::judge(found, file).is_err();
+    let (late, _) = cluster.in_force().find(|(_, found)| is_refused(&found.manifest))?;
+    let why = format!("the recovery is done, and {} accepts only the manifest that seals it", late.master.name);
+    Some((format!("formed: {{ clusterId: \"{recovered:016x}\", follows: \"{lost:016x}\" }}"), why))
 }
 
 /// Returns whether [`check`] needs the masters' disks: the file has a recovery that its master has not got yet.
@@ -78,7 +86,7 @@ pub fn check(
     let live = cluster.etcd_ids();
     let order = match &file.etcd {
         EtcdPhase::Genesis => return Ok(()),
-        EtcdPhase::Formed { cluster_id } => return check_id(file, cluster, *cluster_id),
+        EtcdPhase::Formed { cluster_id } => return check_id(path, file, cluster, *cluster_id),
         EtcdPhase::Recovery(order) => order,
     };
     let is_in_force = cluster.in_force().any(|(_, found)| found.manifest.etcd == file.etcd);
@@ -117,27 +125,31 @@ fn source_age(order: &Recovery, disks: &[Disk], backup: Option<Age>) -> Age {
     }
 }
 
-fn check_id(file: &Manifest, cluster: &Cluster, named: u64) -> Result<(), Refusal> {
+fn check_id(path: &str, file: &Manifest, cluster: &Cluster, named: u64) -> Result<(), Refusal> {
     let live = cluster.etcd_ids();
-    if !live.contains(&named) {
-        return live.first().map_or(Ok(()), |id| Err(Refusal::Live(*id)));
-    }
-    // If both run, the cluster's own manifest says which is the recovered one.
     let is_in_force = |id: &u64| {
         cluster.newest().is_some_and(|(_, found)| found.manifest.etcd == EtcdPhase::Formed { cluster_id: *id })
     };
-    if let Some(id) = file.follows.filter(|id| *id != named && live.contains(id) && is_in_force(id)) {
-        return Err(Refusal::Live(id));
+    let given_up = match live.contains(&named) {
+        false => live.first().copied(),
+        // If both run, the cluster's own manifest says which is the recovered one.
+        true => file.follows.filter(|id| *id != named && live.contains(id) && is_in_force(id)),
+    };
+    if let Some(id) = given_up {
+        let remedy = match is_in_force(&id) {
+            true => format!("run 'quorate fetch {path}' and make your edit again"),
+            false => format!("write 'formed: {{ clusterId: \"{id:016x}\" }}' in 'spec.etcd'"),
+        };
+        return Err(Refusal::Live(id, remedy));
     }
-    let stranded = cluster.in_force().filter(|(host, _)| quorum_of(host).is_none()).find_map(|(host, found)| {
+    // A master that has refuted the id in force accepts the right one as it is.
+    let has_refuted = |host: &Host| host.status().is_some_and(|it| it.is_blocked_by(Code::ClusterIdMismatch));
+    let stranded = cluster.in_force().filter(|(host, _)| !has_refuted(host)).find_map(|(host, found)| {
         let Err(SuccessionError::OtherEtcd { formed, .. }) = succession::judge(&found.manifest, file) else {
             return None;
         };
-        Some(Refusal::Stranded(host.master.name.clone(), formed, named)).filter(|_| !live.contains(&formed))
+        let is_replaced = live.contains(&named) && !live.contains(&formed);
+        is_replaced.then(|| Refusal::Stranded(host.master.name.clone(), formed, named))
     });
     stranded.map_or(Ok(()), Err)
-}
-
-fn quorum_of(host: &Host) -> Option<u64> {
-    host.status()?.etcd_id()
 }

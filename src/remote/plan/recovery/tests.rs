@@ -1,4 +1,4 @@
-use super::guard::{Refusal, check, void_order};
+use super::guard::{Refusal, check, settled};
 use super::*;
 use crate::manifest::parse::parse;
 use crate::remote::plan::tests::{FORMED, cluster, healthy, manifest, names, text};
@@ -156,9 +156,9 @@ fn a_draft_is_checked_again_before_its_delivery() {
     assert!(verdict(&on_purpose, &alone, &healthy(), Some(older)).is_err(), "it discards a survivor, not a cluster");
 
     // Only the master that would carry the order out knows that it has not.
-    assert_eq!(void_order(&order, &masters(&order, &alone, &healthy())), Some(LOST));
+    assert_eq!(settled(&order, &masters(&order, &alone, &healthy())).unwrap().0, FORMED.1);
     let others = masters(&order, &[survivor("m1", 50)], &healthy());
-    assert_eq!(void_order(&order, &others), None);
+    assert_eq!(settled(&order, &others), None);
     assert_eq!(check("", &order, &others, &[], None), Err(Refusal::Split(LOST, names("m2").remove(0))));
 }
 
@@ -169,9 +169,9 @@ fn no_cluster_id_gives_up_a_cluster_that_has_a_quorum() {
     for (generation, follows) in [(2, None), (2, Some(LOST)), (9, Some(LOST)), (9, Some(0xef))] {
         let etcd = EtcdPhase::Formed { cluster_id: 0xcd };
         let file = Manifest { generation: Generation(generation), etcd, follows, ..before.clone() };
-        assert_eq!(check("", &file, &running, &[], None), Err(Refusal::Live(LOST)));
+        let refusal = check("m.yaml", &file, &running, &[], None).unwrap_err().to_string();
+        assert!(refusal.contains("run 'quorate fetch m.yaml'") && !refusal.contains("follows"), "{refusal}");
     }
-    assert!(!Refusal::Live(LOST).to_string().contains("follows"));
     assert_eq!(check("", &before, &running, &[], None), Ok(()));
 }
 
