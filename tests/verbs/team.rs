@@ -53,7 +53,7 @@ fn simulate(seed: u64) {
 
 #[test]
 fn random_histories_keep_the_laws() {
-    let seeds = std::env::var("TEAM_SEEDS").unwrap_or("3-3".into());
+    let seeds = std::env::var("TEAM_SEEDS").unwrap_or("2-2".into());
     let (first, last) = seeds.split_once('-').unwrap();
     (first.parse().unwrap()..=last.parse().unwrap()).for_each(simulate);
 }

@@ -64,6 +64,7 @@ impl Masters {
             "Compare" => return json!({ "names": [], "lines": ["replace the file"], "lost": [] }),
             "Configure" => write(name, "configured", &step[kind]["files"].to_string()),
             "Publish" => return json!([]),
+            "Renew" => write(name, "cache", &id),
             "Restart" => {
                 write(name, "cache", &id);
                 return json!(fs::remove_file(self.paths(name).kubernetes_stale()).is_ok());
