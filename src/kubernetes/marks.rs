@@ -1,5 +1,5 @@
-//! Decides the labels and taints of a master's Node. kubeadm sets them only once, so a Node that kubelet registers again
-//! after a deletion has none (kubernetes/kubernetes#106187).
+//! Decides the labels and taints of a master's Node. kubeadm sets them only once, so a Node that kubelet registers
+//! again after a deletion has none (kubernetes/kubernetes#106187).
 
 use super::items;
 use super::settings::{INIT, JOIN, Settings};
@@ -10,8 +10,8 @@ pub const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 /// MetalLB announces nothing from a node with this label.
 pub const NO_BALANCER: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-/// Returns the merge patch that marks a master's `node` as a join would. A Node with the label needs none, so a taint that
-/// an administrator has removed stays away.
+/// Returns the merge patch that marks a master's `node` as a join would. A Node with the label needs none, so a taint
+/// that an administrator has removed stays away.
 pub fn patch(node: &Value, settings: &Settings) -> Option<Value> {
     let metadata = node.get("metadata").filter(|it| it["labels"].get(CONTROL_PLANE).is_none())?;
     let chosen =

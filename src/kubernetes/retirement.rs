@@ -4,8 +4,8 @@ use super::{Error, Node, Result};
 use crate::manifest::Master;
 use std::net::IpAddr;
 
-/// Returns the Node that the former master `name` has left behind. A renamed master that kept its host name leaves none:
-/// that Node is the only one at a master's address.
+/// Returns the Node that the former master `name` has left behind. A renamed master that kept its host name leaves
+/// none: that Node is the only one at a master's address.
 pub fn left_behind<'a>(name: &str, nodes: &'a [Node], masters: &[IpAddr]) -> Option<&'a Node> {
     let node = nodes.iter().find(|node| node.is_master && node.name == name)?;
     let is_taken_over = |address| nodes.iter().any(|other| other.name != name && other.addresses.contains(address));
@@ -42,8 +42,8 @@ pub enum Probe {
     Unknown,
 }
 
-/// Checks that the pods of the Node `name` have ended: the workstation `has_stopped` them, or the `probes` of its addresses
-/// show that the host is off.
+/// Checks that the pods of the Node `name` have ended: the workstation `has_stopped` them, or the `probes` of its
+/// addresses show that the host is off.
 ///
 /// # Errors
 /// They may run. Containers outlive their kubelet, so a closed port is no evidence.

@@ -129,7 +129,8 @@ pub(in crate::cli) fn drain(masters: &Masters, host: &Master) -> Result<()> {
     }
 }
 
-/// Stops the containers of a master that has just left, and removes its Node, which a new one of that name would take over.
+/// Stops the containers of a master that has just left, and removes its Node, which a new one of that name would take
+/// over.
 pub(in crate::cli) fn stop(masters: &Masters, host: &Master) -> Result<()> {
     let mut nodes = Nodes::list(masters)?;
     if let Some(node) = nodes.find(host, Some(true)) {

@@ -22,7 +22,8 @@ pub(super) fn run(program: &str, words: &[&str]) -> Result<String> {
 #[expect(clippy::disallowed_methods, reason = "these programs are Kubernetes' interface")]
 fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Result<String> {
     let mut command = Command::new(program);
-    // From 1.34 on, root's ~/.kube/kuberc changes kubectl's defaults, and can make it cancel a deletion without an error.
+    // From 1.34 on, root's ~/.kube/kuberc changes kubectl's defaults, and can make it cancel a deletion without an
+    // error.
     command.env_remove("KUBECONFIG").env("KUBERC", "off");
     let output = command.args(words).envs(variables.iter().copied()).output().map_err(|error| {
         Error::Failed(format!(
