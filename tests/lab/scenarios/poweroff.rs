@@ -59,7 +59,8 @@ pub fn a_site_powers_down_also_beside_a_dead_master_and_returns_in_any_order(lab
             check_order(&lab.masters[running..])?;
             let errors = desk.run("cat errors")?;
             let named: Vec<_> = errors.split("quorate: ").skip(1).collect();
-            let expected: &[&str] = if dead.is_some() { &["m1 (10.20.0.11): ssh: ", "not every host"] } else { &[] };
+            let expected: &[&str] =
+                if dead.is_some() { &["m1 (10.20.0.11): ssh: ", "failed: not every host"] } else { &[] };
             let fits =
                 named.len() == expected.len() && named.iter().zip(expected).all(|(it, start)| it.starts_with(start));
             ensure!(fits, "expected {expected:?}, got:\n{errors}");
