@@ -71,7 +71,7 @@ impl Undone {
             Self::Unrecorded(_) => format!(
                 "{APPLY} in the folder that issued them, add them to 'spec.pki.revoked', or run 'quorate pki replace'"
             ),
-            Self::Node(name) => format!("{APPLY}; if that cannot stop its containers, first switch {name} off"),
+            Self::Node(name) => format!("make sure that {name} is off, run 'kubectl delete node {name}', and {APPLY}"),
             Self::Enrolment(name) => format!(
                 "save the output of 'quorate enrol' there as {name}.csr, run 'quorate pki sign {name}.csr --anew {name}', \
                  and repeat this command"
