@@ -5,7 +5,7 @@ use super::{Error, Result};
 use crate::manifest::Manifest;
 use std::time::Duration;
 
-/// The time for a login while the battery drains. It exceeds ssh's `ConnectTimeout`, so ssh can name a host that is off.
+/// The time for a login while the battery drains. It exceeds `ConnectTimeout`, so ssh names a host that is off.
 pub const HURRIED_LOGIN: Duration = Duration::from_secs(25);
 /// The time for a request that starts no work.
 const HURRIED_ANSWER: Duration = Duration::from_secs(10);
@@ -66,7 +66,7 @@ impl Connection {
         self.limited(login, seconds, &["sh", "-ec", REST])
     }
 
-    /// Stops the VRRP daemon and etcd. systemd kills them after 10 s and 20 s, and etcd can need that beside a dead peer.
+    /// Stops the VRRP daemon and etcd. systemd kills them after 10 s and 20 s, which etcd can take beside a dead peer.
     pub fn stop_member(&self) -> Result {
         self.limited(Some(HURRIED_LOGIN), 35, &["systemctl", "stop", "quorate-vrrpd", "quorate-etcd"])
     }
