@@ -13,6 +13,9 @@ use std::time::Duration;
 const UNPROVEN_FOR: SignedDuration = SignedDuration::from_hours(24);
 /// The unproven backups that each master keeps. Every one is a full copy.
 const MOST_UNPROVEN: usize = 2;
+/// The newest proven backups that stay even if they share an hour, unless `hourly` is less. A backup that follows a
+/// mistake must not replace the last one from before it.
+const MOST_RECENT: usize = 6;
 
 /// Returns when `me` may try again, if its last proofs all failed. Without the pause it would write a copy every few
 /// minutes, which fills a store that refuses removals.
@@ -38,6 +41,7 @@ pub fn expired(records: &[Record], keep: Keep, now: Timestamp) -> Vec<String> {
     proven.sort_by_key(|record| std::cmp::Reverse(record.taken_at));
     let mut kept: BTreeSet<String> =
         newest.into_iter().chain(super::kubernetes::newest(records)).map(Record::stem).collect();
+    kept.extend(proven.iter().take(keep.hourly.min(MOST_RECENT)).map(|record| record.stem()));
     // Each period's form names the hour, day or month in UTC: the same on all masters, and without gaps or repeats.
     for (form, most) in [("%Y%m%d%H", keep.hourly), ("%Y%m%d", keep.daily), ("%Y%m", keep.monthly)] {
         let mut periods = BTreeSet::new();
@@ -86,13 +90,23 @@ mod tests {
             ("2026-11-21T22:00:00Z", true),
             ("2026-11-21T23:00:00Z", true),
             ("2026-11-22T08:10:00Z", true),
+            ("2026-11-22T09:05:00Z", true),
             ("2026-11-22T09:10:00Z", true),
             ("2026-11-22T09:50:00Z", true),
         ];
         assert_eq!(
             left(&taken, keep, "2026-11-22T10:00:00Z"),
-            ["20261030T100000Z-m2", "20261121T230000Z-m2", "20261122T081000Z-m2", "20261122T095000Z-m2"]
+            ["20261030T100000Z", "20261121T230000Z", "20261122T081000Z", "20261122T091000Z", "20261122T095000Z"]
+                .map(|time| format!("{time}-m2"))
         );
+    }
+
+    #[test]
+    fn a_backup_outlasts_the_next_five_of_its_hour() {
+        let keep = Keep { hourly: 24, daily: 14, monthly: 6 };
+        let records: Vec<_> = (0..7).map(|minute| record(&format!("2026-11-22T09:0{minute}:00Z"), true)).collect();
+        assert!(expired(&records[..6], keep, at("2026-11-22T09:30:00Z")).is_empty());
+        assert_eq!(expired(&records, keep, at("2026-11-22T09:30:00Z")), [records[0].stem()]);
     }
 
     #[test]
