@@ -6,7 +6,7 @@ use crate::clock::now;
 use crate::ident::{Digest, Generation};
 use crate::manifest::next::{inheriting, successor};
 use crate::manifest::parse::parse;
-use crate::manifest::{Manifest, change};
+use crate::manifest::{EtcdPhase, Manifest, change};
 use crate::pki::history::{Commit, History};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::origin::{self, Checkout, Origin};
@@ -102,7 +102,15 @@ impl Draft {
         let resumed =
             recent.find_map(|(digest, date)| dated(date).filter(|text| Digest::of(text.as_bytes()) == digest));
         let next = resumed.or_else(|| dated(now)).with_context(|| {
-            format!("'{}' would not be valid with today's date; correct its 'expiresAt'", foreign::path(&self.path))
+            let file = foreign::path(&self.path);
+            match &self.manifest.etcd {
+                EtcdPhase::Recovery(order) if order.expires_at <= now => format!(
+                    "the recovery drafted in '{file}' has expired; discard it with 'quorate fetch {}', or if you still \
+                     need it, repeat 'quorate recover'",
+                    crate::remote::word(&file)
+                ),
+                _ => format!("'{file}' would not be valid with today's date; correct its 'expiresAt'"),
+            }
         })?;
         self.set(next)
     }

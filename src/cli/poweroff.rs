@@ -168,7 +168,7 @@ fn arm(mut hosts: Vec<Connection>, found: &Found, deadline: Deadline, failures: 
         true => Ok(()),
         false => deadline.arm(host, HURRIED_LOGIN),
     };
-    failures.stage(&mut hosts, &format!("power off in {} s at the latest", deadline.left().as_secs()), arm);
+    failures.stage(&mut hosts, &format!("set a timer to power off in {} s", deadline.left().as_secs()), arm);
     hosts
 }
 

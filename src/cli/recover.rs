@@ -9,14 +9,21 @@ use crate::ident::{Digest, NodeName};
 use crate::manifest::{Discards, Manifest, Store, change};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::recovery::draft::{inheriting_keys, next_steps, write};
+use crate::remote::plan::recovery::remains::Disk;
 use crate::remote::plan::recovery::{Choice, Evidence, Request, Source, Stored, choose, lacks_keys};
+use crate::remote::poll::{Poll, poll};
+use crate::remote::recovery::UNREAD_DISK;
 use crate::remote::ssh::together;
-use crate::remote::word;
+use crate::remote::{self, word};
 use crate::trust::envelope::Envelope;
 use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow, ensure};
 use quorate_base::{sayln, warnln};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The time for a survivor's etcd to start.
+const STARTS_WITHIN: Duration = Duration::from_secs(30);
 
 /// Arguments of `quorate recover`.
 #[derive(Debug, clap::Args)]
@@ -64,20 +71,21 @@ pub fn run(args: &RecoverArgs) -> Result<Exit> {
     };
     let cluster = Cluster::observe(&args.login.login(), &draft.manifest, &[]);
     draft.follow(&cluster, None, false)?;
-    let disks = cluster.disks()?;
+    backup.iter().for_each(|it| sayln!("the named backup: {}", it.label.age()));
+    let stored = newest_backup(&draft, &cluster);
+    let known = Evidence { file: &draft.manifest, cluster: &cluster, disks: &[], backup: stored.as_ref() };
+    let disks = comparable_disks(&known, source).context(UNREAD_DISK)?;
     cluster.hosts.iter().for_each(|host| match &host.answer {
         Err(why) => sayln!("{}  no answer from {why}", host.master.name),
         Ok(_) => disks.iter().filter(|disk| disk.name == host.master.name).for_each(|disk| sayln!("{disk}")),
     });
-    backup.iter().for_each(|it| sayln!("the named backup: {}", it.label.age()));
-    let stored = newest_backup(&draft, &cluster);
     if cluster.hosts.iter().any(|host| host.answer.is_err()) {
         sayln!(
             "\nA master with an encrypted disk does not answer while it is locked. If its console asks for a recovery key,\n\
              unlock it with the key from 'recovery-keys' instead of recovering: that loses nothing."
         );
     }
-    let evidence = Evidence { file: &draft.manifest, cluster: &cluster, disks: &disks, backup: stored.as_ref() };
+    let evidence = Evidence { disks: &disks, ..known };
     let command = &command("recover", args);
     let choice =
         choose(&evidence, &Request { command, from: args.from.as_ref(), source, discards: args.discard_newer_data });
@@ -85,6 +93,19 @@ pub fn run(args: &RecoverArgs) -> Result<Exit> {
     edit(&mut draft, &cluster, &choice, backup.as_ref())?;
     draft.save()?;
     advise(args, &draft.manifest, &cluster, &choice, backup.as_ref())
+}
+
+/// Reads the masters' data, and waits for an etcd that is starting if its revision decides.
+fn comparable_disks(known: &Evidence<'_>, source: Source) -> remote::Result<Vec<Disk>> {
+    let read = |_| {
+        let disks = known.cluster.disks();
+        let evidence = Evidence { disks: disks.as_deref().unwrap_or_default(), ..*known };
+        match evidence.awaited(source).map(|name| format!("{name}  waiting for its etcd to tell its revision")) {
+            Some(line) => Poll::Pending(line, disks),
+            None => Poll::Ready(disks),
+        }
+    };
+    poll(STARTS_WITHIN, Duration::from_secs(2), |line| sayln!("{line}"), read)
 }
 
 /// Returns the start of a command for the same manifest.
@@ -138,11 +159,14 @@ fn newest_backup(draft: &Draft, cluster: &Cluster) -> Option<Stored> {
         if listed.is_empty() {
             sayln!("backups: unknown, as no master can list them; compare with 'quorate backup list {store}'");
         }
+        if !listed.is_empty() && listed.iter().all(Option::is_none) {
+            sayln!("backups: the masters that answer see no proven one in their store");
+        }
         let options = format!("--backup {store} --identity KEY");
         found.extend(listed.iter().flatten().map(|label| Stored { age: label.age(), options: options.clone() }));
     }
     let newest = found.into_iter().reduce(|best, other| if other.age.time > best.age.time { other } else { best });
-    newest.inspect(|it| sayln!("the newest backup: {}", it.age))
+    newest.inspect(|it| sayln!("the newest known backup: {}", it.age))
 }
 
 /// Makes the draft the recovery, and prints the edits.

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use std::io::Read;
 use std::net::IpAddr;
 
+/// The advice for an error of [`Cluster::disks`]. That master may have the newest data, so it is not left out.
+pub const UNREAD_DISK: &str = "cannot read a master's data; if that master stays broken, switch it off and try again";
 const BACKUP: &str = "/var/lib/quorate/drop/backup.db";
 /// Prints the time of the member's last quorum, and whether it is still joining.
 const MARKS: &str = r#"cd /var/lib/quorate/etcd 2>/dev/null || exec echo '[null, false]'

@@ -229,6 +229,14 @@ fn masters_that_have_missed_a_recovery_neither_block_the_next_nor_stay_out() {
 }
 
 #[test]
+fn an_old_majority_with_the_new_manifest_serves_again_if_the_recovered_master_is_destroyed() {
+    for (seed, backup) in [(0, Edit), (1, Edit), (2, TakeBackup), (3, TakeBackup)] {
+        let recovered = [Off(0), Off(2), Draft, Apply, Apply, backup, Off(1)];
+        live(seed, 3, &[&recovered[..], &[Boot(0), Apply, Boot(2), Apply, Destroy(1)]].concat());
+    }
+}
+
+#[test]
 fn a_return_to_a_backup_ends_in_one_cluster_also_if_it_is_interrupted_or_a_master_is_dead() {
     live(0, 3, &[TakeBackup, Edit, GoBackToBackup]);
     live(0, 3, &[TakeBackup, Off(2), GoBackToBackup]);

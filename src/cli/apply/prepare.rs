@@ -156,6 +156,9 @@ impl Change {
                 {
                     signed.bundle(&self.pki, &host.master, Stale::Warn)?;
                 }
+                (Supply::NoCa, None) if lacks_ca && host.installed().is_none() => {
+                    warnln!("warning: {name} has no certificate and gets none; add '--skip {name}' not to wait for it");
+                }
                 _ => {}
             }
         }

@@ -9,6 +9,7 @@ use crate::manifest::next::with_phase;
 use crate::manifest::{EtcdPhase, Manifest};
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::recovery::guard;
+use crate::remote::recovery::UNREAD_DISK;
 use crate::remote::word;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::{sayln, warnln};
@@ -29,7 +30,7 @@ impl Change {
         }
         let file = &draft.manifest;
         let backup = Decrypted::ordered(&self.file, file, self.backup.as_deref()).context(Exit::Usage)?;
-        let disks = if guard::needs_disks(file, cluster) { cluster.disks()? } else { Vec::new() };
+        let disks = if guard::needs_disks(file, cluster) { cluster.disks().context(UNREAD_DISK)? } else { Vec::new() };
         guard::check(&path, file, cluster, &disks, backup.as_ref().map(|it| it.label.age())).context(Exit::Refused)?;
         Ok(backup)
     }
@@ -57,6 +58,7 @@ pub(super) fn copy_backup(manifest: &Manifest, cluster: &Cluster, backup: Option
         warnln!("warning: {why}");
         return Ok(());
     };
+    Decrypted::open(path).context("the decrypted backup is damaged; repeat 'quorate recover'").context(Exit::Usage)?;
     let shown = foreign::path(path);
     sayln!("{}  copy '{shown}'", order.from);
     let file = std::fs::File::open(path).with_context(|| format!("cannot read '{shown}'"))?;

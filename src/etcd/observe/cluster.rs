@@ -28,6 +28,12 @@ pub(crate) async fn look(
     network: &dyn Network,
     noted: Option<&Comparison>,
 ) {
+    // Before the view, which then has whatever the source recorded before it stopped.
+    let source = desired.recovery().filter(|order| order.discards_live_cluster()).map(|order| &order.from);
+    let source_port = match source.and_then(|name| desired.members.get_key_value(name)) {
+        Some((name, address)) => Some(network.members(name, *address).await),
+        None => None,
+    };
     let denial = Denial::default();
     (seen.local, seen.view) = local(desired, network, &denial).await;
     if needs::others(desired, seen) {
@@ -45,11 +51,6 @@ pub(crate) async fn look(
     seen.denied = denial.0.into_inner().filter(|_| seen.view.is_none());
     if needs::given_up(desired, &seen.held) {
         let own_port = network.members(&desired.me, desired.address).await;
-        let source = desired.recovery().filter(|order| order.discards_live_cluster()).map(|order| &order.from);
-        let source_port = match source.and_then(|name| desired.members.get_key_value(name)) {
-            Some((name, address)) => Some(network.members(name, *address).await),
-            None => None,
-        };
         let is_refuted = node.is_refuted(&desired.phase);
         seen.recovery = Some(RecoverySeen { now: node.now(), own_port, source_port, is_refuted });
     }

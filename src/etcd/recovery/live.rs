@@ -8,17 +8,32 @@ use crate::etcd::{Action, Desired, Observed, RecoveryStep};
 use crate::manifest::{EtcdPhase, Recovery};
 use crate::plan::{Blocked, Plan};
 use crate::quorum::quorum;
+use jiff::SignedDuration;
+
+/// The others stay stopped for this long after the order's end, since a restore that began in time may still run.
+const RESTORED_WITHIN: SignedDuration = SignedDuration::from_mins(10);
+const DRAFT_AGAIN: &str = "run 'quorate apply --key KEY', which cancels the order, or repeat 'quorate recover'";
 
 /// Returns the step that refutes the order in force, if this look shows that `given_up` has a quorum.
 pub(super) fn refutation(desired: &Desired, seen: &Observed, given_up: u64) -> Option<Plan<Action>> {
-    // Another master cannot tell a mistaken recovery from one that has finished behind a partition.
-    let is_judge = desired.recovery().is_none_or(|order| order.from == desired.me && !order.discards_live_cluster());
+    let is_judge = match desired.recovery() {
+        None => true,
+        Some(order) if order.discards_live_cluster() => order.from != desired.me && has_source_failed(desired, seen),
+        // Another master cannot tell a mistaken recovery from one that has finished behind a partition.
+        Some(order) => order.from == desired.me,
+    };
     (is_judge && seen.has_quorum(given_up) && !seen.is_refuted()).then(|| {
         let mut plan = Plan::default();
         let step = Action::Recovery(RecoveryStep::Refute { live: given_up });
         plan.step(step, "the manifest gives up a cluster that has a quorum");
         plan
     })
+}
+
+/// Returns whether the source's etcd is down although it has not begun. It records its beginning before it stops.
+fn has_source_failed(desired: &Desired, seen: &Observed) -> bool {
+    seen.recovery.as_ref().is_some_and(|it| it.source_port == Some(PeerSeen::NotListening))
+        && seen.view.as_ref().is_some_and(|view| view.generation != Some(desired.generation))
 }
 
 /// Returns the refusal of a refuted order, which gives up the cluster `live`.
@@ -33,6 +48,11 @@ pub(super) fn refusal(desired: &Desired, seen: &Observed, live: u64) -> Option<B
                  \"{live:016x}\" }}' and run 'quorate apply --key KEY'"
             ),
         ),
+        EtcdPhase::Recovery(order) if order.discards_live_cluster() => Code::RecoveryNotNeeded.refused(
+            RECOVER,
+            format!("etcd on {} was down before it had checked the backup, so the order is void", order.from),
+            DRAFT_AGAIN,
+        ),
         _ => Code::RecoveryNotNeeded.refused(
             RECOVER,
             format!("etcd cluster {live:x} {has} a quorum under this order: it is not lost, and the order is void"),
@@ -46,17 +66,26 @@ pub(super) fn refusal(desired: &Desired, seen: &Observed, live: u64) -> Option<B
 }
 
 /// Returns why this member stops for an order that discards its live cluster. The source stops first, once it has
-/// checked the backup. So an order that the source cannot carry out stops no member.
+/// checked the backup; otherwise [`refutation`] comes first.
 pub(super) fn gives_way(seen: &Observed, order: &Recovery) -> Option<Blocked> {
     let recovery = seen.recovery.as_ref()?;
     let has_begun = match recovery.source_port.as_ref()? {
-        PeerSeen::NotListening => recovery.now < order.expires_at,
+        PeerSeen::NotListening => recovery.now.duration_since(order.expires_at) < RESTORED_WITHIN,
         PeerSeen::Members { cluster, .. } => *cluster != order.lost,
         PeerSeen::Silent { .. } | PeerSeen::HangsUp { .. } => false,
     };
     has_begun.then(|| {
         let why = format!("the manifest discards etcd cluster {:x}, and {} has left it", order.lost, order.from);
         Code::RecoveryPending.waiting("etcd stays stopped", why, format!("{} restoring the backup", order.from))
+    })
+}
+
+/// Returns the refusal of an order to discard a live cluster, once its time is over. Unlike the recovery of a lost
+/// cluster it does not resume, because the others go on taking writes.
+pub(super) fn expiry(seen: &Observed, order: &Recovery) -> Option<Blocked> {
+    (order.discards_live_cluster() && seen.recovery.as_ref()?.now >= order.expires_at).then(|| {
+        let why = format!("'spec.etcd.recovery' expired at {}", order.expires_at);
+        Code::RecoveryExpired.refused(RECOVER, why, DRAFT_AGAIN)
     })
 }
 
@@ -70,10 +99,7 @@ pub(super) fn still_running(desired: &Desired, seen: &Observed, order: &Recovery
         Code::RecoveryPending.waiting(
             RECOVER,
             format!("{names} may still run etcd cluster {:x}", order.lost),
-            format!(
-                "them getting this manifest and stopping etcd before {:.0}; after that, a new draft",
-                order.expires_at
-            ),
+            format!("them getting this manifest and stopping etcd; the order ends at {:.0}", order.expires_at),
         )
     })
 }

@@ -46,8 +46,31 @@ impl Task<'_> {
         if snapshot.is_none() {
             self.compare(lost, &mut said).await?;
         }
+        if is_live {
+            self.announce(lost).await?;
+        }
         let begun = Begun { lost, member, nonce: self.node.nonce()?, snapshot, stage: Stage::Affirmed };
         self.node.write_marker(&Marker::Recovering { cluster: self.desired.cluster.clone(), begun })
+    }
+
+    /// Records in a live cluster that its discarding begins. Without this, its members take the stop of this one for a
+    /// fault. If no member has a quorum, there is nothing to record, and the stop ends no service.
+    async fn announce(&self, lost: u64) -> Result<(), EtcdError> {
+        let reads = self
+            .desired
+            .members
+            .iter()
+            .map(|(name, address)| async move { Endpoint::open(name, *address, self.network).await?.view().await });
+        if !join_all(reads).await.iter().flatten().any(|view| view.cluster == lost) {
+            return Ok(());
+        }
+        let record = ChangeRecord {
+            generation: self.desired.generation,
+            by: self.desired.me.clone(),
+            change: format!("discard etcd cluster {lost:x}"),
+            stage: record::Stage::Done,
+        };
+        self.retry(async |own: &Endpoint| own.record_change(&record).await).await
     }
 
     /// Makes sure that a renumbered site continues from its newest data.

@@ -4,7 +4,7 @@ use crate::ident::Digest;
 use crate::manifest::authority::CaCertificate;
 use crate::manifest::{EtcdPhase, Manifest};
 use crate::quorum::tolerance;
-use crate::remote::cluster::Cluster;
+use crate::remote::cluster::{Cluster, Host};
 
 /// Returns the CA of each master's installed certificate.
 pub fn installed(cluster: &Cluster) -> impl Iterator<Item = CaCertificate> {
@@ -45,6 +45,14 @@ pub fn stage(
 ) -> Result<Stage, String> {
     if manifest.migration.is_some() {
         return Err("finish the migration first, with 'quorate migrate --all --finish --key KEY'".into());
+    }
+    let is_blank = |host: &&Host| host.installed().is_none() && host.status().is_some_and(|it| it.phase != "converged");
+    if let Some(blank) = cluster.hosts.iter().find(is_blank) {
+        return Err(format!(
+            "{} has no certificate, and a replacement needs every master. If the CA's key is lost, change the CA at \
+             once, as the end of 'quorate help trust' says",
+            blank.master.name
+        ));
     }
     for host in &cluster.hosts {
         let (name, answer) = (&host.master.name, host.answer.as_ref().map_err(String::clone)?);

@@ -12,7 +12,7 @@ use crate::manifest::earlier::{self, Earlier};
 use crate::manifest::{Discards, EtcdPhase, Manifest, Recovery};
 use crate::remote::cluster::Cluster;
 use age::Age;
-use remains::{Data, Disk, majority, newest};
+use remains::{Data, Disk, majority, newest, unreached_majority};
 
 const DISCARD: &str = "--discard-newer-data";
 
@@ -111,9 +111,7 @@ pub fn choose(evidence: &Evidence<'_>, request: &Request<'_>) -> Result<Choice, 
     match (&works, request.source) {
         (Some((why, remedy)), Source::Member) => return Err(format!("{why}; {remedy}")),
         (Some((why, _)), _) if !request.discards => {
-            return Err(format!(
-                "{why}. To go back to older data on purpose, and lose every later write, add {DISCARD}"
-            ));
+            return Err(format!("{why}. To restore older data on purpose, and lose every later write, add {DISCARD}"));
         }
         _ => {}
     }
@@ -127,18 +125,25 @@ pub fn choose(evidence: &Evidence<'_>, request: &Request<'_>) -> Result<Choice, 
         (None, _) => evidence.restorer(lost).ok_or("the manifest has no server")?,
     };
     // A master begins only the recovery of the cluster that it was a member of.
+    let named = lost;
     let lost = evidence.disk(from).and_then(|disk| disk.age.cluster).filter(|_| works.is_none()).or(lost);
     let lost =
         lost.ok_or("the manifest has no 'spec.etcd.formed', so the lost cluster is unknown; use its newest version")?;
     evidence.check_order_in_force(request, lost, from)?;
     let (discards, warning) = match works {
-        Some(_) if evidence.disk(from).is_none_or(|disk| !disk.survives(Some(lost))) => {
-            return Err(format!("{from} is no working member; name one with --from"));
-        }
         Some(_) if disks.iter().any(|disk| disk.is_old_release) => {
             return Err("masters of 0.6.0 and earlier cannot discard a live cluster; upgrade them first".into());
         }
+        Some(_) if let Some(names) = unreached_majority(file, cluster) => {
+            return Err(guard::Refusal::Unreached(names).to_string());
+        }
+        Some(_) if evidence.disk(from).is_none_or(|it| !it.survives(Some(lost)) || !(it.runs() || live.is_empty())) => {
+            return Err(format!("{from} is no working member; name one with --from"));
+        }
         Some(_) => (Some(Discards::LiveCluster), best.map(|it| format!("the live data is discarded ({})", it.age))),
+        None if let Some(named) = named.filter(|named| *named != lost) => {
+            evidence.weigh_earlier(request, from, best, (lost, named))?
+        }
         None => evidence.weigh(request, from, best)?,
     };
     let instead_of = evidence.cancels(lost, from, request.source);
@@ -146,6 +151,18 @@ pub fn choose(evidence: &Evidence<'_>, request: &Request<'_>) -> Result<Choice, 
 }
 
 impl<'a> Evidence<'a> {
+    /// Returns a survivor that cannot be compared with another copy until its etcd runs, as just after a boot.
+    pub fn awaited(&self, source: Source) -> Option<&'a NodeName> {
+        let named = if let Source::Backup { age, .. } = source { Some(age) } else { None };
+        let usable = || self.disks.iter().filter(|disk| disk.data == Data::Usable);
+        let is_undecided = |disk: &&Disk| {
+            let others = usable().filter(|other| other.name != disk.name).map(|other| other.age);
+            let mut copies = others.chain(named).chain(self.backup.map(|it| it.age));
+            !disk.runs() && !disk.is_old_release && copies.any(|age| disk.age.compare(&age).is_none())
+        };
+        usable().find(is_undecided).filter(|_| self.cluster.etcd_ids().is_empty()).map(|disk| &disk.name)
+    }
+
     fn in_force(&self) -> Option<&'a Manifest> {
         self.cluster.newest().map(|(_, found)| &found.manifest)
     }
@@ -179,7 +196,8 @@ impl<'a> Evidence<'a> {
             let disk = self.disk(name);
             let is_of_other = disk.is_some_and(|it| it.age.cluster.is_some() && it.age.cluster != lost);
             let is_blank = !super::knows_lost_cluster(name, self.cluster);
-            (disk.is_none(), is_blank, is_of_other, disk.is_none_or(|it| !it.survives(lost)))
+            let works = disk.map(|it| (it.survives(lost), it.runs()));
+            (disk.is_none(), is_blank, is_of_other, std::cmp::Reverse(works))
         };
         self.file.servers().map(|server| &server.entry().name).min_by_key(rank)
     }
@@ -249,6 +267,28 @@ impl<'a> Evidence<'a> {
                  does not help, add {DISCARD}"
             ),
         })
+    }
+
+    /// Does the same if `from` has the data of an `earlier` etcd cluster than the `named` one. With a majority, that
+    /// cluster starts again as soon as the manifest lets it, and would refute an ordinary recovery.
+    fn weigh_earlier(
+        &self,
+        request: &Request<'_>,
+        from: &NodeName,
+        best: Option<&Disk>,
+        (earlier, named): (u64, u64),
+    ) -> Result<(Option<Discards>, Option<String>), String> {
+        let members: Vec<_> = self.disks.iter().filter(|disk| disk.survives(Some(earlier))).collect();
+        let (discards, warning) = self.weigh(request, from, best.or(newest(self.file, members.iter().copied())))?;
+        let Some(names) = majority(self.in_force(), self.file, &members) else { return Ok((discards, warning)) };
+        if request.source != Source::Member && self.disks.iter().all(|disk| !disk.is_old_release) {
+            return Ok((Some(Discards::LiveCluster), warning));
+        }
+        Err(format!(
+            "{names} are a majority of the earlier etcd cluster {earlier:016x}, which needs no recovery. If \
+             {named:016x} is lost for good, with all its writes, write 'formed: {{ clusterId: \"{earlier:016x}\", \
+             follows: \"{named:016x}\" }}' in 'spec.etcd' and apply that"
+        ))
     }
 
     /// Returns the master of an earlier order, which the new one has to cancel.

@@ -84,7 +84,13 @@ impl Operator {
                 self.old_files.push(self.desk.file.clone());
                 return true;
             };
-            match quoted(&why).find(|it| it.starts_with("quorate recover") || it.starts_with("quorate fetch")) {
+            let is_advice =
+                |it: &&str| ["quorate recover", "quorate fetch", "formed: {"].iter().any(|s| it.starts_with(s));
+            match quoted(&why).find(is_advice) {
+                Some(entry) if entry.starts_with("formed") => {
+                    self.set_phase(entry);
+                    break;
+                }
                 Some("quorate fetch") => self.desk.fetch().await,
                 Some(command) => {
                     let from = command.split_once("--from ").map(|(_, name)| name.parse().unwrap());

@@ -106,6 +106,65 @@ pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &m
     })
 }
 
+pub fn a_return_to_a_backup_that_cannot_begin_stops_nothing(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let desk = set_up_with_backups(lab)?;
+        let draft = "quorate recover --backup ~/store --identity ~/.ssh/id_ed25519 --discard-newer-data";
+        back_up(&desk)?;
+        lab.masters[0].etcdctl(&["put", "later", "after-the-backup"])?;
+        desk.expect(draft, 0, "from: \"m1\"")?;
+        desk.expect(&format!("{APPLY} --yes --skip m2 --skip m3"), 3, "m2, m3 are a majority")?;
+        desk.run("truncate --size 4096 restore/*/backup.db")?;
+        desk.expect(&format!("{APPLY} --yes"), 2, "the decrypted backup is damaged")?;
+
+        desk.run(&format!("quorate fetch; {draft}"))?;
+        let dated = "sed -i -E 's/(issuedAt: )2[0-9]+/\\12020/; s/(expiresAt: )2[0-9]+/\\12020/' manifest.yaml";
+        desk.expect(&format!("{dated}; {APPLY} --yes --overwrite"), 1, "has expired; discard it")?;
+
+        // The source's disk fails between the draft and its delivery.
+        desk.run(&format!("quorate fetch; {draft}"))?;
+        let data = "/var/lib/quorate-etcd";
+        let fail = format!("systemctl stop quorate-etcd; mount -B {data} {data}; mount -o remount,bind,ro {data}");
+        lab.masters[0].must("sh", &["-ec", &fail])?;
+        desk.ask(&format!("{APPLY} --yes --wait 30s"))?;
+        desk.await_output("! quorate status --on m2", "so the order is void", 90)?;
+        eventually("a write", || lab.masters[1].etcdctl(&["put", "other", "x"]).map(drop))?;
+        desk.expect(draft, 0, "from: \"m2\"")?;
+        desk.run("quorate fetch")?;
+        lab.masters[0].must("umount", &[data])?;
+        desk.await_output(&format!("{APPLY} --yes"), "is in force on 3 of 3 masters", 180)?;
+        await_health(lab, &desk)?;
+        ensure!(reads(&lab.masters[0], "later")? == "after-the-backup", "a cancelled order has lost a write");
+        Ok(())
+    })
+}
+
+pub fn a_survivor_without_pki_gets_a_new_ca_and_new_masters(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let (mut desk, skip) = (set_up(lab)?, "--yes --skip m1 --skip m3");
+        desk.run("rm -r pki seeds; ssh-keygen -R 10.20.0.11")?;
+        lab.masters[0].cut_power()?;
+        let hang = "systemctl mask --runtime quorate-reconcile; systemctl stop quorate-reconcile quorate-etcd
+            mkfifo /run/hang; mount --bind /run/hang /var/lib/quorate/etcd/reached.json";
+        lab.masters[2].must("sh", &["-ec", hang])?;
+        desk.expect("quorate recover", 1, "switch it off and try again")?;
+        lab.masters[2].cut_power()?;
+        desk.await_output("quorate recover", "now recovers etcd from m2", 120)?;
+        desk.run(&format!("{APPLY} {skip}"))?;
+
+        let pin = "quorate pki init | grep -o 'sha256:[0-9a-f]*' | head -n 1";
+        desk.run(&format!("sed -i \"s/sha256:[0-9a-f]*/$({pin})/\" manifest.yaml"))?;
+        desk.ask(&format!("{APPLY} {skip} --accept-ca-outage --wait 0s"))?;
+        lab.masters[1].must("systemctl", &["restart", "--no-block", "quorate-etcd"])?;
+        [0, 2].into_iter().try_for_each(|at| lab.masters[at].wipe())?;
+        desk.run("ssh-keygen -R 10.20.0.13")?;
+        desk.await_output(&format!("! {APPLY} --yes"), "boot m1, m3", 120)?;
+        install(lab, &mut desk, &[0, 2])?;
+        desk.expect(APPLY, 0, "is in force on 3 of 3 masters")?;
+        await_health(lab, &desk)
+    })
+}
+
 /// Signs the file as it is, and drops it on each master without the workstation's checks.
 fn drop_by_hand(lab: &Lab, desk: &Workstation) -> Result<()> {
     desk.run("quorate sign --key ~/.ssh/id_ed25519")?;

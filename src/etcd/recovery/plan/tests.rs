@@ -88,6 +88,13 @@ fn why(desired: &Desired, seen: &Observed) -> String {
     plan(desired, seen).blocked.iter().map(|blocked| blocked.why.clone()).collect::<Vec<_>>().join("; ")
 }
 
+/// Returns the marker of a master that has begun `order`.
+fn restoring(stage: Stage, order: &Desired) -> Held {
+    let Held::Marker(Marker::Recovering { cluster, begun }) = begun(stage) else { panic!() };
+    let begun = Begun { snapshot: order.recovery().unwrap().snapshot, ..begun };
+    Held::Marker(Marker::Recovering { cluster, begun })
+}
+
 #[test]
 fn the_named_master_affirms_the_loss_then_sets_aside_restores_starts_and_records() {
     let order = directive(3, false);
@@ -372,7 +379,7 @@ fn a_recovery_is_not_begun_while_another_one_of_the_same_cluster_may_be_under_wa
             assert!(decided.split(' ').next_back() == Some(decision), "{earlier:?} {snapshot}: {decided}");
             assert!(why(&order, &seen).contains(words), "{}", why(&order, &seen));
             // What was begun is finished, and the others join whatever they remember.
-            let begun = Observed { held: begun(Stage::Affirmed), unit: UnitState::Inactive, ..survivor() };
+            let begun = Observed { held: restoring(Stage::Affirmed, &order), unit: UnitState::Inactive, ..survivor() };
             assert_eq!(outline(&order, &begun), "archive");
             let other = Desired { earlier: earlier.clone(), ..directive(2, snapshot) };
             assert!(why(&other, &seen).contains("has not been recovered yet"), "{}", why(&other, &seen));

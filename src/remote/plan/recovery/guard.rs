@@ -2,12 +2,13 @@
 //! be old, and the masters may have returned since it was drafted.
 
 use super::age::Age;
-use super::remains::{Disk, majority, newest};
+use super::remains::{Disk, majority, newest, unreached_majority};
 use crate::code::Code;
 use crate::ident::NodeName;
 use crate::manifest::succession::{self, SuccessionError};
 use crate::manifest::{EtcdPhase, Manifest, Recovery};
 use crate::remote::cluster::{Cluster, Host};
+use crate::remote::status::Summary;
 
 /// The reason why the file is not delivered. `file` is its path as a word of a command.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,6 +27,12 @@ pub enum Refusal {
          other masters, and repeat this command"
     )]
     Split(u64, NodeName),
+    /// These masters would keep the cluster running that the file discards.
+    #[error(
+        "{0} are a majority and would go on with the present data; a return to a backup has to reach one of them over \
+         SSH, without --skip"
+    )]
+    Unreached(String),
     /// A master with newer data has returned.
     #[error(
         "{0} has newer data ({1}) than the recovery in the file restores; draft it again with 'quorate recover {2}'"
@@ -51,9 +58,9 @@ pub fn settled(file: &Manifest, cluster: &Cluster) -> Option<(String, String)> {
     cluster.in_force().find(|(_, found)| found.manifest.etcd == file.etcd)?;
     let source = cluster.hosts.iter().find(|host| host.master.name == order.from).and_then(Host::status);
     // Only the master that would carry the order out knows that it has not.
-    let is_void = source.is_some_and(|it| {
-        it.etcd_id() == Some(*lost) && (!order.discards_live_cluster() || it.is_blocked_by(Code::RecoveryExpired))
-    });
+    let has_ended = |it: &Summary| it.is_blocked_by(Code::RecoveryExpired) || it.is_blocked_by(Code::RecoveryNotNeeded);
+    let is_void = source.is_some_and(|it| it.etcd_id() == Some(*lost))
+        && (!order.discards_live_cluster() || cluster.hosts.iter().filter_map(Host::status).any(has_ended));
     if is_void {
         let why = format!("etcd cluster {lost:016x} has a quorum, so the recovery in force is void");
         return Some((format!("formed: {{ clusterId: \"{lost:016x}\" }}"), why));
@@ -97,6 +104,9 @@ pub fn check(
         Some(id) if *id == order.lost && live.len() == 1 => return Err(Refusal::Split(*id, order.from.clone())),
         Some(_) => return Ok(()),
         None => {}
+    }
+    if let Some(names) = unreached_majority(file, cluster).filter(|_| order.discards_live_cluster()) {
+        return Err(Refusal::Unreached(names));
     }
     let survivors: Vec<_> = disks.iter().filter(|disk| disk.survives(Some(order.lost))).collect();
     let before = cluster.oldest().filter(|it| !matches!(it.etcd, EtcdPhase::Recovery(_)));

@@ -5,6 +5,7 @@ use crate::ident::{Digest, NodeName};
 use crate::manifest::Manifest;
 use crate::manifest::host::joined;
 use crate::quorum::quorum;
+use crate::remote::cluster::Cluster;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -41,6 +42,11 @@ pub enum Data {
 }
 
 impl Disk {
+    /// Returns whether its etcd runs. Releases up to 0.6.0 do not tell.
+    pub fn runs(&self) -> bool {
+        self.age.revision.is_some()
+    }
+
     /// Returns whether it has usable data that may be of `cluster`.
     pub fn survives(&self, cluster: Option<u64>) -> bool {
         self.data == Data::Usable && self.age.cluster.is_none_or(|own| Some(own) == cluster)
@@ -70,6 +76,13 @@ pub(super) fn newest<'a>(file: &Manifest, disks: impl Iterator<Item = &'a Disk>)
         let order = other.age.compare(&best.age).unwrap_or(std::cmp::Ordering::Equal);
         if order.then(rank(other).cmp(&rank(best))).is_gt() { other } else { best }
     })
+}
+
+/// Returns the masters of `file` that cannot be given a manifest, if they are enough to keep a quorum without it.
+pub(super) fn unreached_majority(file: &Manifest, cluster: &Cluster) -> Option<String> {
+    let is_reached = |name: &NodeName| cluster.in_force().any(|(host, _)| host.master.name == *name);
+    let unreached: Vec<_> = file.voters.iter().map(|it| &it.name).filter(|name| !is_reached(name)).collect();
+    (unreached.len() >= quorum(file.voters.len())).then(|| joined(unreached, ", "))
 }
 
 /// Returns the names of the `survivors`, if they are a majority of etcd's voters. A master that `file` moves to another

@@ -91,6 +91,21 @@ fn the_newest_copy_is_chosen_and_no_advice_names_an_older_one() {
 }
 
 #[test]
+fn a_survivor_is_awaited_only_if_its_revision_decides() {
+    let file = manifest(&[FORMED]);
+    for (revision, source, is_awaited) in [
+        (None, backup(age(Some(60), 50)), true),
+        (None, backup(age(Some(60), 60)), false),
+        (None, Source::Member, false),
+        (Some(50), backup(age(Some(60), 50)), false),
+    ] {
+        let disks = &[Disk { age: age(revision, 50), ..survivor("m2", 50) }];
+        let evidence = Evidence { file: &file, cluster: &masters(&file, disks, &down()), disks, backup: None };
+        assert_eq!(evidence.awaited(source).is_some(), is_awaited, "{revision:?} {source:?}");
+    }
+}
+
+#[test]
 fn a_majority_is_counted_among_the_voters_of_etcd() {
     let addresses = |hosts: &[u8]| Some(hosts.iter().map(|host| [10, 20, 0, *host].into()).collect());
     for (voters, is_joining, expected) in [
@@ -117,6 +132,26 @@ fn a_working_cluster_is_discarded_only_on_purpose() {
     }
     let old = disks.map(|disk| Disk { is_old_release: true, ..disk });
     assert!(recover(&healthy(), &old, None, "", older, true).contains("upgrade them first"));
+}
+
+#[test]
+fn a_return_to_a_backup_needs_a_running_source_and_a_majority_that_gets_the_order() {
+    let (mut disks, older) = (["m1", "m2", "m3"].map(|name| survivor(name, 50)), backup(age(Some(40), 40)));
+    assert!(recover(&healthy(), &disks[..1], None, "", older, true).starts_with("m2, m3 are a majority"));
+    disks[0].age.revision = None;
+    assert!(recover(&healthy(), &disks, None, "m1", older, true).starts_with("m1 is no working member"));
+    let order = parse("", recover(&healthy(), &disks, None, "", older, true).as_bytes()).unwrap().manifest;
+    assert!(matches!(&order.etcd, EtcdPhase::Recovery(it) if it.from.as_str() == "m2"));
+
+    let verdict = |disks| check("", &order, &masters(&manifest(&[FORMED]), disks, &healthy()), &[], None);
+    assert_eq!(verdict(&disks[1..]), Ok(()));
+    assert_eq!(verdict(&disks[1..2]), Err(Refusal::Unreached("m1, m3".into())));
+    assert_eq!(settled(&order, &masters(&order, &disks, &healthy())), None);
+    for code in ["recovery-expired", "recovery-not-needed"] {
+        let mut status = healthy();
+        status["blocked"] = json!([{ "hold": "refused", "code": code, "what": "", "why": "", "unblock": "" }]);
+        assert_eq!(settled(&order, &masters(&order, &disks, &status)).unwrap().0, FORMED.1);
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Orders that give up a cluster which works.
 
 use super::*;
+use crate::etcd::Action;
 use crate::etcd::cluster::Edition;
 use crate::etcd::recovery::current::{choose, obstacle};
 use crate::manifest::Discards;
@@ -14,6 +15,13 @@ fn discarding(from: u8) -> Desired {
     let EtcdPhase::Recovery(order) = &mut desired.phase else { panic!() };
     order.discards = Some(Discards::LiveCluster);
     desired
+}
+
+/// Returns the marker that the plan writes first.
+fn written(order: &Desired, seen: &Observed) -> Marker {
+    let plan = crate::etcd::plan::plan(order, seen);
+    let Action::WriteMarker { marker } = &plan.steps[0].action else { panic!("{plan:?}") };
+    marker.clone()
 }
 
 #[test]
@@ -44,14 +52,43 @@ fn a_live_cluster_is_discarded_by_its_source_first_and_restored_once_it_takes_no
         (PeerSeen::NotListening, "stop WAIT"),
         (PeerSeen::Members { cluster: NEW, members: vec![voter(2)] }, "stop WAIT"),
     ] {
-        assert_eq!(outline(&discarding(2), &with(healthy(), false, Some(port))), expected);
+        let view = healthy().view.map(|view| View { generation: Some(discarding(2).generation), ..view });
+        assert_eq!(outline(&discarding(2), &with(Observed { view, ..healthy() }, false, Some(port))), expected);
     }
     for (m1, m2, expected) in
         [(of_lost(), of_lost(), "WAIT"), (silent(), silent(), "WAIT"), (silent(), PeerSeen::NotListening, "restore")]
     {
-        let seen = Observed { peers: [(name(1), m1), (name(2), m2)].into(), ..wiped(begun(Stage::Aside)) };
+        let seen =
+            Observed { peers: [(name(1), m1), (name(2), m2)].into(), ..wiped(restoring(Stage::Aside, &discarding(3))) };
         assert_eq!(outline(&discarding(3), &seen), expected);
     }
+}
+
+#[test]
+fn a_source_that_is_down_before_it_has_begun_stops_no_member() {
+    let view = healthy().view.map(|view| View { generation: None, ..view });
+    let seen = |is_refuted, view| with(Observed { view, ..healthy() }, is_refuted, Some(PeerSeen::NotListening));
+    assert_eq!(outline(&discarding(2), &seen(false, view.clone())), "refute");
+    assert_eq!(outline(&discarding(2), &seen(true, view)), "REFUSE");
+    assert!(!outline(&discarding(2), &seen(true, None)).contains("stop"));
+}
+
+#[test]
+fn a_return_to_a_backup_keeps_the_data_in_place_while_it_waits_and_ends_with_its_order() {
+    let (mut order, peers) = (discarding(3), [(name(1), of_lost()), (name(2), of_lost())].into());
+    let waiting = Observed { held: restoring(Stage::Affirmed, &order), peers, ..survivor() };
+    assert_eq!(outline(&order, &waiting), "stop WAIT");
+    let EtcdPhase::Recovery(it) = &mut order.phase else { panic!() };
+    it.expires_at = waiting.recovery.as_ref().unwrap().now;
+    assert!(matches!(written(&order, &waiting), Marker::Formed { etcd: ETCD, .. }));
+    let peers = [1, 2].map(|at| (name(at), PeerSeen::NotListening)).into();
+    assert_eq!(outline(&order, &Observed { peers, ..wiped(restoring(Stage::Aside, &order)) }), "REFUSE");
+}
+
+#[test]
+fn a_begun_recovery_restores_the_data_that_the_latest_order_names() {
+    let (order, seen) = (directive(3, true), wiped(begun(Stage::Aside)));
+    assert_eq!(Held::Marker(written(&order, &seen)), restoring(Stage::Aside, &order));
 }
 
 #[test]
