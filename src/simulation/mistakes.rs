@@ -203,6 +203,8 @@ fn a_recovery_of_a_cluster_that_has_healed_is_never_carried_out() {
     for delivery in [Apply, DropByHand] {
         live(0, 3, &[Off(0), Off(2), Draft, Heal, delivery, Isolate(1), Heal]);
     }
+    // The printed command skips the masters that have returned, and the survivor cannot reach them.
+    live(0, 3, &[Off(0), Off(2), Draft, Isolate(1), Boot(0), Boot(2), Apply]);
     live(0, 3, &[Off(0), Off(2), Draft, Heal, DropByHand, Apply, Destroy(1), Destroy(2), Draft, Apply]);
 }
 

@@ -151,9 +151,11 @@ impl Workstation {
             text = with_phase(&text, &entry).unwrap();
         }
         let file = manifests::signed(&text).get().clone();
-        let disks = if guard::needs_disks(&file, &cluster) { self.disks(&cluster) } else { Vec::new() };
+        let all = if guard::needs_evidence(&file, &cluster) { Some(self.observe(&[]).await) } else { None };
+        let disks = all.as_ref().map(|all| self.disks(all)).unwrap_or_default();
         let backup = self.backup_of(&file).map(|backup| backup.age);
-        guard::check("manifest.yaml", &file, &cluster, &disks, backup).map_err(|why| why.to_string())?;
+        guard::check("manifest.yaml", &file, all.as_ref().unwrap_or(&cluster), &disks, backup)
+            .map_err(|why| why.to_string())?;
         let is_signed = self.signed.contains_key(&file.digest);
         let folder = Folder {
             manifest: &file,

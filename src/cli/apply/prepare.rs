@@ -132,7 +132,8 @@ impl Change {
         let lacks_ca = folder.has_key && cluster.ca(folder.manifest).is_some_and(|ca| Some(ca) != folder.pki.ca);
         if lacks_ca && plan.steps.contains(&Step::CreateCa) {
             warnln!(
-                "note: '{place}' lacks the cluster's CA, so the restored cluster gets a new one; to keep it, name it with --dir"
+                "note: '{place}' lacks the cluster's CA, so the restored cluster gets a new one; to keep it, name it with --dir. \
+                 If you discard this restore, put the old ca.crt back, and remove the new ca.key, nodes/ and the seeds"
             );
         } else if lacks_ca {
             warnln!(

@@ -30,7 +30,10 @@ impl Change {
         }
         let file = &draft.manifest;
         let backup = Decrypted::ordered(&self.file, file, self.backup.as_deref()).context(Exit::Usage)?;
-        let disks = if guard::needs_disks(file, cluster) { cluster.disks().context(UNREAD_DISK)? } else { Vec::new() };
+        let needs_evidence = guard::needs_evidence(file, cluster);
+        let all = (needs_evidence && !self.skip.is_empty()).then(|| Cluster::observe(&self.login, file, &[]));
+        let cluster = all.as_ref().unwrap_or(cluster);
+        let disks = if needs_evidence { cluster.disks().context(UNREAD_DISK)? } else { Vec::new() };
         guard::check(&path, file, cluster, &disks, backup.as_ref().map(|it| it.label.age())).context(Exit::Refused)?;
         Ok(backup)
     }

@@ -178,7 +178,7 @@ impl<'a> Evidence<'a> {
         let latest = latest.unwrap_or(self.file);
         let mut ages = self.disks.iter().map(|disk| disk.age);
         match (&latest.etcd, source) {
-            (_, Source::Backup { age, generation, .. }) if generation > latest.generation => age.cluster,
+            (_, Source::Backup { age, generation, .. }) if generation >= latest.generation => age.cluster,
             (EtcdPhase::Formed { cluster_id }, _) => Some(*cluster_id),
             // The recovered cluster may have been lost before it was sealed.
             (EtcdPhase::Recovery(order), _) => {

@@ -214,7 +214,8 @@ fn the_ca_changes_only_beside_the_one_in_use() {
     let in_folder = |ca| stage(&reversed, &[with(&old, false)], ca, &using(&reversed, [0; 3])).ok();
     assert_eq!([own, Some(old.fingerprint())].map(in_folder), [Some(Stage::Pin(new.fingerprint())), None]);
     assert!(stage(&with(&old, true), &[], own, &using(&with(&old, false), [0; 3])).is_err(), "it is not applied yet");
-    let uncertified = cluster(&plain, [Some(&plain); 3], &json!({ "phase": "waiting" }));
+    let mut uncertified = cluster(&plain, [Some(&plain); 3], &json!({ "phase": "waiting" }));
+    uncertified.hosts[2].answer.as_mut().unwrap().keys.installed = None;
     assert!(stage(&plain, &[], None, &uncertified).unwrap_err().contains("change the CA at once"));
 }
 

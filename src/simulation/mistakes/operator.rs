@@ -27,6 +27,8 @@ pub(super) struct Operator {
     old_files: Vec<String>,
     /// The backup that they offered for the last draft.
     offered: Option<Backup>,
+    /// The masters that the last draft's printed command skips.
+    printed_skip: Vec<NodeName>,
 }
 
 fn quoted(text: &str) -> impl Iterator<Item = &str> {
@@ -38,7 +40,8 @@ impl Operator {
         let mut desk = Workstation::new(world, &sealed.text());
         desk.sees_store = sees_store;
         let (masters, ledger) = (sealed.masters.len(), Ledger::open(world, sealed.formed.unwrap()));
-        Self { masters, ledger, world: world.clone(), old_files: vec![desk.file.clone()], desk, offered: None }
+        let old_files = vec![desk.file.clone()];
+        Self { masters, ledger, world: world.clone(), old_files, desk, offered: None, printed_skip: Vec::new() }
     }
 
     fn order(&self) -> Option<Recovery> {
@@ -80,9 +83,14 @@ impl Operator {
             self.offered = options.backup.clone().or(self.offered.take());
             let said = self.desk.recover(&options).await;
             self.world.tell("*", format_args!("recover: {said:?}"));
-            let Err(why) = said else {
-                self.old_files.push(self.desk.file.clone());
-                return true;
+            let why = match said {
+                Err(why) => why,
+                Ok(steps) => {
+                    let is_skipped = |name: &NodeName| steps.iter().any(|it| it.contains(&format!("--skip {name}")));
+                    self.printed_skip = (0..self.masters).map(manifests::name).filter(is_skipped).collect();
+                    self.old_files.push(self.desk.file.clone());
+                    return true;
+                }
             };
             let is_advice =
                 |it: &&str| ["quorate recover", "quorate fetch", "formed: {"].iter().any(|s| it.starts_with(s));
@@ -104,9 +112,10 @@ impl Operator {
         false
     }
 
-    /// Applies the file, skips the masters that are off, and seals a finished recovery.
+    /// Applies the file, skips the masters that are off or that `recover` named, and seals a finished recovery.
     pub(super) async fn apply(&mut self) {
-        let skip: Vec<NodeName> = self.are_on(false).into_iter().map(manifests::name).collect();
+        let printed = std::mem::take(&mut self.printed_skip);
+        let skip: Vec<NodeName> = self.are_on(false).into_iter().map(manifests::name).chain(printed).collect();
         for _ in 0..TRIES {
             let overwrites = self.order().is_none() && self.world.with(|state| state.chance.once_in(4));
             let prepared = self.desk.prepare(&skip, overwrites).await;

@@ -188,6 +188,11 @@ pub fn a_draft_or_an_old_id_stops_no_cluster_that_works(lab: &mut Lab) -> Result
         desk.await_output("quorate recover", "To discard this draft", 120)?;
         heal(lab)?;
         desk.expect(&format!("{APPLY} --yes"), 3, "discard that draft with 'quorate fetch manifest.yaml'")?;
+        lab.masters[1].must("ip", &["route", "add", "blackhole", "10.20.0.11"])?;
+        lab.masters[1].must("ip", &["route", "add", "blackhole", "10.20.0.13"])?;
+        desk.await_output("! quorate status --on m2", "no quorum", 90)?;
+        desk.expect(&format!("{APPLY} --yes --skip m1 --skip m3"), 3, "has a quorum, so the recovery")?;
+        lab.masters[1].must("ip", &["route", "flush", "type", "blackhole"])?;
 
         drop_by_hand(lab, &desk)?;
         desk.await_output("! quorate status --on m2", "void", 90)?;

@@ -14,8 +14,12 @@ const INSTEAD: &str = "the manifest cancels the recovery that began here";
 
 /// Returns the next step of the recovery that this master has begun.
 pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Marker>, begun: &Begun) -> Turn {
+    let has_restored = (begun.stage, &seen.data) == (Stage::Aside, &DataDirectory::HasWal);
+    // A restored backup has the record of the recovery before it.
+    let own = restored(seen).filter(|_| has_restored).map(|it| it.etcd);
     let other = |view: &&View| {
-        view.recovered.as_ref().is_some_and(|it| it.nonce != begun.nonce && it.given_up.contains(&begun.lost))
+        own != Some(view.cluster)
+            && view.recovered.as_ref().is_some_and(|it| it.nonce != begun.nonce && it.given_up.contains(&begun.lost))
     };
     if let Some(view) = seen.view.as_ref().filter(other) {
         // Another master's recovery of the same cluster was signed later and succeeded: this one is over.
@@ -36,7 +40,6 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
     }
     let why = format!("the recovery of etcd cluster {:x} is under way", begun.lost);
     // The lost masters may have returned while this one was off. Restored data may have taken writes, so it goes on.
-    let has_restored = (begun.stage, &seen.data) == (Stage::Aside, &DataDirectory::HasWal);
     if let Some(turn) = desired.recovery().filter(|_| !has_restored).and_then(|it| held_up(desired, seen, begun, it)) {
         return turn;
     }

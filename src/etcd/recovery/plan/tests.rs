@@ -289,6 +289,14 @@ fn runs_alone(held: Held, cluster: u64, by: u8) -> Observed {
     }
 }
 
+#[test]
+fn a_restored_backup_with_the_record_of_an_earlier_recovery_is_kept() {
+    let mut seen = runs_alone(begun(Stage::Aside), NEW, 2);
+    seen.view.as_mut().unwrap().recovered = other_recovery().unwrap().recovered;
+    let steps = plan(&directive(3, false), &seen).steps;
+    assert!(matches!(steps[0].action, crate::etcd::Action::Recovery(crate::etcd::RecoveryStep::Record { .. })));
+}
+
 /// The exploration's case: generation 2 recovered from m3, generation 3 recovers the same lost cluster from m2.
 #[test]
 fn a_recovery_that_a_later_directive_ends_leaves_one_cluster_however_far_it_was() {

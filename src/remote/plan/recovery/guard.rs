@@ -72,8 +72,9 @@ pub fn settled(file: &Manifest, cluster: &Cluster) -> Option<(String, String)> {
     Some((format!("formed: {{ clusterId: \"{recovered:016x}\", follows: \"{lost:016x}\" }}"), why))
 }
 
-/// Returns whether [`check`] needs the masters' disks: the file has a recovery that its master has not got yet.
-pub fn needs_disks(file: &Manifest, cluster: &Cluster) -> bool {
+/// Returns whether the file has a recovery of a lost cluster that its master has not got yet. [`check`] then needs the
+/// masters' disks, and the answers of skipped masters too: they may have returned since the draft.
+pub fn needs_evidence(file: &Manifest, cluster: &Cluster) -> bool {
     let EtcdPhase::Recovery(order) = &file.etcd else { return false };
     !order.discards_live_cluster()
         && !cluster.in_force().any(|(host, found)| host.master.name == order.from && found.manifest.etcd == file.etcd)

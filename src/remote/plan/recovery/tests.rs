@@ -91,6 +91,16 @@ fn the_newest_copy_is_chosen_and_no_advice_names_an_older_one() {
 }
 
 #[test]
+fn a_backup_from_before_the_seal_of_a_recovery_names_the_recovered_cluster() {
+    let drafted = recover(&down(), &[survivor("m2", 50)], None, "", Source::Member, false);
+    let file = parse("", drafted.as_bytes()).unwrap().manifest;
+    let age = Age { cluster: Some(0xcd), ..age(Some(60), 100) };
+    let source = Source::Backup { digest: Digest::of(b""), age, generation: file.generation };
+    let evidence = Evidence { file: &file, cluster: &masters(&file, &[], &down()), disks: &[], backup: None };
+    assert_eq!(choose(&evidence, &Request { command: "", from: None, source, discards: false }).unwrap().lost, 0xcd);
+}
+
+#[test]
 fn a_survivor_is_awaited_only_if_its_revision_decides() {
     let file = manifest(&[FORMED]);
     for (revision, source, is_awaited) in [
