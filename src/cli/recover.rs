@@ -13,7 +13,6 @@ use crate::remote::plan::recovery::remains::Disk;
 use crate::remote::plan::recovery::{Choice, Evidence, Request, Source, Stored, choose, lacks_keys};
 use crate::remote::poll::{Poll, poll};
 use crate::remote::recovery::UNREAD_DISK;
-use crate::remote::ssh::together;
 use crate::remote::{self, word};
 use crate::trust::envelope::Envelope;
 use crate::{durable, foreign};
@@ -146,10 +145,7 @@ fn newest_backup(draft: &Draft, cluster: &Cluster) -> Option<Stored> {
     let mut found: Vec<_> = local
         .map(|it| Stored { age: it.label.age(), options: format!("--backup {}", word(&foreign::path(&it.path))) })
         .collect();
-    let servers: Vec<_> =
-        cluster.in_force().filter(|(host, found)| found.manifest.backup_of(&host.master).is_some()).collect();
-    let listed: Vec<_> =
-        together(&servers, |(host, _)| host.connection.newest_backup()).into_iter().flatten().collect();
+    let listed = cluster.newest_backups();
     if let Some(backup) = &draft.manifest.backup {
         let store = match &backup.to {
             Store::Directory(directory) if directory.is_dir() => word(&foreign::path(directory)),
@@ -157,13 +153,15 @@ fn newest_backup(draft: &Draft, cluster: &Cluster) -> Option<Stored> {
             Store::Bucket(_) => word(&foreign::path(&draft.path)),
         };
         if listed.is_empty() {
-            sayln!("backups: unknown, as no master can list them; compare with 'quorate backup list {store}'");
+            sayln!(
+                "backups: unknown in the store, as no master can list it; compare with 'quorate backup list {store}'"
+            );
         }
         if !listed.is_empty() && listed.iter().all(Option::is_none) {
             sayln!("backups: the masters that answer see no proven one in their store");
         }
         let options = format!("--backup {store} --identity KEY");
-        found.extend(listed.iter().flatten().map(|label| Stored { age: label.age(), options: options.clone() }));
+        found.extend(listed.iter().flatten().map(|age| Stored { age: *age, options: options.clone() }));
     }
     let newest = found.into_iter().reduce(|best, other| if other.age.time > best.age.time { other } else { best });
     newest.inspect(|it| sayln!("the newest known backup: {}", it.age))

@@ -40,7 +40,7 @@ pub(super) fn beginning(path: &Path, most: u64) -> Result<Vec<u8>> {
         Box::new(std::io::stdin())
     } else {
         let hint = if path == Path::new("manifest.yaml") && !path.exists() {
-            "; begin with 'quorate init > manifest.yaml'"
+            "; begin with 'quorate init > manifest.yaml', or for an existing cluster, 'quorate fetch --from ADDRESS'"
         } else {
             ""
         };

@@ -80,6 +80,14 @@ impl Cluster {
         let hosts: Vec<_> = self.hosts.iter().filter(|host| host.answer.is_ok()).collect();
         together(&hosts, |host| disk(host)).into_iter().collect()
     }
+
+    /// Returns the age of the newest proven backup, as each master that can list its store sees it.
+    pub fn newest_backups(&self) -> Vec<Option<Age>> {
+        let servers: Vec<_> =
+            self.in_force().filter(|(host, found)| found.manifest.backup_of(&host.master).is_some()).collect();
+        let listed = together(&servers, |(host, _)| host.connection.newest_backup()).into_iter().flatten();
+        listed.map(|label| label.as_ref().map(Label::age)).collect()
+    }
 }
 
 fn disk(host: &Host) -> Result<Disk> {
@@ -118,7 +126,7 @@ fn disk(host: &Host) -> Result<Disk> {
 
 impl Connection {
     /// Returns the newest proven backup in the store of the master's manifest.
-    pub fn newest_backup(&self) -> Result<Option<Label>> {
+    fn newest_backup(&self) -> Result<Option<Label>> {
         let words = ["timeout", "--kill-after=1", &LISTED_WITHIN_S.to_string(), "quorate", "backup", "newest"];
         self.answer_within(Limit::of(super::ssh::ORDINARY), &words, &[])
     }

@@ -107,6 +107,10 @@ impl Workstation {
         answering.map(|host| self.world.with(|state| disk(state, host))).collect()
     }
 
+    fn stored(&self) -> Option<Age> {
+        self.world.with(|state| state.backups.last().map(|it| it.age)).filter(|_| self.sees_store)
+    }
+
     fn refuse_outdated(&self, cluster: &Cluster) -> Result<(), String> {
         let (file, Some((_, found))) = (&self.manifest(), cluster.newest()) else { return Ok(()) };
         let file = File { written: file, merged: file, base: None, checkout: None };
@@ -124,8 +128,7 @@ impl Workstation {
     pub(super) async fn recover(&mut self, options: &Options) -> Result<Vec<String>, String> {
         let cluster = self.observe(&[]).await;
         self.refuse_outdated(&cluster)?;
-        let stored = self.world.with(|state| state.backups.last().map(|it| it.age)).filter(|_| self.sees_store);
-        let stored = stored.map(|age| Stored { age, options: "--backup STORE".into() });
+        let stored = self.stored().map(|age| Stored { age, options: "--backup STORE".into() });
         let source = options.backup.as_ref().map_or(Source::Member, |&Backup { digest, age, generation, .. }| {
             Source::Backup { digest, age, generation }
         });
@@ -153,8 +156,9 @@ impl Workstation {
         let file = manifests::signed(&text).get().clone();
         let all = if guard::needs_evidence(&file, &cluster) { Some(self.observe(&[]).await) } else { None };
         let disks = all.as_ref().map(|all| self.disks(all)).unwrap_or_default();
-        let backup = self.backup_of(&file).map(|backup| backup.age);
-        guard::check("manifest.yaml", &file, all.as_ref().unwrap_or(&cluster), &disks, backup)
+        let named = self.backup_of(&file).map(|backup| backup.age);
+        let copies = guard::Copies { disks, stored: self.stored().into_iter().collect(), named };
+        guard::check("manifest.yaml", &file, all.as_ref().unwrap_or(&cluster), &copies)
             .map_err(|why| why.to_string())?;
         let is_signed = self.signed.contains_key(&file.digest);
         let folder = Folder {

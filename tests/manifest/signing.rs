@@ -159,7 +159,8 @@ fn a_newcomer_is_led_from_nothing_to_a_signed_manifest() {
     let said = |arguments: &[&str]| String::from_utf8(quorate(place.path(), arguments).stderr).unwrap();
     assert_eq!(
         said(&["check"]),
-        "quorate: usage: cannot open 'manifest.yaml'; begin with 'quorate init > manifest.yaml': No such file or \
+        "quorate: usage: cannot open 'manifest.yaml'; begin with 'quorate init > manifest.yaml', or for an existing \
+         cluster, 'quorate fetch --from ADDRESS': No such file or \
          directory (os error 2)\n"
     );
     assert_eq!(

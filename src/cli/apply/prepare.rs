@@ -158,7 +158,10 @@ impl Change {
                     signed.bundle(&self.pki, &host.master, Stale::Warn)?;
                 }
                 (Supply::NoCa, None) if lacks_ca && host.installed().is_none() => {
-                    warnln!("warning: {name} has no certificate and gets none; add '--skip {name}' not to wait for it");
+                    warnln!(
+                        "warning: {name} gets no certificate, so if it is blank, it cannot join; add '--skip {name}', and \
+                         afterwards change the CA at once, as the end of 'quorate help trust' says"
+                    );
                 }
                 _ => {}
             }

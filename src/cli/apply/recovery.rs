@@ -33,8 +33,12 @@ impl Change {
         let needs_evidence = guard::needs_evidence(file, cluster);
         let all = (needs_evidence && !self.skip.is_empty()).then(|| Cluster::observe(&self.login, file, &[]));
         let cluster = all.as_ref().unwrap_or(cluster);
-        let disks = if needs_evidence { cluster.disks().context(UNREAD_DISK)? } else { Vec::new() };
-        guard::check(&path, file, cluster, &disks, backup.as_ref().map(|it| it.label.age())).context(Exit::Refused)?;
+        let mut copies = guard::Copies { named: backup.as_ref().map(|it| it.label.age()), ..Default::default() };
+        if needs_evidence {
+            copies.disks = cluster.disks().context(UNREAD_DISK)?;
+            copies.stored = cluster.newest_backups().into_iter().flatten().collect();
+        }
+        guard::check(&path, file, cluster, &copies).context(Exit::Refused)?;
         Ok(backup)
     }
 }

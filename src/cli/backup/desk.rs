@@ -351,7 +351,7 @@ pub(super) fn verify(args: &FileArgs, json: bool) -> Result<Exit> {
         }
         None => sayln!("its '.json' record is missing, so its cluster and time are unknown"),
     }
-    sayln!("to restore it, put this into the manifest:");
+    sayln!("'quorate recover --backup FILE --identity KEY' restores it, or put this into the manifest:");
     directive(record.as_ref(), &written);
     Ok(Exit::Fine)
 }

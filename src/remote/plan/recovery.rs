@@ -257,7 +257,8 @@ impl<'a> Evidence<'a> {
             _ => request.discards,
         };
         if is_meant {
-            let is_understood = survivor.is_some() && self.disks.iter().all(|disk| !disk.is_old_release);
+            let is_guarded = survivor.is_some() || !matches!(request.source, Source::Backup { .. });
+            let is_understood = is_guarded && self.disks.iter().all(|disk| !disk.is_old_release);
             return Ok((is_understood.then_some(Discards::NewerData), Some(why)));
         }
         Err(match is_known {

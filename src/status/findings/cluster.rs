@@ -14,6 +14,11 @@ pub(super) fn etcd(status: &Status) -> Option<Finding> {
         Some(Finding { code, verdict, part: Some(Part::Etcd), what: what.into(), why: why.into(), remedy })
     };
     match &status.etcd {
+        // This master has no data, and the manifest names a cluster that no other master runs.
+        EtcdStatus::Unformed if let Some(waiting) = status.blocked.iter().find(|it| it.code == Code::NoQuorum) => {
+            let remedy = "bring back masters that have etcd's data. If there are none: 'quorate help recovery'";
+            finding(Code::NoQuorum, Verdict::Down, "etcd has no quorum", &waiting.why, remedy.into())
+        }
         EtcdStatus::Unformed | EtcdStatus::Quorate { .. } => None,
         EtcdStatus::NoQuorum { why } => {
             let all = status.masters.len();
@@ -252,6 +257,18 @@ mod tests {
     use super::*;
     use crate::pki::serving::Seen;
     use crate::status::ApiServerStatus;
+
+    #[test]
+    fn a_sealed_cluster_that_no_master_runs_is_down() {
+        let document = include_str!("../../../tests/status/cases/probe-failing/status.json");
+        let mut status = Status { etcd: EtcdStatus::Unformed, ..serde_json::from_str(document).unwrap() };
+        assert!(etcd(&status).is_none());
+        let blocked = serde_json::json!([
+            { "part": "etcd", "hold": "waiting", "code": "no-quorum", "what": "", "why": "", "unblock": "" }
+        ]);
+        status.blocked = serde_json::from_value(blocked).unwrap();
+        assert_eq!(etcd(&status).unwrap().verdict, Verdict::Down);
+    }
 
     #[test]
     fn only_the_api_probe_of_a_master_without_a_control_plane_suggests_kubernetes_up() {

@@ -33,11 +33,11 @@ pub enum Refusal {
          SSH, without --skip"
     )]
     Unreached(String),
-    /// A master with newer data has returned.
+    /// A master with newer data has returned, or a newer backup was taken.
     #[error(
         "{0} has newer data ({1}) than the recovery in the file restores; draft it again with 'quorate recover {2}'"
     )]
-    Newer(NodeName, Age, String),
+    Newer(String, Age, String),
     /// The file names another cluster than the one that works, and the remedy for that.
     #[error(
         "the file gives up etcd cluster {0:016x}, which has a quorum; {1}. If a recovery has replaced that cluster, \
@@ -73,25 +73,30 @@ pub fn settled(file: &Manifest, cluster: &Cluster) -> Option<(String, String)> {
 }
 
 /// Returns whether the file has a recovery of a lost cluster that its master has not got yet. [`check`] then needs the
-/// masters' disks, and the answers of skipped masters too: they may have returned since the draft.
+/// [`Copies`], and the answers of skipped masters too: they may have returned since the draft.
 pub fn needs_evidence(file: &Manifest, cluster: &Cluster) -> bool {
     let EtcdPhase::Recovery(order) = &file.etcd else { return false };
     !order.discards_live_cluster()
         && !cluster.in_force().any(|(host, found)| host.master.name == order.from && found.manifest.etcd == file.etcd)
 }
 
-/// Checks the phase of `file`, which is at `path`. `backup` is the age of the backup that it names, if that is at hand.
+/// The copies of etcd's data that a recovery is compared with.
+#[derive(Debug, Default)]
+pub struct Copies {
+    /// The masters' own.
+    pub disks: Vec<Disk>,
+    /// The newest backups in their stores.
+    pub stored: Vec<Age>,
+    /// The backup that the file names, if it is at hand.
+    pub named: Option<Age>,
+}
+
+/// Checks the phase of `file`, which is at `path`.
 ///
 /// # Errors
 /// It would stop a working cluster or lose newer data.
-pub fn check(
-    path: &str,
-    file: &Manifest,
-    cluster: &Cluster,
-    disks: &[Disk],
-    backup: Option<Age>,
-) -> Result<(), Refusal> {
-    let live = cluster.etcd_ids();
+pub fn check(path: &str, file: &Manifest, cluster: &Cluster, copies: &Copies) -> Result<(), Refusal> {
+    let (live, disks) = (cluster.etcd_ids(), &copies.disks);
     let order = match &file.etcd {
         EtcdPhase::Genesis => return Ok(()),
         EtcdPhase::Formed { cluster_id } => return check_id(path, file, cluster, *cluster_id),
@@ -116,11 +121,14 @@ pub fn check(
     }
     // An order for an older release cannot say that it discards newer data on purpose.
     let may_discard = order.discards.is_some() || disks.iter().any(|disk| disk.is_old_release);
-    let is_newer = |it: &&Disk| {
-        (order.snapshot.is_some() || it.name != order.from) && !source_age(order, disks, backup).covers(&it.age)
-    };
-    match newest(file, survivors.into_iter().filter(is_newer)).filter(|_| !may_discard) {
-        Some(it) => Err(Refusal::Newer(it.name.clone(), it.age, path.into())),
+    let source = source_age(order, disks, copies.named);
+    let is_newer = |it: &&Disk| (order.snapshot.is_some() || it.name != order.from) && !source.covers(&it.age);
+    let survivor = newest(file, survivors.into_iter().filter(is_newer)).map(|it| (it.name.to_string(), it.age));
+    // A restored backup leaves the others in the store, and a master that is off has no age to compare.
+    let is_comparable = order.backup.is_none() && disks.iter().any(|disk| disk.name == order.from);
+    let stored = copies.stored.iter().find(|age| is_comparable && !source.covers(age));
+    match survivor.or(stored.map(|age| ("a backup".into(), *age))).filter(|_| !may_discard) {
+        Some((what, age)) => Err(Refusal::Newer(what, age, path.into())),
         None => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-use super::guard::{Refusal, check, settled};
+use super::guard::{Copies, Refusal, check, settled};
 use super::*;
 use crate::manifest::parse::parse;
 use crate::remote::plan::tests::{FORMED, cluster, healthy, manifest, names, text};
@@ -153,7 +153,7 @@ fn a_return_to_a_backup_needs_a_running_source_and_a_majority_that_gets_the_orde
     let order = parse("", recover(&healthy(), &disks, None, "", older, true).as_bytes()).unwrap().manifest;
     assert!(matches!(&order.etcd, EtcdPhase::Recovery(it) if it.from.as_str() == "m2"));
 
-    let verdict = |disks| check("", &order, &masters(&manifest(&[FORMED]), disks, &healthy()), &[], None);
+    let verdict = |disks| check("", &order, &masters(&manifest(&[FORMED]), disks, &healthy()), &Copies::default());
     assert_eq!(verdict(&disks[1..]), Ok(()));
     assert_eq!(verdict(&disks[1..2]), Err(Refusal::Unreached("m1, m3".into())));
     assert_eq!(settled(&order, &masters(&order, &disks, &healthy())), None);
@@ -187,7 +187,8 @@ fn a_draft_is_checked_again_before_its_delivery() {
         parse("", text.as_bytes()).unwrap().manifest
     };
     let verdict = |file: &Manifest, disks: &[Disk], status: &Value, backup| {
-        check("m.yaml", file, &masters(&before, disks, status), disks, backup).map_err(|why| why.to_string())
+        let copies = Copies { disks: disks.to_vec(), stored: Vec::new(), named: backup };
+        check("m.yaml", file, &masters(&before, disks, status), &copies).map_err(|why| why.to_string())
     };
     let (order, alone, older) = (drafted(Source::Member, false), [m2.clone()], age(Some(40), 40));
     assert_eq!(verdict(&order, &alone, &down(), None), Ok(()));
@@ -200,11 +201,21 @@ fn a_draft_is_checked_again_before_its_delivery() {
     assert_eq!(verdict(&on_purpose, &alone, &down(), Some(older)), Ok(()));
     assert!(verdict(&on_purpose, &alone, &healthy(), Some(older)).is_err(), "it discards a survivor, not a cluster");
 
+    let newer = age(Some(60), 60);
+    let beside = |file: &Manifest, stored| {
+        let copies = Copies { disks: alone.to_vec(), stored: vec![stored], named: None };
+        check("m.yaml", file, &masters(&before, &alone, &down()), &copies)
+    };
+    assert_eq!(beside(&order, older), Ok(()));
+    assert_eq!(beside(&order, newer), Err(Refusal::Newer("a backup".into(), newer, "m.yaml".into())));
+    let in_spite = recover(&down(), &alone, Some(newer), "", Source::Member, true);
+    assert_eq!(beside(&parse("", in_spite.as_bytes()).unwrap().manifest, newer), Ok(()));
+
     // Only the master that would carry the order out knows that it has not.
     assert_eq!(settled(&order, &masters(&order, &alone, &healthy())).unwrap().0, FORMED.1);
     let others = masters(&order, &[survivor("m1", 50)], &healthy());
     assert_eq!(settled(&order, &others), None);
-    assert_eq!(check("", &order, &others, &[], None), Err(Refusal::Split(LOST, names("m2").remove(0))));
+    assert_eq!(check("", &order, &others, &Copies::default()), Err(Refusal::Split(LOST, names("m2").remove(0))));
 }
 
 #[test]
@@ -214,10 +225,10 @@ fn no_cluster_id_gives_up_a_cluster_that_has_a_quorum() {
     for (generation, follows) in [(2, None), (2, Some(LOST)), (9, Some(LOST)), (9, Some(0xef))] {
         let etcd = EtcdPhase::Formed { cluster_id: 0xcd };
         let file = Manifest { generation: Generation(generation), etcd, follows, ..before.clone() };
-        let refusal = check("m.yaml", &file, &running, &[], None).unwrap_err().to_string();
+        let refusal = check("m.yaml", &file, &running, &Copies::default()).unwrap_err().to_string();
         assert!(refusal.contains("run 'quorate fetch m.yaml'") && !refusal.contains("follows"), "{refusal}");
     }
-    assert_eq!(check("", &before, &running, &[], None), Ok(()));
+    assert_eq!(check("", &before, &running, &Copies::default()), Ok(()));
 }
 
 #[test]
