@@ -7,7 +7,7 @@ mod operator;
 use super::laws::Law;
 use super::manifests::Intent;
 use super::workstation::{Backup, Options, revision};
-use super::{Shared, World, faults, life, returned, story};
+use super::{Shared, State, World, faults, life, returned, story};
 use crate::ident::Digest;
 use crate::remote::plan::recovery::age::Age;
 use operator::Operator;
@@ -46,6 +46,8 @@ enum Event {
     OldId(bool),
     /// They sign the file and drop it on every master that is on, as a seed or a URL does.
     DropByHand,
+    /// They go back to the backup, and m1 loses its power as soon as it has restored that. The order then expires.
+    LoseSource,
     /// The next event comes within seconds, and may interrupt the work of the last.
     Hurry,
 }
@@ -86,6 +88,21 @@ async fn happen(world: &Shared, operator: &mut Operator, event: Event) {
             if backup.is_some() && operator.recover(Options { backup, discards, from: None }).await && discards {
                 operator.apply().await;
             }
+        }
+        LoseSource => {
+            let backup = world.with(|state| state.backups.last().cloned());
+            assert!(operator.recover(Options { backup, discards: true, from: None }).await);
+            let old = operator.ledger.healthy();
+            let cut = async {
+                let is_restored = |state: &mut State| state.etcd.shown(0).is_some_and(|(id, _)| Some(id) != old);
+                while !world.with(is_restored) {
+                    sleep(Duration::from_millis(5)).await;
+                }
+                life::power_off(world, 0);
+            };
+            tokio::join!(tokio::time::timeout(SETTLES, cut), operator.apply()).0.unwrap();
+            sleep(8 * SETTLES).await;
+            operator.ledger.go_on_with(old);
         }
         Apply => operator.apply().await,
         Edit => {
@@ -236,6 +253,19 @@ fn an_old_majority_with_the_new_manifest_serves_again_if_the_recovered_master_is
         let recovered = [Off(0), Off(2), Draft, Apply, Apply, backup, Off(1)];
         live(seed, 3, &[&recovered[..], &[Boot(0), Apply, Boot(2), Apply, Destroy(1)]].concat());
     }
+}
+
+#[test]
+fn a_source_that_returns_after_the_end_of_its_order_replaces_nothing() {
+    live(0, 3, &[TakeBackup, Edit, LoseSource, Edit]);
+    for seed in 0..3 {
+        live(seed, 3, &[TakeBackup, Edit, LoseSource, Boot(0)]);
+    }
+}
+
+#[test]
+fn a_survivor_is_not_overlooked_under_a_wrong_cluster_id() {
+    live(0, 3, &[TakeBackup, Destroy(0), Destroy(2), Apply, OldId(true), Apply, DraftFromBackup, Apply]);
 }
 
 #[test]

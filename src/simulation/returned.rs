@@ -106,7 +106,7 @@ fn they_join_after_missing_two_recoveries() {
 }
 
 #[test]
-fn a_running_old_majority_stops_when_the_manifest_or_the_survivor_arrives() {
+fn a_running_old_majority_stops_only_when_it_sees_the_recovered_cluster() {
     for (masters, lost) in [(3, &[0, 2][..]), (5, &[0, 2, 3, 4])] {
         for manifest_first in [true, false] {
             among(masters, 0, async |seat| {
@@ -119,16 +119,17 @@ fn a_running_old_majority_stops_when_the_manifest_or_the_survivor_arrives() {
                 sleep(SETTLES).await;
                 assert!(world.with(|state| state.votes(0)), "the old cluster has a quorum");
                 if manifest_first {
-                    deliver(world, lost)
+                    deliver(world, lost);
+                    sleep(SETTLES).await;
+                    assert!(world.with(|state| state.etcd.read(0).is_ok()), "the id in the manifest may be wrong");
+                    boot(world, &[SURVIVOR]);
+                    sleep(SETTLES).await;
+                    world.with(|state| state.laws = laws);
                 } else {
-                    boot(world, &[SURVIVOR])
-                }
-                assert_stopped(world, lost, old).await;
-                world.with(|state| state.laws = laws);
-                if manifest_first {
-                    boot(world, &[SURVIVOR])
-                } else {
-                    deliver(world, lost)
+                    boot(world, &[SURVIVOR]);
+                    assert_stopped(world, lost, old).await;
+                    world.with(|state| state.laws = laws);
+                    deliver(world, lost);
                 }
                 assert_joined(world, lost, old).await;
             });

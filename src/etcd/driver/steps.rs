@@ -50,7 +50,7 @@ impl Task<'_> {
             Action::Recovery(step) => match step {
                 RecoveryStep::Affirm { lost, member, snapshot } => self.affirm(*lost, *member, *snapshot).await,
                 RecoveryStep::Record { etcd, member, begun } => self.record_recovery(*etcd, *member, begun).await,
-                RecoveryStep::Refute { .. } => self.node.refute(&self.desired.phase),
+                RecoveryStep::Refute { .. } => self.refute().await,
                 RecoveryStep::Restore { .. } => Ok(()),
             },
             Action::Unit(_) | Action::Render { .. } | Action::NoteFormers { .. } => Ok(()),

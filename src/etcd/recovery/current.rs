@@ -4,6 +4,7 @@
 use crate::code::Code;
 use crate::etcd::cluster::View;
 use crate::etcd::{Desired, Observed};
+use crate::ident::NodeName;
 use crate::manifest::EtcdPhase;
 use crate::plan::Blocked;
 use crate::systemd::UnitState;
@@ -41,12 +42,14 @@ pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
             "this master archiving its data",
         )),
         (Some(view), _) if is_successor(desired, view, own) => Some(outdated_manifest(view, own)),
-        (Some(view), EtcdPhase::Formed { cluster_id }) if view.cluster == *cluster_id => {
+        (Some(view), _)
+            if is_named(desired, view) && desired.recovery().is_none_or(|it| is_made_by(view, &it.from)) =>
+        {
             Some(Code::DataOfOtherCluster.refused(
                 STOPPED,
                 format!(
-                    "this master's data is of etcd cluster {own:x}; {} runs {cluster_id:x}, which the manifest names",
-                    view.from
+                    "this master's data is of etcd cluster {own:x}; {} runs {:x}, which the manifest names",
+                    view.from, view.cluster
                 ),
                 "run 'quorate etcd archive --yes' here; this master then joins as a new member",
             ))
@@ -86,6 +89,10 @@ pub fn is_successor(desired: &Desired, view: &View, cluster: u64) -> bool {
         None => view.replaces(cluster) && view.generation > Some(desired.generation),
     };
     is_later || (view.replaces(cluster) && is_named(desired, view))
+}
+
+fn is_made_by(view: &View, master: &NodeName) -> bool {
+    view.recovered.as_ref().is_some_and(|recovered| recovered.by.as_ref() == Some(master))
 }
 
 /// Returns whether the manifest names this cluster, or the recovery that made it.

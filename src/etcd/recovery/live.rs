@@ -4,7 +4,7 @@
 use super::RECOVER;
 use crate::code::Code;
 use crate::etcd::cluster::PeerSeen;
-use crate::etcd::{Action, Desired, Observed, RecoveryStep};
+use crate::etcd::{Action, Desired, Local, Observed, RecoveryStep};
 use crate::manifest::{EtcdPhase, Recovery};
 use crate::plan::{Blocked, Plan};
 use crate::quorum::quorum;
@@ -18,7 +18,12 @@ const DRAFT_AGAIN: &str = "run 'quorate apply --key KEY', which cancels the orde
 pub(super) fn refutation(desired: &Desired, seen: &Observed, given_up: u64) -> Option<Plan<Action>> {
     let is_judge = match desired.recovery() {
         None => true,
-        Some(order) if order.discards_live_cluster() => order.from != desired.me && has_source_failed(desired, seen),
+        Some(order) if order.discards_live_cluster() => {
+            // Another master has refuted it, or has a later manifest.
+            let is_outdated = seen.view.as_ref().is_some_and(|view| view.edition > Some(desired.edition()));
+            let has_ended = has_source_failed(desired, seen) || expiry(seen, order).is_some();
+            is_outdated || (order.from != desired.me && has_ended)
+        }
         // Another master cannot tell a mistaken recovery from one that has finished behind a partition.
         Some(order) => order.from == desired.me,
     };
@@ -30,10 +35,12 @@ pub(super) fn refutation(desired: &Desired, seen: &Observed, given_up: u64) -> O
     })
 }
 
-/// Returns whether the source's etcd is down although it has not begun. It records its beginning before it stops.
+/// Returns whether the source's etcd is down although it has not begun. It records its beginning before it stops,
+/// unless an alarm makes etcd refuse all writes.
 fn has_source_failed(desired: &Desired, seen: &Observed) -> bool {
     seen.recovery.as_ref().is_some_and(|it| it.source_port == Some(PeerSeen::NotListening))
         && seen.view.as_ref().is_some_and(|view| view.generation != Some(desired.generation))
+        && !matches!(&seen.local, Local::Answers(status) if !status.alarms.is_empty())
 }
 
 /// Returns the refusal of a refuted order, which gives up the cluster `live`.
@@ -50,7 +57,7 @@ pub(super) fn refusal(desired: &Desired, seen: &Observed, live: u64) -> Option<B
         ),
         EtcdPhase::Recovery(order) if order.discards_live_cluster() => Code::RecoveryNotNeeded.refused(
             RECOVER,
-            format!("etcd on {} was down before it had checked the backup, so the order is void", order.from),
+            format!("the order is void: it has expired, or etcd on {} was down before it began", order.from),
             DRAFT_AGAIN,
         ),
         _ => Code::RecoveryNotNeeded.refused(
@@ -87,6 +94,17 @@ pub(super) fn expiry(seen: &Observed, order: &Recovery) -> Option<Blocked> {
         let why = format!("'spec.etcd.recovery' expired at {}", order.expires_at);
         Code::RecoveryExpired.refused(RECOVER, why, DRAFT_AGAIN)
     })
+}
+
+/// Returns why the source may not begin: it is cut off from masters that may have a quorum, and cannot tell them.
+pub(super) fn cut_off(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
+    let silent = seen.peers.values().filter(|port| matches!(port, PeerSeen::Silent { .. } | PeerSeen::HangsUp { .. }));
+    (order.discards_live_cluster() && seen.view.is_none() && silent.count() >= quorum(desired.members.len())).then(
+        || {
+            let why = format!("this master reaches no majority of etcd cluster {:x}", order.lost);
+            Code::RecoveryPending.waiting(RECOVER, why, "a connection to it, or a draft with another master in --from")
+        },
+    )
 }
 
 /// Returns why the source may not start a new cluster yet: a majority of the discarded one may still take writes.

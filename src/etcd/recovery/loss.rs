@@ -2,12 +2,12 @@
 
 use super::begin::{is_newest, renumbered, running};
 use crate::etcd::EtcdError;
-use crate::etcd::client::Endpoint;
 use crate::etcd::client::record::{self, ChangeRecord};
-use crate::etcd::cluster::{PeerSeen, Recovered};
+use crate::etcd::client::{ClientError, Endpoint};
+use crate::etcd::cluster::{Edition, PeerSeen, Recovered};
 use crate::etcd::marker::{Begun, Marker, Stage};
 use crate::etcd::task::Task;
-use crate::ident::{Digest, NodeName};
+use crate::ident::{Digest, Generation, NodeName};
 use crate::manifest::Recovery;
 use crate::plan::Hold;
 use crate::quorum::quorum;
@@ -70,7 +70,24 @@ impl Task<'_> {
             change: format!("discard etcd cluster {lost:x}"),
             stage: record::Stage::Done,
         };
-        self.retry(async |own: &Endpoint| own.record_change(&record).await).await
+        self.unless_alarm(async |own| own.record_change(&record).await).await
+    }
+
+    /// Records that the order in force is never carried out. A live cluster also gets an edition just after the order's,
+    /// so that a source which restored the backup and was then away stops when it returns.
+    pub(crate) async fn refute(&self) -> Result<(), EtcdError> {
+        if self.desired.recovery().is_some_and(|it| it.discards_live_cluster() && it.from != self.desired.me) {
+            let order = self.desired.edition();
+            let later = Edition { generation: Generation(order.generation.0.saturating_add(1)), ..order };
+            self.unless_alarm(async |own| own.record_edition(later).await).await?;
+        }
+        self.node.refute(&self.desired.phase)
+    }
+
+    /// Writes through the own member, unless an alarm such as that of a full database refuses all writes.
+    async fn unless_alarm(&self, write: impl AsyncFn(&Endpoint) -> Result<(), ClientError>) -> Result<(), EtcdError> {
+        self.retry(async |own: &Endpoint| if own.status().await?.alarms.is_empty() { write(own).await } else { Ok(()) })
+            .await
     }
 
     /// Makes sure that a renumbered site continues from its newest data.

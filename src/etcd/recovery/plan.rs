@@ -119,7 +119,8 @@ fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Optio
     if order.from != desired.me {
         return Turn::Beside(awaits(order));
     }
-    if let Some(blocked) = live::expiry(seen, order).or_else(|| begin::hindrance(desired, seen, order)) {
+    let of_live = live::expiry(seen, order).or_else(|| live::cut_off(desired, seen, order));
+    if let Some(blocked) = of_live.or_else(|| begin::hindrance(desired, seen, order)) {
         return Turn::Beside(blocked);
     }
     let shows_it = matches!(

@@ -10,7 +10,7 @@ use crate::code::Code;
 use crate::ident::{Digest, Generation, NodeName};
 use crate::manifest::earlier::{self, Earlier};
 use crate::manifest::{Discards, EtcdPhase, Manifest, Recovery};
-use crate::remote::cluster::Cluster;
+use crate::remote::cluster::{Cluster, Host};
 use age::Age;
 use remains::{Data, Disk, majority, newest, unreached_majority};
 
@@ -137,14 +137,16 @@ pub fn choose(evidence: &Evidence<'_>, request: &Request<'_>) -> Result<Choice, 
         Some(_) if let Some(names) = unreached_majority(file, cluster) => {
             return Err(guard::Refusal::Unreached(names).to_string());
         }
-        Some(_) if evidence.disk(from).is_none_or(|it| !it.survives(Some(lost)) || !(it.runs() || live.is_empty())) => {
+        Some(_) if survivors.iter().all(|it| it.name != *from) || !(evidence.serves(from) || live.is_empty()) => {
             return Err(format!("{from} is no working member; name one with --from"));
         }
         Some(_) => (Some(Discards::LiveCluster), best.map(|it| format!("the live data is discarded ({})", it.age))),
-        None if let Some(named) = named.filter(|named| *named != lost) => {
-            evidence.weigh_earlier(request, from, best, (lost, named))?
+        None if best.is_some() => evidence.weigh(request, from, best)?,
+        None => {
+            let other = newest(file, disks.iter().filter(|disk| disk.data == Data::Usable));
+            other.zip(named).map_or(Ok(()), |(other, named)| evidence.check_earlier(other, named, lost))?;
+            evidence.weigh(request, from, other)?
         }
-        None => evidence.weigh(request, from, best)?,
     };
     let instead_of = evidence.cancels(lost, from, request.source);
     Ok(Choice { lost, from: from.clone(), instead_of, source: request.source, discards, warning })
@@ -158,7 +160,8 @@ impl<'a> Evidence<'a> {
         let is_undecided = |disk: &&Disk| {
             let others = usable().filter(|other| other.name != disk.name).map(|other| other.age);
             let mut copies = others.chain(named).chain(self.backup.map(|it| it.age));
-            !disk.runs() && !disk.is_old_release && copies.any(|age| disk.age.compare(&age).is_none())
+            let may_start = self.sealed().is_none_or(|id| disk.survives(Some(id)));
+            !disk.runs() && may_start && !disk.is_old_release && copies.any(|age| disk.age.compare(&age).is_none())
         };
         usable().find(is_undecided).filter(|_| self.cluster.etcd_ids().is_empty()).map(|disk| &disk.name)
     }
@@ -196,8 +199,7 @@ impl<'a> Evidence<'a> {
             let disk = self.disk(name);
             let is_of_other = disk.is_some_and(|it| it.age.cluster.is_some() && it.age.cluster != lost);
             let is_blank = !super::knows_lost_cluster(name, self.cluster);
-            let works = disk.map(|it| (it.survives(lost), it.runs()));
-            (disk.is_none(), is_blank, is_of_other, std::cmp::Reverse(works))
+            (disk.is_none(), is_blank, is_of_other, disk.is_none_or(|it| !it.survives(lost)), !self.serves(name))
         };
         self.file.servers().map(|server| &server.entry().name).min_by_key(rank)
     }
@@ -270,26 +272,35 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Does the same if `from` has the data of an `earlier` etcd cluster than the `named` one. With a majority, that
-    /// cluster starts again as soon as the manifest lets it, and would refute an ordinary recovery.
-    fn weigh_earlier(
-        &self,
-        request: &Request<'_>,
-        from: &NodeName,
-        best: Option<&Disk>,
-        (earlier, named): (u64, u64),
-    ) -> Result<(Option<Discards>, Option<String>), String> {
+    /// Refuses a recovery of `lost` if `other` has the data of an earlier etcd cluster than the `named` one, and the
+    /// manifest has to name that first. Masters accept only the recovery of the cluster in force, and a majority of
+    /// the earlier one would start again under any order.
+    fn check_earlier(&self, other: &Disk, named: u64, lost: u64) -> Result<(), String> {
+        let Some(earlier) = other.age.cluster else { return Ok(()) };
         let members: Vec<_> = self.disks.iter().filter(|disk| disk.survives(Some(earlier))).collect();
-        let (discards, warning) = self.weigh(request, from, best.or(newest(self.file, members.iter().copied())))?;
-        let Some(names) = majority(self.in_force(), self.file, &members) else { return Ok((discards, warning)) };
-        if request.source != Source::Member && self.disks.iter().all(|disk| !disk.is_old_release) {
-            return Ok((Some(Discards::LiveCluster), warning));
+        if majority(self.in_force(), self.file, &members).is_none() && self.sealed().is_none_or(|id| id == lost) {
+            return Ok(());
         }
+        let newer = self.backup.filter(|it| !other.age.covers(&it.age));
+        let then = newer.map(|it| format!(". A backup may be newer ({}); go back to it afterwards", it.age));
         Err(format!(
-            "{names} are a majority of the earlier etcd cluster {earlier:016x}, which needs no recovery. If \
-             {named:016x} is lost for good, with all its writes, write 'formed: {{ clusterId: \"{earlier:016x}\", \
-             follows: \"{named:016x}\" }}' in 'spec.etcd' and apply that"
+            "{} has the data of the earlier etcd cluster {earlier:016x}. If {named:016x} is lost for good, write \
+             'formed: {{ clusterId: \"{earlier:016x}\", follows: \"{named:016x}\" }}' in 'spec.etcd' and apply that; \
+             if there is no quorum then, repeat this command{}",
+            other.name,
+            then.unwrap_or_default()
         ))
+    }
+
+    /// Returns the etcd cluster that the manifest in force names.
+    fn sealed(&self) -> Option<u64> {
+        if let EtcdPhase::Formed { cluster_id } = self.in_force()?.etcd { Some(cluster_id) } else { None }
+    }
+
+    /// Returns whether this master's own etcd runs, and it reads the cluster with quorum.
+    fn serves(&self, name: &NodeName) -> bool {
+        let status = self.cluster.hosts.iter().find(|host| host.master.name == *name).and_then(Host::status);
+        self.disk(name).is_some_and(Disk::runs) && status.is_some_and(|it| it.etcd_id().is_some())
     }
 
     /// Returns the master of an earlier order, which the new one has to cancel.

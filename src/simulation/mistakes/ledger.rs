@@ -22,6 +22,9 @@ struct Book {
     /// The recovery that the operator had reason to order, and the clusters that existed then.
     pending: Option<(Recovery, BTreeSet<Id>)>,
     keep: BTreeSet<String>,
+    /// The number of recoveries that the operator had reason to order, and the clusters that have taken writes.
+    orders: usize,
+    clusters: BTreeSet<Id>,
     /// The numbers of looks in a row with two writers, and with the pending recovery's master in the old quorum.
     split: u32,
     healed: u32,
@@ -64,6 +67,12 @@ impl Ledger {
         self.book.borrow().current.filter(|id| self.world.with(writers).values().any(|it| it == id))
     }
 
+    /// Takes note that an order has expired, so that the writes of `cluster` count again.
+    pub(super) fn go_on_with(&self, cluster: Option<Id>) {
+        let book = &mut *self.book.borrow_mut();
+        (book.current, book.pending) = (cluster, None);
+    }
+
     pub(super) fn require_running(&self, cluster: Option<Id>) {
         self.world.with(|state| {
             if let Some(id) = cluster.filter(|id| writers(state).values().all(|it| it != id)) {
@@ -87,7 +96,7 @@ impl Ledger {
                         if order.discards.is_some() { restored.into_iter().collect() } else { Vec::from_iter(copies) };
                     let kept: BTreeSet<_> = kept.into_iter().flat_map(written).collect();
                     book.keep.retain(|key| kept.contains(key));
-                    (book.current, book.healed) = (None, 0);
+                    (book.current, book.healed, book.orders) = (None, 0, book.orders + 1);
                     book.pending = Some((order.clone(), all().map(|(_, it)| it.cluster).collect()));
                 }
                 // The operator goes on with a cluster that returned, while the recovered one is gone.
@@ -118,6 +127,10 @@ impl Ledger {
 impl Book {
     fn look(&mut self, state: &mut State, number: u64) {
         let writers = writers(state);
+        self.clusters.extend(writers.values());
+        if self.clusters.len() > self.orders + 1 {
+            state.laws.break_it(Law::NoAvoidableLoss, "a cluster that was not lost has been recovered".into());
+        }
         if let Some((order, known)) = &self.pending {
             let from = state.machine_of(&order.from).unwrap();
             let is_back = writers.get(&from) == Some(&order.lost) && !order.discards_live_cluster();

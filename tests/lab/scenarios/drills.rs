@@ -51,7 +51,7 @@ fn with_etcd<T>(master: &Master, work: impl AsyncFnOnce(&mut Client) -> Result<T
 }
 
 /// Writes to so many keys in turn until etcd has no space.
-fn fill_database(master: &Master, prefix: &str, keys: usize) -> Result<()> {
+pub(super) fn fill_database(master: &Master, prefix: &str, keys: usize) -> Result<()> {
     with_etcd(master, async |etcd| {
         for count in 0..2000 {
             match etcd.put(format!("/fill/{prefix}/{}", count % keys), vec![b'x'; 256 << 10], None).await {

@@ -1,6 +1,6 @@
 //! Drills of docs/lost-quorum.md with backups, old files and drafts. Only `--yes` and `--skip` are added.
 
-use super::drills::{APPLY, await_health, recovery, set_up};
+use super::drills::{APPLY, await_health, fill_database, recovery, set_up};
 use super::safety::eventually;
 use super::servers::{seeded, until};
 use super::workstation::install;
@@ -79,7 +79,9 @@ pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &m
         for (round, skip) in [(1, ""), (2, "--skip m3")] {
             lab.masters[0].etcdctl(&["del", "witness"])?;
             lab.masters[0].etcdctl(&["put", "later", "after-the-backup"])?;
-            if !skip.is_empty() {
+            if skip.is_empty() {
+                fill_database(&lab.masters[0], "junk", usize::MAX)?;
+            } else {
                 lab.masters[2].cut_power()?;
                 eventually("a write", || lab.masters[0].etcdctl(&["put", "other", "x"]).map(drop))?;
             }
@@ -127,7 +129,7 @@ pub fn a_return_to_a_backup_that_cannot_begin_stops_nothing(lab: &mut Lab) -> Re
         let fail = format!("systemctl stop quorate-etcd; mount -B {data} {data}; mount -o remount,bind,ro {data}");
         lab.masters[0].must("sh", &["-ec", &fail])?;
         desk.ask(&format!("{APPLY} --yes --wait 30s"))?;
-        desk.await_output("! quorate status --on m2", "so the order is void", 90)?;
+        desk.await_output("! quorate status --on m2", "the order is void", 90)?;
         eventually("a write", || lab.masters[1].etcdctl(&["put", "other", "x"]).map(drop))?;
         desk.expect(draft, 0, "from: \"m2\"")?;
         desk.run("quorate fetch")?;
@@ -155,6 +157,8 @@ pub fn a_survivor_without_pki_gets_a_new_ca_and_new_masters(lab: &mut Lab) -> Re
         let pin = "quorate pki init | grep -o 'sha256:[0-9a-f]*' | head -n 1";
         desk.run(&format!("sed -i \"s/sha256:[0-9a-f]*/$({pin})/\" manifest.yaml"))?;
         desk.ask(&format!("{APPLY} {skip} --accept-ca-outage --wait 0s"))?;
+        let has_new_ca = "ssh root@10.20.0.12 cat /run/quorate/etcd/ca.crt | diff -q --strip-trailing-cr - pki/ca.crt";
+        desk.await_output(&format!("{has_new_ca} && echo installed"), "installed", 60)?;
         lab.masters[1].must("systemctl", &["restart", "--no-block", "quorate-etcd"])?;
         [0, 2].into_iter().try_for_each(|at| lab.masters[at].wipe())?;
         desk.run("ssh-keygen -R 10.20.0.13")?;

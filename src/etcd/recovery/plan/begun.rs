@@ -72,7 +72,10 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
 /// Returns what comes before the next step of a begun recovery that has restored nothing yet.
 fn held_up(desired: &Desired, seen: &Observed, begun: &Begun, order: &Recovery) -> Option<Turn> {
     match refuted(desired, seen, begun.lost) {
-        Some(Turn::Beside(blocked)) => return Some(only(blocked)),
+        Some(Turn::Beside(blocked)) => {
+            let resumed = resume_membership(desired, seen, begun).filter(|_| order.discards_live_cluster());
+            return Some(resumed.unwrap_or_else(|| only(blocked)));
+        }
         Some(turn) => return Some(turn),
         None => {}
     }

@@ -57,10 +57,12 @@ pub fn settled(file: &Manifest, cluster: &Cluster) -> Option<(String, String)> {
     let EtcdPhase::Recovery(order @ Recovery { lost, .. }) = &file.etcd else { return None };
     cluster.in_force().find(|(_, found)| found.manifest.etcd == file.etcd)?;
     let source = cluster.hosts.iter().find(|host| host.master.name == order.from).and_then(Host::status);
-    // Only the master that would carry the order out knows that it has not.
     let has_ended = |it: &Summary| it.is_blocked_by(Code::RecoveryExpired) || it.is_blocked_by(Code::RecoveryNotNeeded);
-    let is_void = source.is_some_and(|it| it.etcd_id() == Some(*lost))
-        && (!order.discards_live_cluster() || cluster.hosts.iter().filter_map(Host::status).any(has_ended));
+    let is_void = match order.discards_live_cluster() {
+        true => cluster.etcd_ids() == [*lost].into() && cluster.hosts.iter().filter_map(Host::status).any(has_ended),
+        // Only the master that would carry the order out knows that it has not.
+        false => source.is_some_and(|it| it.etcd_id() == Some(*lost)),
+    };
     if is_void {
         let why = format!("etcd cluster {lost:016x} has a quorum, so the recovery in force is void");
         return Some((format!("formed: {{ clusterId: \"{lost:016x}\" }}"), why));

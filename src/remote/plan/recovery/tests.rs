@@ -83,6 +83,8 @@ fn the_newest_copy_is_chosen_and_no_advice_names_an_older_one() {
         (&emptied, None, "m2", member, "m2 has no usable data"),
         (&earlier_cluster, Some(older), "", member, "run 'quorate recover --backup STORE'"),
         (&earlier_cluster, None, "", member, "run 'quorate recover --from m2'"),
+        (&earlier_cluster, None, "m2", member, "clusterId: \"00000000000000cd\", follows: \"00000000000000ab\""),
+        (&earlier_cluster, Some(older), "m2", member, "go back to it afterwards"),
     ] {
         let said = recover(&down(), std::slice::from_ref(disk), stored, from, source, false);
         assert!(said.contains(expected), "{expected}: {said}");
@@ -160,7 +162,8 @@ fn a_return_to_a_backup_needs_a_running_source_and_a_majority_that_gets_the_orde
     for code in ["recovery-expired", "recovery-not-needed"] {
         let mut status = healthy();
         status["blocked"] = json!([{ "hold": "refused", "code": code, "what": "", "why": "", "unblock": "" }]);
-        assert_eq!(settled(&order, &masters(&order, &disks, &status)).unwrap().0, FORMED.1);
+        let without_source = [disks[0].clone(), disks[2].clone()];
+        assert_eq!(settled(&order, &masters(&order, &without_source, &status)).unwrap().0, FORMED.1);
     }
 }
 

@@ -69,7 +69,11 @@ fn a_source_that_is_down_before_it_has_begun_stops_no_member() {
     let view = healthy().view.map(|view| View { generation: None, ..view });
     let seen = |is_refuted, view| with(Observed { view, ..healthy() }, is_refuted, Some(PeerSeen::NotListening));
     assert_eq!(outline(&discarding(2), &seen(false, view.clone())), "refute");
-    assert_eq!(outline(&discarding(2), &seen(true, view)), "REFUSE");
+    assert_eq!(outline(&discarding(2), &seen(true, view.clone())), "REFUSE");
+    let Local::Answers(status) = answers(Role::Voter) else { panic!() };
+    let local = Local::Answers(crate::etcd::LocalStatus { alarms: vec!["memberID:1 alarm:NOSPACE".into()], ..status });
+    let full = Observed { local, ..seen(false, view) };
+    assert_eq!(outline(&discarding(2), &full), "stop WAIT", "a full database cannot have the record");
     assert!(!outline(&discarding(2), &seen(true, None)).contains("stop"));
 }
 
@@ -83,6 +87,18 @@ fn a_return_to_a_backup_keeps_the_data_in_place_while_it_waits_and_ends_with_its
     assert!(matches!(written(&order, &waiting), Marker::Formed { etcd: ETCD, .. }));
     let peers = [1, 2].map(|at| (name(at), PeerSeen::NotListening)).into();
     assert_eq!(outline(&order, &Observed { peers, ..wiped(restoring(Stage::Aside, &order)) }), "REFUSE");
+}
+
+#[test]
+fn a_source_does_not_begin_while_it_is_cut_off_and_gives_up_once_another_master_has_refuted_the_order() {
+    let (order, silent) = (discarding(3), || PeerSeen::Silent { why: "timed out".into() });
+    let cut_off = Observed { peers: [(name(1), silent()), (name(2), silent())].into(), ..survivor() };
+    assert!(why(&order, &cut_off).contains("reaches no majority") && !outline(&order, &cut_off).contains("affirm"));
+    let edition = Some(Edition { generation: Generation(order.generation.0 + 1), ..order.edition() });
+    let view = healthy().view.map(|view| View { edition, ..view });
+    let waiting = Observed { held: restoring(Stage::Affirmed, &order), view, ..survivor() };
+    assert_eq!(outline(&order, &waiting), "refute");
+    assert!(matches!(written(&order, &with(waiting, true, None)), Marker::Formed { etcd: ETCD, .. }));
 }
 
 #[test]
