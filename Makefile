@@ -96,12 +96,13 @@ image-arm64: prepare
 # worlds: so many from FIRST=… on, as many as there are in HOURS=…, or one, line by line.
 prove: prepare
 ifeq ($(SEED)$(SEEDS)$(HOURS),)
-	@QUORATE_PROVE=1 cargo test --profile prove --package quorate-vrrp --lib explored -- --nocapture --test-threads=1
-	@QUORATE_PROVE=1 cargo test --profile prove --package quorate --lib explored -- --nocapture --test-threads=1
-	@QUORATE_PROVE=1 cargo test --profile prove --test proof -- --nocapture --test-threads=1
+	@for package in vrrp model master; do \
+		QUORATE_PROVE=1 tests/selected --profile prove --package quorate-$$package --lib explored -- --nocapture --test-threads=1 || exit; \
+	done
+	@QUORATE_PROVE=1 tests/selected --profile prove --test proof -- --nocapture --test-threads=1
 else
 	@SEED="$(SEED)" EVENTS="$(EVENTS)" SEEDS="$(SEEDS)" FIRST="$(FIRST)" HOURS="$(HOURS)" \
-		cargo test --profile prove --package quorate --lib worlds_keep_the_laws -- --nocapture
+		tests/selected --profile prove --package quorate-master --lib worlds_keep_the_laws -- --nocapture
 endif
 
 # Random faults on the real masters of the lab, drawn from a seed. The page at its end is text.

@@ -2,17 +2,18 @@
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
-use quorate::cli::{self, Exit};
-use quorate::{foreign, out};
-use quorate_base::warnln;
+use quorate::cli;
+use quorate_base::exit::Exit;
+use quorate_base::{out, sanitize, warnln};
+use quorate_workstation::exit;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let version = quorate_base::release::with_commit(option_env!("QUORATE_COMMIT"));
     let exit = cli::run(version).unwrap_or_else(|error| {
         // Display of an error does not repeat its source, so the chain reads as one sentence.
-        warnln!("quorate: {}", foreign::sentence(&format!("{error:#}")));
-        Exit::of(&error)
+        warnln!("quorate: {}", sanitize::sentence(&format!("{error:#}")));
+        exit::of(&error)
     });
     let trouble = out::trouble().map(|error| warnln!("quorate: cannot write to standard output: {error}"));
     match (trouble, exit) {

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used)]
 #![allow(clippy::disallowed_methods, reason = "the program under test has to be started")]
 
-use quorate::paths::Paths;
+use quorate_base::paths::Paths;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Read;

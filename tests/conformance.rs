@@ -24,7 +24,7 @@ fn every_rule_has_a_row_and_every_named_test_exists() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut source = String::new();
     read(&root.join("src/vrrp"), &mut source);
-    read(&root.join("src/virtual_router"), &mut source);
+    read(&root.join("src/master/vip"), &mut source);
     read(&root.join("tests/netns"), &mut source);
     let tests: BTreeSet<&str> =
         source.match_indices("fn ").filter_map(|(at, _)| source[at + 3..].split(['(', '<']).next()).collect();

@@ -52,7 +52,18 @@ const IN_SEVERAL_VERSIONS: [&str; 21] = [
 ];
 
 /// The packages of this workspace.
-const OURS: [&str; 5] = ["quorate", "quorate-base", "quorate-lab", "quorate-testkit", "quorate-vrrp"];
+const OURS: [&str; 10] = [
+    "quorate",
+    "quorate-base",
+    "quorate-etcd",
+    "quorate-lab",
+    "quorate-master",
+    "quorate-model",
+    "quorate-system",
+    "quorate-testkit",
+    "quorate-vrrp",
+    "quorate-workstation",
+];
 
 const CRATES_IO: &str = "registry+https://github.com/rust-lang/crates.io-index";
 
@@ -225,6 +236,34 @@ fn the_daemon_links_no_async_runtime_no_etcd_and_no_bus() {
     assert!(crates.contains("netlink-sys"), "this test does not read the tree: {crates:?}");
     for unwanted in ["tokio", "async-io", "hyper", "reqwest", "tonic", "zbus", "serde-saphyr", "rcgen"] {
         assert!(!crates.contains(unwanted), "the daemon depends on {unwanted}");
+    }
+}
+
+#[test]
+fn each_package_uses_only_those_below_it() {
+    for (package, allowed) in [
+        ("base", ""),
+        ("vrrp", "base"),
+        ("model", "base"),
+        ("system", "base"),
+        ("workstation", "base model"),
+        ("etcd", "base model system"),
+        ("master", "base etcd model system vrrp"),
+    ] {
+        let crates = tree(&["--package", &format!("quorate-{package}"), "--edges", "normal"]);
+        let ours = crates.iter().filter_map(|name| name.strip_prefix("quorate-")).filter(|name| *name != package);
+        assert_eq!(ours.collect::<Vec<_>>().join(" "), allowed, "{package}");
+        assert!(package == "vrrp" || !crates.contains("clap"), "{package} reads arguments");
+    }
+}
+
+#[test]
+fn no_program_has_the_fixtures_of_tests() {
+    for (edges, has_fixtures) in [("normal", false), ("normal,dev", true)] {
+        let features = tree(&["--edges", edges, "--format", "{f}"]);
+        for feature in ["testing", "killed"] {
+            assert_eq!(features.iter().any(|list| list.split(',').any(|it| it == feature)), has_fixtures, "{feature}");
+        }
     }
 }
 

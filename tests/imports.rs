@@ -1,4 +1,5 @@
-//! Finds import cycles between the modules of `src`, and between those of `src/etcd`. Test code may import anything.
+//! Finds import cycles between the top modules of each package. Cargo allows none between packages. Test code may
+//! import anything.
 
 #![allow(clippy::unwrap_used)]
 
@@ -6,18 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-/// The text of each file, by its module path, such as `etcd/plan`.
+/// The text of each file, by its module path, such as `recovery/plan`.
 type Sources = BTreeMap<String, String>;
 
-fn read(folder: &Path, sources: &mut Sources) {
+fn read(package: &Path, folder: &Path, sources: &mut Sources) {
     for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-        let name = path.strip_prefix("src").unwrap().to_str().unwrap();
-        // base and vrrp are packages, between which Cargo allows no cycle.
-        if ["base", "vrrp", "simulation"].contains(&name) || path.file_stem().unwrap() == "tests" {
+        let name = path.strip_prefix(package).unwrap().to_str().unwrap();
+        if ["lib.rs", "simulation"].contains(&name) || path.file_stem().unwrap() == "tests" {
             continue;
         }
         if path.is_dir() {
-            read(&path, sources);
+            read(package, &path, sources);
         } else if let Some(module) = name.strip_suffix(".rs") {
             sources.insert(module.trim_end_matches("/mod").into(), fs::read_to_string(&path).unwrap());
         }
@@ -58,9 +58,9 @@ fn paths(module: &str, text: &str) -> BTreeSet<String> {
     found
 }
 
-/// Returns the imports between the modules directly below `parent` that lie on or between cycles.
-fn cycles(sources: &Sources, parent: &str) -> Vec<String> {
-    let child = |path: &str| Some(path.strip_prefix(parent)?.split('/').next()?.to_owned());
+/// Returns the imports between the top modules that lie on or between cycles.
+fn cycles(sources: &Sources) -> Vec<String> {
+    let child = |path: &str| Some(path.split('/').next()?.to_owned());
     let mut edges = BTreeMap::new();
     for (module, text) in sources {
         let pairs = paths(module, text).into_iter().filter_map(|path| child(module).zip(child(&path)));
@@ -70,17 +70,19 @@ fn cycles(sources: &Sources, parent: &str) -> Vec<String> {
         let (importers, imported): (BTreeSet<_>, BTreeSet<_>) = edges.keys().cloned().unzip();
         edges.retain(|(from, to), _| imported.contains(from) && importers.contains(to));
     }
-    edges.iter().map(|((_, to), module)| format!("{module} imports {parent}{to}")).collect()
+    edges.iter().map(|((_, to), module)| format!("{module} imports {to}")).collect()
 }
 
 #[test]
 fn imports_form_no_cycle() {
-    let mut sources = Sources::new();
-    read(Path::new("src"), &mut sources);
-    assert_eq!(cycles(&sources, ""), [""; 0]);
-    // It wraps the errors of the modules that use it.
-    sources.remove("etcd/error").unwrap();
-    assert_eq!(cycles(&sources, "etcd/"), [""; 0]);
+    for package in ["etcd", "master", "model", "system", "workstation"] {
+        let (folder, mut sources) = (Path::new("src").join(package), Sources::new());
+        read(&folder, &folder, &mut sources);
+        assert!(sources.len() > 1, "{package} has no modules");
+        // It wraps the errors of the modules that use it.
+        sources.retain(|module, _| (package, module.as_str()) != ("etcd", "error"));
+        assert_eq!(cycles(&sources), [""; 0], "{package}");
+    }
 }
 
 #[test]
@@ -94,6 +96,6 @@ fn a_cycle_is_found_however_the_import_is_written() {
     ] {
         let files = [("a", "use crate::b;"), ("b", "use super::c;"), ("c/inner", import), ("e", "use crate::a;")];
         let sources = files.map(|(module, text)| (module.to_owned(), text.to_owned())).into();
-        assert_eq!(cycles(&sources, "").len(), count, "{import}");
+        assert_eq!(cycles(&sources).len(), count, "{import}");
     }
 }

@@ -4,9 +4,9 @@
 #![allow(clippy::unwrap_used)]
 #![allow(clippy::disallowed_methods, reason = "the programs under test have the real clock")]
 
-use quorate::foreign;
-use quorate::status::human::Paint;
-use quorate::status::{Status, human, metrics, page};
+use quorate_base::sanitize;
+use quorate_master::status::human::Paint;
+use quorate_master::status::{Status, human, metrics, page};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// Drives a terminal (C0, C1), forges lines for systemd and the journal, reorders and hides.
 const HOSTILE: &str = "x\u{1b}[2J\u{9b}31m\nWATCHDOG=trigger\r\u{202e}y\u{200b}\0\u{7f}\u{2028}z";
 
-const CONTROL: fn(&char) -> bool = |letter| *letter != '\n' && !foreign::is_harmless(*letter);
+const CONTROL: fn(&char) -> bool = |letter| *letter != '\n' && !sanitize::is_harmless(*letter);
 
 fn manifest() -> String {
     format!("{}/spec/examples/three-masters.yaml", env!("CARGO_MANIFEST_DIR"))
@@ -134,12 +134,12 @@ fn no_text_in_a_status_document_reaches_screen_page_or_metrics_as_it_is() {
             let mut hostile = document.clone();
             replace(&mut hostile, &mut 0, &|number| number == at);
             // Names, times and numbers are no free text: a document with a hostile one is refused as a whole.
-            let Ok(status) = foreign::json::<Status>(&serde_json::to_vec(&hostile).unwrap()) else { continue };
+            let Ok(status) = sanitize::json::<Status>(&serde_json::to_vec(&hostile).unwrap()) else { continue };
             shown += 1;
             harmless(&status, &format!("{}, text {at}", file.display()));
             // The writer's own wall: what reconcile composes is the same whatever it was composed of.
             if let Ok(raw) = serde_json::from_value::<Status>(hostile) {
-                harmless(&foreign::document(raw), &file.display().to_string());
+                harmless(&sanitize::document(raw), &file.display().to_string());
             }
         }
     }

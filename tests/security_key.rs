@@ -4,11 +4,11 @@
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
-use quorate::trust::clock::Clock;
-use quorate::trust::envelope::Envelope;
-use quorate::trust::keyring::Keyring;
-use quorate::trust::policy::Policy;
-use quorate::trust::{MANIFEST_NAMESPACE, Purpose, verify};
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::envelope::Envelope;
+use quorate_model::trust::keyring::Keyring;
+use quorate_model::trust::policy::Policy;
+use quorate_model::trust::{MANIFEST_NAMESPACE, Purpose, verify};
 use sha2::{Digest, Sha256};
 use ssh_key::public::{KeyData, SkEcdsaSha2NistP256, SkEd25519};
 use ssh_key::{Algorithm, HashAlg, PrivateKey, PublicKey, Signature, SigningKey, SshSig};

@@ -7,7 +7,6 @@ pub fn wanted(stream: &impl IsTerminal) -> bool {
     stream.is_terminal() && allowed(|name| std::env::var(name).ok())
 }
 
-#[cfg(target_os = "linux")]
 /// Returns whether `stream` is a terminal that can be drawn on, and not only written to line by line.
 pub fn drawable(stream: &impl IsTerminal) -> bool {
     stream.is_terminal() && std::env::var_os("TERM").is_none_or(|kind| kind != "dumb")

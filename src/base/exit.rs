@@ -5,8 +5,7 @@ use std::process::ExitCode;
 
 /// One exit code per kind of answer, so that scripts and units can tell them apart.
 ///
-/// It is also an error context: `.context(Exit::NotTrusted)` gives an error its class, which [`Exit::of`] finds
-/// again at the one exit point.
+/// It is also an error context: `.context(Exit::NotTrusted)` gives an error its class, which `main` finds again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
     /// 0: converged, accepted, nothing wrong.
@@ -36,16 +35,6 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// Returns how an error ends the process: the class it was given, that of a master's own failure, or
-    /// [`Exit::Unexpected`].
-    pub fn of(error: &anyhow::Error) -> Exit {
-        match (error.downcast_ref::<Exit>(), error.downcast_ref()) {
-            (Some(exit), _) => *exit,
-            (None, Some(crate::remote::Error::Failed { code, .. })) => Exit::from_code(*code),
-            (None, _) => Exit::Unexpected,
-        }
-    }
-
     /// Returns the meaning of the exit code of quorate on another host.
     pub fn from_code(code: i32) -> Exit {
         use Exit::*;
@@ -94,18 +83,5 @@ impl fmt::Display for Exit {
             Exit::Down => "down",
             Exit::Waiting => "waiting",
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use anyhow::{Context, anyhow};
-
-    #[test]
-    fn an_error_ends_as_its_class_says_however_deep_it_stands() {
-        let error = Err::<(), _>(anyhow!("cause")).context(Exit::NotTrusted).context("more").unwrap_err();
-        assert_eq!(Exit::of(&error), Exit::NotTrusted);
-        assert_eq!(Exit::of(&anyhow!("an error without a class")), Exit::Unexpected);
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Library code only emits `tracing` events; the two programs call [`start`] once and decide nothing themselves.
 
-use crate::foreign;
+use crate::sanitize;
 use std::error::Error;
 #[cfg(target_os = "linux")]
 use std::io::IsTerminal;
@@ -57,5 +57,5 @@ pub fn chain(error: &dyn Error) -> String {
         }
         cause = error.source();
     }
-    foreign::sentence(&text)
+    sanitize::sentence(&text)
 }

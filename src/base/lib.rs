@@ -13,12 +13,17 @@
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
+pub mod clock;
 pub mod code;
+pub mod colour;
 pub mod durable;
+pub mod exit;
 pub mod file;
-pub mod foreign;
+pub mod handshake;
+pub mod hashing;
 pub mod ident;
 pub mod journal;
+pub mod limited;
 pub mod message;
 #[cfg(target_os = "linux")]
 pub mod notify;
@@ -27,6 +32,8 @@ pub mod paths;
 pub mod plan;
 pub mod record;
 pub mod release;
+pub mod sanitize;
+pub mod shell;
 pub mod tls;
 #[cfg(target_os = "linux")]
 pub mod untrusted;

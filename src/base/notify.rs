@@ -3,7 +3,7 @@
 //! A message to systemd is a list of lines, so a newline in a status would be a message of its own: `WATCHDOG=trigger`
 //! kills the unit, `MAINPID=` gives it away. Status text is made one harmless line here, whatever went into it.
 
-use crate::foreign;
+use crate::sanitize;
 use nix::sys::socket::{AddressFamily, ControlMessage, MsgFlags, SockFlag, SockType, UnixAddr, sendmsg, socket};
 use sd_notify::NotifyState;
 use std::ffi::OsStr;
@@ -30,7 +30,7 @@ pub enum State<'a> {
 /// The socket does not take the message, or the clock that [`State::Reloading`] needs cannot be read.
 pub fn send(states: &[State<'_>]) -> io::Result<()> {
     let status = states.iter().find_map(|state| if let State::Status(text) = state { Some(*text) } else { None });
-    let status = status.map(foreign::sentence);
+    let status = status.map(sanitize::sentence);
     let mut message = Vec::new();
     for state in states {
         match state {
@@ -63,7 +63,7 @@ fn keep_at(place: &OsStr, name: &str, descriptor: BorrowedFd<'_>) -> io::Result<
         Some(_) | None => UnixAddr::new(place)?,
     };
     let from = socket(AddressFamily::Unix, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
-    let message = format!("FDSTORE=1\nFDPOLL=0\nFDNAME={}\n", foreign::line(name));
+    let message = format!("FDSTORE=1\nFDPOLL=0\nFDNAME={}\n", sanitize::line(name));
     let descriptors = [descriptor.as_raw_fd()];
     let rights = [ControlMessage::ScmRights(&descriptors)];
     let parts = [IoSlice::new(message.as_bytes())];
@@ -76,7 +76,7 @@ fn keep_at(place: &OsStr, name: &str, descriptor: BorrowedFd<'_>) -> io::Result<
 /// # Errors
 /// It does not take the message.
 pub fn close(name: &str) -> io::Result<()> {
-    let name = format!("FDNAME={}", foreign::line(name));
+    let name = format!("FDNAME={}", sanitize::line(name));
     sd_notify::notify(&[NotifyState::Custom("FDSTOREREMOVE=1"), NotifyState::Custom(&name)])
 }
 

@@ -5,9 +5,9 @@
 //! one exit point. Neither stops a verb in the middle of its work.
 //!
 //! What reaches a terminal holds colours of ours and no other control character, whatever went into the text. What
-//! others wrote is made harmless where it enters ([`crate::foreign`]); this is the second wall.
+//! others wrote is made harmless where it enters ([`crate::sanitize`]); this is the second wall.
 
-use crate::foreign;
+use crate::sanitize;
 use serde::Serialize;
 use std::fmt::{Arguments, Write as _};
 use std::io::{self, ErrorKind, Write as _};
@@ -81,7 +81,7 @@ pub fn shown(text: &str) -> String {
     let mut rest = text;
     while let Some(letter) = rest.chars().next() {
         let length = colour(rest).unwrap_or(letter.len_utf8());
-        if length > letter.len_utf8() || foreign::is_harmless(letter) || matches!(letter, '\n' | '\t') {
+        if length > letter.len_utf8() || sanitize::is_harmless(letter) || matches!(letter, '\n' | '\t') {
             out.push_str(&rest[..length]);
         } else {
             // Writing to a String does not fail.
@@ -104,7 +104,7 @@ fn colour(text: &str) -> Option<usize> {
 pub fn in_json(document: &str) -> String {
     let mut out = String::with_capacity(document.len());
     for letter in document.chars() {
-        if foreign::is_harmless(letter) || letter == '\n' {
+        if sanitize::is_harmless(letter) || letter == '\n' {
             out.push(letter);
         } else {
             for unit in letter.encode_utf16(&mut [0; 2]) {
@@ -139,7 +139,7 @@ mod tests {
         #[test]
         fn a_json_document_keeps_its_value_and_holds_no_dangerous_character(text in any::<String>()) {
             let document = in_json(&serde_json::to_string_pretty(&[&text]).unwrap());
-            prop_assert!(document.chars().all(|letter| letter == '\n' || foreign::is_harmless(letter)));
+            prop_assert!(document.chars().all(|letter| letter == '\n' || sanitize::is_harmless(letter)));
             prop_assert_eq!(serde_json::from_str::<[String; 1]>(&document).unwrap(), [text]);
         }
 
@@ -148,7 +148,7 @@ mod tests {
             let mut rest = &shown(&text)[..];
             while let Some(letter) = rest.chars().next() {
                 let length = colour(rest).unwrap_or(letter.len_utf8());
-                prop_assert!(length > 1 || letter == '\n' || foreign::is_harmless(letter), "{rest:?}");
+                prop_assert!(length > 1 || letter == '\n' || sanitize::is_harmless(letter), "{rest:?}");
                 rest = &rest[length..];
             }
         }

@@ -12,7 +12,7 @@
 
 pub mod change;
 
-use crate::foreign;
+use crate::sanitize;
 use nix::dir::Dir;
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag, open, openat};
@@ -28,13 +28,13 @@ use std::path::{Component, Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// There is none.
-    #[error("'{}' does not exist", foreign::path(.0))]
+    #[error("'{}' does not exist", sanitize::path(.0))]
     Absent(PathBuf),
     /// It, or a directory on the way to it, is a symbolic link.
-    #[error("'{}' is, or lies behind, a symbolic link, which is not followed", foreign::path(.0))]
+    #[error("'{}' is, or lies behind, a symbolic link, which is not followed", sanitize::path(.0))]
     Link(PathBuf),
     /// It is no regular file (or no directory, where one belongs).
-    #[error("'{}' is {kind}, which is the wrong file type there", foreign::path(.path))]
+    #[error("'{}' is {kind}, which is the wrong file type there", sanitize::path(.path))]
     Odd {
         /// The place where it lies.
         path: PathBuf,
@@ -42,7 +42,7 @@ pub enum ReadError {
         kind: &'static str,
     },
     /// It is longer than such a file ever is in health.
-    #[error("'{}' has more than {most} bytes", foreign::path(.path))]
+    #[error("'{}' has more than {most} bytes", sanitize::path(.path))]
     TooLong {
         /// The place where it lies.
         path: PathBuf,
@@ -50,7 +50,7 @@ pub enum ReadError {
         most: u64,
     },
     /// The system refuses.
-    #[error("cannot read '{}'", foreign::path(.path))]
+    #[error("cannot read '{}'", sanitize::path(.path))]
     Io {
         /// The place where it lies.
         path: PathBuf,

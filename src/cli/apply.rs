@@ -1,20 +1,13 @@
 //! `quorate apply`: takes the manifest to the masters. With `--key`, it also prepares it and finishes the change.
 
-mod delivery;
-mod dry_run;
-mod prepare;
-mod recovery;
-mod steps;
-mod trust;
-
-use super::Exit;
 use super::cluster::LoginArgs;
-use crate::ident::NodeName;
-use crate::remote::ssh::Login;
 use anyhow::Result;
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_workstation::apply::trust::TrustFile;
+use quorate_workstation::apply::{Accepts, Change, Mode, dry_run};
 use std::path::PathBuf;
 use std::time::Duration;
-use trust::TrustFile;
 
 /// Arguments of `quorate apply`.
 #[derive(Debug, clap::Args)]
@@ -77,40 +70,6 @@ const AFTER_HELP: &str = "After an interruption, run the same command again.\n\n
     6 invalid, 75 new masters have yet to boot from their seeds; delivered: \
     7 a network change was reverted, 8 a step failed, 75 --wait is over.";
 
-/// One change to a cluster.
-#[derive(Debug, Clone)]
-pub(super) struct Change {
-    file: PathBuf,
-    pki: PathBuf,
-    login: Login,
-    skip: Vec<NodeName>,
-    wait: Duration,
-    days: Option<u16>,
-    trust: Option<TrustFile>,
-    base: Option<PathBuf>,
-    backup: Option<PathBuf>,
-    accepts: Accepts,
-}
-
-/// The keys that a run has.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    /// None: it delivers a signed file.
-    Deliver,
-    /// The signing key, and the CA's key if the folder has it.
-    Sign,
-    /// None, but it plans as if it had both.
-    Unsigned,
-}
-
-/// The things that the operator has accepted beforehand.
-#[derive(Debug, Clone, Default)]
-struct Accepts {
-    risks: bool,
-    overwriting: bool,
-    ca_outage: bool,
-}
-
 /// Runs the verb.
 ///
 /// # Errors
@@ -135,12 +94,4 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
     };
     let has_drift = dry_run::run(&change, mode, args.key.as_deref(), args.json)?;
     Ok(if has_drift && args.exit_code { Exit::Pending } else { Exit::Fine })
-}
-
-impl Change {
-    /// Returns a change whose risks the operator has accepted by another command.
-    pub(super) fn confirmed(file: PathBuf, login: Login, skip: Vec<NodeName>, wait: Duration) -> Self {
-        let accepts = Accepts { risks: true, ..Accepts::default() };
-        Self { file, pki: "pki".into(), login, skip, wait, days: None, trust: None, base: None, backup: None, accepts }
-    }
 }

@@ -1,13 +1,12 @@
 //! `quorate check FILE…`: everything that can be said of a manifest without a host, in one pass.
 
-use super::{Exit, report};
-use crate::foreign;
-use crate::manifest::parse::Parsed;
-use crate::manifest::succession;
-use crate::out;
-use crate::yaml::finding::{Finding, Findings, Weight, sarif};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{say, sayln};
+use quorate_base::exit::Exit;
+use quorate_base::{out, sanitize, say, sayln};
+use quorate_model::manifest::parse::Parsed;
+use quorate_model::manifest::succession;
+use quorate_model::yaml::finding::{Finding, Findings, Weight, sarif};
+use quorate_workstation::files::input;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -89,13 +88,13 @@ pub fn run(args: &CheckArgs) -> Result<Exit> {
 }
 
 fn judge(file: &Path, against: Option<&Path>) -> Result<Verdict> {
-    let (bytes, parsed) = report::manifest(file)?;
+    let (bytes, parsed) = input::manifest(file)?;
     let mut parsed = match parsed {
         Ok(parsed) => parsed,
         Err(findings) => return Ok(Verdict::Wrong(findings)),
     };
     if let Some(old) = against {
-        let before = match report::in_force(old)? {
+        let before = match input::in_force(old)? {
             Ok(before) => before.manifest,
             Err(findings) => return Ok(Verdict::Wrong(findings)),
         };
@@ -104,7 +103,7 @@ fn judge(file: &Path, against: Option<&Path>) -> Result<Verdict> {
             return Ok(Verdict::MayNotFollow { why, text });
         }
         if let Err(why) = succession::judge_bootstrapped(&before, &parsed.manifest) {
-            let warning = Findings::new(&foreign::path(file), &text, vec![refused_after_bootstrap(why)]);
+            let warning = Findings::new(&sanitize::path(file), &text, vec![refused_after_bootstrap(why)]);
             parsed.warnings = parsed.warnings.with(&warning);
         }
     }
@@ -129,21 +128,21 @@ fn refused_after_bootstrap(why: String) -> Finding {
 fn tell(file: &Path, against: Option<&Path>, verdict: &Verdict) -> Result<Exit> {
     let parsed = match verdict {
         Verdict::Accepted(parsed) => parsed,
-        Verdict::Wrong(findings) => return Ok(report::refuse(findings, false)),
+        Verdict::Wrong(findings) => return Ok(input::refuse(findings, false)),
         Verdict::MayNotFollow { why, .. } => {
             return Err(anyhow!("{}: {why}", may_not_follow(file, against))).context(Exit::Refused);
         }
     };
-    report::print(&parsed.remarks());
+    input::print(&parsed.remarks());
     let manifest = &parsed.manifest;
     let masters = manifest.voters.len();
     sayln!(
         "{}: cluster '{}', generation {}, {masters} master{}, {} may be lost, digest {}",
-        foreign::path(file),
+        sanitize::path(file),
         manifest.name,
         manifest.generation,
         if masters == 1 { "" } else { "s" },
-        crate::quorum::tolerance(masters),
+        quorate_model::quorum::tolerance(masters),
         manifest.digest.short(),
     );
     Ok(Exit::Fine)
@@ -154,7 +153,7 @@ fn document(verdict: &Verdict) -> Exit {
     match verdict {
         Verdict::Accepted(parsed) => {
             let manifest = &parsed.manifest;
-            report::print_json(&json!({
+            input::print_json(&json!({
                 "verdict": Exit::Fine.to_string(),
                 "findings": parsed.remarks().to_json(),
                 "cluster": manifest.name,
@@ -162,13 +161,13 @@ fn document(verdict: &Verdict) -> Exit {
                 "generation": manifest.generation,
                 "digest": manifest.digest,
                 "masters": manifest.voters.len(),
-                "mayBeLost": crate::quorum::tolerance(manifest.voters.len()),
+                "mayBeLost": quorate_model::quorum::tolerance(manifest.voters.len()),
             }));
             Exit::Fine
         }
-        Verdict::Wrong(findings) => report::refuse(findings, true),
+        Verdict::Wrong(findings) => input::refuse(findings, true),
         Verdict::MayNotFollow { why, .. } => {
-            report::print_json(&json!({ "verdict": Exit::Refused.to_string(), "why": why }));
+            input::print_json(&json!({ "verdict": Exit::Refused.to_string(), "why": why }));
             Exit::Refused
         }
     }
@@ -178,7 +177,7 @@ fn document(verdict: &Verdict) -> Exit {
 fn findings(file: &Path, against: Option<&Path>, verdict: Verdict) -> (Exit, Findings) {
     match verdict {
         Verdict::Accepted(parsed) => (Exit::Fine, parsed.remarks()),
-        Verdict::Wrong(findings) => (report::exit_of(&findings), findings),
+        Verdict::Wrong(findings) => (input::exit_of(&findings), findings),
         Verdict::MayNotFollow { why, text } => {
             let finding = Finding {
                 weight: Weight::Unsafe,
@@ -190,7 +189,7 @@ fn findings(file: &Path, against: Option<&Path>, verdict: Verdict) -> (Exit, Fin
                 instead: "'quorate diff OLD NEW' shows the changes".into(),
                 related: Vec::new(),
             };
-            (Exit::Refused, Findings::new(&foreign::path(file), &text, vec![finding]))
+            (Exit::Refused, Findings::new(&sanitize::path(file), &text, vec![finding]))
         }
     }
 }

@@ -1,10 +1,9 @@
 //! `quorate completions SHELL`: the completion script, from the same definitions as `--help`.
 
-use super::{Cli, Exit};
-use crate::out;
 use anyhow::Result;
-use clap::CommandFactory;
 use clap_complete::Shell;
+use quorate_base::exit::Exit;
+use quorate_base::out;
 
 /// Arguments of `quorate completions`.
 #[derive(Debug, clap::Args)]
@@ -25,6 +24,6 @@ pub fn run(args: &CompletionsArgs) -> Result<Exit> {
 /// Returns the script for one shell.
 pub fn script(shell: Shell) -> Vec<u8> {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Cli::command(), "quorate", &mut script);
+    clap_complete::generate(shell, &mut super::groups::ordered(), "quorate", &mut script);
     script
 }

@@ -2,15 +2,14 @@
 //!
 //! How long the last roll of an image took is known on the masters alone: it comes from the status document of one.
 
-use super::{Exit, report};
-use crate::foreign;
-use crate::manifest::Manifest;
-use crate::manifest::change::{self, Effect};
-use crate::manifest::succession;
-use crate::paths::Paths;
-use crate::turn::roll::rolled::Rolled;
 use anyhow::{Context as _, Result};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{sanitize, sayln};
+use quorate_model::manifest::{Manifest, change, succession};
+use quorate_model::reboot_lock::rollout::rolled::Rolled;
+use quorate_workstation::files::effects::print;
+use quorate_workstation::files::input;
 use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -40,18 +39,18 @@ pub struct DiffArgs {
 /// # Errors
 /// When a file cannot be read.
 pub fn run(args: &DiffArgs) -> Result<Exit> {
-    let before = report::in_force(&args.old)?;
-    let (_, after) = report::manifest(&args.new)?;
+    let before = input::in_force(&args.old)?;
+    let (_, after) = input::manifest(&args.new)?;
     let (before, after) = match (before, after) {
         (Ok(before), Ok(after)) => (before.manifest, after.manifest),
-        (Err(findings), _) | (_, Err(findings)) => return Ok(report::refuse(&findings, args.json)),
+        (Err(findings), _) | (_, Err(findings)) => return Ok(input::refuse(&findings, args.json)),
     };
     let effects = change::effects(&before, &after);
     let verdict = succession::follows(&before, &after);
     let exit = if verdict.is_ok() { Exit::Fine } else { Exit::Refused };
     let last = if is_roll(&before, &after) { last_roll(args)? } else { None };
     if args.json {
-        report::print_json(&json!({
+        input::print_json(&json!({
             "verdict": exit.to_string(),
             "why": verdict.as_ref().err(),
             "lastRoll": last,
@@ -102,27 +101,9 @@ struct Image {
 }
 
 fn read(file: &Path) -> Result<Status> {
-    let text =
-        crate::limited::read(file, MOST_STATUS_BYTES).with_context(|| format!("cannot read '{}'", file.display()))?;
+    let text = quorate_base::limited::read(file, MOST_STATUS_BYTES)
+        .with_context(|| format!("cannot read '{}'", file.display()))?;
     let is_none =
         || format!("'{}' is not a status document: 'quorate status --json' on a master prints one", file.display());
-    foreign::json(&text).with_context(is_none)
-}
-
-pub(super) fn print(before: &Manifest, after: &Manifest, effects: &[Effect]) {
-    sayln!("cluster '{}', generation {} -> {}", after.name, before.generation, after.generation);
-    print_effects(effects);
-}
-
-pub(super) fn print_effects(effects: &[Effect]) {
-    if effects.is_empty() {
-        sayln!("nothing changes for the cluster");
-    }
-    for (number, effect) in (1..).zip(effects) {
-        sayln!("\n{number}. {}: {}", effect.part, effect.what);
-        sayln!("   then: {}", effect.then);
-        if let Some(risk) = &effect.risk {
-            sayln!("   risk: {risk}");
-        }
-    }
+    sanitize::json(&text).with_context(is_none)
 }

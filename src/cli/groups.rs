@@ -13,6 +13,19 @@ A new cluster ('quorate help genesis'):
   quorate apply --key ~/.ssh/id_ed25519  # again after each edit
   quorate kubernetes up
 ";
+/// The order of the verbs in help, manual pages and completions. Some exist only on Linux.
+const ORDER: &str = "init apply fetch recover poweroff wipe import migrate preflight check diff seed next receive \
+    configure schema install pki enrol kubeadm kubernetes plan collect reconcile status turn reboot maintenance etcd \
+    backup image report sign verify tolerance help completions man varlink";
+
+/// Returns the definition of the command line, with the verbs in that order. A verb that it lacks comes first.
+pub(super) fn ordered() -> Command {
+    ORDER.split(' ').enumerate().fold(Cli::command(), |command, (place, name)| match command.find_subcommand(name) {
+        // This also moves the verb to the end of the list.
+        Some(_) => command.mut_subcommand(name, |verb| verb.display_order(place)),
+        None => command,
+    })
+}
 
 fn group(verb: &str) -> &'static str {
     match verb {
@@ -26,7 +39,7 @@ fn group(verb: &str) -> &'static str {
 
 /// Returns the definition of the command line with that page. clap itself has no headings for subcommands.
 pub(super) fn command() -> Command {
-    let command = Cli::command();
+    let command = ordered();
     let mut page = "{about}\n\n{usage-heading} {usage}\n".to_owned();
     for heading in [WORKSTATION, BOTH, MASTER, REFERENCE] {
         let verbs = command.get_subcommands().filter(|verb| !verb.is_hide_set() && group(verb.get_name()) == heading);

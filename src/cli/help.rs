@@ -3,10 +3,10 @@
 //! The topics are plain text files beside this one, or pages of the manual; `quorate man` makes manual pages of the same
 //! texts.
 
-use super::Exit;
-use crate::code::{Code, RULE_REMEDY, RULES};
 use anyhow::{Context, Result, anyhow};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
+use quorate_base::code::{Code, RULE_REMEDY, RULES};
+use quorate_base::exit::Exit;
 use quorate_base::{say, sayln};
 use std::ffi::OsStr;
 use std::fmt::Write;
@@ -151,6 +151,7 @@ mod tests {
     use super::*;
     use crate::cli::Cli;
     use clap::CommandFactory;
+    use quorate_workstation::exit;
 
     #[test]
     fn no_line_of_a_topic_is_broader_than_a_page() {
@@ -172,7 +173,7 @@ mod tests {
             assert!(!topic.title().is_empty() && topic.body().lines().count() > 10, "{}", topic.name);
         }
         let error = run(&HelpArgs { about: Some("quorom".into()) }).unwrap_err();
-        assert_eq!(Exit::of(&error), Exit::Usage);
+        assert_eq!(exit::of(&error), Exit::Usage);
         assert!(format!("{error:#}").contains("tolerance, trust, genesis, recovery"));
     }
 

@@ -1,12 +1,13 @@
 //! `quorate import`: prints a manifest for what runs already, and on standard error what it could not carry over.
 
-use super::{Exit, init, report};
-use crate::foreign;
-use crate::ident::ClusterName;
-use crate::import::{Draft, files, render};
-use crate::manifest::parse::parse;
+use super::init;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{say, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::ident::ClusterName;
+use quorate_base::{sanitize, say, warnln};
+use quorate_model::import::{files, render};
+use quorate_model::manifest::parse::parse;
+use quorate_workstation::files::input;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -43,39 +44,20 @@ enum Source {
 pub fn run(args: &ImportArgs) -> Result<Exit> {
     let draft = match &args.source {
         Some(Source::Keepalived { files }) => files::keepalived(files, None)
-            .map_err(|why| anyhow!(foreign::sentence(&why)))
+            .map_err(|why| anyhow!(sanitize::sentence(&why)))
             .context(Exit::Usage)?
             .for_new_hosts(),
-        None => this_master(args.vip)?,
+        None => super::linux::import::this_master(args.vip)?,
     };
     let text = render::manifest(&draft, &args.name, &init::random_uuid()?, &init::now());
     say!("{text}");
-    draft.notes.iter().for_each(|note| warnln!("note: {}", foreign::sentence(note)));
+    draft.notes.iter().for_each(|note| warnln!("note: {}", sanitize::sentence(note)));
     Ok(parse("the printed manifest", text.as_bytes()).map_or_else(
         |findings| {
             // Without excerpts, which could show the password.
             warnln!("correct this before you sign it:\n{findings}");
-            report::exit_of(&findings)
+            input::exit_of(&findings)
         },
         |_| Exit::Fine,
     ))
-}
-
-#[cfg(target_os = "linux")]
-#[tokio::main(flavor = "current_thread")]
-async fn this_master(vip: Option<IpAddr>) -> Result<Draft> {
-    let mut draft = crate::import::master::read(vip).await.map_err(super::migrate::classed)?;
-    let paths = crate::paths::Paths::default();
-    if paths.ratchet().exists() {
-        draft.follows = crate::manifest::intake::in_force(&paths)?.map(|found| found.manifest.get().clone());
-        draft
-            .notes
-            .push("this follows the manifest in force here; keep your 'pki' folder and skip 'quorate pki init'".into());
-    }
-    Ok(draft)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn this_master(_: Option<IpAddr>) -> Result<Draft> {
-    Err(anyhow!("run this on a master, or use 'quorate import keepalived FILE'")).context(Exit::Usage)
 }

@@ -8,15 +8,16 @@ mod advice;
 mod keys;
 mod site;
 
-use super::{Exit, report};
-use crate::ident::{Digest, Generation, NodeName};
-use crate::manifest::parse::parse;
-use crate::pki::bundle::fingerprint;
-use crate::pki::ca_directory::{CaDirectory, Signs};
-use crate::quorum::Environment;
-use crate::quorum::policy::{self, Acknowledgements, Ruling};
 use anyhow::{Context, Result, bail};
+use quorate_base::exit::Exit;
+use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_base::say;
+use quorate_model::manifest::parse::parse;
+use quorate_model::pki::bundle::fingerprint;
+use quorate_model::quorum::policy::{Acknowledgements, Ruling};
+use quorate_model::quorum::{Environment, policy};
+use quorate_workstation::ca::directory::{CaDirectory, Signs};
+use quorate_workstation::files::input;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
@@ -56,7 +57,7 @@ pub struct InitArgs {
 /// # Errors
 /// When the policy refuses the number of masters, or the name is not one.
 pub fn run(args: &InitArgs) -> Result<Exit> {
-    let name: crate::ident::ClusterName = args.name.parse().context(Exit::Usage)?;
+    let name: quorate_base::ident::ClusterName = args.name.parse().context(Exit::Usage)?;
     let environment = if args.test { Environment::Test } else { Environment::Production };
     let masters = if args.site.master.is_empty() { args.masters } else { args.site.master.len() };
     if let Ruling::Refused { why, instead } =
@@ -89,7 +90,7 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
         Ok(parsed) => advice::print(&parsed.advice),
         Err(findings) => {
             advice::print(&findings);
-            return Ok(report::exit_of(&findings));
+            return Ok(input::exit_of(&findings));
         }
     }
     say!("{text}");
@@ -114,11 +115,12 @@ fn pinned(directory: CaDirectory) -> Result<Option<Digest>> {
     if !directory.ca().exists() {
         return Ok(None);
     }
-    let text = String::from_utf8_lossy(&report::read(&directory.ca())?).into_owned();
+    let text = String::from_utf8_lossy(&input::read(&directory.ca())?).into_owned();
     if text.matches("BEGIN CERTIFICATE").count() <= 1 {
         return Ok(Some(fingerprint(&text)?));
     }
-    let authority = super::pki::passphrase::opened(directory)?.authority(Signs::Cluster).context(Exit::Usage)?;
+    let authority =
+        quorate_workstation::ca::passphrase::opened(directory)?.authority(Signs::Cluster).context(Exit::Usage)?;
     Ok(Some(fingerprint(authority.certificate())?))
 }
 

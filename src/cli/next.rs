@@ -1,15 +1,16 @@
 //! `quorate next`: turns the manifest file into the generation after the one in force.
 
 use super::cluster::LoginArgs;
-use super::draft::Draft;
-use super::{Exit, folder, retired};
-use crate::clock::now;
-use crate::foreign;
-use crate::pki::undone::Undone;
-use crate::remote::cluster::Cluster;
-use crate::remote::ssh::Login;
 use anyhow::{Context, Result};
-use quorate_base::{sayln, warnln};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, sayln, warnln};
+use quorate_model::pki::undone::Undone;
+use quorate_workstation::apply::revoke;
+use quorate_workstation::ca::observe;
+use quorate_workstation::files::draft::Draft;
+use quorate_workstation::remote::cluster::Cluster;
+use quorate_workstation::remote::ssh::Login;
 use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate next`.
@@ -33,7 +34,7 @@ pub struct NextArgs {
 /// # Errors
 /// No master answers, or the file is behind the cluster; it is unchanged then.
 pub fn run(args: &NextArgs) -> Result<Exit> {
-    let file = foreign::path(&args.manifest);
+    let file = sanitize::path(&args.manifest);
     write(Draft::read(&args.manifest)?, &args.dir, &args.login.login(), args.overwrite)?;
     sayln!("make your changes, then run 'quorate sign {file} --key KEY' and 'quorate apply {file}'");
     Ok(Exit::Fine)
@@ -41,7 +42,7 @@ pub fn run(args: &NextArgs) -> Result<Exit> {
 
 /// Saves `draft` as the generation after the one that its masters run.
 pub(super) fn write(mut draft: Draft, pki: &Path, login: &Login, overwrites: bool) -> Result<()> {
-    let (file, cluster) = (foreign::path(&draft.path), Cluster::observe(login, &draft.manifest, &[]));
+    let (file, cluster) = (sanitize::path(&draft.path), Cluster::observe(login, &draft.manifest, &[]));
     for host in &cluster.hosts {
         match &host.answer {
             Ok(answer) if answer.in_force.is_some() => {}
@@ -54,13 +55,13 @@ pub(super) fn write(mut draft: Draft, pki: &Path, login: &Login, overwrites: boo
     })?;
     draft.follow(&cluster, None, overwrites)?;
     draft.raise(&cluster)?;
-    let directory = folder::directory(pki, &draft.manifest, &cluster)?;
-    let history = folder::observe(&directory, &draft.manifest, &cluster)?.history(&newest.manifest, &cluster, now());
-    let facts = retired::facts(&history, &newest.manifest, &cluster);
-    let revoked = retired::revocable(&facts, &cluster).and_then(|mut retired| {
+    let directory = observe::directory(pki, &draft.manifest, &cluster)?;
+    let history = observe::observe(&directory, &draft.manifest, &cluster)?.history(&newest.manifest, &cluster, now());
+    let facts = revoke::facts(&history, &newest.manifest, &cluster);
+    let revoked = revoke::revocable(&facts, &cluster).and_then(|mut retired| {
         let is_added = |name: &_| newest.manifest.master(name).is_none() && draft.manifest.master(name).is_some();
         retired.retain(|it| !is_added(&it.master) && !draft.manifest.settings.revoked.contains(&it.serial));
-        retired::revoke(&mut draft, &retired)
+        revoke::revoke(&mut draft, &retired)
     });
     revoked.unwrap_or_else(|error| {
         warnln!("quorate: replaced certificates stay valid until a later generation: {error:#}")

@@ -1,34 +1,22 @@
 //! `quorate pki init|issue|sign`: the cluster CA and the masters' certificates, made on the workstation.
 
-mod bundle;
-mod desk;
-pub(super) mod passphrase;
-mod pin;
 mod replace;
-mod serving;
 mod sign;
-mod supply;
 
-pub(super) use desk::unlock;
-pub(super) use supply::supply;
+use quorate_workstation::ca::{create, enrolled};
 
-use super::draft::Draft;
-use super::{Exit, report};
-use crate::clock::now;
-use crate::foreign;
-use crate::ident::NodeName;
-use crate::manifest::authority::CaCertificate;
-use crate::pki::bundle::fingerprint;
-use crate::pki::ca_directory::{CaDirectory, Signs};
-use crate::pki::history::Reason;
-use crate::pki::issue::Authority;
-use crate::pki::profile;
-use crate::yaml::read::Scalar;
 use anyhow::{Context, Result};
-use bundle::Force;
-use desk::Desk;
-use pin::Pinning;
-use quorate_base::sayln;
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::{sanitize, sayln};
+use quorate_model::pki::history::Reason;
+use quorate_workstation::ca::bundle::Force;
+use quorate_workstation::ca::directory::Signs;
+use quorate_workstation::ca::issuer::Desk;
+use quorate_workstation::ca::pin;
+use quorate_workstation::ca::pin::Pinning;
+use quorate_workstation::files::input;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -102,7 +90,7 @@ pub fn run(args: &PkiArgs) -> Result<Exit> {
 /// Creates the CA of a new cluster in `dir`, and pins it in `manifest`.
 fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<()> {
     let fingerprint = create(dir, has_passphrase)?.fingerprint();
-    let file = foreign::path(manifest);
+    let file = sanitize::path(manifest);
     match pin::into_file(manifest, &fingerprint)? {
         Pinning::Done => sayln!("pinned it in {file} (spec.pki.ca)"),
         Pinning::No(why) => {
@@ -117,62 +105,14 @@ fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<()> {
     Ok(())
 }
 
-fn create(dir: &Path, has_passphrase: bool) -> Result<CaCertificate> {
-    let mut ca_directory = CaDirectory::at(dir);
-    if has_passphrase {
-        ca_directory = ca_directory.with_passphrase(passphrase::chosen()?);
-    }
-    let authority = Authority::create(&profile::authority(now()))?;
-    keep(&ca_directory, &authority)?;
-    CaCertificate::from_text(authority.certificate()).map_err(anyhow::Error::msg)
-}
-
-/// Returns a new CA, which `draft` then pins. Nothing is written.
-pub(super) fn create_for(draft: &mut Draft) -> Result<Authority> {
-    let authority = Authority::create(&profile::authority(now()))?;
-    let ca = fingerprint(authority.certificate())?;
-    if draft.manifest.ca.is_some() {
-        let text = crate::manifest::next::with_authorities(&draft.text, ca, &[]);
-        draft.set(text.context("cannot edit 'spec.pki'; write it without YAML anchors, with 'trust' before 'ca'")?)?;
-    } else if let Ok(text) = pin::in_any_style(draft.text.as_bytes(), &ca) {
-        draft.set(text)?;
-    }
-    Ok(authority)
-}
-
-/// Stores a new cluster CA, and archives the certificate of one whose key is lost.
-pub(super) fn keep_instead(ca_directory: &CaDirectory, authority: &Authority) -> Result<()> {
-    if ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
-        let old = crate::ident::Digest::of(&report::read(&ca_directory.ca())?);
-        sayln!("the old CA's certificate is in {}", foreign::path(&ca_directory.archive_authority(old)?));
-    }
-    keep(ca_directory, authority)
-}
-
-/// Stores a new cluster CA.
-pub(super) fn keep(ca_directory: &CaDirectory, authority: &Authority) -> Result<()> {
-    ca_directory.keep_authority(Signs::Cluster, authority).context(Exit::Usage)?;
-    sayln!("made the cluster CA {}", foreign::path(&ca_directory.ca()));
-    let key = foreign::path(&ca_directory.key(Signs::Cluster));
-    if ca_directory.is_locked()? {
-        sayln!(
-            "anyone with {key} and its passphrase can impersonate a master; without the passphrase you cannot issue \
-             certificates"
-        );
-    } else {
-        sayln!("anyone who reads {key} can impersonate a master: keep it off the masters");
-    }
-    Ok(())
-}
-
 fn issue(args: &IssueArgs) -> Result<Exit> {
-    let (_, parsed) = report::manifest(&args.manifest)?;
+    let (_, parsed) = input::manifest(&args.manifest)?;
     let manifest = match parsed {
         Ok(parsed) => parsed.manifest,
-        Err(findings) => return Ok(report::refuse(&findings, args.json)),
+        Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
     let desk = Desk::open(&args.dir, &manifest, args.days)?;
-    super::cluster::named(&manifest, &args.anew)?;
+    quorate_workstation::masters::named(&manifest, &args.anew)?;
     for name in &args.anew {
         if desk.ca_directory.enrolled(name)?.is_some() {
             let why = anyhow::anyhow!(
@@ -201,7 +141,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         let word = if why.is_some() { "issued" } else { "kept" };
         if !args.json {
             let reason = why.as_ref().map(|why| format!("  ({why})")).unwrap_or_default();
-            sayln!("{word:<7} {}  {}{reason}", master.name, foreign::path(&path));
+            sayln!("{word:<7} {}  {}{reason}", master.name, sanitize::path(&path));
         }
         let mut row = json!({ "master": master.name, "did": word, "why": why, "bundle": path });
         if !is_enrolled {
@@ -212,7 +152,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         rows.push(row);
     }
     desk.ca_directory.keep_owner(&manifest)?;
-    let shared = sign::share(&desk, &manifest)?;
+    let shared = enrolled::share(&desk, &manifest)?;
     if args.json {
         let mut told = json!({ "ca": desk.ca, "masters": rows });
         if desk.serving.is_some() {
@@ -221,7 +161,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         if let Some(shared) = shared {
             told["shared"] = json!(shared);
         }
-        report::print_json(&told);
+        input::print_json(&told);
         return Ok(Exit::Fine);
     }
     if let Some(master) = manifest.voters.first().filter(|_| rows.iter().any(|row| row["did"] == "issued")) {
@@ -235,10 +175,10 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         );
     }
     if let Some(shared) = shared {
-        sign::say_where_to(&shared, bundles > 0);
+        enrolled::say_where_to(&shared, bundles > 0);
     }
     if desk.serving.is_some() {
-        let trusted = foreign::path(&desk.ca_directory.certificate(Signs::ApiServers));
+        let trusted = sanitize::path(&desk.ca_directory.certificate(Signs::ApiServers));
         sayln!("kubeconfigs trust {trusted} (certificate-authority): it signed each API server's serving certificate");
     }
     Ok(Exit::Fine)

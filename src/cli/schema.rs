@@ -1,8 +1,9 @@
 //! `quorate schema`: the JSON Schema of a manifest, for editors, and of what the program prints, for programs.
 
-use super::{Exit, report};
 use anyhow::Result;
+use quorate_base::exit::Exit;
 use quorate_base::say;
+use quorate_workstation::files::input;
 
 /// Arguments of `quorate schema`.
 #[derive(Debug, clap::Args)]
@@ -29,7 +30,7 @@ enum Of {
 /// None of its own.
 pub fn run(args: &SchemaArgs) -> Result<Exit> {
     match args.of {
-        Of::Manifest => report::print_json(&crate::manifest::schema::schema()),
+        Of::Manifest => input::print_json(&quorate_model::manifest::schema::schema()),
         Of::Plan => say!("{}", include_str!("../../spec/plan.schema.json")),
         Of::Status => say!("{}", include_str!("../../spec/status.schema.json")),
     }

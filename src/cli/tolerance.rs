@@ -1,11 +1,11 @@
 //! `quorate tolerance [N]`: the table of master counts, or one row of it with its whole reason.
 
-use super::Exit;
 use super::wrap::fitted;
-use crate::out;
-use crate::quorum::policy::{self, Row, Ruling};
 use anyhow::Result;
-use quorate_base::say;
+use quorate_base::exit::Exit;
+use quorate_base::{out, say};
+use quorate_model::quorum::policy;
+use quorate_model::quorum::policy::{Row, Ruling};
 use serde_json::json;
 
 /// Arguments of `quorate tolerance`.

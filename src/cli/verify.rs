@@ -2,17 +2,18 @@
 //!
 //! The same way as on a host: size, signature over the raw bytes, and only then the content.
 
-use super::{Exit, report, sign};
-use crate::foreign;
-use crate::manifest::dates;
-use crate::manifest::parse::{MOST_BYTES, parse};
-use crate::paths::Paths;
-use crate::trust::clock::Clock;
-use crate::trust::keyring::Keyring;
-use crate::trust::policy::{self, Policy};
-use crate::trust::{self, Purpose};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{sanitize, sayln, warnln};
+use quorate_model::manifest::dates;
+use quorate_model::manifest::parse::{MOST_BYTES, parse};
+use quorate_model::trust;
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::keyring::Keyring;
+use quorate_model::trust::policy::Policy;
+use quorate_model::trust::{Purpose, policy};
+use quorate_workstation::files::input;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -41,12 +42,12 @@ pub struct VerifyArgs {
 /// # Errors
 /// When a file cannot be read, or the signature is not trusted.
 pub fn run(args: &VerifyArgs) -> Result<Exit> {
-    let file = foreign::path(&args.file);
-    let bytes = report::beginning(&args.file, MOST_BYTES as u64)?;
+    let file = sanitize::path(&args.file);
+    let bytes = input::beginning(&args.file, MOST_BYTES as u64)?;
     if bytes.len() > MOST_BYTES {
         return not_trusted(args, &anyhow!("'{file}' is larger than the limit of {MOST_BYTES} bytes for a manifest"));
     }
-    let signature = args.signature.clone().unwrap_or_else(|| sign::signature_path(&args.file));
+    let signature = args.signature.clone().unwrap_or_else(|| quorate_workstation::sign::signature_path(&args.file));
     let list = args.trust.clone().unwrap_or_else(|| Paths::default().allowed_signers());
     if args.trust.is_none() && !list.exists() {
         let missing = anyhow!(
@@ -56,7 +57,7 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
         );
         return Err(missing).context(Exit::Usage);
     }
-    let trusted = String::from_utf8_lossy(&report::read_at_most(&list, trust::keyring::MOST_BYTES)?).into_owned();
+    let trusted = String::from_utf8_lossy(&input::read_at_most(&list, trust::keyring::MOST_BYTES)?).into_owned();
     let policy = policy(args)?;
     let keyring = Keyring::parse(&trusted, policy);
     if trusted.contains("PRIVATE KEY-----") {
@@ -68,16 +69,16 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
     }
     // Where no line is usable, the refusal tells them all.
     for line in keyring.spoiled().iter().filter(|_| !keyring.is_empty()) {
-        warnln!("quorate: {}: {line}", foreign::path(&list));
+        warnln!("quorate: {}: {line}", sanitize::path(&list));
     }
     if !signature.exists() {
-        let path = foreign::path(&signature);
+        let path = sanitize::path(&signature);
         return not_trusted(
             args,
             &anyhow!("'{file}' is not signed: there is no '{path}'; sign it with 'quorate sign'"),
         );
     }
-    let signature = String::from_utf8_lossy(&report::beginning(&signature, MOST_BYTES as u64)?).into_owned();
+    let signature = String::from_utf8_lossy(&input::beginning(&signature, MOST_BYTES as u64)?).into_owned();
     #[expect(clippy::disallowed_methods, reason = "the workstation judges whether a host would accept it now")]
     let clock = Clock { now: jiff::Timestamp::now(), trusted: true };
     let signed = match trust::verify(bytes, &signature, &keyring, Purpose::NewInput(&clock)) {
@@ -86,7 +87,7 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
     };
     let parsed = match parse(&file, signed.bytes.get()) {
         Ok(parsed) => parsed,
-        Err(findings) => return Ok(report::refuse(&findings, args.json)),
+        Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
     let manifest = &parsed.manifest;
     let objections = dates::objections_of_time(manifest, &clock);
@@ -94,15 +95,15 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
         let why = objections.join("; ");
         if args.json {
             let (verdict, findings) = (Exit::Refused.to_string(), parsed.warnings.to_json());
-            report::print_json(&json!({ "verdict": verdict, "why": why, "findings": findings }));
+            input::print_json(&json!({ "verdict": verdict, "why": why, "findings": findings }));
             return Ok(Exit::Refused);
         }
-        report::print(&parsed.warnings);
+        input::print(&parsed.warnings);
         return Err(anyhow!("'{file}' is signed by {}, but a host would refuse it: {why}", signed.signers.join(", ")))
             .context(Exit::Refused);
     }
     if args.json {
-        report::print_json(&json!({
+        input::print_json(&json!({
             "verdict": Exit::Fine.to_string(),
             "signers": signed.signers,
             "cluster": manifest.name,
@@ -111,7 +112,7 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
             "findings": parsed.warnings.to_json(),
         }));
     } else {
-        report::print(&parsed.warnings);
+        input::print(&parsed.warnings);
         sayln!(
             "{file}: signed by {}; cluster '{}', generation {}, digest {}",
             signed.signers.join(", "),
@@ -128,8 +129,8 @@ fn policy(args: &VerifyArgs) -> Result<Policy> {
     let path = Paths::default().trust_policy();
     let mut policy = Policy::default();
     if args.trust.is_none() && path.exists() {
-        let text = String::from_utf8_lossy(&report::read(&path)?).into_owned();
-        policy = policy::parse(&foreign::path(&path), &text)?;
+        let text = String::from_utf8_lossy(&input::read(&path)?).into_owned();
+        policy = policy::parse(&sanitize::path(&path), &text)?;
     }
     policy.threshold = policy.threshold.max(usize::from(args.threshold));
     Ok(policy)
@@ -138,7 +139,7 @@ fn policy(args: &VerifyArgs) -> Result<Policy> {
 /// Says in the asked-for form that the signature does not count.
 fn not_trusted(args: &VerifyArgs, error: &anyhow::Error) -> Result<Exit> {
     if args.json {
-        report::print_json(&json!({ "verdict": Exit::NotTrusted.to_string(), "why": format!("{error:#}") }));
+        input::print_json(&json!({ "verdict": Exit::NotTrusted.to_string(), "why": format!("{error:#}") }));
         return Ok(Exit::NotTrusted);
     }
     Err(anyhow!("{error:#}")).context(Exit::NotTrusted)

@@ -1,15 +1,17 @@
 //! `quorate wipe`: destroys the keys and data on a server that has left the cluster.
 
-use super::cluster::{self, LoginArgs};
-use super::{Exit, consent};
-use crate::ident::NodeName;
-use crate::manifest::Manifest;
-use crate::remote::Error;
-use crate::remote::disk::Wiped;
-use crate::remote::plan::wipe::{Target, permit};
-use crate::remote::ssh::{Connection, together};
+use super::cluster::LoginArgs;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::sayln;
+use quorate_model::manifest::Manifest;
+use quorate_workstation::files::input;
+use quorate_workstation::remote::Error;
+use quorate_workstation::remote::disk::Wiped;
+use quorate_workstation::remote::plan::wipe::{Target, permit};
+use quorate_workstation::remote::ssh::{Connection, together};
+use quorate_workstation::{consent, masters};
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -36,7 +38,7 @@ pub struct WipeArgs {
 /// # Errors
 /// The host has not left the cluster, the name is another, or the wipe did not finish.
 pub fn run(args: &WipeArgs) -> Result<Exit> {
-    let (file, address) = (cluster::manifest(&args.manifest)?.1, args.address);
+    let (file, address) = (input::valid_manifest(&args.manifest)?.1, args.address);
     let mut host = Connection { login: args.login.login(), name: "host".parse()?, address, known_as: None };
     host.name = former_name(&host, &file)?;
     let typed = match &args.name {
@@ -72,7 +74,7 @@ fn former_name(host: &Connection, file: &Manifest) -> Result<NodeName> {
         addresses: host.addresses()?,
         has_seed: host.has_seed()?,
     };
-    let listing = cluster::listing(file, &host.login, &[])?;
+    let listing = masters::listing(file, &host.login, &[])?;
     let masters: Vec<_> =
         listing.manifest.voters.iter().filter(|it| !listing.silent.contains_key(&it.address)).collect();
     let lists: Vec<_> = together(&masters, |master| host.login.to(master).members()).into_iter().flatten().collect();

@@ -1,6 +1,5 @@
 //! The decisions that only the arbiter's member needs: whether its disk may vote, and when it hands leadership back.
 
-use super::care::space::is_nearly_full;
 use super::change::{Facts, successor};
 use super::cluster::View;
 use super::cluster::advice::Advice;
@@ -8,9 +7,10 @@ use super::cluster::claim::Claimed;
 use super::cluster::fit::own;
 use super::service::settings::quota_bytes;
 use super::{Action, CareStep, Desired, Observed};
-use crate::code::Code;
-use crate::manifest::scalar::Size;
-use crate::plan::Step;
+use crate::upkeep::space::is_nearly_full;
+use quorate_base::code::Code;
+use quorate_base::plan::Step;
+use quorate_model::manifest::scalar::Size;
 
 /// Returns whether this master is the arbiter, and leads.
 pub fn leads(desired: &Desired, view: &View) -> bool {

@@ -2,9 +2,9 @@
 
 use super::client::ClientError;
 use super::service::material::MaterialError;
-use crate::durable::DurableError;
-use crate::untrusted::ReadError;
-use crate::untrusted::change::ChangeError;
+use quorate_base::durable::DurableError;
+use quorate_base::untrusted::ReadError;
+use quorate_base::untrusted::change::ChangeError;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -28,10 +28,13 @@
 //! | [`measure`] | what this host's disk and its paths to the others were measured to be, before a member begins |
 //! | [`survey`] | the look from outside, for `quorate status` and `quorate etcd` |
 //! | [`task`] | what the driver of a step gets beside the step |
+//!
+//! It may use `base`, `model` and `system`, and builds only on Linux.
+
+#![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 mod action;
 pub mod arbiter;
-pub mod care;
 pub mod change;
 pub mod client;
 pub mod cluster;
@@ -48,17 +51,18 @@ pub mod recovery;
 pub mod service;
 pub mod survey;
 pub mod task;
+pub mod upkeep;
 
 pub use action::{Action, CareStep, RecoveryStep};
 pub use error::EtcdError;
 pub use local::{DataDirectory, Local, LocalStatus, Places};
 pub use observed::{Observed, Recent, RecoverySeen};
 
-use crate::ident::{ClusterId, Digest, Generation, NodeName};
-use crate::manifest::earlier::Earlier;
-use crate::manifest::settings::EtcdSettings;
-use crate::manifest::{EtcdPhase, Manifest, Master};
-use crate::quorum::policy::Acknowledgements;
+use quorate_base::ident::{ClusterId, Digest, Generation, NodeName};
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::manifest::settings::EtcdSettings;
+use quorate_model::manifest::{EtcdPhase, Manifest, Master};
+use quorate_model::quorum::policy::Acknowledgements;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -170,7 +174,7 @@ impl Desired {
     }
 
     /// Returns the recovery that the manifest orders.
-    pub fn recovery(&self) -> Option<&crate::manifest::Recovery> {
+    pub fn recovery(&self) -> Option<&quorate_model::manifest::Recovery> {
         if let EtcdPhase::Recovery(order) = &self.phase { Some(order) } else { None }
     }
 

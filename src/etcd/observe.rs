@@ -1,27 +1,25 @@
 //! Looking at this host's member and, as far as needed, at the others. Changes nothing but its own memory of what stood
 //! still ([`super::change::watch`]).
 
-pub(crate) mod cluster;
+pub mod cluster;
 
-use super::care::{daily, rest};
 use super::change::watch::{Record, Watched};
 use super::local::boot::boot_s;
 use super::local::{Vanished, highwater, programs, storage};
 use super::marker::{Stamp, store};
-use super::measure;
 use super::plan::replaced;
 use super::service::material::{CA, CERTIFICATE, KEY, Material};
 use super::service::revoked;
 use super::service::settings::RECORD;
 use super::service::step::Programs;
 use super::task::node::Node;
-use super::{DataDirectory, Desired, Local, Observed, Places, Recent};
-use crate::durable;
-use crate::foreign;
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::systemd::{UnitState, secrets};
-use crate::untrusted::{Place, ReadError};
+use super::{DataDirectory, Desired, Local, Observed, Places, Recent, measure};
+use crate::upkeep::{daily, rest};
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::untrusted::{Place, ReadError};
+use quorate_base::{durable, sanitize};
+use quorate_system::systemd::{UnitState, secrets};
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -38,7 +36,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
     // Reading the whole log costs a second on a large one: only a start that failed is worth it.
     let damage = matches!(unit, UnitState::Failed { .. }).then(|| storage::damage(paths, &data)).flatten();
     let disk_bytes = storage::size_bytes(paths);
-    let record = crate::untrusted::read_file(&places.run.join(RECORD), 1 << 20).unwrap_or_default();
+    let record = quorate_base::untrusted::read_file(&places.run.join(RECORD), 1 << 20).unwrap_or_default();
     let mut seen = Observed {
         measured: measured(desired, paths),
         programs: programs_here(paths, &data, &unit),
@@ -181,7 +179,7 @@ pub fn data_directory(paths: &Paths) -> DataDirectory {
     }
     // etcd creates these two before its first log: a start that ended between is no member yet.
     let strange =
-        member.iter().map(|name| foreign::path(name)).find(|name| !["snap", "wal.tmp"].contains(&name.as_str()));
+        member.iter().map(|name| sanitize::path(name)).find(|name| !["snap", "wal.tmp"].contains(&name.as_str()));
     match strange {
         Some(name) => DataDirectory::Foreign { found: format!("member/{name}") },
         None if ends(&snapshots, "snap") => DataDirectory::Foreign { found: "member/snap".into() },
@@ -207,7 +205,7 @@ mod tests {
     #[test]
     fn a_link_that_etcd_puts_into_its_data_is_neither_followed_nor_taken_for_nothing() {
         // Not in /tmp: storage in memory is refused before anything is looked at.
-        let root = tempfile::tempdir_in(concat!(env!("CARGO_MANIFEST_DIR"), "/target")).unwrap();
+        let root = tempfile::tempdir_in(concat!(env!("CARGO_MANIFEST_DIR"), "/../../target")).unwrap();
         let paths = Paths::below(root.path());
         let at = |name: &str| paths.etcd_data().join(name);
         assert_eq!(data_directory(&paths), DataDirectory::Absent);
@@ -241,8 +239,8 @@ mod unread {
         let root = tempfile::tempdir().unwrap();
         let paths = Paths::below(root.path());
         let unread = || programs_here(&paths, &DataDirectory::HasWal, &UnitState::Inactive).unread;
-        crate::durable::directory(paths.etcd().parent().unwrap(), 0o755).unwrap();
-        crate::durable::replace(&paths.etcd(), b"#!/bin/sh\necho etcd Version: 3.7.0\n", 0o755, None).unwrap();
+        quorate_base::durable::directory(paths.etcd().parent().unwrap(), 0o755).unwrap();
+        quorate_base::durable::replace(&paths.etcd(), b"#!/bin/sh\necho etcd Version: 3.7.0\n", 0o755, None).unwrap();
         fs::create_dir_all(paths.etcd_data().join("member/wal")).unwrap();
         assert_eq!(unread(), None);
         for file in [paths.markers().join("version"), paths.etcd_data().join("member/wal/0-0.wal")] {
@@ -250,6 +248,6 @@ mod unread {
             assert!(unread().unwrap().contains(file.to_str().unwrap()), "{:?}", unread());
         }
         std::os::unix::fs::symlink("reached.key", paths.markers().join("reached.key")).unwrap();
-        assert!(crate::etcd::local::highwater::mark::secret(&paths).is_err());
+        assert!(crate::local::highwater::mark::secret(&paths).is_err());
     }
 }

@@ -24,14 +24,14 @@ use super::service::material::Material;
 use super::service::step::Refusal;
 use super::service::version::{self, Soundness};
 use super::service::{Start, environment, key_files, revoked, settings};
-use super::{
-    Action, CareStep, DataDirectory, Desired, Local, LocalStatus, Observed, RecoveryStep, Role, care, recovery,
-};
-use crate::code::Code;
-use crate::file::RenderedFile;
-use crate::manifest::EtcdPhase;
-use crate::plan::{Blocked, Part, Plan, Step};
-use crate::systemd::{self, Unit, UnitState};
+use super::{Action, CareStep, DataDirectory, Desired, Local, LocalStatus, Observed, RecoveryStep, Role, recovery};
+use crate::upkeep;
+use quorate_base::code::Code;
+use quorate_base::file::RenderedFile;
+use quorate_base::plan::{Blocked, Part, Plan, Step};
+use quorate_model::manifest::EtcdPhase;
+use quorate_system::systemd;
+use quorate_system::systemd::{Unit, UnitState};
 
 /// Returns what is done next for this host's member, and what is not done and why.
 pub fn plan(desired: &Desired, seen: &Observed) -> Plan<Action> {
@@ -311,7 +311,7 @@ fn survives_downgrade(seen: &Observed) -> Result<(), Refusal> {
 }
 
 /// Returns what is wrong with the data of a member that is stopped, if anything, and its membership.
-pub(in crate::etcd) fn unfit(desired: &Desired, seen: &Observed) -> Option<(Fault, Ended)> {
+pub(crate) fn unfit(desired: &Desired, seen: &Observed) -> Option<(Fault, Ended)> {
     let remembers = seen.view.as_ref().and_then(|view| view.marks.get(&desired.me));
     match &seen.held {
         Held::Marker(Marker::Formed { etcd, member, .. } | Marker::Joining { etcd, member, .. }) => {
@@ -445,7 +445,7 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
     }
     let formed = Marker::Formed { cluster: desired.cluster.clone(), etcd: status.cluster, member: status.member };
     // The record of a recovery is a write, and a restored database keeps its alarms.
-    if marker != Some(&formed) && care::space::full(status).is_empty() {
+    if marker != Some(&formed) && upkeep::space::full(status).is_empty() {
         plan.step(record(status, marker), "it was seen as a voter of a working cluster");
         return plan;
     }
@@ -457,18 +457,18 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         plan.block(alarmed(&alarm, Some(view)));
         return plan;
     }
-    if let Some(plan) = care::quota::plan(desired, seen, status, view) {
+    if let Some(plan) = upkeep::quota::plan(desired, seen, status, view) {
         return plan;
     }
-    if let Some(full) = care::space::full(status).first() {
-        return care::space::plan(desired, seen, full, view);
+    if let Some(full) = upkeep::space::full(status).first() {
+        return upkeep::space::plan(desired, seen, full, view);
     }
     match change::due(facts(desired, seen, view), &seen.watched) {
         // One after the other: a member that restarts anyway reads its database anew, and is judged then.
         Due::Nothing => {
-            plan = care::restart::plan(desired, seen, view);
+            plan = upkeep::restart::plan(desired, seen, view);
             if plan.is_empty() {
-                plan = care::defragment::plan(desired, seen, status, view);
+                plan = upkeep::defragment::plan(desired, seen, status, view);
             }
         }
         Due::Change(permit) => {
@@ -519,7 +519,7 @@ fn render_start(plan: &mut Plan<Action>, desired: &Desired, seen: &Observed, sta
     if matches!(seen.unit, UnitState::Inactive | UnitState::Failed { .. }) {
         let quota = settings::quota_bytes(desired.settings.quota, seen.disk_bytes);
         let versioned = super::service::memory::file(desired.settings.pageable, quota, &seen.programs, &seen.places);
-        let exists = matches!(seen.files.get(&versioned.path), Some(crate::file::ObservedFile::Present { .. }));
+        let exists = matches!(seen.files.get(&versioned.path), Some(quorate_base::file::ObservedFile::Present { .. }));
         if exists || !versioned.content.is_empty() {
             render(plan, seen, [versioned], "it has the settings whose names depend on etcd's version");
         }
@@ -577,4 +577,4 @@ const DISABLE_AUTH: &str =
 const HEALTHY: &str = "the etcd member is not healthy";
 
 #[cfg(test)]
-pub(in crate::etcd) mod tests;
+pub(crate) mod tests;

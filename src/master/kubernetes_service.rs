@@ -1,45 +1,38 @@
-//! The two entries on a master: a request of the workstation, and the timer.
+//! Work on this master's control plane, for a request of the workstation or for the timer.
 
-use crate::cli::{Exit, status};
 use crate::downtime::control_plane::is_renewal_due;
 use crate::downtime::host::Host as _;
-use crate::etcd::survey::inspect::Inspector;
-use crate::kubernetes::change::{Change, Reach};
-use crate::kubernetes::master::{Local, nodes, track_nodes, work};
-use crate::kubernetes::service::Plan;
-use crate::kubernetes::settings::{Settings, Site};
-use crate::kubernetes::{Error, Request, Step, Work};
-use crate::lock::{self, Lock, LockError};
-use crate::manifest::api::service_vip;
-use crate::manifest::{Manifest, identity, intake};
-use crate::out;
-use crate::paths::Paths;
+use crate::intake;
+use crate::kubernetes::{Local, nodes, track_nodes, work};
 use crate::reconcile::observe;
+use crate::status::document;
 use anyhow::{Context, Result, bail};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sayln, warnln};
+use quorate_etcd::survey::inspect::Inspector;
+use quorate_model::kubernetes::change::{Change, Reach};
+use quorate_model::kubernetes::service::Plan;
+use quorate_model::kubernetes::settings::{Settings, Site};
+use quorate_model::kubernetes::{Error, Request, Step, Work, generated};
+use quorate_model::manifest::api::service_vip;
+use quorate_model::manifest::{Manifest, identity};
+use quorate_system::run_lock;
+use quorate_system::run_lock::{Lock, LockError};
 use serde_json::{Value, json};
-use std::path::PathBuf;
 use std::time::Duration;
 
 /// The workstation shows the obstacle after this time, and asks again.
 const STEP_PATIENCE: Duration = Duration::from_secs(15);
 
-/// Arguments of `quorate kubernetes step` and `tend`.
-#[derive(Debug, clap::Args)]
-pub(super) struct HostArgs {
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: PathBuf,
-}
-
-pub(super) fn step(args: &HostArgs) -> Result<()> {
+/// Carries out the request on standard input, and prints the answer.
+pub fn step(paths: &Paths) -> Result<()> {
     let request = serde_json::from_reader(std::io::stdin().lock()).ok();
     let Request { cluster, master, settings, step } =
         request.context("cannot read the request").context(Exit::Usage)?;
-    let paths = Paths::below(&args.root);
-    let in_force = intake::in_force(&paths)?.context("no manifest is in force; run 'quorate apply'")?;
+    let in_force = intake::in_force(paths)?.context("no manifest is in force; run 'quorate apply'")?;
     runtime()?.block_on(async {
-        let local = local(&paths, in_force.manifest.get(), settings).await?;
+        let local = local(paths, in_force.manifest.get(), settings).await?;
         let Site { manifest, me, .. } = local.site;
         if manifest.cluster_id != cluster || me.name != master {
             let (me, id) = (&me.name, &manifest.cluster_id);
@@ -50,25 +43,25 @@ pub(super) fn step(args: &HostArgs) -> Result<()> {
     })
 }
 
-pub(super) fn tend(args: &HostArgs) -> Result<()> {
-    let paths = Paths::below(&args.root);
-    let Some(in_force) = intake::in_force(&paths)? else { return Ok(()) };
-    if let Err(error) = track_nodes(&paths) {
+/// Does the work of quorate-kubernetes.service.
+pub fn tend(paths: &Paths) -> Result<()> {
+    let Some(in_force) = intake::in_force(paths)? else { return Ok(()) };
+    if let Err(error) = track_nodes(paths) {
         warnln!("cannot see which nodes are Ready: {error}");
     }
     let Some(manifest) = Some(in_force.manifest.get()).filter(|it| it.api.is_some()) else { return Ok(()) };
     runtime()?.block_on(async {
-        let Some(api) = manifest.api_of(identity::which(manifest, &observe::facts(&paths).await)?) else {
+        let Some(api) = manifest.api_of(identity::which(manifest, &observe::facts(paths).await)?) else {
             return Ok(());
         };
-        let local = local(&paths, manifest, Settings::default()).await?;
-        let _alone = alone(&paths).await?;
+        let local = local(paths, manifest, Settings::default()).await?;
+        let _alone = alone(paths).await?;
         if !local.has_pods() {
             return Ok(());
         }
         // Before other work, whose files the undoing would replace.
-        if work::has_begun(&paths, Work::Configure)? {
-            observe::absence(&paths).await?.undo_unattended(&local).await?;
+        if work::has_begun(paths, Work::Configure)? {
+            observe::absence(paths).await?.undo_unattended(&local).await?;
             sayln!("undid the interrupted 'quorate kubernetes configure'");
         }
         // Before a renewal, which may wait for minutes or fail.
@@ -78,8 +71,8 @@ pub(super) fn tend(args: &HostArgs) -> Result<()> {
             Err(error) => warnln!("cannot check the labels of this master's node: {error}"),
         }
         let switches = local.keep_endpoints();
-        if is_renewal_due(&paths, &local, api.renew)? {
-            observe::absence(&paths).await?.renew_unattended(&local).await?;
+        if is_renewal_due(paths, &local, api.renew)? {
+            observe::absence(paths).await?.renew_unattended(&local).await?;
             sayln!("renewed kubeadm's certificates");
         } else if local.needs_refresh()
             && local.is_member()?
@@ -120,7 +113,7 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
     let _alone = if only_reads { None } else { Some(alone(paths).await?) };
     match step {
         Step::Survey => {
-            let holder = status::read(&paths.status()).ok().and_then(|status| status.vip?.active);
+            let holder = document::read(&paths.status()).ok().and_then(|status| status.vip?.active);
             let holds_vip = holder.as_ref() == Some(&local.site.me.name);
             return Ok(json!(local.survey(holds_vip, has_cluster(local).await?, is_upgrading(paths).await?)?));
         }
@@ -222,11 +215,11 @@ async fn local<'a>(paths: &'a Paths, manifest: &'a Manifest, given: Settings) ->
     let me = identity::which(manifest, &observe::facts(paths).await)?;
     let me =
         me.server().ok_or_else(|| Error::Refused(format!("{} is the arbiter, and runs no Kubernetes", me.name)))?;
-    Ok(Local { paths, site: Site { manifest, me, generated: super::generated(manifest)? }, given })
+    Ok(Local { paths, site: Site { manifest, me, generated: generated::settings(manifest)? }, given })
 }
 
 async fn alone(paths: &Paths) -> Result<Lock> {
-    match lock::take(&paths.kubernetes_lock(), STEP_PATIENCE, |_| {}).await {
+    match run_lock::take(&paths.kubernetes_lock(), STEP_PATIENCE, |_| {}).await {
         Err(LockError::Held { .. }) => bail!(Error::Waiting("an earlier step or a renewal still runs".into())),
         taken => Ok(taken?),
     }

@@ -1,12 +1,11 @@
 //! Finds running programs in /proc, and reads their settings. That works alike for units, static pods and containers.
 
-use crate::etcd::local::storage::unescaped;
-use crate::foreign;
+use quorate_base::sanitize;
+use quorate_etcd::local::storage::unescaped;
 use std::collections::BTreeMap;
-use std::fmt;
-use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
 /// A running process.
 #[derive(Debug, Clone, Copy)]
@@ -151,6 +150,6 @@ impl Process {
 impl fmt::Display for Process {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unit = self.unit().map(|unit| format!(" of {unit}")).unwrap_or_default();
-        f.write_str(&foreign::line(&format!("'{}' (process {}{unit})", self.text("comm").trim_end(), self.0)))
+        f.write_str(&sanitize::line(&format!("'{}' (process {}{unit})", self.text("comm").trim_end(), self.0)))
     }
 }

@@ -2,32 +2,32 @@
 //!
 //! Only that version knows what it can read. It plans on this host, which changes nothing, and the two plans are compared.
 
-use crate::cli::{Exit, plan};
-use crate::code::Code;
-use crate::etcd::change::MEMBER_LIST;
-use crate::etcd::local::storage;
-use crate::foreign;
-use crate::kubernetes::Work;
-use crate::kubernetes::master::{api_server, work};
-use crate::kubernetes::presence::Presence;
-use crate::manifest::api::service_vip;
-use crate::manifest::intake;
-use crate::paths::Paths;
-use crate::pki;
-use crate::plan::{Blocked, Part};
-use crate::remote::word;
+use crate::intake;
+use crate::intake::store;
+use crate::kubernetes::{api_server, work};
+use crate::reconcile::dry_run;
 use crate::status::earlier;
-use crate::systemd::secrets;
-use crate::trust::store;
 use anyhow::{Context, Result};
-use quorate_base::sayln;
+use quorate_base::code::Code;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::plan::{Blocked, Part};
+use quorate_base::shell::word;
+use quorate_base::{sanitize, sayln};
+use quorate_etcd::change::MEMBER_LIST;
+use quorate_etcd::local::storage;
+use quorate_model::kubernetes::Work;
+use quorate_model::kubernetes::presence::Presence;
+use quorate_model::manifest::api::service_vip;
+use quorate_model::pki;
+use quorate_system::systemd::secrets;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
-    let (paths, shown) = (Paths::below(root), foreign::path(program));
+pub fn check(root: &Path, program: &Path) -> Result<Exit> {
+    let (paths, shown) = (Paths::below(root), sanitize::path(program));
     // A bare name would be looked up in PATH, and find this version.
     #[expect(clippy::disallowed_methods, reason = "only the earlier program knows what it can read")]
     let earlier = || Command::new(Path::new(".").join(program));
@@ -38,8 +38,8 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
     }
     let output = command.output().with_context(|| format!("cannot run '{shown}'")).context(Exit::Usage)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
-    let ours = runtime.block_on(plan::as_json(&paths))?;
-    let theirs = foreign::json(&output.stdout).unwrap_or_default();
+    let ours = runtime.block_on(dry_run::as_json(&paths))?;
+    let theirs = sanitize::json(&output.stdout).unwrap_or_default();
     let key = paths.node_pki().join(pki::KEY);
     let sealed = std::fs::read(&key).is_ok_and(|content| secrets::is_sealed(&content)).then_some(key.as_path());
     let has_verb = |verb: &[&str]| earlier().args(verb).arg("--help").output().is_ok_and(|help| help.status.success());
@@ -66,7 +66,7 @@ pub(super) fn check(root: &Path, program: &Path) -> Result<Exit> {
     if obstacles.is_empty() {
         sayln!("'{shown}' reads what this master has stored: the rollback can go ahead");
         for origin in refused_drops(&theirs).difference(&refused_drops(&ours)) {
-            sayln!("Remove the outdated manifest in {}, or it will report that as refused.", foreign::line(origin));
+            sayln!("Remove the outdated manifest in {}, or it will report that as refused.", sanitize::line(origin));
         }
         if paths.kubernetes().join("admin.conf").exists() {
             sayln!(
@@ -201,7 +201,7 @@ fn obstacles(ours: &Json, theirs: &Json, sealed_key: Option<&Path>) -> Vec<Strin
             )];
         }
     }
-    if let Some(key) = sealed_key.map(foreign::path).filter(|_| blocked.iter().any(|item| item.part == Part::Pki)) {
+    if let Some(key) = sealed_key.map(sanitize::path).filter(|_| blocked.iter().any(|item| item.part == Part::Pki)) {
         return vec![format!(
             "- It cannot use the sealed key, and would not start etcd. Store the key in clear:\n    \
              systemctl mask --runtime --now quorate-reconcile.service\n    \

@@ -1,7 +1,7 @@
 //! One reconcile at a time: an advisory lock that the kernel drops with its holder, however that one ends.
 
-use crate::paths::Paths;
 use nix::fcntl::{Flock, FlockArg};
+use quorate_base::paths::Paths;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -81,7 +81,7 @@ pub async fn take(path: &Path, patience: Duration, mut waiting: impl FnMut(&str)
 }
 
 /// Returns the file that a command locks while it asks for the run lock.
-pub(crate) fn request(paths: &Paths) -> PathBuf {
+pub fn request(paths: &Paths) -> PathBuf {
     paths.lock().with_extension("request")
 }
 

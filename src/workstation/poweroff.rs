@@ -1,19 +1,20 @@
-//! `quorate poweroff`: shuts a whole site down in order: workers, the masters' pods, etcd, the masters.
+//! Shuts a whole site down in order: workers, the masters' pods, etcd, the masters.
 
 mod search;
 
-use super::Exit;
-use super::cluster::{self, LoginArgs};
-use crate::kubernetes::{Node, Request, Step};
-use crate::manifest::Manifest;
-use crate::manifest::host::joined;
+use crate::files::input;
+use crate::masters;
 use crate::remote::poll::{Poll, poll};
-use crate::remote::ssh::{Connection, Kind, together};
+use crate::remote::ssh::{Connection, Kind, Login, together};
 use crate::remote::{self, HURRIED_LOGIN};
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
 use quorate_base::{sayln, warnln};
+use quorate_model::kubernetes::{Node, Request, Step};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::host::joined;
 use search::{Answers, Found};
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// Each host powers off by itself this long after the start, since the workstation may lose its power first.
@@ -27,25 +28,11 @@ const SILENT_WITHIN: Duration = Duration::from_secs(40);
 /// Long enough for the answer to arrive before sshd stops.
 const MOMENT: Duration = Duration::from_secs(2);
 
-/// Arguments of `quorate poweroff`.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "It takes no lock, needs no quorum and evicts no pod. Once begun, it cannot be cancelled.\n\n\
-    Exit codes: 0 every host stopped in order and no longer answers, 8 some did not, and are named.")]
-pub struct PoweroffArgs {
-    /// Confirm that the whole cluster goes down
-    #[arg(long, required_unless_present = "dry_run")]
-    yes: bool,
-    /// Power Kubernetes' other nodes off first, with the same SSH login
-    #[arg(long)]
-    workers: bool,
-    /// Log in to each host, and change nothing
-    #[arg(long)]
-    dry_run: bool,
-    /// The manifest that lists the masters
-    #[arg(long, value_name = "FILE", default_value = "manifest.yaml")]
-    manifest: PathBuf,
-    #[command(flatten)]
-    login: LoginArgs,
+/// The options of `quorate poweroff`, which has their help.
+#[derive(Debug, Clone, Copy)]
+pub struct Options {
+    pub workers: bool,
+    pub dry_run: bool,
 }
 
 /// The moment at which every host's timer fires.
@@ -96,17 +83,17 @@ impl Failures {
     }
 }
 
-/// Runs the verb.
+/// Shuts down the site of the manifest at `path`.
 ///
 /// # Errors
 /// A host did not answer, or did not stop in order.
 #[expect(clippy::disallowed_methods, reason = "the battery drains by the real clock")]
-pub fn run(args: &PoweroffArgs) -> Result<Exit> {
+pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
     let deadline = (!args.dry_run).then(|| Deadline { start: Instant::now() });
-    let (file, login) = (cluster::manifest(&args.manifest)?.1, args.login.login());
-    let found = search::find(&file, &login, deadline);
+    let file = input::valid_manifest(path)?.1;
+    let found = search::find(&file, login, deadline);
     let mut failures = Failures::default();
-    match cluster::compare(&file, &found.listing) {
+    match masters::compare(&file, &found.listing) {
         Err(error) if !found.armed.is_empty() => failures.add(error.root_cause()),
         compared => compared?,
     }

@@ -1,66 +1,53 @@
-//! `quorate recover`: looks at what is left after a lost quorum, drafts `spec.etcd.recovery`, and prints the next steps.
+//! Looks at what is left after a lost quorum, drafts `spec.etcd.recovery`, and prints the next steps.
 
-use super::cluster::{self, LoginArgs};
-use super::decrypted::Decrypted;
-use super::draft::Draft;
-use super::{Exit, diff, signed};
-use crate::clock::now;
-use crate::ident::{Digest, NodeName};
-use crate::manifest::{Discards, Manifest, Store, change};
+use crate::files::decrypted::Decrypted;
+use crate::files::draft::Draft;
+use crate::files::{effects, signed};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::recovery::draft::{inheriting_keys, next_steps, write};
 use crate::remote::plan::recovery::remains::Disk;
 use crate::remote::plan::recovery::{Choice, Evidence, Request, Source, Stored, choose, lacks_keys};
 use crate::remote::poll::{Poll, poll};
 use crate::remote::recovery::UNREAD_DISK;
-use crate::remote::{self, word};
-use crate::trust::envelope::Envelope;
-use crate::{durable, foreign};
+use crate::remote::ssh::Login;
+use crate::{masters, remote};
 use anyhow::{Context, Result, anyhow, ensure};
-use quorate_base::{sayln, warnln};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::ident::{Digest, NodeName};
+use quorate_base::shell::word;
+use quorate_base::{durable, sanitize, sayln, warnln};
+use quorate_model::manifest::{Discards, Manifest, Store, change};
+use quorate_model::trust::envelope::Envelope;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The time for a survivor's etcd to start.
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
 
-/// Arguments of `quorate recover`.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "It changes no master. Exit codes: 0 drafted, 3 no recovery is needed or possible.")]
-pub struct RecoverArgs {
-    /// The manifest; it is rewritten in place, or created from the backup
-    #[arg(value_name = "MANIFEST", default_value = "manifest.yaml")]
-    manifest: PathBuf,
-    /// The master that restores the data, even if it is off [default: the survivor with the newest data]
-    #[arg(long, value_name = "NAME")]
-    from: Option<NodeName>,
-    /// Restore the snapshot with this SHA-256, from that master's /var/lib/quorate/etcd/snapshots
-    #[arg(long, value_name = "SHA256", requires = "from", conflicts_with = "backup")]
-    snapshot: Option<Digest>,
-    /// Restore a backup: with --identity, a .age file or the newest in a store; otherwise a decrypted backup.db
-    #[arg(long, value_name = "FILE")]
-    backup: Option<PathBuf>,
-    /// The private key of one of the backup's recipients
-    #[arg(long, value_name = "KEY", requires = "backup")]
-    identity: Option<PathBuf>,
-    /// Go back on purpose, even while the masters are healthy; they archive their data
-    #[arg(long)]
-    discard_newer_data: bool,
-    #[command(flatten)]
-    login: LoginArgs,
+/// The options of `quorate recover`, which has their help.
+#[derive(Debug)]
+pub struct Options {
+    pub manifest: PathBuf,
+    pub from: Option<NodeName>,
+    pub snapshot: Option<Digest>,
+    /// A decrypted backup.db.
+    pub backup: Option<PathBuf>,
+    pub discard_newer_data: bool,
+    pub login: Login,
 }
 
-/// Runs the verb.
+/// Drafts the recovery.
 ///
 /// # Errors
 /// The quorum is not lost, or there is no data to recover from; the file is unchanged then.
-pub fn run(args: &RecoverArgs) -> Result<Exit> {
+pub fn run(args: &Options) -> Result<Exit> {
     let backup = args.backup.as_deref().map(|source| open_backup(args, source)).transpose()?;
     let mut draft = Draft::read(&args.manifest)?;
-    cluster::named(&draft.manifest, args.from.as_slice()).context("--from")?;
+    masters::named(&draft.manifest, args.from.as_slice()).context("--from")?;
     let source = match &backup {
         Some(Decrypted { path, label }) if label.cluster != draft.manifest.cluster_id => {
-            let why = anyhow!("'{}' is of cluster {}; fetch one of this cluster", foreign::path(path), label.cluster);
+            let why = anyhow!("'{}' is of cluster {}; fetch one of this cluster", sanitize::path(path), label.cluster);
             return Err(why).context(Exit::Usage);
         }
         Some(Decrypted { label, .. }) => {
@@ -68,7 +55,7 @@ pub fn run(args: &RecoverArgs) -> Result<Exit> {
         }
         None => args.snapshot.map_or(Source::Member, Source::Snapshot),
     };
-    let cluster = Cluster::observe(&args.login.login(), &draft.manifest, &[]);
+    let cluster = Cluster::observe(&args.login, &draft.manifest, &[]);
     draft.follow(&cluster, None, false)?;
     backup.iter().for_each(|it| sayln!("the named backup: {}", it.label.age()));
     let stored = newest_backup(&draft, &cluster);
@@ -108,32 +95,25 @@ fn comparable_disks(known: &Evidence<'_>, source: Source) -> remote::Result<Vec<
 }
 
 /// Returns the start of a command for the same manifest.
-fn command(verb: &str, args: &RecoverArgs) -> String {
-    match foreign::path(&args.manifest).as_str() {
+fn command(verb: &str, args: &Options) -> String {
+    match sanitize::path(&args.manifest).as_str() {
         "manifest.yaml" => format!("quorate {verb}"),
         path => format!("quorate {verb} {}", word(path)),
     }
 }
 
-/// Decrypts the backup if necessary, and takes the manifest from it if the operator has none.
-fn open_backup(args: &RecoverArgs, source: &Path) -> Result<Decrypted> {
-    let path = match &args.identity {
-        #[cfg(target_os = "linux")]
-        Some(identity) => super::backup::unpack(source, identity, &args.manifest.with_file_name(""))?,
-        #[cfg(not(target_os = "linux"))]
-        Some(_) => return Err(anyhow!("decrypting a backup needs Linux")).context(Exit::Usage),
-        None if source.is_dir() || source.extension().is_some_and(|it| it == "age") => {
-            return Err(anyhow!("'{}' is encrypted; add '--identity KEY'", foreign::path(source))).context(Exit::Usage);
-        }
-        None => source.to_owned(),
-    };
-    let backup = Decrypted::open(&path).context(Exit::Usage)?;
+/// Opens the backup, and takes the manifest from it if the operator has none.
+fn open_backup(args: &Options, source: &Path) -> Result<Decrypted> {
+    if source.is_dir() || source.extension().is_some_and(|it| it == "age") {
+        return Err(anyhow!("'{}' is encrypted; add '--identity KEY'", sanitize::path(source))).context(Exit::Usage);
+    }
+    let backup = Decrypted::open(source).context(Exit::Usage)?;
     if let (false, Some((manifest, text))) = (args.manifest.try_exists()?, backup.manifest()?) {
         let signature = backup.label.signature.as_deref().unwrap_or_default();
         ensure!(signed::covers(signature, text), "the manifest in the backup is not signed; use your own copy");
         let signers: Vec<_> = Envelope::read_all(signature)?.iter().map(Envelope::fingerprint).collect();
         durable::replace(&args.manifest, text.as_bytes(), 0o644, None)?;
-        let (file, generation) = (foreign::path(&args.manifest), manifest.generation);
+        let (file, generation) = (sanitize::path(&args.manifest), manifest.generation);
         sayln!("'{file}' is generation {generation} from the backup, signed by {}", signers.join(", "));
     }
     Ok(backup)
@@ -143,14 +123,14 @@ fn open_backup(args: &RecoverArgs, source: &Path) -> Result<Decrypted> {
 fn newest_backup(draft: &Draft, cluster: &Cluster) -> Option<Stored> {
     let local = Decrypted::near(&draft.path, &draft.manifest).into_iter();
     let mut found: Vec<_> = local
-        .map(|it| Stored { age: it.label.age(), options: format!("--backup {}", word(&foreign::path(&it.path))) })
+        .map(|it| Stored { age: it.label.age(), options: format!("--backup {}", word(&sanitize::path(&it.path))) })
         .collect();
     let listed = cluster.newest_backups();
     if let Some(backup) = &draft.manifest.backup {
         let store = match &backup.to {
-            Store::Directory(directory) if directory.is_dir() => word(&foreign::path(directory)),
+            Store::Directory(directory) if directory.is_dir() => word(&sanitize::path(directory)),
             Store::Directory(_) => "STORE".into(),
-            Store::Bucket(_) => word(&foreign::path(&draft.path)),
+            Store::Bucket(_) => word(&sanitize::path(&draft.path)),
         };
         if listed.is_empty() {
             sayln!(
@@ -169,7 +149,7 @@ fn newest_backup(draft: &Draft, cluster: &Cluster) -> Option<Stored> {
 
 /// Makes the draft the recovery, and prints the edits.
 fn edit(draft: &mut Draft, cluster: &Cluster, choice: &Choice, backup: Option<&Decrypted>) -> Result<()> {
-    let (file, from) = (foreign::path(&draft.path), &choice.from);
+    let (file, from) = (sanitize::path(&draft.path), &choice.from);
     let by_hand =
         || format!("cannot edit 'metadata', 'spec.pki' and 'spec.etcd' in '{file}'; write them without YAML anchors");
     if cluster.newest().is_none() && draft.manifest.supersedes.is_some() {
@@ -188,7 +168,7 @@ fn edit(draft: &mut Draft, cluster: &Cluster, choice: &Choice, backup: Option<&D
                     sayln!(
                         "\nThe backup has generation {generation}. Your file keeps its revocations, and differs in this:"
                     );
-                    diff::print_effects(&effects);
+                    effects::print_effects(&effects);
                     sayln!("\nTo use the backup's manifest instead, move '{file}' away and repeat this command.");
                 }
             }
@@ -217,7 +197,7 @@ fn edit(draft: &mut Draft, cluster: &Cluster, choice: &Choice, backup: Option<&D
 }
 
 fn advise(
-    args: &RecoverArgs,
+    args: &Options,
     manifest: &Manifest,
     cluster: &Cluster,
     choice: &Choice,
@@ -225,7 +205,7 @@ fn advise(
 ) -> Result<Exit> {
     let mut apply = format!("{} --key KEY", command("apply", args));
     if let (Some(backup), None) = (backup, Decrypted::ordered(&args.manifest, manifest, None)?) {
-        apply += &format!(" --backup {}", word(&foreign::path(&backup.path)));
+        apply += &format!(" --backup {}", word(&sanitize::path(&backup.path)));
     }
     if choice.discards == Some(Discards::LiveCluster) {
         sayln!(

@@ -23,7 +23,7 @@ const FORBIDDEN: &[(&str, &str)] = &[
 const ALLOWED: &[&str] = &["no more than", "no more and no less"];
 
 /// Pages about words, which have to name them, and files that wait for their turn.
-const LEFT_OUT: &[&str] = &["spec/style.md", "src/report/redact", "src/vrrp/fence"];
+const LEFT_OUT: &[&str] = &["spec/style.md", "src/master/support_bundle/redact", "src/vrrp/fence"];
 
 /// The endings of files that hold text of ours.
 const KINDS: [&str; 11] = ["rs", "md", "txt", "json", "yaml", "service", "timer", "path", "socket", "conf", "rules"];

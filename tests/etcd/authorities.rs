@@ -4,12 +4,13 @@ use crate::genesis::{assert_one_cluster, converge, hosts};
 use crate::host::Host;
 use crate::world::{NEWEST, World, address, name, with_etcd};
 use crate::writer::{client, measured};
-use quorate::etcd::survey::meeting;
-use quorate::manifest::authority::CaCertificate;
-use quorate::pki::bundle::{Bundle, fingerprint};
-use quorate::pki::{self, Action, succession};
-use quorate::plan::Plan;
-use quorate::yaml::read::Scalar;
+use quorate_base::plan::Plan;
+use quorate_etcd::survey::meeting;
+use quorate_model::manifest::authority::CaCertificate;
+use quorate_model::pki;
+use quorate_model::pki::bundle::{Bundle, fingerprint};
+use quorate_model::pki::{Action, succession};
+use quorate_model::yaml::read::Scalar;
 
 const MASTERS: [u8; 3] = [1, 2, 3];
 
@@ -34,14 +35,14 @@ async fn certify(host: &Host, pinned: &World, trust: &[&World]) -> Plan<Action> 
         keys: 1,
         renewal: None,
     };
-    let mut seen = pki::host::observe(&host.paths, jiff::Timestamp::now());
+    let mut seen = quorate_master::pki::observe(&host.paths, jiff::Timestamp::now());
     if let Some(shown) = succession::question(&desired, &seen) {
         seen.others = meeting::meet(&host.desired, &shown).await;
     }
     let mut plan = pki::plan::plan(&desired, &seen);
     for step in &plan.steps {
         println!("{}: {}", host.desired.me, step.action);
-        pki::host::execute(&host.paths, &step.action).unwrap();
+        quorate_master::pki::execute(&host.paths, &step.action).unwrap();
     }
     plan.blocked.iter().for_each(|blocked| println!("{}: {}: {}", host.desired.me, blocked.what, blocked.why));
     // Requests, and drops that have served, are of no interest here.

@@ -6,17 +6,17 @@ use crate::host::Host;
 use crate::world::{NEWEST, World, etcd, private_mounts, with_etcd, with_etcdutl};
 use crate::writer::client;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use quorate::backup::store::bucket::{Access, Bucket, PART_BYTES};
-use quorate::manifest::{self, Manifest};
-use quorate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_master::backup::store::bucket::{Access, Bucket, PART_BYTES};
+use quorate_model::manifest;
+use quorate_model::manifest::Manifest;
 use quorate_testkit::s3::{BUCKET, KEY, Store};
-use std::fs;
 use std::io::{Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::{fs, thread};
 
 const SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7443);
 

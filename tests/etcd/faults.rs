@@ -8,12 +8,12 @@ use crate::world::{NEWEST, World, address, name, with_etcd};
 use crate::writer::{self, assert_no_write_is_acknowledged, while_writing};
 use etcd_client::{Client, GetOptions};
 use futures_util::future::join;
-use quorate::etcd::cluster::PeerSeen;
-use quorate::etcd::marker::{Held, Marker, store};
-use quorate::etcd::observe::data_directory;
-use quorate::etcd::{DataDirectory, Local};
-use quorate::manifest::EtcdPhase;
-use quorate::plan::Hold;
+use quorate_base::plan::Hold;
+use quorate_etcd::cluster::PeerSeen;
+use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::observe::data_directory;
+use quorate_etcd::{DataDirectory, Local};
+use quorate_model::manifest::EtcdPhase;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 

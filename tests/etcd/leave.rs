@@ -6,9 +6,9 @@ use crate::membership::{accept, take_the_leader};
 use crate::world::{NEWEST, World, with_etcd};
 use crate::writer::while_writing;
 use futures_util::future::{join, join_all};
-use quorate::etcd::marker::{Held, Marker, store};
-use quorate::etcd::observe::read_material;
-use quorate::etcd::survey::summary::Quorum;
+use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::observe::read_material;
+use quorate_etcd::survey::summary::Quorum;
 use std::time::Duration;
 use tokio::time::timeout;
 

@@ -1,8 +1,8 @@
 //! The dictionary attack lockout that power cuts cause, on swtpm.
 
 use crate::tpm::Tpm;
-use quorate::paths::Paths;
-use quorate::tpm::lockout;
+use quorate_base::paths::Paths;
+use quorate_system::tpm::lockout;
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::path::Path;

@@ -3,7 +3,8 @@
 use crate::genesis::{assert_one_cluster, converge, hosts};
 use crate::host::{Ended, PATIENCE};
 use crate::world::{NEWEST, Partition, private_mounts, with_etcd};
-use quorate::etcd::measure::{self, take};
+use quorate_etcd::measure;
+use quorate_etcd::measure::take;
 use std::fs;
 use std::os::linux::fs::MetadataExt;
 use std::path::{Path, PathBuf};

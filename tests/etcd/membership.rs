@@ -4,8 +4,8 @@ use crate::genesis::{assert_one_cluster, converge, hosts};
 use crate::host::{Ended, Host, PATIENCE};
 use crate::world::{NEWEST, World, address, name, with_etcd};
 use crate::writer::while_writing;
-use quorate::etcd::client::Endpoint;
-use quorate::etcd::{Role, observe};
+use quorate_etcd::client::Endpoint;
+use quorate_etcd::{Role, observe};
 use std::cell::RefCell;
 use std::time::Duration;
 
@@ -64,11 +64,11 @@ fn fault_02_a_reinstalled_master_removes_its_stale_entry_and_rejoins() {
         assert_one_cluster(&mut hosts).await;
         let after = hosts[0].view().await;
         assert_eq!(before.cluster, after.cluster);
-        let id = |view: &quorate::etcd::cluster::View| {
+        let id = |view: &quorate_etcd::cluster::View| {
             view.members.iter().find(|listed| listed.name == "m3").map(|listed| listed.id)
         };
         assert_ne!(id(&before), id(&after), "a new member, not the old one without its log");
-        let snapshots = quorate::etcd::recovery::snapshot::directory(&hosts[2].paths.markers());
+        let snapshots = quorate_etcd::recovery::snapshot::directory(&hosts[2].paths.markers());
         assert_eq!(std::fs::read_dir(snapshots).unwrap().count(), 1, "a snapshot before the removal");
     });
 }
@@ -183,8 +183,8 @@ fn two_masters_shrink_to_one_when_that_was_signed() {
             let second = hosts.pop().unwrap();
             accept(&world, &mut hosts, &[1], 2);
             // Not without the signature, however long the second one had to leave.
-            let waits = |plan: &quorate::plan::Plan<quorate::etcd::Action>| {
-                plan.blocked.first().is_some_and(|held| held.hold == quorate::plan::Hold::Refused)
+            let waits = |plan: &quorate_base::plan::Plan<quorate_etcd::Action>| {
+                plan.blocked.first().is_some_and(|held| held.hold == quorate_base::plan::Hold::Refused)
             };
             let plan = hosts[0].plan_that("that refuses", waits).await;
             assert!(plan.steps.is_empty() && plan.blocked[0].why.contains("no fault tolerance"), "{plan:?}");

@@ -6,7 +6,7 @@ use crate::upkeep::ask;
 use crate::world::{NEWEST, World, address, with_etcd};
 use crate::writer::{client, while_writing};
 use etcd_client::{AlarmAction, AlarmOptions, AlarmType, CompactionOptions};
-use quorate::etcd::cluster::compare::{Comparison, MOST_HASHED_BYTES};
+use quorate_etcd::cluster::compare::{Comparison, MOST_HASHED_BYTES};
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;

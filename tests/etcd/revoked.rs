@@ -4,11 +4,11 @@ use crate::genesis::{assert_one_cluster, converge, hosts};
 use crate::host::Host;
 use crate::world::{NEWEST, address, with_etcd};
 use crate::writer::{client_of, while_writing};
-use quorate::etcd::client::probe;
-use quorate::etcd::genesis::peer::Agent;
-use quorate::etcd::observe::read_material;
-use quorate::etcd::{AGENT_PORT, PEER_PORT};
-use quorate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_etcd::client::probe;
+use quorate_etcd::genesis::peer::Agent;
+use quorate_etcd::observe::read_material;
+use quorate_etcd::{AGENT_PORT, PEER_PORT};
 use std::net::SocketAddr;
 
 const MASTERS: [u8; 3] = [1, 2, 3];
@@ -30,10 +30,10 @@ fn who_has_a_stolen_key_is_refused_by_every_master_and_its_owner_goes_on_with_an
         open.put("by", "a thief", None).await.unwrap();
 
         // The members read their list at each connection, although it was empty when they started.
-        let (places, own) = (quorate::etcd::observe::places(&hosts[0].paths), read_material(&hosts[0].paths).unwrap());
+        let (places, own) = (quorate_etcd::observe::places(&hosts[0].paths), read_material(&hosts[0].paths).unwrap());
         for (serials, is_served) in [(vec![stolen.serial().unwrap()], false), (vec![], true)] {
-            let list = quorate::etcd::service::revoked::file(&serials, &places, &own);
-            quorate::durable::replace(&list.path, &list.content, list.mode, None).unwrap();
+            let list = quorate_etcd::service::revoked::file(&serials, &places, &own);
+            quorate_base::durable::replace(&list.path, &list.content, list.mode, None).unwrap();
             assert_eq!(client_of(&thief.node_pki(), 1).await.put("by", "a thief", None).await.is_ok(), is_served);
         }
 
@@ -77,15 +77,14 @@ fn who_has_a_stolen_key_is_refused_by_every_master_and_its_owner_goes_on_with_an
 
 #[test]
 fn the_step_that_writes_a_new_key_also_writes_its_certificate() {
-    use quorate::etcd::driver::{Account, Driver};
+    use quorate_etcd::driver::{Account, Driver};
     with_etcd(NEWEST, |world| async move {
         let host = &hosts(&world, &MASTERS)[0];
-        let places = quorate::etcd::observe::places(&host.paths);
-        let [file, certificate, _] = quorate::etcd::service::key_files(&places, &read_material(&host.paths).unwrap());
-        let patience =
-            quorate::etcd::task::patience::Patience { until: tokio::time::Instant::now(), progress: &|_| {} };
+        let places = quorate_etcd::observe::places(&host.paths);
+        let [file, certificate, _] = quorate_etcd::service::key_files(&places, &read_material(&host.paths).unwrap());
+        let patience = quorate_etcd::task::patience::Patience { until: tokio::time::Instant::now(), progress: &|_| {} };
         let mut driver = Driver::new(host.paths.clone(), Account::Own);
-        driver.execute(&quorate::etcd::Action::Render { file }, &host.desired, patience).await.unwrap();
+        driver.execute(&quorate_etcd::Action::Render { file }, &host.desired, patience).await.unwrap();
         assert_eq!(std::fs::read(&certificate.path).unwrap(), certificate.content);
     });
 }

@@ -5,8 +5,8 @@ use crate::genesis::{assert_one_cluster, converge, hosts};
 use crate::host::{Cut, Host, PATIENCE};
 use crate::world::{NEWEST, World, address, with_etcd};
 use crate::writer::{client, measured, while_writing};
-use quorate::manifest::scalar::{Keeping, Size};
-use quorate::manifest::settings::EtcdSettings;
+use quorate_model::manifest::scalar::{Keeping, Size};
+use quorate_model::manifest::settings::EtcdSettings;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -120,7 +120,7 @@ fn a_change_of_settings_takes_one_master_away_at_a_time_and_no_write() {
         assert_set(&world, &hosts).await;
         assert_one_cluster(&mut hosts).await;
         let view = hosts[0].view().await;
-        assert_eq!(view.claimed, quorate::etcd::cluster::claim::Claimed::Free, "the last one gave it back");
+        assert_eq!(view.claimed, quorate_etcd::cluster::claim::Claimed::Free, "the last one gave it back");
     });
 }
 

@@ -8,8 +8,8 @@ use crate::membership::accept;
 use crate::world::{NEWEST, World, with_etcd};
 use crate::writer::while_writing;
 use nix::sys::signal::Signal;
-use quorate::etcd::Role;
-use quorate::etcd::cluster::View;
+use quorate_etcd::Role;
+use quorate_etcd::cluster::View;
 
 /// Five minutes are three seconds, fifteen are nine.
 const HURRY: u32 = 100;

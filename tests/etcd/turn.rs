@@ -5,21 +5,21 @@ use crate::genesis::{converge, hosts};
 use crate::host::{Host, PATIENCE};
 use crate::world::{NEWEST, World, name, with_etcd};
 use futures_util::future::join_all;
-use quorate::downtime::facts::facts;
-use quorate::downtime::fleetlock::{pre_reboot, steady_state};
-use quorate::downtime::host::end_maintenance;
-use quorate::downtime::{Absence, AbsenceError, Asked};
-use quorate::etcd::cluster::Condition;
-use quorate::etcd::observe::read_material;
-use quorate::etcd::survey;
-use quorate::ident::Generation;
-use quorate::quorum::membership::Safety;
-use quorate::status::Status;
-use quorate::status::notice::Notice;
-use quorate::turn::fleetlock::{Answer, client};
-use quorate::turn::proof::Over;
-use quorate::turn::shutdown::{Inhibitor, inhibitor, may_go_in_passing};
-use quorate::turn::{BootId, Held, Owner, Purpose};
+use quorate_base::ident::Generation;
+use quorate_etcd::cluster::Condition;
+use quorate_etcd::observe::read_material;
+use quorate_etcd::survey;
+use quorate_master::downtime::facts::facts;
+use quorate_master::downtime::fleetlock::{pre_reboot, steady_state};
+use quorate_master::downtime::host::end_maintenance;
+use quorate_master::downtime::{Absence, AbsenceError, Asked};
+use quorate_master::status::Status;
+use quorate_master::status::notice::Notice;
+use quorate_model::quorum::membership::Safety;
+use quorate_model::reboot_lock::fleetlock::{Answer, client};
+use quorate_model::reboot_lock::proof::Over;
+use quorate_model::reboot_lock::shutdown::{Inhibitor, inhibitor, may_go_in_passing};
+use quorate_model::reboot_lock::{BootId, Held, Owner, Purpose};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -118,7 +118,7 @@ fn three_that_ask_in_the_same_second_go_one_after_the_other_and_each_proves_its_
         assert!(waits.contains("holds the reboot lock"), "{waits}");
         let failing = {
             let mut status = account(&hosts[first]);
-            status.phase = quorate::status::Phase::Waiting;
+            status.phase = quorate_master::status::Phase::Waiting;
             status
         };
         let kept = absence(&hosts[first], 2).prove(Some(&failing), false).await.unwrap();
@@ -211,7 +211,7 @@ fn what_the_others_tell_decides_too() {
         let table: [Row; 4] = [
             (|notice| Notice { generation: Generation(9), ..notice }, "runs generation 9"),
             (|notice| Notice { trying: Some(Generation(2)), ..notice }, "tries generation 2"),
-            (|notice| Notice { phase: quorate::status::Phase::Failed, ..notice }, "a step failed"),
+            (|notice| Notice { phase: quorate_master::status::Phase::Failed, ..notice }, "a step failed"),
             (|notice| Notice { ails: Some("its disk is full".into()), ..notice }, "its disk is full"),
         ];
         for (change, words) in table {
@@ -285,7 +285,7 @@ fn who_speaks_fleetlock_takes_the_same_turn_and_gives_it_back_by_the_same_proof(
         healthy(&hosts[other]).await;
         let back = absence(&hosts[goes], 2);
         assert_eq!(steady_state(&back, None, false).await.status, 409, "no run has accounted for this boot");
-        let waiting = Status { phase: quorate::status::Phase::Waiting, ..account(&hosts[goes]) };
+        let waiting = Status { phase: quorate_master::status::Phase::Waiting, ..account(&hosts[goes]) };
         let (status, why) = no(steady_state(&back, Some(&waiting), false).await);
         assert!(status == 409 && why.contains("it waits for"), "{status}: {why}");
         assert_eq!(steady_state(&back, Some(&account(&hosts[goes])), false).await, Answer::YES);
@@ -311,7 +311,7 @@ fn a_shutdown_that_is_under_way_waits_for_the_turn_and_takes_it_where_the_others
         let mut hosts = formed(&world).await;
         // Nothing was told for minutes: no reason to wait for a host that goes down, which may have to wait for that
         // one.
-        tell(&hosts[1..], |notice| Notice { phase: quorate::status::Phase::Failed, ..notice }).await;
+        tell(&hosts[1..], |notice| Notice { phase: quorate_master::status::Phase::Failed, ..notice }).await;
         let (one, two) = (absence(&hosts[0], 1), absence(&hosts[1], 1));
         let (one, two) =
             tokio::join!(one.take_in_passing("x", may_go_in_passing), two.take_in_passing("x", may_go_in_passing));

@@ -6,11 +6,11 @@ use crate::host::{Host, PATIENCE};
 use crate::world::{NEWEST, Partition, World, private_mounts, with_etcd, with_etcdutl};
 use crate::writer::{beside_each, client, lead, measured, while_writing};
 use etcd_client::{CompactionOptions, DeleteOptions};
-use quorate::etcd::cluster::claim::Claimed;
-use quorate::etcd::service::version::defragmentation;
-use quorate::manifest::scalar::{Percent, Size};
-use quorate::manifest::settings::Defragment;
-use quorate::plan::Plan;
+use quorate_base::plan::Plan;
+use quorate_etcd::cluster::claim::Claimed;
+use quorate_etcd::service::version::defragmentation;
+use quorate_model::manifest::scalar::{Percent, Size};
+use quorate_model::manifest::settings::Defragment;
 use std::process::{Command, Output};
 use tokio::time::Instant;
 

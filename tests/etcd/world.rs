@@ -1,8 +1,8 @@
 //! One test's world: a network namespace, a cluster CA, and the manifests of its masters.
 
-use quorate::etcd::Desired;
-use quorate::ident::{Digest, Generation, NodeName};
-use quorate::manifest::EtcdPhase;
+use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_etcd::Desired;
+use quorate_model::manifest::EtcdPhase;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
 };
@@ -175,7 +175,7 @@ pub fn desired(me: u8, masters: &[u8], generation: u64) -> Desired {
         former: Default::default(),
         phase: EtcdPhase::Genesis,
         follows: None,
-        earlier: quorate::manifest::earlier::Earlier::Clear,
+        earlier: quorate_model::manifest::earlier::Earlier::Clear,
         issued_at: Default::default(),
         acknowledged: Default::default(),
         settings: Default::default(),

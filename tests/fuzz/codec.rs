@@ -3,7 +3,7 @@
 //! Valid messages are mutated octet by octet, so that most inputs get past the first checks. What must hold: nothing
 //! panics, what is accepted is accounted for to the last octet, and encoding it again gives the same octets.
 
-use quorate::ident::Vrid;
+use quorate_base::ident::Vrid;
 use quorate_vrrp::packet::{Advert, ChecksumForm, Datagram, Family, LONGEST, Outgoing, TTL, Version, decode};
 use quorate_vrrp::time::Interval;
 use std::net::IpAddr;

@@ -15,11 +15,12 @@ mod readers;
 mod wal;
 
 use coverage::Seen;
-use quorate::manifest::parse::parse;
-use quorate::trust::envelope::Envelope;
-use quorate::trust::keyring::Keyring;
-use quorate::trust::policy::{self, Policy};
-use quorate::yaml::finding::{Look, Weight};
+use quorate_model::manifest::parse::parse;
+use quorate_model::trust::envelope::Envelope;
+use quorate_model::trust::keyring::Keyring;
+use quorate_model::trust::policy;
+use quorate_model::trust::policy::Policy;
+use quorate_model::yaml::finding::{Look, Weight};
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -94,7 +95,7 @@ fn damaged_lists_of_signers_are_told() {
 
 /// Whatever is imported stays text: the result is YAML, whether or not it is a valid manifest.
 fn keepalived_conf(bytes: &[u8]) -> bool {
-    use quorate::import::{keepalived, render, syntax};
+    use quorate_model::import::{keepalived, render, syntax};
     let text = String::from_utf8_lossy(bytes);
     let itself = |file: &Path, _: &str| Ok(vec![(file.to_owned(), text.to_string())]);
     let Ok(draft) =
@@ -103,13 +104,16 @@ fn keepalived_conf(bytes: &[u8]) -> bool {
         return false;
     };
     let manifest = render::manifest(&draft.for_new_hosts(), &"a".parse().unwrap(), "id", "now");
-    assert!(quorate::migration::pod::parse(&manifest).is_ok_and(|read| read["spec"]["peerSync"] == true), "{manifest}");
+    assert!(
+        quorate_master::migration::pod::parse(&manifest).is_ok_and(|read| read["spec"]["peerSync"] == true),
+        "{manifest}"
+    );
     true
 }
 
 /// Checks that an edited static pod can be read again, uses quorate's etcd, and is unchanged by a second edit.
 fn static_pod(bytes: &[u8]) -> bool {
-    use quorate::migration::pod::{container, parse, repointed};
+    use quorate_master::migration::pod::{container, parse, repointed};
     let text = String::from_utf8_lossy(bytes);
     let Ok(before) = parse(&text) else { return false };
     container(&before, "kube-apiserver");

@@ -2,17 +2,18 @@
 //! daemon say, and what goes into a report.
 
 use crate::{codec, corpus, damage, fuzz, fuzz_with};
-use quorate::etcd::genesis::Attestation;
-use quorate::etcd::genesis::machine::Prepare;
-use quorate::etcd::marker::Marker;
-use quorate::foreign;
-use quorate::manifest::source::cmdline;
-use quorate::pki::bundle::Bundle;
-use quorate::pki::{issue::Authority, profile};
-use quorate::report::redact::redacted;
-use quorate::status::Status;
-use quorate::status::notice::Notice;
-use quorate::trust::rotation;
+use quorate_base::sanitize;
+use quorate_etcd::genesis::Attestation;
+use quorate_etcd::genesis::machine::Prepare;
+use quorate_etcd::marker::Marker;
+use quorate_master::intake::source::cmdline;
+use quorate_master::status::Status;
+use quorate_master::status::notice::Notice;
+use quorate_master::support_bundle::redact::redacted;
+use quorate_model::pki::bundle::Bundle;
+use quorate_model::pki::issue::Authority;
+use quorate_model::pki::profile;
+use quorate_model::trust::rotation;
 use quorate_vrrp::config::Config;
 use quorate_vrrp::packet::{Datagram, Family, TTL, Version, decode};
 use quorate_vrrp::state::State;
@@ -23,12 +24,12 @@ use std::net::IpAddr;
 
 /// No text of others steers the terminal, the journal or systemd.
 fn harmless(text: &str) {
-    assert!(text.chars().all(foreign::is_harmless), "{text:?}");
+    assert!(text.chars().all(sanitize::is_harmless), "{text:?}");
 }
 
 /// Checks that a document is refused in one harmless line, or means the same when it is written again.
 fn document<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> bool {
-    let Ok(document) = foreign::json::<T>(bytes).inspect_err(|error| harmless(&error.to_string())) else {
+    let Ok(document) = sanitize::json::<T>(bytes).inspect_err(|error| harmless(&error.to_string())) else {
         return false;
     };
     let text = serde_json::to_vec(&document).unwrap();
@@ -52,7 +53,7 @@ fn trust_file(bytes: &[u8]) -> bool {
             return false;
         }
     };
-    let plain = quorate::migration::pod::parse(&String::from_utf8_lossy(bytes)).unwrap();
+    let plain = quorate_master::migration::pod::parse(&String::from_utf8_lossy(bytes)).unwrap();
     let again = rotation::parse("trust.yaml", plain.to_string().as_bytes()).unwrap();
     assert_eq!((again.version, &again.keyring), (root.version, &root.keyring), "{plain}");
     !root.keyring.is_empty()

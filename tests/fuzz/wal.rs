@@ -3,8 +3,8 @@
 //! made a reader panic lies in `corpus/wal` and is read first.
 
 use crate::{Chance, corpus, damage, fuzz_with};
-use quorate::etcd::local::wal::damage::{Examiner, Place};
-use quorate::etcd::local::wal::tail;
+use quorate_etcd::local::wal::damage::{Examiner, Place};
+use quorate_etcd::local::wal::tail;
 
 const NAME: &str = "0000000000000000-0000000000000000.wal";
 const NEXT: &str = "0000000000000001-0000000000000007.wal";

@@ -3,7 +3,8 @@
 use crate::harness::{must, wait};
 use crate::world::Image;
 use anyhow::{Context as _, ensure};
-use quorate::systemd::credentials::{self, Binding};
+use quorate_system::systemd::credentials;
+use quorate_system::systemd::credentials::Binding;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use crate::PROFILE;
 use crate::harness::{Programs, checkout, must, tree};
 use anyhow::Context as _;
-use quorate::ident::Digest;
+use quorate_base::ident::Digest;
 use quorate_testkit::cargo;
 use std::collections::BTreeSet;
 use std::fs;

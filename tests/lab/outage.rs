@@ -195,7 +195,7 @@ fn strike(
 
 /// Returns the heartbeat and election timeout of the manifest.
 fn timing(lab: &Lab) -> anyhow::Result<String> {
-    let parsed = quorate::manifest::parse::parse("manifest.yaml", &std::fs::read(lab.desk.manifest())?);
+    let parsed = quorate_model::manifest::parse::parse("manifest.yaml", &std::fs::read(lab.desk.manifest())?);
     let settings = parsed.map_err(|findings| anyhow::anyhow!("{findings}"))?.manifest.settings;
     Ok(format!(
         "heartbeat of {} ms and election timeout of {} ms",

@@ -4,8 +4,8 @@
 //! `sarif-schema-2.1.0.json` is the schema of OASIS as the crate serde-sarif 0.8.0 (MIT) carries it.
 
 use super::{here, inputs};
-use quorate::manifest::parse;
-use quorate::yaml::finding::{Findings, sarif};
+use quorate_model::manifest::parse;
+use quorate_model::yaml::finding::{Findings, sarif};
 use serde_json::Value as Json;
 use std::fs;
 

@@ -163,7 +163,7 @@ fn the_workstation_and_the_host_judge_a_change_alike() {
     let three = fs::read_to_string(here("spec/examples/three-masters.yaml"))
         .unwrap()
         .replace("hostname: m3", "serial: CZ-NONE");
-    let digest = quorate::ident::Digest::of(three.as_bytes());
+    let digest = quorate_base::ident::Digest::of(three.as_bytes());
     let next = three.replace("generation: 1", "generation: 2");
     let five = |text: &str| text.replace(MASTER_3, &format!("{MASTER_3}{MASTERS_4_5}"));
     let formed = |text: &str, id: &str| text.replace("phase: genesis", &format!("formed: {{ clusterId: \"{id}\" }}"));

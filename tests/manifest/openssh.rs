@@ -5,10 +5,11 @@
 //! `QUORATE_OPENSSH_SEED` repeats it.
 
 use base64ct::{Base64, Encoding};
-use quorate::trust::clock::Clock;
-use quorate::trust::keyring::Keyring;
-use quorate::trust::policy::Policy;
-use quorate::trust::{self, Purpose};
+use quorate_model::trust;
+use quorate_model::trust::Purpose;
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::keyring::Keyring;
+use quorate_model::trust::policy::Policy;
 use ssh_key::private::{Ed25519Keypair, KeypairData};
 use ssh_key::{HashAlg, LineEnding, PrivateKey};
 use std::fs;

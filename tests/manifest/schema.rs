@@ -5,8 +5,9 @@
 //! because other readers of YAML would make a number of it.
 
 use super::{here, inputs};
-use quorate::manifest::{parse, schema};
-use quorate::yaml::{self, Node, Value};
+use quorate_model::manifest::{parse, schema};
+use quorate_model::yaml;
+use quorate_model::yaml::{Node, Value};
 use serde_json::{Value as Json, json};
 use std::fs;
 

@@ -3,9 +3,9 @@
 //! `WIRE_SEEDS=FIRST..END` chooses other seeds.
 
 use nix::sys::signal::Signal;
-use quorate::manifest::migration::{Migration, Service};
-use quorate::migration::{listen, wire};
-use quorate::virtual_router::derive;
+use quorate_master::migration::{listen, wire};
+use quorate_master::vip::derive;
+use quorate_model::manifest::migration::{Migration, Service};
 use quorate_testkit::chance::Chance;
 use quorate_testkit::wire::process::Process;
 use quorate_testkit::wire::{Frame, Heard, Host, Lab, Moment, Observer, Prober, keepalived, quorate as daemon, world};
@@ -104,7 +104,7 @@ fn longest_overlap(frames: &[Frame]) -> f64 {
 }
 
 fn config(text: &str, host: usize, migrates: bool) -> Config {
-    let mut manifest = quorate::manifest::parse::parse("", text.as_bytes()).unwrap().manifest;
+    let mut manifest = quorate_model::manifest::parse::parse("", text.as_bytes()).unwrap().manifest;
     let etcd = Service::Unit("etcd.service".into());
     manifest.migration =
         migrates.then_some(Migration { etcd, vip: None, shared_vip: true, api_server: None, kubeadm: false });

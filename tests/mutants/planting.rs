@@ -41,12 +41,10 @@ pub fn prove(filter: &str) -> anyhow::Result<ExitCode> {
     let place = root().join("target/mutants");
     let tree = place.join("tree");
     copy(&tree)?;
-    for package in ["quorate", "quorate-vrrp", "quorate-base"] {
-        if chosen.iter().any(|mutant| mutant.package == package) {
-            println!("building the unit tests of {package}");
-            let built = tests_of(&tree, &place, package, &["--no-run"]).status()?;
-            ensure!(built.success(), "the unit tests of {package} do not build without any mutant");
-        }
+    for package in chosen.iter().map(|mutant| mutant.package).collect::<BTreeSet<_>>() {
+        println!("building the unit tests of {package}");
+        let built = tests_of(&tree, &place, package, &["--no-run"]).status()?;
+        ensure!(built.success(), "the unit tests of {package} do not build without any mutant");
     }
     let (mut survivors, mut finders) = (0, BTreeSet::new());
     println!("| mutant | where | found by |\n|---|---|---|");

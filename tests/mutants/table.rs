@@ -16,587 +16,588 @@ pub struct Mutant {
     pub tests: &'static str,
 }
 
-const fn etcd(
+const fn mutant(
     name: &'static str,
     file: &'static str,
     text: &'static str,
     becomes: &'static str,
-    tests: &'static str,
+    (package, tests): (&'static str, &'static str),
 ) -> Mutant {
-    Mutant { name, file, text, becomes, package: "quorate", tests }
+    Mutant { name, file, text, becomes, package, tests }
 }
 
-const fn vrrp(
-    name: &'static str,
-    file: &'static str,
-    text: &'static str,
-    becomes: &'static str,
-    tests: &'static str,
-) -> Mutant {
-    Mutant { name, file, text, becomes, package: "quorate-vrrp", tests }
-}
+const ETCD: &str = "quorate-etcd";
+const MASTER: &str = "quorate-master";
+const MODEL: &str = "quorate-model";
+const VRRP: &str = "quorate-vrrp";
 
 pub const MUTANTS: &[Mutant] = &[
     // Work that never ends, or does harm while it waits
-    etcd(
+    mutant(
         "progress: waiters hand the leadership on",
-        "src/downtime/cycle.rs",
+        "src/master/downtime/cycle.rs",
         "let request = Request { turn, rule",
         "let _early = self.hand_on().await; let request = Request { turn, rule",
-        "progress::an_orphaned",
+        (MASTER, "progress::an_orphaned"),
     ),
-    etcd(
+    mutant(
         "progress: a failed renewal keeps the lock",
-        "src/downtime/mod.rs",
+        "src/master/downtime/mod.rs",
         "here.maintenance = self.host.is_working();",
         "here.maintenance = self.host.is_working() || self.host.failure(Owner::KubernetesRenewal).is_some();",
-        "progress::a_renewal_needs",
+        (MASTER, "progress::a_renewal_needs"),
     ),
-    etcd(
+    mutant(
         "progress: shutdowns pass a lock together",
-        "src/downtime/cluster.rs",
+        "src/master/downtime/cluster.rs",
         "(Some(claim), ..) =>",
         "(Some(Claim { work: Work::Shutdown, .. }), ..) => true, (Some(claim), ..) =>",
-        "progress::plain_reboots",
+        (MASTER, "progress::plain_reboots"),
     ),
-    etcd(
+    mutant(
         "progress: a stopped daemon keeps its last role",
-        "src/status/compose.rs",
+        "src/master/status/compose.rs",
         "answers && !here",
         "answers",
-        "progress::a_renewal_keeps",
+        (MASTER, "progress::a_renewal_keeps"),
     ),
-    etcd(
+    mutant(
         "progress: a dead master prevents renewal",
-        "src/turn/owner.rs",
+        "src/model/reboot_lock/owner.rs",
         "Renewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Health",
         "Renewal => &[Waiver::LateHandover, Waiver::SmallCluster, Waiver::Convergence",
-        "progress::renewal_goes_on",
+        (MASTER, "progress::renewal_goes_on"),
     ),
-    etcd(
+    mutant(
         "progress: the holder shuts down without a judgement",
-        "src/downtime/cluster.rs",
+        "src/master/downtime/cluster.rs",
         "ruling => Err(ruling),",
         "_ if facts.list().is_some_and(|list| self.own(&list.held).is_some()) => Ok(Grant { turn, claim, facts }), ruling => Err(ruling),",
-        "progress::a_granted",
+        (MASTER, "progress::a_granted"),
     ),
-    etcd(
+    mutant(
         "progress: a reboot does not wait for kubeadm",
-        "src/downtime/mod.rs",
+        "src/master/downtime/mod.rs",
         "list.at_work = Some(WORKING.into());",
         "list.at_work = list.at_work.take();",
-        "progress::a_reboot_waits",
+        (MASTER, "progress::a_reboot_waits"),
     ),
     // In the shipped drivers, which the simulator runs
-    etcd(
+    mutant(
         "the member list is changed without the lock",
         "src/etcd/driver/membership.rs",
         "Ok(lock) => {",
         "Ok(lock) => { endpoint.unlock_members(lock.clone()).await;",
-        "simulation::tests::planned",
+        (MASTER, "simulation::tests::planned"),
     ),
-    etcd(
+    mutant(
         "the member list is not read again under the lock",
         "src/etcd/driver/membership.rs",
         "match endpoint.view().await {",
         "match async { endpoint.unlock_members(lock.clone()).await; let old = endpoint.view().await; endpoint.lock_members().await?; old }.await {",
-        "simulation::tests::planned",
+        (MASTER, "simulation::tests::planned"),
     ),
-    etcd(
+    mutant(
         "the marker is written only after the start",
         "src/etcd/driver/steps.rs",
         "self.node.write_marker(marker)",
         "Ok(())",
-        "simulation::tests::planned",
+        (MASTER, "simulation::tests::planned"),
     ),
-    etcd(
+    mutant(
         "the turn is taken on a look from before the lock",
-        "src/downtime/cluster.rs",
+        "src/master/downtime/cluster.rs",
         "let lock = endpoint.lock_members().await?;\n        let taken = async {\n            let (outlook, read) = self.look_at(&endpoint).await?;",
         "let (outlook, read) = self.look_at(&endpoint).await?; let lock = endpoint.lock_members().await?; let taken = async {",
-        "simulation::tests::planned",
+        (MASTER, "simulation::tests::planned"),
     ),
-    etcd(
+    mutant(
         "the turn is given back without proof",
-        "src/downtime/release.rs",
+        "src/master/downtime/release.rs",
         "matches!(over, Over::GiveBack { .. })",
         "over != Over::NotMine",
-        "simulation::tests::planned",
+        (MASTER, "simulation::tests::planned"),
     ),
-    etcd(
+    mutant(
         "the turn is given back before the image is blessed",
-        "src/downtime/roll.rs",
+        "src/master/downtime/roll.rs",
         "=> Ok(Some(until)),",
         "=> Ok(Some(until).filter(String::is_empty)),",
-        "simulation::tests::planned",
+        (MASTER, "simulation::tests::planned"),
     ),
-    etcd(
+    mutant(
         "a resumed migration does not read the reboot lock",
-        "src/migration/stages.rs",
+        "src/master/migration/stages.rs",
         "Some(_) => self.resume(stage).await?,",
         "Some(_) => None,",
-        "interrupted::a_migration_whose_lock_was_released",
+        (MASTER, "interrupted::a_migration_whose_lock_was_released"),
     ),
-    etcd(
+    mutant(
         "a member is stopped although the reboot lock is gone",
-        "src/turn/permission.rs",
+        "src/model/reboot_lock/permission.rs",
         "if is_held {",
         "if is_held || list.held == Held::Free {",
-        "interrupted::a_migration_whose_lock_is_deleted",
+        (MASTER, "interrupted::a_migration_whose_lock_is_deleted"),
     ),
-    etcd(
+    mutant(
         "a migration takes a failed connection for a stopped member",
-        "src/migration/stages.rs",
+        "src/master/migration/stages.rs",
         "&& self.software.member_may_run()",
         "&& crate::etcd::client::Endpoint::open(&self.absence.desired.me, self.absence.desired.address, &*self.absence.network).await.is_ok()",
-        "interrupted::a_migration_that_cannot_read_its_member_keeps",
+        (MASTER, "interrupted::a_migration_that_cannot_read_its_member_keeps"),
     ),
-    etcd(
+    mutant(
         "a failed handover of the leadership counts as done",
-        "src/turn/permission.rs",
+        "src/model/reboot_lock/permission.rs",
         "{ leads(list) }",
         "{ None }",
-        "interrupted::a_migration_that_cannot_read_its_member_stops",
+        (MASTER, "interrupted::a_migration_that_cannot_read_its_member_stops"),
     ),
-    etcd(
+    mutant(
         "an error beside a network trial rejects the network",
-        "src/downtime/trial.rs",
+        "src/master/downtime/trial.rs",
         "break checked?,",
         "break checked.unwrap_or_else(|error| Err(error.to_string())),",
-        "interrupted::a_network",
+        (MASTER, "interrupted::a_network"),
     ),
     // Found by the simulated world: the orders in which masters wait for each other
-    etcd(
+    mutant(
         "two of five that lost their disks wait for each other",
         "src/etcd/change/permit.rs",
         "let is_own_and_dead = whose != Fit::Foreign && !lives;",
         "let is_own_and_dead = whose == Fit::Foreign && !lives && lives;",
-        "simulation::tests::what_the_worlds",
+        (MASTER, "simulation::tests::what_the_worlds"),
     ),
-    etcd(
+    mutant(
         "a member restarts before the others follow another one",
-        "src/etcd/care/restart.rs",
+        "src/etcd/upkeep/restart.rs",
         "own.id == view.leader && successor",
         "own.id == 0 && successor",
-        "simulation::tests::what_the_worlds",
+        (MASTER, "simulation::tests::what_the_worlds"),
     ),
     // Found by looking at every order of events among few masters
-    etcd(
+    mutant(
         "one that was added later starts 'new' like a founder",
         "src/etcd/plan/empty.rs",
         "entry.role == Role::Voter && !entry.has_run()",
         "!entry.has_run()",
-        "etcd::plan",
+        (ETCD, "plan"),
     ),
-    etcd(
+    mutant(
         "a founder takes its entry for lost data before the others have recorded the formation",
         "src/etcd/plan/empty.rs",
         "&& view.genesis.is_none()",
         "&& view.genesis.is_some()",
-        "etcd::plan",
+        (ETCD, "plan"),
     ),
-    etcd(
+    mutant(
         "the turn waits for a removal that waits for the turn",
-        "src/downtime/facts.rs",
+        "src/master/downtime/facts.rs",
         "let others_only = status.phase == Phase::Waiting",
         "let others_only = status.phase == Phase::Converged",
-        "simulation::tests::what_the_worlds",
+        (MASTER, "simulation::tests::what_the_worlds"),
     ),
-    etcd(
+    mutant(
         "a run with the turn waits for masters that wait for the turn",
-        "src/downtime/facts.rs",
+        "src/master/downtime/facts.rs",
         "has_turn && left.iter().all(is_for_others)",
         "has_turn && left.is_empty()",
-        "reconcile::apply",
+        (MASTER, "reconcile::apply"),
     ),
-    etcd(
+    mutant(
         "the turn waits for a newcomer that waits for the turn",
         "src/etcd/change/mod.rs",
         "Due::Blocked(Code::MembersDiffer.blocked(held.hold, MEMBERS, format!(\"{why}; {}\", held.why), held.unblock))",
         "Due::Blocked(Blocked { why: format!(\"{why}; {}\", held.why), ..held })",
-        "simulation::tests::what_the_worlds",
+        (MASTER, "simulation::tests::what_the_worlds"),
     ),
-    etcd(
+    mutant(
         "a master without a member asks only those that the manifest names",
-        "src/manifest/former.rs",
+        "src/model/manifest/former.rs",
         "let named = before.into_iter()",
         "let named = before.into_iter().take(0)",
-        "manifest::former",
+        (MODEL, "manifest::former"),
     ),
     // Counts and changes of members
-    etcd("a quorum of half the voters", "src/quorum/mod.rs", "voters / 2 + 1", "voters.div_ceil(2).max(1)", "quorum::"),
-    etcd(
+    mutant(
+        "a quorum of half the voters",
+        "src/model/quorum/mod.rs",
+        "voters / 2 + 1",
+        "voters.div_ceil(2).max(1)",
+        (MODEL, "quorum::"),
+    ),
+    mutant(
         "a change without a majority that agrees",
-        "src/quorum/membership.rs",
+        "src/model/quorum/membership.rs",
         "if healthy < majority {",
         "if healthy + 1 < majority {",
-        "quorum::",
+        (MODEL, "quorum::"),
     ),
-    etcd(
+    mutant(
         "a cluster with a dead voter grows",
-        "src/quorum/membership.rs",
+        "src/model/quorum/membership.rs",
         "Change::AddLearner | Change::GrowBack if healthy < voters",
         "Change::AddLearner | Change::GrowBack if healthy + 1 < voters",
-        "quorum::",
+        (MODEL, "quorum::"),
     ),
-    etcd(
+    mutant(
         "a second learner beside the first",
-        "src/quorum/membership.rs",
+        "src/model/quorum/membership.rs",
         "if learners > 0 =>",
         "if learners > 1 =>",
-        "quorum::",
+        (MODEL, "quorum::"),
     ),
-    etcd(
+    mutant(
         "a removal is judged by the count before it",
-        "src/quorum/membership.rs",
+        "src/model/quorum/membership.rs",
         "if healthy_left < quorum(left) {",
         "if healthy < quorum(left) {",
-        "quorum::",
+        (MODEL, "quorum::"),
     ),
-    etcd(
+    mutant(
         "one of two voters is removed without having been signed for",
-        "src/quorum/membership.rs",
+        "src/model/quorum/membership.rs",
         "if voters == 2 && !acknowledged.single_master_remains",
         "if voters == 1 && !acknowledged.single_master_remains",
-        "quorum::",
+        (MODEL, "quorum::"),
     ),
-    etcd(
+    mutant(
         "two replacements in one generation",
-        "src/quorum/membership.rs",
+        "src/model/quorum/membership.rs",
         "if stages > passed {",
         "if stages > passed + 1 {",
-        "quorum::",
+        (MODEL, "quorum::"),
     ),
-    etcd(
+    mutant(
         "four masters without an acknowledgement that lasts",
-        "src/quorum/policy.rs",
+        "src/model/quorum/policy.rs",
         "Some(last) if generation <= last =>",
         "Some(last) if generation >= last =>",
-        "quorum::",
+        (MODEL, "quorum::"),
     ),
     // The rule over the member list
-    etcd(
+    mutant(
         "a master removes a listed one",
         "src/etcd/change/permit.rs",
         "Fit::Master(name) if *name != desired.me => {\n            let why",
         "Fit::Master(name) if *name == desired.me => {\n            let why",
-        "etcd::",
+        (ETCD, ""),
     ),
-    etcd(
+    mutant(
         "a living vote is given up before the newcomer has one",
         "src/etcd/change/permit.rs",
         ".filter(|_| lives && whose == Fit::Foreign)",
         ".filter(|_| !lives && whose == Fit::Foreign)",
-        "etcd::",
+        (ETCD, ""),
     ),
-    etcd(
+    mutant(
         "an older manifest changes the members",
         "src/etcd/change/permit.rs",
         "Some(newest) if newest > own =>",
         "Some(newest) if newest < own =>",
-        "etcd::",
+        (ETCD, ""),
     ),
-    etcd(
+    mutant(
         "a learner gets its vote far behind",
         "src/etcd/change/watch.rs",
         "pub const LAG_ENTRIES: u64 = 100;",
         "pub const LAG_ENTRIES: u64 = 100_000;",
-        "etcd::",
+        (ETCD, ""),
     ),
-    etcd(
+    mutant(
         "leadership goes to a learner",
         "src/etcd/change/permit.rs",
         "listed.id != leader.id\n            && listed.role == Role::Voter",
         "listed.id != leader.id\n            && listed.role == Role::Learner",
-        "etcd::",
+        (ETCD, ""),
     ),
-    etcd(
+    mutant(
         "an entry that changed meanwhile is removed all the same",
         "src/etcd/change/permit.rs",
         "Some(listed) if (&listed.name, &listed.peer_urls) != (&entry.name, &entry.peer_urls) => {",
         "Some(listed) if listed.name != entry.name && listed.peer_urls != entry.peer_urls => {",
-        "etcd::",
+        (ETCD, ""),
     ),
-    etcd(
+    mutant(
         "a learner that moves again is put out",
         "src/etcd/change/permit.rs",
         "copied() > *applied",
         "copied() < *applied",
-        "etcd::",
+        (ETCD, ""),
     ),
     // The first formation
-    etcd(
+    mutant(
         "the leader commits with one consent missing",
         "src/etcd/genesis/machine.rs",
         "[] => Move::Persist(Marker::Committed { round }),",
         "[] | [_] => Move::Persist(Marker::Committed { round }),",
-        "etcd::genesis",
+        (ETCD, "genesis"),
     ),
-    etcd(
+    mutant(
         "a peer that committed any round counts as having committed this one",
         "src/etcd/genesis/machine.rs",
         "find(|peer| committed_round(&peer.held) == Some(round))",
         "find(|peer| committed_round(&peer.held).is_some())",
-        "etcd::genesis",
+        (ETCD, "genesis"),
     ),
-    etcd(
+    mutant(
         "a commitment is believed by its leader's word alone",
         "src/etcd/genesis/machine.rs",
         "return if on.is_empty() { Move::Persist(marker) } else { Move::Wait { on } };",
         "return if on.len() < 2 { Move::Persist(marker) } else { Move::Wait { on } };",
-        "etcd::genesis",
+        (ETCD, "genesis"),
     ),
-    etcd(
+    mutant(
         "silence counts as consent",
         "src/etcd/genesis/machine.rs",
         "Some(Heard::Silent { why }) => drop(on.insert(name.clone(), why.clone())),",
         "Some(Heard::Silent { .. }) => {}",
-        "etcd::genesis",
+        (ETCD, "genesis"),
     ),
-    etcd(
+    mutant(
         "a master with data takes part in the formation",
         "src/etcd/genesis/machine.rs",
         "DataDirectory::HasWal => Some(\"holds data\".to_owned()),",
         "DataDirectory::HasWal => None,",
-        "etcd::genesis",
+        (ETCD, "genesis"),
     ),
-    etcd(
+    mutant(
         "a second round replaces the one that is prepared for",
         "src/etcd/genesis/machine.rs",
         "refuse(\"this master is prepared for another bootstrap round\")",
         "Answer::Persist(Marker::Prepared { round: request.round.clone() })",
-        "etcd::genesis",
+        (ETCD, "genesis"),
     ),
-    etcd(
+    mutant(
         "masters of another manifest form together",
         "src/etcd/genesis/machine.rs",
         "if peer.digest != desired.digest {",
         "if peer.digest == Digest::of(b\"\") {",
-        "etcd::genesis",
+        (ETCD, "genesis"),
     ),
-    etcd(
+    mutant(
         "masters of a later generation form beside living data",
         "src/etcd/marker/formers.rs",
         "Formers::NotSeen if generation == FIRST => Vouch::Same,",
         "Formers::NotSeen if generation >= FIRST => Vouch::Same,",
-        "etcd::",
+        (ETCD, ""),
     ),
     // What a disk proves
-    etcd(
+    mutant(
         "a log one entry short of its mark is taken for whole",
         "src/etcd/local/highwater/mod.rs",
         "(log.last < mark.applied ||",
         "(log.last + 1 < mark.applied ||",
-        "etcd::local::highwater",
+        (ETCD, "local::highwater"),
     ),
-    etcd(
+    mutant(
         "data from which the etcd of a new image panics is given up",
         "src/etcd/plan/replaced.rs",
         "seen.room.is_ok() && seen.programs.own == seen.programs.ran",
         "seen.room.is_ok()",
-        "etcd::plan::tests::trouble",
+        (ETCD, "plan::tests::trouble"),
     ),
-    etcd(
+    mutant(
         "a recovery is begun after its end",
         "src/etcd/recovery/begin.rs",
         "if recovery.now >= order.expires_at {",
         "if recovery.now <= order.expires_at {",
-        "etcd::recovery",
+        (ETCD, "recovery"),
     ),
-    etcd(
+    mutant(
         "a cluster whose majority runs is given up",
         "src/etcd/recovery/begin.rs",
         "(up >= quorum(voters) &&",
         "(up > quorum(voters) &&",
-        "etcd::",
+        (ETCD, ""),
     ),
-    etcd(
+    mutant(
         "operator: every survivor counts as newer than a backup",
-        "src/remote/plan/recovery.rs",
+        "src/workstation/remote/plan/recovery.rs",
         "(Source::Member, from) && !age.covers(&it.age)",
         "(Source::Member, from)",
-        "simulation::mistakes::a_stale",
+        (MASTER, "simulation::mistakes::a_stale"),
     ),
-    etcd(
+    mutant(
         "operator: a recovery stays armed after its cluster has healed",
         "src/etcd/observed.rs",
         "|recovery| recovery.is_refuted)",
         "|recovery| recovery.is_refuted && self.view.is_some())",
-        "simulation::mistakes::a_recovery",
+        (MASTER, "simulation::mistakes::a_recovery"),
     ),
-    etcd(
+    mutant(
         "operator: 'follows' stops a cluster that has a quorum",
         "src/etcd/recovery/current.rs",
         "_ if seen.unit == UnitState::Active || seen.has_quorum(own) || seen.is_refuted() => None,",
         "_ if seen.unit == UnitState::Active && own == 0 => None,",
-        "simulation::mistakes::an_old",
+        (MASTER, "simulation::mistakes::an_old"),
     ),
     // Trust
-    etcd(
+    mutant(
         "the generation before is accepted again",
-        "src/trust/rollback.rs",
+        "src/model/trust/rollback.rs",
         "if generation < highest.generation {",
         "if generation.0 + 1 < highest.generation.0 {",
-        "trust::",
+        (MODEL, "trust::"),
     ),
-    etcd(
+    mutant(
         "the same generation with other content",
-        "src/trust/rollback.rs",
+        "src/model/trust/rollback.rs",
         "if offered.digest == highest.digest {",
         "if offered.digest != highest.digest {",
-        "trust::",
+        (MODEL, "trust::"),
     ),
-    etcd(
+    mutant(
         "a version of the trust is skipped",
-        "src/trust/rotation.rs",
+        "src/model/trust/rotation.rs",
         "if next.version != current.version + 1 {",
         "if next.version == current.version {",
-        "trust::",
+        (MODEL, "trust::"),
     ),
-    etcd(
+    mutant(
         "the high-water mark is written after the switch",
-        "src/trust/store.rs",
+        "src/master/intake/store.rs",
         "    durable::replace(&paths.ratchet(), serde_json::json!(file).to_string().as_bytes(), 0o644, None)?;\n    \
          Ok(durable::switch(&paths.manifests().join(\"current\"), Path::new(&name))?)",
         "    durable::switch(&paths.manifests().join(\"current\"), Path::new(&name))?;\n    \
          Ok(durable::replace(&paths.ratchet(), serde_json::json!(file).to_string().as_bytes(), 0o644, None)?)",
-        "manifest::intake",
+        (MODEL, "manifest::intake"),
     ),
-    etcd(
+    mutant(
         "a trust file is in place before its signature",
-        "src/trust/host.rs",
+        "src/master/intake/trust_files.rs",
         "    durable::replace(&beside(&file), signature.as_bytes(), 0o644, None)?;\n    \
          durable::replace(&file, content, 0o644, None)",
         "    durable::replace(&file, content, 0o644, None)?;\n    \
          durable::replace(&beside(&file), signature.as_bytes(), 0o644, None)",
-        "manifest::intake",
+        (MODEL, "manifest::intake"),
     ),
-    etcd(
+    mutant(
         "a manifest goes back to the genesis of a cluster that exists",
-        "src/manifest/succession.rs",
+        "src/model/manifest/succession.rs",
         "(EtcdPhase::Recovery(recovery), EtcdPhase::Genesis) => {",
         "(EtcdPhase::Recovery(recovery), EtcdPhase::Genesis) if recovery.lost == 0 => {",
-        "manifest::succession",
+        (MODEL, "manifest::succession"),
     ),
     // The virtual router
-    vrrp(
+    mutant(
         "the lease outlives the Active_Down_Interval of the peers",
         "src/vrrp/machine/active.rs",
         "interval.span() * SILENT_INTERVALS - margin",
         "interval.span() * SILENT_INTERVALS + margin",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "a lease begins anew although nothing was sent",
         "src/vrrp/machine/unsent.rs",
         "Action::ExtendLease { .. } | Action::RenewVip",
         "Action::RenewVip",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "a claim is held at once",
         "src/vrrp/machine.rs",
         "(from == State::Backup).then(",
         "(from == State::Initialize).then(",
-        "machine::explored",
+        (VRRP, "machine::explored"),
     ),
-    vrrp(
+    mutant(
         "a claim with another priority is held when the former one would have been",
         "src/vrrp/machine/settling.rs",
         "&& is_news",
         "&& !is_news",
-        "machine::tests",
+        (VRRP, "machine::tests"),
     ),
-    vrrp(
+    mutant(
         "a claim stands for no time",
         "src/vrrp/machine.rs",
         "until: now.after(self.rules.settling)",
         "until: now",
-        "machine::explored",
+        (VRRP, "machine::explored"),
     ),
-    vrrp(
+    mutant(
         "who loses its claim goes on",
         "src/vrrp/machine/settling.rs",
         "matches!(self.phase, Phase::Active { claimed: Some(_), .. })",
         "matches!(self.phase, Phase::Active { claimed: None, .. })",
-        "machine::explored",
+        (VRRP, "machine::explored"),
     ),
-    vrrp(
+    mutant(
         "an Active that overslept four intervals goes on",
         "src/vrrp/machine.rs",
         "if now.since(sent) <= carried.span() * SILENT_INTERVALS {",
         "if now.since(sent) <= carried.span() * 4 {",
-        "machine::explored",
+        (VRRP, "machine::explored"),
     ),
-    vrrp(
+    mutant(
         "a late Active sends before it listens",
         "src/vrrp/machine.rs",
         "if now.since(sent) <= carried.span() * SILENT_INTERVALS {",
         "if now.since(sent) <= carried.span() * SILENT_INTERVALS * 2 {",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "of two equals the smaller address wins",
         "src/vrrp/machine/active.rs",
         "heard.source > own)",
         "heard.source < own)",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "an Active that overslept says first how healthy it is",
         "src/vrrp/machine.rs",
         "pub fn handle_health(&mut self, health: Health, now: Time) {\n        self.demote_if_late(now);",
         "pub fn handle_health(&mut self, health: Health, now: Time) {",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "a Backup that slept takes over without listening",
         "src/vrrp/machine.rs",
         "if now.since(down) > interval.span() {",
         "if now.since(down) > interval.span() * 1000 {",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "a Backup gives way to a lower priority",
         "src/vrrp/machine/backup.rs",
         "if priority >= own ||",
         "if priority <= own ||",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "no skew: all Backups wake at once",
         "src/vrrp/machine/backup.rs",
         "interval.span() * SILENT_INTERVALS + self.skew(interval)",
         "interval.span() * SILENT_INTERVALS",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "the sender's interval is believed at its first word",
         "src/vrrp/machine/interval.rs",
         "let kept = claim.times >= AGREEING && now.since(claim.first) >= own.span() * 2;",
         "let kept = claim.times >= 1 || now.since(claim.first) >= own.span() * 2;",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "an ordered stop says nothing",
         "src/vrrp/machine.rs",
         "self.actions.push_back(Action::SendAdvert { priority: RESIGNING });\n        }\n        self.leave(Reason::Stopped);",
         "}\n        self.leave(Reason::Stopped);",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "a forged resignation is heeded again and again",
         "src/vrrp/machine/doubt.rs",
         "&& now < *until",
         "&& now > *until",
-        "machine",
+        (VRRP, "machine"),
     ),
-    vrrp(
+    mutant(
         "an unhealthy Active among failing others stays alone for ever",
         "src/vrrp/machine/company.rs",
         "if company.lonely <= ALONE_AFTER {",
         "if company.lonely < u8::MAX {",
-        "machine",
+        (VRRP, "machine"),
     ),
     // Files that outlive a power cut
     Mutant {

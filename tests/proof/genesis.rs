@@ -5,14 +5,14 @@
 //! that dies loses only what it heard, as if it had not asked; a decision changes nothing before all others are heard;
 //! and a master that neither leads nor is prepared decides nothing.
 
-use quorate::etcd::genesis::Attestation;
-use quorate::etcd::genesis::machine::{Answer, Heard, Move, Prepare, next, prepare};
-use quorate::etcd::marker::formers::{Formers, is_to_be_noted};
-use quorate::etcd::marker::round::{Nonce, Round};
-use quorate::etcd::marker::{Held, Marker};
-use quorate::etcd::{DataDirectory, Desired};
-use quorate::ident::{Digest, Generation, NodeName};
-use quorate::manifest::EtcdPhase;
+use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_etcd::genesis::Attestation;
+use quorate_etcd::genesis::machine::{Answer, Heard, Move, Prepare, next, prepare};
+use quorate_etcd::marker::formers::{Formers, is_to_be_noted};
+use quorate_etcd::marker::round::{Nonce, Round};
+use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::{DataDirectory, Desired};
+use quorate_model::manifest::EtcdPhase;
 use stateright::{Checker, Model, Property};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -117,7 +117,7 @@ impl Formation {
             former: BTreeMap::new(),
             phase: EtcdPhase::Genesis,
             follows: None,
-            earlier: quorate::manifest::earlier::Earlier::Clear,
+            earlier: quorate_model::manifest::earlier::Earlier::Clear,
             issued_at: Default::default(),
             acknowledged: Default::default(),
             settings: Default::default(),

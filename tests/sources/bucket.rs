@@ -1,7 +1,7 @@
 //! The S3 client against answers that the real server of tests/etcd/bucket.rs never gives.
 
-use quorate::backup::store::bucket::{Access, Bucket, PART_BYTES};
-use quorate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_master::backup::store::bucket::{Access, Bucket, PART_BYTES};
 use quorate_testkit::s3::KEY;
 use quorate_testkit::server::{Answer, Pages, Server};
 use std::io::{self, BufRead, BufReader, Write};
@@ -22,7 +22,7 @@ fn bucket(answers: Vec<Answer>) -> (Bucket, Server, TempDir) {
     let paths = Paths::below(place.path());
     fs::create_dir_all(paths.state()).unwrap();
     fs::write(place.path().join("large"), vec![0; PART_BYTES + 1]).unwrap();
-    let target = quorate::manifest::Bucket {
+    let target = quorate_model::manifest::Bucket {
         endpoint: server.url(""),
         bucket: "backups".into(),
         prefix: String::new(),

@@ -2,18 +2,17 @@
 
 use crate::carrier::{Host, drop_files, must};
 use crate::world;
-use quorate::manifest::source::cmdline::Authority;
-use quorate::manifest::source::fetch;
-use quorate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_master::intake::source::cmdline::Authority;
+use quorate_master::intake::source::fetch;
 use quorate_testkit::server::{Answer, Pages, Server};
-use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::Ordering;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 const COLLECT: &[&str] = &["collect", "command-line"];
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -180,7 +179,7 @@ fn a_server_that_answers_is_asked_once_however_much_time_there_is() {
     let tls = fetch::tls(&Authority::Key(server.ca_key), &Paths::below(host.root.path()), jiff::Timestamp::now());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let url = format!("https://{silent}/m.yaml");
-    let error = runtime.block_on(fetch::fetch(&url, tls.unwrap(), quorate::https::DEADLINE)).unwrap_err();
+    let error = runtime.block_on(fetch::fetch(&url, tls.unwrap(), quorate_system::https::DEADLINE)).unwrap_err();
     assert!(error.passes() && !error.is_silence(), "{error:?}");
 }
 

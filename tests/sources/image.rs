@@ -2,7 +2,7 @@
 //! signature vouches for, and whatever else happens is said and changes nothing.
 
 use crate::carrier::Host;
-use quorate::ident::Digest;
+use quorate_base::ident::Digest;
 use quorate_testkit::server::{Answer, Pages, Server};
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
@@ -210,7 +210,7 @@ fn a_download_follows_redirects_to_trusted_https_servers_and_waits_for_a_busy_on
 
 #[tokio::test]
 async fn a_server_that_sends_no_headers_is_given_up() {
-    use quorate::https::{Client, FetchError, Redirects, trust};
+    use quorate_system::https::{Client, FetchError, Redirects, trust};
     let silent = std::net::TcpListener::bind((HERE, 0)).unwrap();
     let tls = trust::key(Digest::of(b""), jiff::Timestamp::now()).unwrap().with_no_client_auth();
     let (client, url) =

@@ -1,7 +1,8 @@
 //! Volumes: what is copied from them, and what is refused in which words.
 
 use crate::carrier::{Host, Loop, WRITERS, Writer, can_write, drop_files, must};
-use quorate::manifest::source::volume::{self, Format, Wanted};
+use quorate_master::intake::source::volume;
+use quorate_master::intake::source::volume::{Format, Wanted};
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::{FileExt, symlink};
 use std::path::Path;

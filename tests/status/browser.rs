@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "chromium is the peer that these tests ask")]
 
 use super::cases::{all, named, now};
-use quorate::status::page;
+use quorate_master::status::page;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -69,7 +69,7 @@ fn a_browser_lays_out_every_case_without_anything_cut_off() {
         let start = dom.find("data-seen=\"").expect("the inspector ran") + "data-seen=\"".len();
         let seen = dom[start..start + dom[start..].find('"').unwrap()].replace("&quot;", "\"").replace("&amp;", "&");
         let seen: Value = serde_json::from_str(&seen).unwrap();
-        let account = quorate::status::findings::Account::new(&case.status, now());
+        let account = quorate_master::status::findings::Account::new(&case.status, now());
         let name = &case.name;
         assert_eq!(seen["outside"], serde_json::json!([]), "{name}: something is drawn outside its frame");
         assert_eq!(seen["wide"], false, "{name} is wider than the window");

@@ -1,7 +1,7 @@
 //! The cases and how one is compared with its files.
 
 use jiff::Timestamp;
-use quorate::status::Status;
+use quorate_master::status::Status;
 use std::fs;
 use std::path::{Path, PathBuf};
 

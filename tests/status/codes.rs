@@ -1,9 +1,9 @@
 //! The table of codes, its page, and documents from other versions.
 
 use super::cases::{named, now};
-use quorate::code::{Code, RULE_REMEDY, RULES};
-use quorate::status::findings::{Verdict, findings};
-use quorate::status::{Status, Warning};
+use quorate_base::code::{Code, RULE_REMEDY, RULES};
+use quorate_master::status::findings::{Verdict, findings};
+use quorate_master::status::{Status, Warning};
 use serde_json::json;
 use std::fs;
 use std::process::Command;
@@ -76,7 +76,7 @@ fn a_status_without_codes_or_with_later_ones_is_read() {
 
 #[test]
 fn a_warning_keeps_its_code_without_a_field_that_earlier_releases_refuse() {
-    let (code, part) = (Code::AddressConflict, quorate::plan::Part::Vrrp);
+    let (code, part) = (Code::AddressConflict, quorate_base::plan::Part::Vrrp);
     let warnings = vec![Warning { code, part, what: "reworded".into(), remedy: "x".into() }];
     let document = json!(Status { warnings, ..named("converged").status });
     assert_eq!(document["warnings"], json!([{ "part": "vrrp", "what": "reworded", "remedy": "x" }]));

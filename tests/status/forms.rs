@@ -1,11 +1,10 @@
 //! Screen, JSON and metrics of every case.
 
 use super::cases::{all, named, now};
-use quorate::status::Status;
-use quorate::status::changes::changes;
-use quorate::status::findings::{Account, Finding, Verdict, findings, verdict};
-use quorate::status::human::{self, Paint};
-use quorate::status::metrics;
+use quorate_master::status::changes::changes;
+use quorate_master::status::findings::{Account, Finding, Verdict, findings, verdict};
+use quorate_master::status::human::Paint;
+use quorate_master::status::{Status, human, metrics};
 
 #[test]
 fn each_case_reads_as_its_screen() {

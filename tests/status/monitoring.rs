@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "promtool is the peer that these tests ask")]
 
 use super::cases::all;
-use quorate::status::metrics;
+use quorate_master::status::metrics;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -58,7 +58,7 @@ fn each_alert_fires_when_it_should_and_only_then() {
 #[test]
 fn the_alert_on_a_storm_and_the_screen_agree_on_what_a_storm_is() {
     let rules = fs::read_to_string(monitoring("quorate.rules.yaml")).unwrap();
-    let above = format!("quorate_vrrp_recent_transitions > {} ", quorate::status::storm::STORM_ABOVE);
+    let above = format!("quorate_vrrp_recent_transitions > {} ", quorate_master::status::storm::STORM_ABOVE);
     assert!(rules.contains(&above), "the rule does not say '{above}'");
 }
 

@@ -7,8 +7,8 @@
 
 use super::cases::{all, named};
 use jiff::Timestamp;
-use quorate::paths::Paths;
-use quorate::status::Status;
+use quorate_base::paths::Paths;
+use quorate_master::status::Status;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;

@@ -3,8 +3,9 @@
 
 use super::desk::desk;
 use super::quorate;
-use quorate::pki::ca_directory::{CaDirectory, Signs};
-use quorate::pki::profile::{self, Profile};
+use quorate_model::pki::profile;
+use quorate_model::pki::profile::Profile;
+use quorate_workstation::ca::directory::{CaDirectory, Signs};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -288,7 +289,7 @@ fn a_certificate_that_ends_soon_is_renewed_without_a_key_that_travels() {
     let site = Site::new();
     // The old way: a bundle with a key, of which ten days are left.
     let manifest = fs::read(site.at("manifest.yaml")).unwrap();
-    let manifest = quorate::manifest::parse::parse("manifest.yaml", &manifest).unwrap().manifest;
+    let manifest = quorate_model::manifest::parse::parse("manifest.yaml", &manifest).unwrap().manifest;
     let now = jiff::Timestamp::now();
     let m3 = &manifest.voters[2];
     let day = |number: i64| now.checked_add(jiff::Span::new().hours(24 * number)).unwrap();

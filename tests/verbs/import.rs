@@ -1,7 +1,7 @@
 //! `quorate import keepalived`.
 
-use quorate::manifest::parse::parse;
-use quorate::manifest::{Manifest, Transport, VrrpChecksum, VrrpVersion};
+use quorate_model::manifest::parse::parse;
+use quorate_model::manifest::{Manifest, Transport, VrrpChecksum, VrrpVersion};
 use std::fs;
 use std::process::Command;
 
@@ -116,7 +116,7 @@ fn a_support_bundle_hides_even_weak_passwords() {
             format!("  password: {password}\n"),
             format!("\"password\": \"{password}\"\n"),
         ] {
-            let hidden = quorate::report::redact::redacted(&line);
+            let hidden = quorate_master::support_bundle::redact::redacted(&line);
             assert!(!hidden.split_once(':').unwrap().1.contains(password), "{hidden}");
         }
     }

@@ -3,9 +3,9 @@
 mod master;
 
 use super::site::Site;
-use quorate::backup::kubernetes::{open, seal};
-use quorate::kubernetes::Keys;
-use quorate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_master::backup::kubernetes::{open, seal};
+use quorate_model::kubernetes::Keys;
 use serde_json::{Value, json};
 
 fn survey(site: &Site, name: &str, unfinished: &[&str], upgrading_to: &Value) {

@@ -2,17 +2,18 @@
 
 mod surface;
 
-use quorate::etcd::client::record::{GENESIS_KEY, GenesisRecord};
-use quorate::etcd::local::highwater::mark;
-use quorate::etcd::marker::{Held, Marker, store};
-use quorate::manifest::intake::{Change, Mode, intake};
-use quorate::paths::Paths;
-use quorate::pki::bundle::Expected;
-use quorate::pki::ca_directory::{CaDirectory, Signs};
-use quorate::pki::{self, profile};
-use quorate::status::{Status, metrics};
-use quorate::systemd::secrets;
-use quorate::trust::clock::Clock;
+use quorate_base::paths::Paths;
+use quorate_etcd::client::record::{GENESIS_KEY, GenesisRecord};
+use quorate_etcd::local::highwater::mark;
+use quorate_etcd::marker::{Held, Marker, store};
+use quorate_master::intake::{Change, Mode, intake};
+use quorate_master::status::{Status, metrics};
+use quorate_model::pki;
+use quorate_model::pki::bundle::Expected;
+use quorate_model::pki::profile;
+use quorate_model::trust::clock::Clock;
+use quorate_system::systemd::secrets;
+use quorate_workstation::ca::directory::{CaDirectory, Signs};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -49,7 +50,7 @@ fn the_state_and_the_ca_directory_of_every_release_open() {
 
         let records = fs::read_to_string(place.path().join("etcd.txt")).unwrap();
         let genesis = records.lines().skip_while(|line| *line != GENESIS_KEY).nth(1).unwrap();
-        let genesis: GenesisRecord = quorate::record::read(genesis.as_bytes()).unwrap();
+        let genesis: GenesisRecord = quorate_base::record::read(genesis.as_bytes()).unwrap();
         assert_eq!(u64::from_str_radix(&genesis.etcd, 16), Ok(etcd));
 
         let (directory, then) = (CaDirectory::at(&place.path().join("pki")), manifest.issued_at);
@@ -60,7 +61,9 @@ fn the_state_and_the_ca_directory_of_every_release_open() {
         if secrets::is_sealed(&fs::read(&key).unwrap()) {
             fs::write(key, issued.key()).unwrap();
         }
-        let pki::Installed::Present(installed) = pki::host::observe(&paths, then).installed else { panic!("no key") };
+        let pki::Installed::Present(installed) = quorate_master::pki::observe(&paths, then).installed else {
+            panic!("no key")
+        };
         let renewed = authority.issue(&profile::node(&manifest, master, then)).unwrap();
         let expected = Expected { name: master.name.as_str(), address: master.address, ca: manifest.ca, revoked: &[] };
         for bundle in [&issued, &installed, &renewed] {
@@ -119,7 +122,7 @@ fn the_status_of_every_release_gives_the_same_series() {
     for release in releases() {
         let place = unpack(&release);
         let paths = Paths::below(place.path().join("host"));
-        let status: Status = quorate::record::read(&fs::read(paths.status()).unwrap()).unwrap();
+        let status: Status = quorate_base::record::read(&fs::read(paths.status()).unwrap()).unwrap();
         nothing_is_gone(&series(&fs::read_to_string(paths.metrics()).unwrap()), &series(&metrics::render(&status)));
     }
 }

@@ -2,7 +2,7 @@
 //! name in it, never by a path.
 
 use super::{Place, ReadError};
-use crate::foreign;
+use crate::sanitize;
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag, openat, renameat};
 use nix::sys::stat::{Mode, fstat, mkdirat};
@@ -21,7 +21,7 @@ pub enum ChangeError {
     #[error(transparent)]
     Read(#[from] ReadError),
     /// The system refuses.
-    #[error("cannot {attempt} '{}'", foreign::path(.path))]
+    #[error("cannot {attempt} '{}'", sanitize::path(.path))]
     Io {
         /// The act.
         attempt: &'static str,
@@ -31,7 +31,7 @@ pub enum ChangeError {
         source: io::Error,
     },
     /// A file that has another name somewhere: whoever owns one owns the other.
-    #[error("'{}' has a second hard link, so its owner is not changed", foreign::path(.0))]
+    #[error("'{}' has a second hard link, so its owner is not changed", sanitize::path(.0))]
     Linked(PathBuf),
 }
 

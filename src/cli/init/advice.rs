@@ -1,7 +1,7 @@
 //! Prints the findings about a generated manifest in terms of the flags that produced it.
 
-use crate::yaml::finding::{Findings, Weight};
 use quorate_base::warnln;
+use quorate_model::yaml::finding::{Findings, Weight};
 use std::collections::BTreeSet;
 
 /// The remedy for each field, by the start of its path.

@@ -1,16 +1,17 @@
 //! Reads the files of `quorate init --ssh-key`.
 
-use crate::cli::{Exit, report};
-use crate::foreign;
-use crate::manifest::host::ssh_key::SshKey;
-use crate::yaml::read::Scalar;
 use anyhow::{Context, Result, anyhow};
 use base64ct::{Base64, Encoding};
+use quorate_base::exit::Exit;
+use quorate_base::sanitize;
+use quorate_model::manifest::host::ssh_key::SshKey;
+use quorate_model::yaml::read::Scalar;
+use quorate_workstation::files::input;
 use std::path::Path;
 
 /// Returns the keys in `file` as lines of an authorized_keys file.
 pub(super) fn read(file: &Path) -> Result<Vec<String>> {
-    let (bytes, shown) = (report::read(file)?, foreign::path(file));
+    let (bytes, shown) = (input::read(file)?, sanitize::path(file));
     if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
         return Err(anyhow!("'{shown}' is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8'")).context(Exit::Usage);
     }

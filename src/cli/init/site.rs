@@ -1,13 +1,13 @@
 //! The flags of `quorate init` that describe real servers, and the part of the manifest that they give.
 
-use crate::cli::Exit;
-use crate::ident::{Mac, NodeName};
-use crate::manifest::host::BondMode;
-use crate::manifest::host::proxy::ProxyUrl;
-use crate::manifest::host::scalar::Server;
-use crate::manifest::scalar::{Cidr, HostName};
-use crate::yaml::read::Scalar;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::{Mac, NodeName};
+use quorate_model::manifest::host::BondMode;
+use quorate_model::manifest::host::proxy::ProxyUrl;
+use quorate_model::manifest::host::scalar::Server;
+use quorate_model::manifest::scalar::{Cidr, HostName};
+use quorate_model::yaml::read::Scalar;
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::PathBuf;

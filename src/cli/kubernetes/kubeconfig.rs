@@ -1,14 +1,13 @@
 //! `quorate kubernetes kubeconfig`.
 
-use super::masters::{CommonArgs, Masters, read};
-use crate::cli::Exit;
-use crate::kubernetes::kubeconfig::{self, Kept};
-use crate::kubernetes::{Step, endpoint};
-use crate::pki::bundle::validity;
-use crate::pki::handshake;
-use crate::{durable, foreign};
+use super::options::CommonArgs;
 use anyhow::{Context, Result};
-use quorate_base::{say, sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::{durable, sanitize, say, sayln, warnln};
+use quorate_model::kubernetes::kubeconfig::Kept;
+use quorate_model::kubernetes::{Step, endpoint, kubeconfig};
+use quorate_model::pki::bundle::validity;
+use quorate_workstation::kubernetes::masters::read;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -26,7 +25,7 @@ pub(super) struct KubeconfigArgs {
 }
 
 pub(super) fn run(args: &KubeconfigArgs) -> Result<()> {
-    let masters = Masters::open(&args.common)?;
+    let masters = args.common.masters()?;
     let issued = masters.manifest.servers().find_map(|master| {
         masters.ask::<String>(&master.name, Step::Kubeconfig).inspect_err(|error| warnln!("quorate: {error:#}")).ok()
     });
@@ -55,12 +54,12 @@ pub(super) fn run(args: &KubeconfigArgs) -> Result<()> {
     let switch = format!("to use it, run 'kubectl config set-cluster {name} --server {server}'");
     match kept {
         Some(Kept::Own(old)) => {
-            warnln!("note: '{name}' keeps its server {}. The endpoint is {server}; {switch}", foreign::line(&old))
+            warnln!("note: '{name}' keeps its server {}. The endpoint is {server}; {switch}", sanitize::line(&old))
         }
         Some(Kept::Working(old)) => {
             warnln!(
                 "note: '{name}' keeps its server {}, because {server} does not work from here",
-                foreign::line(&old)
+                sanitize::line(&old)
             );
         }
         None => {}
@@ -87,7 +86,7 @@ struct Existing {
 
 impl Existing {
     fn read(file: PathBuf) -> Result<Self> {
-        let (shown, path) = (foreign::path(&file), resolved(&file));
+        let (shown, path) = (sanitize::path(&file), resolved(&file));
         let bytes = if path.try_exists().unwrap_or(true) { read(&path)? } else { Vec::new() };
         let text = String::from_utf8(bytes).with_context(|| format!("save '{shown}' as UTF-8")).context(Exit::Usage)?;
         Ok(Self { path, shown, text })
@@ -122,5 +121,6 @@ fn listed(output: Option<&Path>) -> Result<Vec<PathBuf>> {
 
 fn works(server: &str, issued: &str) -> bool {
     let (host, port) = endpoint::split(server);
-    kubeconfig::authority(issued).is_some_and(|ca| handshake::verify(host, port.unwrap_or(443), &ca).is_ok())
+    kubeconfig::authority(issued)
+        .is_some_and(|ca| quorate_workstation::kubernetes::endpoint::verify(host, port.unwrap_or(443), &ca).is_ok())
 }

@@ -1,26 +1,16 @@
 //! `quorate kubernetes …`: sets up, changes, renews and upgrades kubeadm's control plane from the workstation.
 
-mod config;
 mod configure;
-mod follow;
-#[cfg(target_os = "linux")]
-mod host;
 mod kubeconfig;
-mod masters;
+mod options;
 mod renew;
-pub(super) mod retire;
 mod up;
 mod upgrade;
 
-pub(super) use follow::{join, readdress, restart, restart_recovered};
-pub(super) use masters::Masters;
-pub(super) use up::restore;
-
-use super::Exit;
-use crate::kubernetes::Error;
-use crate::kubernetes::settings::Settings;
-use crate::manifest::Manifest;
+use super::linux;
 use anyhow::Result;
+use quorate_base::exit::Exit;
+use quorate_workstation::kubernetes::classed;
 
 /// Arguments of `quorate kubernetes`.
 #[derive(Debug, clap::Args)]
@@ -45,14 +35,8 @@ enum Verb {
     Renew(renew::RenewArgs),
     /// Upgrade the control plane, one master at a time
     Upgrade(upgrade::UpgradeArgs),
-    #[cfg(target_os = "linux")]
-    /// Carry out one request of the workstation from standard input
-    #[command(hide = true)]
-    Step(host::HostArgs),
-    #[cfg(target_os = "linux")]
-    /// Renew this master's certificates if they are due (quorate-kubernetes.service)
-    #[command(hide = true)]
-    Tend(host::HostArgs),
+    #[command(flatten)]
+    Linux(linux::kubernetes::Verb),
 }
 
 /// Runs the verb.
@@ -66,29 +50,7 @@ pub fn run(args: &KubernetesArgs) -> Result<Exit> {
         Verb::Configure(args) => configure::run(args),
         Verb::Renew(args) => renew::run(args),
         Verb::Upgrade(args) => upgrade::run(args),
-        #[cfg(target_os = "linux")]
-        Verb::Step(args) => host::step(args),
-        #[cfg(target_os = "linux")]
-        Verb::Tend(args) => host::tend(args),
+        Verb::Linux(verb) => verb.run(),
     };
     done.map(|()| Exit::Fine).map_err(classed)
-}
-
-fn classed(error: anyhow::Error) -> anyhow::Error {
-    match error.downcast_ref() {
-        Some(Error::Refused(_)) => error.context(Exit::Refused),
-        Some(Error::Failed(_)) => error.context(Exit::Failed),
-        Some(Error::Waiting(_)) => error.context(Exit::Waiting),
-        None => error,
-    }
-}
-
-/// Returns the settings that follow from the manifest.
-fn generated(manifest: &Manifest) -> Result<Settings, Error> {
-    if manifest.api.is_none() {
-        return Err(Error::Refused(
-            "the manifest has no 'spec.api'; add 'api: { renew: true, hardened: true, service: vip }', then run 'quorate apply --key KEY'".into(),
-        ));
-    }
-    Settings::read(&super::kubeadm::configuration(manifest, None))
 }

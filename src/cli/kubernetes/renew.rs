@@ -1,12 +1,13 @@
 //! `quorate kubernetes renew`.
 
-use super::masters::{CommonArgs, Masters};
-use crate::cli::{Exit, cluster};
-use crate::ident::NodeName;
-use crate::kubernetes::{Step, Survey, Work, plan};
-use crate::manifest::host::joined;
+use super::options::CommonArgs;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::{sayln, warnln};
+use quorate_model::kubernetes::{Step, Survey, Work, plan};
+use quorate_model::manifest::host::joined;
+use quorate_workstation::{exit, masters};
 
 /// Arguments of `quorate kubernetes renew`.
 #[derive(Debug, clap::Args)]
@@ -19,8 +20,8 @@ pub(super) struct RenewArgs {
 }
 
 pub(super) fn run(args: &RenewArgs) -> Result<()> {
-    let masters = Masters::open(&args.common)?;
-    cluster::named(&masters.manifest, &args.skip)?;
+    let masters = args.common.masters()?;
+    masters::named(&masters.manifest, &args.skip)?;
     let (mut surveys, mut missed, mut exit) = (Vec::new(), Vec::new(), Exit::Refused);
     for name in masters.servers().filter(|name| !args.skip.contains(name)) {
         match masters.ask::<Survey>(name, Step::Survey) {
@@ -31,7 +32,7 @@ pub(super) fn run(args: &RenewArgs) -> Result<()> {
             Ok(_) => warnln!("quorate: {name} has no control plane; run 'quorate kubernetes up'"),
             Err(error) => {
                 warnln!("quorate: {error:#}");
-                exit = Exit::of(&error);
+                exit = exit::of(&error);
             }
         }
         missed.push(name);

@@ -1,12 +1,14 @@
 //! `quorate kubernetes upgrade`.
 
-use super::config::{self, Checker};
-use super::masters::{CommonArgs, Masters, read};
-use crate::ident::NodeName;
-use crate::kubernetes::version::Version;
-use crate::kubernetes::{Node, Step, Survey, Upgrade, Work, plan};
+use super::options::CommonArgs;
 use anyhow::Result;
+use quorate_base::ident::NodeName;
 use quorate_base::{sayln, warnln};
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::{Node, Step, Survey, Upgrade, Work, plan};
+use quorate_workstation::kubernetes::config;
+use quorate_workstation::kubernetes::config::Checker;
+use quorate_workstation::kubernetes::masters::{Masters, read};
 use std::path::PathBuf;
 
 /// Arguments of `quorate kubernetes upgrade`.
@@ -26,7 +28,7 @@ pub(super) struct UpgradeArgs {
 }
 
 pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
-    let (mut masters, to) = (Masters::open(&args.common)?, args.to);
+    let (mut masters, to) = (args.common.masters()?, args.to);
     config::load(&mut masters, args.config.as_deref(), Checker::Quorate)?;
     let kubeadm = args.kubeadm.as_deref().map(read).transpose()?;
     let surveys = masters.survey()?;
@@ -66,7 +68,7 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
 }
 
 fn back_up(masters: &Masters, name: &NodeName) -> Result<()> {
-    let file = format!("/var/lib/quorate/before-upgrade-{}.db", crate::clock::now().strftime("%Y%m%dT%H%M%SZ"));
+    let file = format!("/var/lib/quorate/before-upgrade-{}.db", quorate_base::clock::now().strftime("%Y%m%dT%H%M%SZ"));
     if masters.manifest.backup.is_none() {
         let snapshot = || Ok(masters.to(name)?.snapshot(&file)?);
         return masters.change(name, &format!("save a snapshot of etcd as {file}"), snapshot);

@@ -1,14 +1,12 @@
 //! `quorate report`: the debug bundle, one tar archive that only its maker can read.
 
-use super::Exit;
-use super::status::now;
-use crate::foreign;
-use crate::out;
-use crate::paths::Paths;
-use crate::report::{Entry, gather, journal, units};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
-use quorate_base::{sayln, warnln};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sanitize, sayln, warnln};
+use quorate_master::support_bundle::{Entry, gather, journal, units};
 use std::fs::{File, OpenOptions};
 use std::io::{IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -69,13 +67,13 @@ pub fn run(args: &ReportArgs) -> Result<Exit> {
     }
     tell(format!(
         "{}: keys and passwords are left out; still, read it before you send it",
-        if piped { "standard output".into() } else { foreign::path(&output) }
+        if piped { "standard output".into() } else { sanitize::path(&output) }
     ));
     Ok(Exit::Fine)
 }
 
 async fn plan(paths: &Paths) -> Entry {
-    match tokio::time::timeout(PATIENCE, super::plan::as_json(paths)).await {
+    match tokio::time::timeout(PATIENCE, quorate_master::reconcile::dry_run::as_json(paths)).await {
         Ok(Ok(plan)) => Entry::new("plan.json", format!("{plan:#}\n").as_bytes()),
         Ok(Err(error)) => Entry::missing("plan.json", &format!("{error:#}")),
         Err(_) => Entry::missing("plan.json", &format!("no plan within {} s", PATIENCE.as_secs())),

@@ -1,15 +1,16 @@
 //! `quorate collect`: copy what volumes carry, and what the kernel command line names, to where reconcile looks. What
 //! `quorate-volume.service` and `quorate-fetch.service` execute.
 
-use super::Exit;
 use super::narrate::Narrator;
-use crate::https;
-use crate::manifest::source::collect::{self, Collected, Outcome};
-use crate::message::Message;
-use crate::paths::Paths;
-use crate::status::human::Tone;
-use crate::trust;
 use anyhow::{Context, Result};
+use quorate_base::exit::Exit;
+use quorate_base::message::Message;
+use quorate_base::paths::Paths;
+use quorate_master::intake;
+use quorate_master::intake::source::collect;
+use quorate_master::intake::source::collect::{Collected, Outcome};
+use quorate_master::status::human::Tone;
+use quorate_system::https;
 use std::time::Duration;
 
 /// Arguments of `quorate collect`.
@@ -19,7 +20,7 @@ pub struct CollectArgs {
     #[arg(value_enum)]
     carriers: Vec<Carrier>,
     /// Longest time to retry the first download while the server does not answer: 90s, 5m
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = super::duration)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = crate::cli::duration)]
     wait: Duration,
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
@@ -50,7 +51,7 @@ pub fn run(args: &CollectArgs) -> Result<Exit> {
     }
     if wanted(Carrier::CommandLine) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
-        let clock = || trust::host::clock(&paths);
+        let clock = || intake::trust_files::clock(&paths);
         let mut hear = |collected: &Collected| tell(&mut narrator, collected);
         let named = runtime.block_on(collect::command_line(&paths, clock, args.wait, &mut hear));
         // The thread that resolves a name cannot be interrupted.

@@ -1,12 +1,11 @@
 //! `quorate configure`: what quorate-host.service runs.
 
-use super::Exit;
-use crate::host::{Report, State};
-use crate::notify;
-use crate::paths::Paths;
-use crate::reconcile::configure;
 use anyhow::{Context, Result};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{notify, sayln};
+use quorate_master::host::{Report, State};
+use quorate_master::reconcile::configure;
 
 /// Applies `spec.host` to this host.
 ///

@@ -2,8 +2,8 @@
 //!
 //! A terminal that hangs up, a session that is closed and Ctrl-C all mean the same: take it back.
 
-use crate::reconcile::trial::{Answer, Asked};
 use anyhow::{Context, Result};
+use quorate_master::reconcile::trial::{Answer, Asked};
 use std::io::{BufRead, IsTerminal};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use tokio::signal::unix::{SignalKind, signal};

@@ -1,12 +1,14 @@
 //! The lines that `quorate status --watch --console` shows above the status: what identifies this host.
 
-use crate::manifest::host::ssh_key::SshKey;
-use crate::manifest::identity::Fact;
-use crate::network::{self, Observed};
-use crate::paths::Paths;
-use crate::reconcile::observe;
-use crate::yaml::read::Scalar;
-use crate::{foreign, pki, trust};
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
+use quorate_master::intake;
+use quorate_master::reconcile::observe;
+use quorate_master::vip::link;
+use quorate_master::vip::link::Observed;
+use quorate_model::manifest::host::ssh_key::SshKey;
+use quorate_model::manifest::identity::Fact;
+use quorate_model::yaml::read::Scalar;
 use std::fs;
 
 /// Returns the header, with an empty line at its end.
@@ -18,10 +20,10 @@ pub(super) async fn header(paths: &Paths) -> String {
     };
     let identity = known("", facts.hostname) + &known("UUID ", facts.uuid) + &known("serial ", facts.serial);
     let mut rows = vec![("server", identity)];
-    match network::kernel::observe().await {
+    match link::kernel::observe().await {
         Observed::Links(links) => {
             // Pods and their network add links by the hundred.
-            let own = |link: &network::Link| !link.permanent_macs.is_empty() || link.name.starts_with("quorate-");
+            let own = |link: &link::Link| !link.permanent_macs.is_empty() || link.name.starts_with("quorate-");
             for mut link in links.into_iter().filter(own) {
                 link.alt_names.clear();
                 link.addresses.retain(|net| !net.to_string().starts_with("fe80:"));
@@ -33,11 +35,13 @@ pub(super) async fn header(paths: &Paths) -> String {
     }
     let key = fs::read_to_string(paths.ssh_host_key()).ok().and_then(|text| SshKey::from_text(&text).ok());
     rows.extend(key.map(|key| ("ssh key", key.fingerprint)));
-    rows.extend(pki::host::request(paths).map(|(_, request, _)| ("enrol", request.fingerprint().to_string())));
+    rows.extend(
+        quorate_master::pki::request(paths).map(|(_, request, _)| ("enrol", request.fingerprint().to_string())),
+    );
     rows.extend(fs::read_to_string(paths.ignored_seed_files()).ok().map(|note| ("seed", note)));
-    if matches!(trust::store::high_water(paths), Ok(None)) {
+    if matches!(intake::store::high_water(paths), Ok(None)) {
         rows.push(("seed", "attach the volume that 'quorate seed' wrote for this server".into()));
     }
-    let lines = rows.iter().map(|(name, value)| format!("{name:<8} {}\n", foreign::sentence(value.trim())));
+    let lines = rows.iter().map(|(name, value)| format!("{name:<8} {}\n", sanitize::sentence(value.trim())));
     lines.collect::<String>() + "\n"
 }

@@ -1,11 +1,11 @@
 //! `quorate enrol`: the request for certificates that this host shows, for `quorate pki sign`.
 
-use super::{Exit, report};
-use crate::foreign;
-use crate::paths::Paths;
-use crate::pki::host::request;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{sanitize, sayln, warnln};
+use quorate_master::pki::request;
+use quorate_workstation::files::input;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -36,14 +36,17 @@ pub fn run(args: &EnrolArgs) -> Result<Exit> {
     let fingerprint = request.fingerprint().to_string();
     if args.json {
         let told = json!({ "master": request.name, "fingerprint": fingerprint, "file": file, "request": text });
-        report::print_json(&told);
+        input::print_json(&told);
         return Ok(Exit::Fine);
     }
     sayln!("{}", text.trim_end());
-    warnln!("{} asks for a certificate; the fingerprint of its key is {fingerprint}", foreign::sentence(&request.name));
+    warnln!(
+        "{} asks for a certificate; the fingerprint of its key is {fingerprint}",
+        sanitize::sentence(&request.name)
+    );
     warnln!(
         "on the workstation: quorate pki sign {}.csr --fingerprint {fingerprint}",
-        foreign::sentence(&request.name)
+        sanitize::sentence(&request.name)
     );
     Ok(Exit::Fine)
 }

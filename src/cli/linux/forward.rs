@@ -1,20 +1,21 @@
 //! `--on` and `--all`: runs `status`, `reboot` and `report` on masters, from the workstation.
 
-use super::cluster::{self, LoginArgs};
-use super::{Exit, folder};
-use crate::ident::NodeName;
-use crate::pki::undone::Undone;
-use crate::remote::cluster::Cluster;
-use crate::remote::listing::Listing;
-use crate::remote::poll::{Poll, poll};
-use crate::remote::ssh::{Connection, together};
-use crate::remote::status::Report;
-use crate::status::Status;
-use crate::status::encryption::Encryption;
-use crate::status::human;
-use crate::{foreign, out, remote};
+use crate::cli::cluster::LoginArgs;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{say, sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::{out, sanitize, say, sayln, warnln};
+use quorate_master::status::encryption::Encryption;
+use quorate_master::status::{Status, human};
+use quorate_model::pki::undone::Undone;
+use quorate_workstation::ca::observe;
+use quorate_workstation::files::input;
+use quorate_workstation::remote::cluster::Cluster;
+use quorate_workstation::remote::listing::Listing;
+use quorate_workstation::remote::poll::{Poll, poll};
+use quorate_workstation::remote::ssh::{Connection, together};
+use quorate_workstation::remote::status::Report;
+use quorate_workstation::{masters, remote};
 use serde_json::{Map, json};
 use std::cell::{Cell, OnceCell};
 use std::fs::File;
@@ -51,10 +52,11 @@ impl Targets {
     pub(super) fn remind_of_retired(&self) -> Result<()> {
         let Some(Listing { manifest, .. }) = self.listing.get().map(Box::as_ref) else { return Ok(()) };
         let cluster = Cluster::observe(&self.login.login(), manifest, &[]);
-        super::recovery_keys::remind(&self.manifest, &cluster);
-        let directory = folder::directory(&self.manifest.with_file_name("pki"), manifest, &cluster)?;
-        let history = folder::observe(&directory, manifest, &cluster)?.history(manifest, &cluster, crate::clock::now());
-        let undone = Undone::all(&super::retired::facts(&history, manifest, &cluster));
+        quorate_workstation::apply::recovery_keys::remind(&self.manifest, &cluster);
+        let directory = observe::directory(&self.manifest.with_file_name("pki"), manifest, &cluster)?;
+        let history =
+            observe::observe(&directory, manifest, &cluster)?.history(manifest, &cluster, quorate_base::clock::now());
+        let undone = Undone::all(&quorate_workstation::apply::revoke::facts(&history, manifest, &cluster));
         let is_shown = |undone: &Undone| cluster.statuses().next().is_some_and(|status| status.says(&undone.what()));
         undone.iter().filter(|it| !is_shown(it)).for_each(|undone| warnln!("warning: {undone}"));
         Ok(())
@@ -65,11 +67,11 @@ impl Targets {
         if !self.all && self.on.is_none() {
             return Ok(None);
         }
-        let (file, login) = (cluster::manifest(&self.manifest)?.1, self.login.login());
+        let (file, login) = (input::valid_manifest(&self.manifest)?.1, self.login.login());
         if let Some(name) = &self.on {
-            return Ok(Some(vec![cluster::one(&file, &login, name)?]));
+            return Ok(Some(vec![masters::one(&file, &login, name)?]));
         }
-        let listing = cluster::listing(&file, &login, &[])?;
+        let listing = masters::listing(&file, &login, &[])?;
         Ok(Some(
             self.listing.get_or_init(|| listing.into()).manifest.voters.iter().map(|master| login.to(master)).collect(),
         ))
@@ -106,7 +108,7 @@ fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overv
     for (master, answer) in masters.iter().zip(reports) {
         match answer.as_ref().map_err(|error| anyhow!("{error}")).and_then(|report| Ok((report, page(report)?))) {
             Ok((report, page)) => {
-                let version = foreign::line(report.summary.version.as_deref().unwrap_or("<0.4"));
+                let version = sanitize::line(report.summary.version.as_deref().unwrap_or("<0.4"));
                 let disk = if any_encrypted { format!("  [{}]", encryption(report)) } else { String::new() };
                 lines.push(format!("{}  {version:<5}  {}{disk}", master.name, page.lines().next().unwrap_or_default()));
                 pages.push((exit(answer), page));
@@ -115,7 +117,7 @@ fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overv
         }
     }
     let worst = pages.into_iter().min_by_key(|(exit, _)| rank(exit));
-    let page = worst.map(|(_, page)| super::wrap::fitted(page)).unwrap_or_default();
+    let page = worst.map(|(_, page)| crate::cli::wrap::fitted(page)).unwrap_or_default();
     Overview { lines, errors, page, exit: reports.iter().map(exit).min_by_key(rank).unwrap_or(Unexpected) }
 }
 
@@ -154,14 +156,14 @@ pub(super) fn status(targets: &Targets, masters: &[Connection], json: bool) -> E
 pub(super) fn watch(masters: &[Connection]) -> Exit {
     // One after the other first, because ssh may ask questions. A failure shows in the overview.
     masters.iter().for_each(|master| drop(master.log_in()));
-    let (is_drawn, is_read) = (super::colour::drawable(&io::stdout()), Cell::new(true));
+    let (is_drawn, is_read) = (quorate_base::colour::drawable(&io::stdout()), Cell::new(true));
     let ask = |_| {
         let Overview { lines, errors, page, .. } = overview(masters, &together(masters, Connection::status));
         let screen = [lines, errors].concat().join("\n") + "\n\n" + if is_drawn { page.as_str() } else { "" };
         if is_read.get() { Poll::Pending(screen, Exit::Fine) } else { Poll::Ready(Exit::Fine) }
     };
     let draw = |screen: &str| {
-        let (clear, now) = (if is_drawn { "\x1b[H\x1b[2J" } else { "" }, super::status::now());
+        let (clear, now) = (if is_drawn { "\x1b[H\x1b[2J" } else { "" }, quorate_base::clock::now());
         let mut out = io::stdout().lock();
         is_read.set(write!(out, "{clear}{now:.0}\n{}", out::shown(screen)).and_then(|()| out.flush()).is_ok());
     };
@@ -204,16 +206,16 @@ pub(super) fn reboot(masters: &[Connection], politely: Option<(Duration, &str)>)
 pub(super) fn report(masters: &[Connection], output: Option<&Path>) -> Exit {
     let save = |master: &Connection| -> Result<()> {
         let archive = master.report()?;
-        let path =
-            output.map_or_else(|| super::bundle::file_name(master.name.as_str(), super::status::now()), Path::to_owned);
+        let path = output
+            .map_or_else(|| super::bundle::file_name(master.name.as_str(), quorate_base::clock::now()), Path::to_owned);
         if path == Path::new("-") {
             out::raw(&archive);
             return Ok(());
         }
         let file = File::options().write(true).create_new(true).mode(0o600).open(&path);
         file.and_then(|mut file| file.write_all(&archive))
-            .with_context(|| format!("cannot write '{}'", foreign::path(&path)))?;
-        sayln!("{}  {}", master.name, foreign::path(&path));
+            .with_context(|| format!("cannot write '{}'", sanitize::path(&path)))?;
+        sayln!("{}  {}", master.name, sanitize::path(&path));
         Ok(())
     };
     let failures =

@@ -1,18 +1,17 @@
 //! `quorate image`: the two acts that bring the version of `spec.image` into the other slot of this master. What
 //! `quorate-image-fetch.service` and `quorate-image.service` execute.
 
-mod rollback;
-
-use super::Exit;
 use super::narrate::Narrator;
-use crate::delivery::{fetch, install};
-use crate::manifest::intake::in_force;
-use crate::message::Message;
-use crate::paths::Paths;
-use crate::status::human::Tone;
-use crate::turn::roll::delivery::{Delivery, Stage};
 use anyhow::{Context, Result};
+use quorate_base::exit::Exit;
+use quorate_base::message::Message;
+use quorate_base::paths::Paths;
 use quorate_base::sayln;
+use quorate_master::intake::in_force;
+use quorate_master::rollback;
+use quorate_master::status::human::Tone;
+use quorate_master::update::{fetch, install};
+use quorate_model::reboot_lock::rollout::delivery::{Delivery, Stage};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -36,7 +35,7 @@ enum Act {
     /// Download the image that the manifest names, and verify its checksums
     Fetch {
         /// Longest time to retry while the server does not answer: 90s, 10m
-        #[arg(long, value_name = "TIME", default_value = "0s", value_parser = super::duration)]
+        #[arg(long, value_name = "TIME", default_value = "0s", value_parser = crate::cli::duration)]
         wait: Duration,
     },
     /// Install the downloaded image into the spare slot with systemd-sysupdate

@@ -1,13 +1,14 @@
 //! `quorate install`: the image build step.
 
-use super::{Exit, completions, man};
-use crate::foreign;
-use crate::image::install::{InstallError, RunningSystem, Tree};
-use crate::image::needs::Lack;
-use crate::image::{Content, Entry, EntryState, Payload, TreeKind, layout};
+use super::man;
+use crate::cli::completions;
 use anyhow::Context as _;
 use clap_complete::Shell;
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, sayln};
+use quorate_master::install::install::{InstallError, RunningSystem, Tree};
+use quorate_master::install::needs::Lack;
+use quorate_master::install::{Content, Entry, EntryState, Payload, TreeKind, layout};
 use std::path::{Path, PathBuf};
 
 /// Puts quorate into an operating system tree: programs, units, presets, trust, manuals.
@@ -82,14 +83,14 @@ pub fn run(args: &InstallArgs) -> anyhow::Result<Exit> {
         let found = if args.check { tree.state(&entry)? } else { tree.place(&entry)? };
         let placed = !args.check && found != EntryState::Same;
         if !args.json {
-            let path = foreign::path(&entry.path);
+            let path = sanitize::path(&entry.path);
             sayln!("{:<10} /{path}{}", word(found, placed), detail(&entry.content));
         }
         reports.push(Report { path: entry.path, found, placed, why: None });
     }
     for Lack { path, state, why } in needs.lacks {
         if !args.json {
-            sayln!("{state:<10} /{}: {}", path.display(), foreign::sentence(&why));
+            sayln!("{state:<10} /{}: {}", path.display(), sanitize::sentence(&why));
         }
         reports.push(Report { path, found: state, placed: false, why: Some(why) });
     }
@@ -98,7 +99,7 @@ pub fn run(args: &InstallArgs) -> anyhow::Result<Exit> {
     } else {
         sayln!("{}", summary(&reports));
         let server = if args.check { tree.server_notes() } else { Vec::new() };
-        needs.notes.iter().chain(&server).for_each(|note| sayln!("note: {}", foreign::sentence(note)));
+        needs.notes.iter().chain(&server).for_each(|note| sayln!("note: {}", sanitize::sentence(note)));
     }
     let different = reports.iter().any(|report| report.found != EntryState::Same);
     Ok(if args.check && different { Exit::Pending } else { Exit::Fine })

@@ -1,15 +1,16 @@
 //! `quorate maintenance begin|end`: this master stays away from VIP and leadership, over any number of boots.
 
 use super::turn::{classed, exit_of, in_words};
-use super::{Exit, duration};
-use crate::downtime::Asked;
-use crate::downtime::host::end_maintenance;
-use crate::paths::Paths;
-use crate::reconcile::observe;
-use crate::systemd::bus::Bus;
-use crate::turn::Owner;
+use crate::cli::duration;
 use anyhow::{Context, Result};
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
 use quorate_base::{sayln, warnln};
+use quorate_master::downtime::Asked;
+use quorate_master::downtime::host::end_maintenance;
+use quorate_master::reconcile::observe;
+use quorate_model::reboot_lock::Owner;
+use quorate_system::systemd::bus::Bus;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -4,15 +4,14 @@
 //! One page per verb in section 1, the manifest in section 5, one page per topic in section 7 (tolerance is a verb as
 //! well), the daemon in section 8. They are made, never edited.
 
-use super::help::{TOPICS, Topic};
-use super::{Cli, Exit};
-use crate::foreign;
-use crate::manifest::schema::schema;
+use crate::cli::help::{TOPICS, Topic};
 use anyhow::{Context, Result};
 use clap::CommandFactory;
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, roman};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, sayln};
+use quorate_model::manifest::schema::schema;
 use quorate_vrrp::arguments;
 use serde_json::Value as Json;
 use std::fs;
@@ -43,7 +42,7 @@ pub fn run(args: &ManArgs) -> Result<Exit> {
     for page in pages()? {
         let path = args.directory.join(&page.name);
         fs::write(&path, &page.content).with_context(|| format!("cannot write '{}'", path.display()))?;
-        sayln!("{}", foreign::path(&path));
+        sayln!("{}", sanitize::path(&path));
     }
     Ok(Exit::Fine)
 }
@@ -53,7 +52,7 @@ pub fn run(args: &ManArgs) -> Result<Exit> {
 /// # Errors
 /// None that a memory buffer could have.
 pub fn pages() -> Result<Vec<Page>> {
-    let mut command = Cli::command();
+    let mut command = crate::cli::groups::ordered();
     // Gives every verb its full name and the options it inherits.
     command.build();
     let mut pages = Vec::new();
@@ -106,7 +105,7 @@ fn manifest() -> Result<Vec<u8>> {
     )]);
     roff.control("SH", ["EXAMPLE"]);
     roff.control("nf", []);
-    include_str!("../../spec/examples/three-masters.yaml").lines().for_each(|line| {
+    include_str!("../../../spec/examples/three-masters.yaml").lines().for_each(|line| {
         roff.text([roman(line)]);
     });
     roff.control("fi", []);
@@ -187,7 +186,7 @@ mod tests {
     fn every_verb_and_every_topic_has_its_page() {
         let pages = pages().unwrap();
         let has = |name: &str| pages.iter().any(|page| page.name == name);
-        for verb in Cli::command().get_subcommands().filter(|verb| !verb.is_hide_set()) {
+        for verb in crate::cli::groups::ordered().get_subcommands().filter(|verb| !verb.is_hide_set()) {
             assert!(has(&format!("quorate-{}.1", verb.get_name())), "{}", verb.get_name());
         }
         for topic in TOPICS.iter() {

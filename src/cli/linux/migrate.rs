@@ -2,19 +2,23 @@
 
 mod finish;
 
-use super::cluster::{self, LoginArgs};
-use super::{Exit, preflight};
-use crate::ident::NodeName;
-use crate::manifest::intake;
-use crate::migration::plan::Direction;
-use crate::migration::run::Run;
-use crate::migration::{Consent, Error, Progress};
-use crate::paths::Paths;
-use crate::reconcile::observe;
-use crate::remote::{self, ssh::Connection};
-use crate::systemd::bus::Bus;
+use super::preflight;
+use crate::cli::cluster::LoginArgs;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
 use quorate_base::sayln;
+use quorate_master::intake;
+use quorate_master::migration::Error;
+use quorate_master::migration::plan::Direction;
+use quorate_master::migration::run::Run;
+use quorate_master::reconcile::observe;
+use quorate_model::protocol::{Consent, Progress};
+use quorate_system::systemd::bus::Bus;
+use quorate_workstation::files::input;
+use quorate_workstation::remote::ssh::Connection;
+use quorate_workstation::{exit, masters, remote};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -41,7 +45,7 @@ pub struct MigrateArgs {
     #[arg(long, value_name = "LOSS", value_delimiter = ',')]
     accept: Vec<String>,
     /// Longest time to wait for other masters: 0s, 90s, 30m
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::duration)]
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::duration)]
     wait: Duration,
     /// From the workstation: run on every master, over SSH
     #[arg(long)]
@@ -79,8 +83,8 @@ pub fn run(args: &MigrateArgs) -> Result<Exit> {
 /// Returns the masters that are not lost.
 fn masters(args: &MigrateArgs) -> Result<Vec<Connection>> {
     let manifest =
-        cluster::listing(&cluster::manifest(&args.manifest)?.1, &args.login.login(), &args.without)?.manifest;
-    cluster::named(&manifest, &args.without)?;
+        masters::listing(&input::valid_manifest(&args.manifest)?.1, &args.login.login(), &args.without)?.manifest;
+    masters::named(&manifest, &args.without)?;
     let left: Vec<_> = manifest
         .voters
         .iter()
@@ -111,7 +115,7 @@ fn consent(args: &MigrateArgs) -> Consent {
 }
 
 fn migrate(args: &MigrateArgs) -> Result<Exit> {
-    cluster::patiently(args.wait, || if args.all { on_all(args) } else { here(args) })?;
+    exit::patiently(args.wait, || if args.all { on_all(args) } else { here(args) })?;
     let without: String = args.without.iter().map(|name| format!(" --without {name}")).collect();
     match (args.all && !args.dry_run, args.back) {
         (true, false) => {
@@ -128,7 +132,7 @@ fn on_all(args: &MigrateArgs) -> Result<()> {
     let mut waits = Ok(());
     for master in masters(args)? {
         match master.migrate(args.back, args.dry_run, &consent(args)).map_err(|error| with_remedy(&master, error)) {
-            Err(error) if Exit::of(&error) == Exit::Waiting => waits = Err(error),
+            Err(error) if exit::of(&error) == Exit::Waiting => waits = Err(error),
             ended => ended?,
         }
     }
@@ -142,8 +146,8 @@ async fn here(args: &MigrateArgs) -> Result<()> {
     let in_force = intake::in_force(&paths).context(no_master)?.context(no_master).context(Exit::Usage)?;
     let desired = observe::desired(in_force.manifest, &paths).await?.context(no_master)?;
     let (member, name) = (desired.etcd(), &desired.me().name);
-    let lock = crate::lock::take(&paths.run().join("migrate.lock"), Duration::ZERO, |_| {}).await;
-    if matches!(lock, Err(crate::lock::LockError::Held { .. })) {
+    let lock = quorate_system::run_lock::take(&paths.run().join("migrate.lock"), Duration::ZERO, |_| {}).await;
+    if matches!(lock, Err(quorate_system::run_lock::LockError::Held { .. })) {
         return Err(anyhow!("another 'quorate migrate' runs on this master").context(Exit::Waiting));
     }
     let _lock = lock.context(Exit::Failed)?;
@@ -155,7 +159,7 @@ async fn here(args: &MigrateArgs) -> Result<()> {
         .await
         .map_err(classed)?
         .iter()
-        .for_each(|note| tell(&format!("note      {}", crate::foreign::sentence(note))));
+        .for_each(|note| tell(&format!("note      {}", quorate_base::sanitize::sentence(note))));
     if args.dry_run {
         return run.outline().map(|lines| lines.iter().for_each(|line| tell(line))).map_err(classed);
     }

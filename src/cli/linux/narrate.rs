@@ -5,20 +5,19 @@
 
 mod console;
 
-use super::colour;
-use crate::clock::now;
-use crate::code::Code;
-use crate::foreign::sentence;
-use crate::journal::{self, Log, chain};
-use crate::message::Message;
-use crate::notify;
-use crate::plan::{Blocked, Hold, Plan};
-use crate::reconcile::Action;
-use crate::reconcile::apply::{Event, Failure};
-use crate::status::Status;
-use crate::status::findings::{Finding, findings};
-use crate::status::human::{Paint, Tone};
 use jiff::Timestamp;
+use quorate_base::clock::now;
+use quorate_base::code::Code;
+use quorate_base::journal::{Log, chain};
+use quorate_base::message::Message;
+use quorate_base::plan::{Blocked, Hold, Plan};
+use quorate_base::sanitize::sentence;
+use quorate_base::{colour, journal, notify};
+use quorate_master::reconcile::Action;
+use quorate_master::reconcile::apply::{Event, Failure};
+use quorate_master::status::Status;
+use quorate_master::status::findings::{Finding, findings};
+use quorate_master::status::human::{Paint, Tone};
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;

@@ -1,11 +1,12 @@
 //! `--on NAME` for the verbs that run unchanged on one master.
 
-use super::Exit;
-use super::cluster::{self, LoginArgs};
-use crate::ident::NodeName;
-use crate::out;
+use crate::cli::cluster::LoginArgs;
 use anyhow::Result;
-use quorate_base::warnln;
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::{out, warnln};
+use quorate_workstation::files::input;
+use quorate_workstation::masters;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -30,8 +31,8 @@ impl On {
     /// Runs this command line on the named master, with `input`. Returns none if it is to run here.
     pub(super) fn forward(&self, input: impl FnOnce() -> Result<Vec<u8>>) -> Result<Option<Exit>> {
         let Some(name) = &self.on else { return Ok(None) };
-        let (_, manifest) = cluster::manifest(&self.manifest)?;
-        let master = cluster::one(&manifest, &self.login.login(), name)?;
+        let (_, manifest) = input::valid_manifest(&self.manifest)?;
+        let master = masters::one(&manifest, &self.login.login(), name)?;
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         let words = without_own(words);
         let reply = master.forward(&words, wait(&words), &input()?)?;
@@ -51,7 +52,7 @@ pub(super) fn no_input() -> Result<Vec<u8>> {
 /// Returns the value of `--wait`, or zero.
 fn wait(words: &[String]) -> Duration {
     let mut parts = words.iter().flat_map(|word| word.splitn(2, '=')).skip_while(|part| *part != "--wait");
-    parts.nth(1).and_then(|time| super::duration(time).ok()).unwrap_or_default()
+    parts.nth(1).and_then(|time| crate::cli::duration(time).ok()).unwrap_or_default()
 }
 
 fn without_own(mut words: impl Iterator<Item = String>) -> Vec<String> {

@@ -1,14 +1,18 @@
 //! `quorate preflight`: tests the ports and VRRP between the masters of a manifest.
 
-use super::Exit;
-use super::cluster::{self, LoginArgs};
-use crate::ident::NodeName;
-use crate::manifest::Manifest;
-use crate::network;
-use crate::preflight::{self, Problem, render};
-use crate::remote::ssh::{Connection, together};
+use crate::cli::cluster::LoginArgs;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::sayln;
+use quorate_master::preflight;
+use quorate_master::preflight::render;
+use quorate_master::vip::link;
+use quorate_model::manifest::Manifest;
+use quorate_model::protocol::Problem;
+use quorate_workstation::files::input;
+use quorate_workstation::masters;
+use quorate_workstation::remote::ssh::{Connection, together};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate preflight`.
@@ -40,7 +44,7 @@ pub fn run(args: &PreflightArgs) -> Result<Exit> {
     if args.all {
         return on_all(&args.manifest, &args.skip, &args.login).map(|()| Exit::Fine);
     }
-    let manifest = cluster::manifest(&args.manifest)?.1;
+    let manifest = input::valid_manifest(&args.manifest)?.1;
     let problems = here(&manifest, &args.skip)?;
     if args.raw {
         sayln!("{}", serde_json::to_string(&problems)?);
@@ -52,8 +56,8 @@ pub fn run(args: &PreflightArgs) -> Result<Exit> {
 
 /// Runs the test on all masters at once.
 pub(super) fn on_all(file: &Path, skip: &[NodeName], login: &LoginArgs) -> Result<()> {
-    let (text, manifest) = cluster::manifest(file)?;
-    cluster::named(&manifest, skip)?;
+    let (text, manifest) = input::valid_manifest(file)?;
+    masters::named(&manifest, skip)?;
     let masters: Vec<_> =
         manifest.voters.iter().filter(|it| !skip.contains(&it.name)).map(|it| login.login().to(it)).collect();
     // One after the other first, because ssh may ask questions.
@@ -74,9 +78,9 @@ fn verdict(manifest: &Manifest, problems: &[Problem]) -> Result<()> {
 
 #[tokio::main(flavor = "current_thread")]
 async fn here(manifest: &Manifest, skip: &[NodeName]) -> Result<Vec<Problem>> {
-    let links = match network::kernel::observe().await {
-        network::Observed::Links(links) => links,
-        network::Observed::Unknown { why } => return Err(anyhow!(why)),
+    let links = match link::kernel::observe().await {
+        link::Observed::Links(links) => links,
+        link::Observed::Unknown { why } => return Err(anyhow!(why)),
     };
     let addresses = manifest.voters.iter().filter(|master| !skip.contains(&master.name)).map(|master| master.address);
     let (own, peers): (Vec<_>, Vec<_>) = addresses.partition(|at| links.iter().any(|link| link.holds(*at)));

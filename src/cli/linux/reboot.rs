@@ -1,14 +1,15 @@
 //! `quorate reboot`: waits until this master may be away, takes the turn, and reboots.
 
 use super::turn::{classed, exit_of, in_words};
-use super::{Exit, duration};
-use crate::downtime::Asked;
-use crate::paths::Paths;
-use crate::reconcile::observe;
-use crate::systemd::bus::Bus;
-use crate::turn::Owner;
+use crate::cli::duration;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
 use quorate_base::sayln;
+use quorate_master::downtime::Asked;
+use quorate_master::reconcile::observe;
+use quorate_model::reboot_lock::Owner;
+use quorate_system::systemd::bus::Bus;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

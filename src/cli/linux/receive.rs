@@ -1,18 +1,20 @@
 //! `quorate receive`: the master's side of `quorate apply`. It judges a delivery and puts it into a drop directory.
 
-use super::Exit;
-use super::reconcile::exit_of_refused;
-use crate::etcd::local::storage;
-use crate::ident::Digest;
-use crate::manifest::identity::HostFacts;
-use crate::manifest::intake::{Class, Mode, Verdict, in_force, intake_from, rehearse};
-use crate::manifest::source::{DROPPED_MANIFEST, Origin, Where};
-use crate::manifest::{DROPPED_BUNDLE, Manifest, Master, identity, signature_file};
-use crate::paths::Paths;
-use crate::reconcile::{admission, observe};
-use crate::remote::{Delivery, Receipt};
-use crate::{durable, network, out, trust};
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::Digest;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, out};
+use quorate_etcd::local::storage;
+use quorate_master::intake;
+use quorate_master::intake::source::{DROPPED_MANIFEST, Origin, Where};
+use quorate_master::intake::{Class, Mode, Verdict, in_force, intake_from, rehearse};
+use quorate_master::reconcile::exit::exit_of_refused;
+use quorate_master::reconcile::{admission, observe};
+use quorate_master::vip::link;
+use quorate_model::manifest::identity::HostFacts;
+use quorate_model::manifest::{DROPPED_BUNDLE, Manifest, Master, identity, signature_file};
+use quorate_model::protocol::{Delivery, Receipt};
 use std::io::Read;
 use std::path::Path;
 
@@ -48,7 +50,7 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
             &delivery.manifest,
             delivery.signers.as_deref().unwrap_or_default(),
             &paths,
-            trust::host::clock(&paths),
+            intake::trust_files::clock(&paths),
         )?
     } else {
         judge(&delivery, &staged.path().join(DROPPED_MANIFEST), &paths)?
@@ -70,12 +72,12 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
             runtime.block_on(admit(&manifest, me, &facts, &paths))?;
         }
     }
-    let progress = crate::migration::store::progress(&paths)?;
+    let progress = quorate_master::migration::store::progress(&paths)?;
     if progress.is_midway() && manifest.migration.is_none() {
         return Err(anyhow!("{progress}; run 'quorate migrate --all' before you remove 'spec.migration'"))
             .context(Exit::Refused);
     }
-    let receipt = Receipt { at: super::status::now() };
+    let receipt = Receipt { at: quorate_base::clock::now() };
     if !args.check {
         if let Some(bundle) = &delivery.bundle {
             durable::replace(&paths.run_drop().join(DROPPED_BUNDLE), bundle.as_bytes(), 0o600, None)?;
@@ -89,7 +91,7 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
 /// Fails if reconcile would refuse a part of `manifest` that it does not refuse now.
 async fn admit(manifest: &Manifest, me: &Master, identity: &HostFacts, paths: &Paths) -> Result<()> {
     let facts = admission::Facts {
-        links: network::kernel::observe().await,
+        links: link::kernel::observe().await,
         sources: observe::sources(manifest, me),
         database_bytes: storage::database_bytes(paths),
     };
@@ -101,7 +103,7 @@ async fn admit(manifest: &Manifest, me: &Master, identity: &HostFacts, paths: &P
 
 fn judge(delivery: &Delivery, file: &Path, paths: &Paths) -> Result<Verdict> {
     write(file, delivery)?;
-    let intake = intake_from(Where::Named(file), paths, trust::host::clock(paths), Mode::DryRun)?;
+    let intake = intake_from(Where::Named(file), paths, intake::trust_files::clock(paths), Mode::DryRun)?;
     let accepted = intake.in_force.map(|found| found.manifest.get().clone());
     let refused = intake.refused.into_iter().find(|refused| matches!(refused.origin, Origin::Named(_)));
     let why = refused.map_or((Class::Unsafe, "see 'quorate status' there".into()), |it| (it.class, it.why));

@@ -2,19 +2,21 @@
 
 use super::confirm::{self, Confirmation};
 use super::narrate::Narrator;
-use super::{Exit, at_boot};
-use crate::code::Code;
-use crate::lock::LockError;
-use crate::manifest::intake::{Class, Intake, Refused};
-use crate::message::Message;
-use crate::out;
-use crate::paths::Paths;
-use crate::reconcile::attempt::{Ended, News, Try};
-use crate::reconcile::run::{self, Finished, Options, RunError, Told};
-use crate::reconcile::trial::Asked;
-use crate::status::human::Tone;
-use crate::status::{Phase, Status};
 use anyhow::{Context, Result, bail};
+use quorate_base::code::Code;
+use quorate_base::exit::Exit;
+use quorate_base::message::Message;
+use quorate_base::out;
+use quorate_base::paths::Paths;
+use quorate_master::intake::{Class, Intake};
+use quorate_master::reconcile::attempt::{Ended, News, Try};
+use quorate_master::reconcile::exit::{classes, exit_of_phase, exit_of_refused};
+use quorate_master::reconcile::run::{Finished, Options, RunError, Told};
+use quorate_master::reconcile::trial::Asked;
+use quorate_master::reconcile::{boot_check, run};
+use quorate_master::status::human::Tone;
+use quorate_master::status::{Phase, Status};
+use quorate_system::run_lock::LockError;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
@@ -24,7 +26,7 @@ use std::time::Duration;
 #[derive(Debug, clap::Args)]
 pub struct ReconcileArgs {
     /// Longest time to wait for blocked steps, such as those that need other masters: 90s, 10m
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = super::duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = crate::cli::duration)]
     wait: Duration,
     /// Apply MANIFEST's VRRP settings for this long, then revert (exit code 7) unless the checks pass and, on a
     /// terminal, you confirm; 60s lets the other masters report
@@ -50,7 +52,7 @@ const LIMITS: std::ops::RangeInclusive<Duration> = Duration::from_secs(5)..=Dura
 const WAIT_AFTER_TRY: Duration = Duration::from_secs(30);
 
 fn limit(text: &str) -> Result<Duration, String> {
-    let limit = super::duration(text)?;
+    let limit = crate::cli::duration(text)?;
     if LIMITS.contains(&limit) { Ok(limit) } else { Err("a trial must last from 5s to 5m".to_owned()) }
 }
 
@@ -75,7 +77,7 @@ pub fn run(args: &ReconcileArgs) -> Result<Exit> {
             options.trial = Some(Try { manifest, limit, asked, answer: Box::new(move || answers.try_iter().last()) });
             impatient = Some(second_signal);
         }
-        let before = super::status::read(&options.paths.status()).ok();
+        let before = quorate_master::status::document::read(&options.paths.status()).ok();
 let mut narrator = Narrator::new(options.patience);
         let mut hear = |told: Told<'_>| {
             if let Told::Intake(Intake { in_force: Some(in_force), .. }) = &told {
@@ -99,7 +101,7 @@ conclude(&mut narrator, finished);
         Ok(finished) => finished,
         Err(error @ RunError::Lock(LockError::Held { .. })) => return Err(error).context(Exit::Waiting),
         Err(error) if args.at_boot => {
-            let exit = at_boot::exit_without_a_run(&error);
+            let exit = boot_check::exit_without_a_run(&error);
             return Err(error).context(exit);
         }
         Err(error) => return Err(error).context(Exit::Failed),
@@ -111,13 +113,13 @@ conclude(&mut narrator, finished);
     if !args.at_boot {
         return Ok(exit_of(&finished));
     }
-    let (paths, exit) = (Paths::below(&args.root), at_boot::exit(&at_boot::Facts::of(&finished)));
-    if matches!(exit, Exit::Fine | Exit::Waiting) && crate::delivery::here::may_be_left(&paths) {
-        let runs = crate::trust::host::image_version(&paths).ok().flatten();
+    let (paths, exit) = (Paths::below(&args.root), boot_check::exit(&boot_check::Facts::of(&finished)));
+    if matches!(exit, Exit::Fine | Exit::Waiting) && quorate_master::update::here::may_be_left(&paths) {
+        let runs = quorate_master::intake::trust_files::image_version(&paths).ok().flatten();
         let check = || -> Result<()> {
             let is_rollout = wanted_image.is_some() && wanted_image == runs;
-            runtime.block_on(at_boot::member::check(&paths, &finished.status, is_rollout))?;
-            Ok(crate::kubernetes::master::roll::check_kubelet(&paths)?)
+            runtime.block_on(boot_check::member::check(&paths, &finished.status, is_rollout))?;
+            Ok(quorate_master::kubernetes::roll::check_kubelet(&paths)?)
         };
         check().context("this image is not blessed").context(Exit::Failed)?;
     }
@@ -248,27 +250,4 @@ fn exit_of(finished: &Finished) -> Exit {
         return exit;
     }
     exit_of_phase(finished.status.phase)
-}
-
-pub(super) fn exit_of_phase(phase: Phase) -> Exit {
-    match phase {
-        Phase::Converged => Exit::Fine,
-        Phase::Refused => Exit::Refused,
-        Phase::Failed => Exit::Failed,
-        Phase::Waiting | Phase::NoManifest | Phase::Converging => Exit::Waiting,
-    }
-}
-
-pub(super) fn classes<'a>(refused: impl IntoIterator<Item = &'a Refused>) -> impl Iterator<Item = Class> {
-    refused.into_iter().map(|refused| refused.class)
-}
-
-/// Returns how refused drops end the process, if at all: by the reason that has to be repaired first.
-pub(super) fn exit_of_refused(classes: impl Iterator<Item = Class>) -> Option<Exit> {
-    match classes.min()? {
-        Class::NotTrusted => Some(Exit::NotTrusted),
-        Class::Invalid => Some(Exit::Invalid),
-        Class::Unsafe => Some(Exit::Refused),
-        Class::Stale | Class::Awaited => None,
-    }
 }

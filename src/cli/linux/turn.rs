@@ -3,18 +3,18 @@
 
 mod unit;
 
-use super::{Exit, status};
-use crate::downtime::{AbsenceError, TurnAccount};
-use crate::ident::NodeName;
-use crate::journal::chain;
-use crate::out;
-use crate::paths::Paths;
-use crate::quorum::membership::Safety;
-use crate::reconcile::observe;
-use crate::systemd::bus::Bus;
-use crate::turn::Held;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sayln};
+use quorate_master::downtime::{AbsenceError, TurnAccount};
+use quorate_master::reconcile::observe;
+use quorate_master::status::document;
+use quorate_model::quorum::membership::Safety;
+use quorate_model::reboot_lock::Held;
+use quorate_system::systemd::bus::Bus;
 use std::path::PathBuf;
 
 /// Arguments of `quorate turn`.
@@ -127,7 +127,7 @@ pub(super) async fn as_json(paths: &Paths) -> Result<serde_json::Value> {
 
 async fn account(paths: &Paths) -> Result<TurnAccount> {
     let absence = observe::absence(paths).await.map_err(classed)?;
-    let status = status::read(&paths.status()).ok();
+    let status = document::read(&paths.status()).ok();
     absence.account(status.as_ref(), is_stopping().await).await.map_err(classed)
 }
 

@@ -6,11 +6,14 @@
 
 #![expect(missing_docs, reason = "the macro of zlink writes public types")]
 
-use super::{Exit, plan, status, turn};
-use crate::journal::chain;
-use crate::paths::Paths;
+use super::turn;
 use anyhow::{Context, Result};
-use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
+use nix::sys::socket::getsockopt;
+use nix::sys::socket::sockopt::PeerCredentials;
+use quorate_base::exit::Exit;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_master::reconcile::{dry_run, live_status};
 use serde::Serialize;
 use serde_json::Value;
 use std::future::Future;
@@ -105,7 +108,7 @@ impl Host {
     /// Returns what 'quorate status --json' prints; its form is that of 'quorate schema status'.
     #[zlink(interface = "io.quorate.Status")]
     async fn get_status(&self) -> Result<Document, NoStatus> {
-        document(status::as_json(&self.paths, status::Reader::of(self.is_root)))
+        document(live_status::as_json(&self.paths, live_status::Reader::of(self.is_root)))
             .await
             .map_err(|why| NoStatus::Unknown { why })
     }
@@ -116,7 +119,7 @@ impl Host {
         if !self.is_root {
             return Err(NoPlan::RootOnly);
         }
-        document(plan::as_json(&self.paths)).await.map_err(|why| NoPlan::Unknown { why })
+        document(dry_run::as_json(&self.paths)).await.map_err(|why| NoPlan::Unknown { why })
     }
 
     /// Returns what 'quorate turn --json' prints: who is away on purpose, and whether this master may go.

@@ -3,17 +3,20 @@
 //! Every question has a short deadline, so it goes on when masters die, when etcd hangs, and when the file disappears
 //! and comes back. Without a terminal it prints the screen once and then one line per change, for a log.
 
-use super::status::{Reader, now, paint, seen};
+use super::status::paint;
 use super::terminal::{self, Terminal};
-use super::wrap::wrapped;
-use super::{Exit, colour};
-use crate::paths::Paths;
-use crate::status::Status;
-use crate::status::changes::changes;
-use crate::status::human::{self, Paint, Tone};
+use crate::cli::wrap::wrapped;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
+use quorate_base::clock::now;
+use quorate_base::colour;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_master::reconcile::live_status::{Reader, seen};
+use quorate_master::status::changes::changes;
+use quorate_master::status::human::{Paint, Tone};
+use quorate_master::status::{Status, human};
 use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::time::Duration;
@@ -276,7 +279,7 @@ mod tests {
 
     fn document(case: &str) -> Status {
         let path = format!("{}/tests/status/cases/{case}/status.json", env!("CARGO_MANIFEST_DIR"));
-        crate::cli::status::read(std::path::Path::new(&path)).unwrap()
+        quorate_master::status::document::read(std::path::Path::new(&path)).unwrap()
     }
 
     fn at(second: i64) -> Timestamp {

@@ -1,18 +1,20 @@
 //! `quorate pki replace`: edits the manifest for the next generation of a CA replacement that keeps the quorum.
 
 use crate::cli::cluster::LoginArgs;
-use crate::cli::draft::Draft;
-use crate::cli::{Exit, consent, folder, kubernetes};
-use crate::foreign;
-use crate::ident::Digest;
-use crate::manifest::authority::CaCertificate;
-use crate::manifest::next::with_authorities;
-use crate::pki::ca_directory::{CaDirectory, Signs};
-use crate::remote::cluster::Cluster;
-use crate::remote::plan::ca::{Stage, stage, successor};
-use crate::yaml::read::Scalar;
 use anyhow::{Context, Result};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::ident::Digest;
+use quorate_base::{sanitize, sayln};
+use quorate_model::manifest::authority::CaCertificate;
+use quorate_model::manifest::next::with_authorities;
+use quorate_model::yaml::read::Scalar;
+use quorate_workstation::ca::directory::{CaDirectory, Signs};
+use quorate_workstation::ca::observe;
+use quorate_workstation::consent;
+use quorate_workstation::files::draft::Draft;
+use quorate_workstation::kubernetes::follow;
+use quorate_workstation::remote::cluster::Cluster;
+use quorate_workstation::remote::plan::ca::{Stage, stage, successor};
 use std::path::PathBuf;
 
 /// Arguments of `quorate pki replace`.
@@ -42,8 +44,8 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
     let (mut draft, login) = (Draft::read(&args.manifest)?, args.login.login());
     let cluster = Cluster::observe(&login, &draft.manifest, &[]);
     draft.follow(&cluster, None, false)?;
-    let (manifest, file) = (draft.manifest.clone(), foreign::path(&args.manifest));
-    let directory = folder::directory(&args.dir, &manifest, &cluster)?;
+    let (manifest, file) = (draft.manifest.clone(), sanitize::path(&args.manifest));
+    let directory = observe::directory(&args.dir, &manifest, &cluster)?;
     let earlier =
         cluster.in_force().map(|(host, _)| host.connection.earlier()).collect::<Result<Vec<_>, _>>()?.concat();
     let own = directory.fingerprint(successor(&manifest, &earlier).or(cluster.ca(&manifest)))?;
@@ -62,7 +64,7 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
     }
     let (ca, trust, what) = match next {
         Stage::TrustBoth(old) => {
-            let mut history = cluster.history(crate::clock::now());
+            let mut history = cluster.history(quorate_base::clock::now());
             history.add(directory.ledger()?);
             let was_used = earlier.iter().any(|it| it.ca == own) || history.certificates().any(|it| it.ca == own);
             let new = match own {
@@ -73,13 +75,16 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
         }
         Stage::Pin(new) => {
             // In a clone, ca.crt may be newer than ca.key.
-            super::unlock(directory, &crate::manifest::Manifest { ca: Some(new), ..manifest.clone() })?;
+            quorate_workstation::ca::issuer::unlock(
+                directory,
+                &quorate_model::manifest::Manifest { ca: Some(new), ..manifest.clone() },
+            )?;
             // An API server reads the CAs only when it starts, and would refuse etcd's new certificates.
             if restarts {
                 if !args.yes && consent::has_terminal() {
                     consent::ask("Restart the control planes now, one at a time?")?;
                 }
-                kubernetes::restart(&manifest, &login)?;
+                follow::restart(&manifest, &login)?;
             } else {
                 sayln!("If API servers use this etcd, restart each with both CAs before you go on.");
             }
@@ -99,7 +104,9 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
 
 /// Returns the CA that the operator has put into the directory.
 fn kept_authority(directory: &CaDirectory) -> Result<CaCertificate> {
-    let authority = super::passphrase::opened(directory.clone())?.authority(Signs::Cluster).context(Exit::Usage)?;
+    let authority = quorate_workstation::ca::passphrase::opened(directory.clone())?
+        .authority(Signs::Cluster)
+        .context(Exit::Usage)?;
     CaCertificate::from_text(authority.certificate()).map_err(anyhow::Error::msg)
 }
 
@@ -107,7 +114,7 @@ fn kept_authority(directory: &CaDirectory) -> Result<CaCertificate> {
 fn new_authority(args: &ReplaceArgs, old: Digest) -> Result<CaCertificate> {
     let directory = CaDirectory::at(&args.dir);
     if args.dir.exists() {
-        sayln!("the old CA's files are in {}", foreign::path(&directory.archive_authority(old)?));
+        sayln!("the old CA's files are in {}", sanitize::path(&directory.archive_authority(old)?));
     }
-    super::create(&args.dir, args.passphrase)
+    quorate_workstation::ca::create(&args.dir, args.passphrase)
 }

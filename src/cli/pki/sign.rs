@@ -1,18 +1,14 @@
 //! `quorate pki sign`: certificates for keys that the masters made themselves.
 
-use super::{Desk, now};
-use crate::cli::{Exit, report};
-use crate::foreign;
-use crate::ident::NodeName;
-use crate::manifest::{Manifest, Master};
-use crate::pki::bundle::Fault;
-use crate::pki::certificates::Certificates;
-use crate::pki::grant::{Known, Refusal, grant};
-use crate::pki::keys::{PublicKey, Role};
-use crate::pki::profile::{self, Profile};
-use crate::pki::request::Request;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::{sayln, warnln};
+use quorate_model::pki::grant::{Known, Refusal, grant};
+use quorate_model::pki::request::Request;
+use quorate_workstation::ca::enrolled::{certify, say_where_to, share};
+use quorate_workstation::ca::issuer::Desk;
+use quorate_workstation::files::input;
 use serde_json::json;
 use std::io::{BufRead, IsTerminal};
 use std::path::{Path, PathBuf};
@@ -49,15 +45,15 @@ pub(super) struct SignArgs {
 /// # Errors
 /// When a file cannot be used, or a request is refused.
 pub(super) fn run(args: &SignArgs) -> Result<Exit> {
-    let (_, parsed) = report::manifest(&args.manifest)?;
+    let (_, parsed) = input::manifest(&args.manifest)?;
     let manifest = match parsed {
         Ok(parsed) => parsed.manifest,
-        Err(findings) => return Ok(report::refuse(&findings, args.json)),
+        Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
     let desk = Desk::open(&args.dir, &manifest, args.days)?;
     let mut requests = Vec::new();
     for file in &args.requests {
-        let text = report::read(file)?;
+        let text = input::read(file)?;
         requests.push(Request::read(&text).map_err(|fault| refused(file, &fault)).context(Exit::Refused)?);
     }
     let mut known = Known { read: args.fingerprint.clone(), anew: args.anew.clone(), ..Known::default() };
@@ -84,7 +80,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
         desk.ca_directory.keep_certificates(&master.name, &certificates)?;
         desk.ca_directory.keep_owner(&manifest)?;
         if args.anew.contains(&master.name) {
-            desk.ca_directory.keep_order(&master.name, crate::pki::history::Reason::Renewed)?;
+            desk.ca_directory.keep_order(&master.name, quorate_model::pki::history::Reason::Renewed)?;
         }
         let ends = desk.node(&manifest, master).not_after;
         if !args.json {
@@ -95,7 +91,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
     }
     let shared = share(&desk, &manifest)?;
     match shared {
-        Some(shared) if args.json => report::print_json(&json!({ "ca": desk.ca, "signed": rows, "shared": shared })),
+        Some(shared) if args.json => input::print_json(&json!({ "ca": desk.ca, "signed": rows, "shared": shared })),
         Some(shared) => say_where_to(&shared, false),
         None => {}
     }
@@ -124,80 +120,4 @@ fn ask(refusals: &[(usize, Refusal)], known: &mut Known) -> Result<bool> {
         known.read.push(line);
     }
     Ok(true)
-}
-
-/// Returns what the manifest asks of the certificates of `master`, each with the CA that signs it.
-fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
-    let ca = desk.authority.certificate();
-    let node = desk.node(manifest, master);
-    let profiles = Role::of(manifest, master).iter().filter_map(|role| match role {
-        Role::Node => Some((node.clone(), ca)),
-        // A service renews it together with the master's own.
-        Role::EtcdClient => Some((
-            Profile { not_before: node.not_before, not_after: node.not_after, ..profile::etcd_client(now()) },
-            ca,
-        )),
-        Role::ApiServer => {
-            profile::serving(manifest, master, now()).zip(desk.serving.as_ref().map(|it| it.authority.certificate()))
-        }
-    });
-    profiles.collect()
-}
-
-/// Makes a certificate for each of `keys` that the manifest asks one for.
-pub(super) fn certify(desk: &Desk, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
-    let mut certificates = Certificates::default();
-    for ((profile, ca), (key, role)) in
-        wanted(desk, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest, master)))
-    {
-        let authority = match (role, &desk.serving) {
-            (Role::ApiServer, Some(serving)) => &serving.authority,
-            _ => &desk.authority,
-        };
-        certificates.add(authority.certify(&profile, key)?)?;
-        certificates.add(ca.to_owned())?;
-    }
-    Ok(certificates)
-}
-
-/// Makes the certificates of an enrolled master anew where that is due, for the keys that it has, and says why. No
-/// request is needed: what it proved once stays true of the same key.
-pub(super) fn renew(
-    desk: &Desk,
-    manifest: &Manifest,
-    master: &Master,
-    certificates: Result<Certificates, Fault>,
-    renew: bool,
-) -> Result<Option<String>> {
-    let path = desk.ca_directory.bundle(&master.name);
-    let certificates = certificates.map_err(|fault| {
-        anyhow!("'{}' cannot be used: {fault}; 'quorate enrol' on {} prints its request", path.display(), master.name)
-    })?;
-    let why = if renew {
-        Some("asked for".into())
-    } else {
-        certificates.due(&wanted(desk, manifest, master), desk.lifetime, now())
-    };
-    if why.is_some() {
-        let anew = certify(desk, manifest, master, &certificates.keys())?;
-        desk.ca_directory.keep_certificates(&master.name, &anew)?;
-    }
-    Ok(why)
-}
-
-/// Writes the certificates of all enrolled masters into one file; none where there are none.
-pub(super) fn share(desk: &Desk, manifest: &Manifest) -> Result<Option<PathBuf>> {
-    let mut all = Certificates::default();
-    for master in &manifest.voters {
-        if let Some(Ok(certificates)) = desk.ca_directory.enrolled(&master.name)? {
-            all.add_all(&certificates)?;
-        }
-    }
-    Ok(if all.keys().is_empty() { None } else { Some(desk.ca_directory.keep_shared(&all)?) })
-}
-
-/// Says where the shared file goes.
-pub(super) fn say_where_to(shared: &Path, beside_others: bool) {
-    let whom = if beside_others { "each master that made its own key" } else { "every master" };
-    sayln!("drop {} on {whom}, as it is; it holds no secret", foreign::path(shared));
 }

@@ -1,18 +1,18 @@
 //! Putting the data of a membership that is over aside.
 
-use crate::etcd::marker::Marker;
-use crate::etcd::{Action, Observed};
-use crate::plan::Plan;
-use crate::systemd::{Unit, UnitAction, UnitState, Verb};
+use crate::marker::Marker;
+use crate::{Action, Observed};
+use quorate_base::plan::Plan;
+use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 
 /// A membership that is over: its cluster and member id.
-pub(in crate::etcd) struct Ended {
+pub(crate) struct Ended {
     pub etcd: u64,
     pub member: u64,
 }
 
 /// Stops what may still hang on the dead data (E16), notes the end, and puts the data aside.
-pub(in crate::etcd) fn put_aside(seen: &Observed, ended: &Ended, marker: Option<&Marker>, why: &str) -> Plan<Action> {
+pub(crate) fn put_aside(seen: &Observed, ended: &Ended, marker: Option<&Marker>, why: &str) -> Plan<Action> {
     let mut plan = Plan::default();
     if matches!(seen.unit, UnitState::Active | UnitState::Changing) {
         plan.step(Action::Unit(UnitAction { unit: Unit::Etcd, verb: Verb::Stop }), why);

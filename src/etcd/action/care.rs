@@ -1,7 +1,7 @@
 //! The steps that keep the members well, one at a time.
 
-use crate::etcd::cluster::claim::{Claim, Work};
-use crate::ident::NodeName;
+use crate::cluster::claim::{Claim, Work};
+use quorate_base::ident::NodeName;
 use serde::Serialize;
 use std::fmt;
 

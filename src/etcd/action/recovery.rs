@@ -1,7 +1,7 @@
 //! The steps that carry a lost cluster over into a new one, one at a time.
 
-use crate::etcd::marker::Begun;
-use crate::ident::Digest;
+use crate::marker::Begun;
+use quorate_base::ident::Digest;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -10,14 +10,13 @@ pub mod watch;
 pub use next::{Next, next};
 pub use permit::{Facts, First, Permit, Ruling, Wanted, first, rule, successor};
 
-use super::Desired;
-use super::Role;
 use super::cluster::fit::{Fit, fit, moved};
 use super::cluster::list::Listed;
 use super::cluster::{Condition, View};
-use crate::code::Code;
-use crate::ident::NodeName;
-use crate::plan::Blocked;
+use super::{Desired, Role};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::Blocked;
 use std::collections::BTreeMap;
 use watch::{EVICT_AFTER, LEAVE_WITHIN, Watched};
 

@@ -2,8 +2,8 @@
 //! that the list was read anew with the lock held. Pure.
 
 use super::{Facts, First, Permit, Ruling, first, rule};
-use crate::etcd::cluster::list::Listed;
-use crate::plan::Blocked;
+use crate::cluster::list::Listed;
+use quorate_base::plan::Blocked;
 
 /// The next thing to do about a change.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,16 +7,16 @@
 
 use super::watch::LAG_ENTRIES;
 use super::{Fit, HEALTHY, MEMBERS, condition, fit};
-use crate::code::Code;
-use crate::etcd::cluster::fit::moved;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, View};
-use crate::etcd::{Desired, Role};
-use crate::ident::NodeName;
-use crate::plan::Blocked;
-use crate::quorum::membership::{Change, Members, Safety, judge_change};
-use crate::quorum::policy::Acknowledgements;
-use crate::turn::permission::may_change_members;
+use crate::cluster::fit::moved;
+use crate::cluster::list::Listed;
+use crate::cluster::{Condition, View};
+use crate::{Desired, Role};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::Blocked;
+use quorate_model::quorum::membership::{Change, Members, Safety, judge_change};
+use quorate_model::quorum::policy::Acknowledgements;
+use quorate_model::reboot_lock::permission::may_change_members;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,9 +1,9 @@
 use super::*;
-use crate::etcd::cluster::fit::own;
-use crate::etcd::peer_url;
-use crate::ident::Generation;
-use crate::plan::Hold;
-use crate::quorum::policy::Acknowledgements;
+use crate::cluster::fit::own;
+use crate::peer_url;
+use quorate_base::ident::Generation;
+use quorate_base::plan::Hold;
+use quorate_model::quorum::policy::Acknowledgements;
 use std::net::{IpAddr, Ipv4Addr};
 
 fn address(number: u8) -> IpAddr {
@@ -20,7 +20,7 @@ fn desired(me: u8, masters: &[u8]) -> Desired {
         address: address(me),
         members: masters.iter().map(|number| (name(*number), address(*number))).collect(),
         generation: Generation(2),
-        ..crate::etcd::plan::tests::desired()
+        ..crate::plan::tests::desired()
     }
 }
 
@@ -29,13 +29,13 @@ fn voter(number: u8) -> Listed {
         id: number.into(),
         name: name(number).to_string(),
         peer_urls: vec![peer_url(address(number))],
-        client_urls: vec![crate::etcd::client_url(address(number))],
+        client_urls: vec![crate::client_url(address(number))],
         role: Role::Voter,
     }
 }
 
 fn view(members: impl IntoIterator<Item = Listed>) -> View {
-    View { cluster: 1, ..crate::etcd::plan::tests::view(members).unwrap() }
+    View { cluster: 1, ..crate::plan::tests::view(members).unwrap() }
 }
 
 fn healthy(numbers: &[u8]) -> BTreeMap<u64, Condition> {
@@ -231,7 +231,7 @@ fn two_voters_or_five_replace_a_living_one_in_the_same_order() {
 #[test]
 fn no_permitted_change_costs_a_loss_that_could_be_survived_before() {
     let signed = |count: usize| i64::try_from(count).unwrap();
-    let spare = |voters: usize, healthy: usize| signed(healthy) - signed(crate::quorum::quorum(voters));
+    let spare = |voters: usize, healthy: usize| signed(healthy) - signed(quorate_model::quorum::quorum(voters));
     let mut permitted = 0;
     for listed in 1_u8..32 {
         for alive in (0_u8..32).filter(|alive| alive & !listed == 0) {
@@ -287,7 +287,7 @@ fn a_promotion_is_judged_like_every_change() {
     assert_eq!(refused(&members, &[1]), Hold::Waiting, "no majority to carry it");
     let newer = View { generation: Some(Generation(9)), ..members.clone() };
     assert_eq!(refused(&newer, &[1, 2]), Hold::Waiting, "a newer manifest has changed the list");
-    let turn = crate::turn::Held::By(crate::turn::tests::turn(2, 1));
+    let turn = quorate_model::reboot_lock::Held::By(quorate_model::reboot_lock::testing::turn(2, 1));
     let away = View { turn, ..members.clone() };
     let held = promotion(&desired(3, &[1, 2, 3]), &away, &healthy(&[1, 2])).unwrap_err();
     assert!(held.why.contains("m2 holds the reboot lock"), "another master is away on purpose: {held:?}");
@@ -300,11 +300,8 @@ fn a_promotion_is_judged_like_every_change() {
     assert!(promoted.is_ok(), "one without an entry waits for the list itself: {promoted:?}");
     let single = view([voter(1), learner(3)]);
     assert_eq!(refused(&single, &[1]), Hold::Refused, "from one voter to two");
-    let recovered = crate::etcd::cluster::Recovered {
-        nonce: crate::etcd::marker::round::Nonce::of([1; 16]),
-        by: None,
-        given_up: vec![7],
-    };
+    let recovered =
+        crate::cluster::Recovered { nonce: crate::marker::round::Nonce::of([1; 16]), by: None, given_up: vec![7] };
     let back = View { recovered: Some(recovered), ..single };
     assert!(promotion(&desired(3, &[1, 2, 3]), &back, &healthy(&[1])).unwrap().is_some(), "back after a recovery");
     assert_eq!(
@@ -348,7 +345,10 @@ fn what_comes_before_a_permitted_change_is_decided_here() {
         Some(First::HandOn { leader: voter(1), to: 3 }),
         "m2 is of no manifest"
     );
-    let away = View { turn: crate::turn::Held::By(crate::turn::tests::turn(2, 1)), ..four.clone() };
+    let away = View {
+        turn: quorate_model::reboot_lock::Held::By(quorate_model::reboot_lock::testing::turn(2, 1)),
+        ..four.clone()
+    };
     let (wanted, well, none) = (desired(1, &[1, 2, 3, 4]), healthy(&[1, 2, 3, 4]), BTreeMap::new());
     let next = successor(facts(&wanted, &away, &well, &none), &voter(1)).map(|next| next.id);
     assert_eq!(next, Some(3), "m2 is about to go");

@@ -4,11 +4,11 @@
 //! that never heard of it. So what was seen is remembered from look to look, under /run: a reboot forgets it, which
 //! only makes quorate more patient. Pure: the time is an argument, the record goes in and comes out.
 
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::fit::{Fit, fit};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::{Desired, Role};
-use crate::ident::NodeName;
+use crate::cluster::View;
+use crate::cluster::fit::{Fit, fit};
+use crate::cluster::list::Listed;
+use crate::{Desired, Role};
+use quorate_base::ident::NodeName;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -7,13 +7,13 @@ use super::lock::MembersLock;
 use super::messages::{Compare, RangeRequest, RequestOp};
 use super::rolled::remember;
 use super::{ClientError, Endpoint, READ_DEADLINE};
-use crate::turn::roll::rolled::Rolled;
-use crate::turn::{Held, Released, Turn};
+use quorate_model::reboot_lock::rollout::rolled::Rolled;
+use quorate_model::reboot_lock::{Held, Released, Turn};
 
 /// The key.
-pub(crate) const TURN_KEY: &str = "/quorate/away";
+pub const TURN_KEY: &str = "/quorate/away";
 /// The last turn that an administrator took away, for every master's journal.
-pub(crate) const RELEASED_KEY: &str = "/quorate/released";
+pub const RELEASED_KEY: &str = "/quorate/released";
 
 /// The turn as it was read, and the revision that a transaction compares.
 #[derive(Debug, Clone, PartialEq, Eq)]

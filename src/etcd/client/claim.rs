@@ -1,10 +1,10 @@
-//! The claim in etcd: which master is at work on its own member ([`crate::etcd::care`]).
+//! The claim in etcd: which master is at work on its own member ([`crate::upkeep`]).
 
 use super::lock::MembersLock;
 use super::messages::{Compare, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::etcd::cluster::claim::{Claim, Claimed};
-use crate::turn::OVERDUE_AFTER_S;
+use crate::cluster::claim::{Claim, Claimed};
+use quorate_model::reboot_lock::OVERDUE_AFTER_S;
 
 /// The key of the claim.
 pub(super) const CLAIM_KEY: &str = "/quorate/care";

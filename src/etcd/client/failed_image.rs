@@ -3,7 +3,7 @@
 
 use super::messages::{Compare, RangeRequest, RequestOp};
 use super::{ClientError, Endpoint, READ_DEADLINE};
-use crate::turn::roll::{Failure, Memory};
+use quorate_model::reboot_lock::rollout::{Failure, Memory};
 
 /// The key.
 const FAILED_IMAGE_KEY: &str = "/quorate/image/failed";

@@ -1,5 +1,5 @@
 //! One HTTP/1.1 request to another master, over a connection whose handshake the caller has inspected. Requests to
-//! servers outside the cluster go through [`crate::https`].
+//! servers outside the cluster go through [`quorate_system::https`].
 
 use http_body_util::{BodyExt, Limited};
 use hyper::body::{Body, Bytes, Incoming};

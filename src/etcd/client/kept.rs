@@ -4,8 +4,8 @@
 //! time, most of a run with nothing to do would be handshakes (spec/scale.md).
 
 use super::rpc::Connection;
-use crate::etcd::service::material::Material;
-use crate::ident::NodeName;
+use crate::service::material::Material;
+use quorate_base::ident::NodeName;
 use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::time::Duration;

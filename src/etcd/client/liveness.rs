@@ -2,7 +2,7 @@
 
 use super::messages::{LeaseGrantRequest, PutRequest, RangeRequest};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::etcd::cluster::condition::Read;
+use crate::cluster::condition::Read;
 
 /// The report expires after this many seconds, in case the files were put back.
 const REPORT_S: i64 = 300;

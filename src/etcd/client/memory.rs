@@ -5,9 +5,9 @@
 use super::messages::{KeyValue, PutRequest, RangeRequest, RequestOp};
 use super::record::{GENESIS_KEY, Recorded};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::etcd::cluster::Recovered;
-use crate::etcd::local::highwater::seal::Sealed;
-use crate::ident::NodeName;
+use crate::cluster::Recovered;
+use crate::local::highwater::seal::Sealed;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 
 /// The key under which a cluster remembers the recovery that it came out of.
@@ -59,7 +59,7 @@ impl Endpoint {
 
 fn mark(pair: &KeyValue) -> Option<(NodeName, Result<Sealed, String>)> {
     let name: NodeName = pair.below(MARKS_KEY)?.parse().ok()?;
-    let mark = crate::record::read(&pair.value)
-        .map_err(|error| crate::foreign::line(&format!("'{MARKS_KEY}{name}' in etcd cannot be read: {error}")));
+    let mark = quorate_base::record::read(&pair.value)
+        .map_err(|error| quorate_base::sanitize::line(&format!("'{MARKS_KEY}{name}' in etcd cannot be read: {error}")));
     Some((name, mark))
 }

@@ -10,7 +10,7 @@ use prost::Message;
 const OPEN: &[u8] = b"\0";
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct ResponseHeader {
+pub struct ResponseHeader {
     #[prost(uint64, tag = "1")]
     pub cluster_id: u64,
     #[prost(uint64, tag = "2")]
@@ -21,7 +21,7 @@ pub(crate) struct ResponseHeader {
 
 /// One key as a member has it.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct KeyValue {
+pub struct KeyValue {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
     #[prost(int64, tag = "3")]
@@ -39,7 +39,7 @@ impl KeyValue {
 
 /// A read. With quorum, unless `serializable`.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct RangeRequest {
+pub struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -92,7 +92,7 @@ fn behind(prefix: &[u8]) -> Vec<u8> {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct RangeResponse {
+pub struct RangeResponse {
     #[prost(message, repeated, tag = "2")]
     pub kvs: Vec<KeyValue>,
     #[prost(int64, tag = "4")]
@@ -100,7 +100,7 @@ pub(crate) struct RangeResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct PutRequest {
+pub struct PutRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -111,14 +111,14 @@ pub(crate) struct PutRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct DeleteRangeRequest {
+pub struct DeleteRangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub key: Vec<u8>,
 }
 
 /// A condition of a transaction. Of the last three fields one is set: the one that `target` names.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Compare {
+pub struct Compare {
     #[prost(enumeration = "Is", tag = "1")]
     pub result: i32,
     #[prost(enumeration = "Of", tag = "2")]
@@ -175,7 +175,7 @@ impl Compare {
 
 /// One write of a transaction.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct RequestOp {
+pub struct RequestOp {
     #[prost(message, optional, tag = "2")]
     pub put: Option<PutRequest>,
     #[prost(message, optional, tag = "3")]
@@ -195,7 +195,7 @@ impl RequestOp {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct TxnRequest {
+pub struct TxnRequest {
     /// Conditions that all have to hold.
     #[prost(message, repeated, tag = "1")]
     pub when: Vec<Compare>,
@@ -205,13 +205,13 @@ pub(crate) struct TxnRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct TxnResponse {
+pub struct TxnResponse {
     #[prost(bool, tag = "2")]
     pub succeeded: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct CompactionRequest {
+pub struct CompactionRequest {
     #[prost(int64, tag = "1")]
     pub revision: i64,
     /// Answers once the history is off the disk.
@@ -220,26 +220,26 @@ pub(crate) struct CompactionRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct LeaseGrantRequest {
+pub struct LeaseGrantRequest {
     /// In seconds.
     #[prost(int64, tag = "1")]
     pub ttl: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct LeaseGrantResponse {
+pub struct LeaseGrantResponse {
     #[prost(int64, tag = "2")]
     pub id: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct LeaseRevokeRequest {
+pub struct LeaseRevokeRequest {
     #[prost(int64, tag = "1")]
     pub id: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct LockRequest {
+pub struct LockRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub name: Vec<u8>,
     #[prost(int64, tag = "2")]
@@ -247,13 +247,13 @@ pub(crate) struct LockRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct LockResponse {
+pub struct LockResponse {
     #[prost(bytes = "vec", tag = "2")]
     pub key: Vec<u8>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Member {
+pub struct Member {
     #[prost(uint64, tag = "1")]
     pub id: u64,
     #[prost(string, tag = "2")]
@@ -267,7 +267,7 @@ pub(crate) struct Member {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct MemberAddRequest {
+pub struct MemberAddRequest {
     #[prost(string, repeated, tag = "1")]
     pub peer_urls: Vec<String>,
     #[prost(bool, tag = "2")]
@@ -275,28 +275,28 @@ pub(crate) struct MemberAddRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct MemberRemoveRequest {
+pub struct MemberRemoveRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct MemberPromoteRequest {
+pub struct MemberPromoteRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct MoveLeaderRequest {
+pub struct MoveLeaderRequest {
     #[prost(uint64, tag = "1")]
     pub to: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct MemberListRequest {}
+pub struct MemberListRequest {}
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct MemberListResponse {
+pub struct MemberListResponse {
     #[prost(message, optional, tag = "1")]
     pub header: Option<ResponseHeader>,
     #[prost(message, repeated, tag = "2")]
@@ -304,10 +304,10 @@ pub(crate) struct MemberListResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct StatusRequest {}
+pub struct StatusRequest {}
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct StatusResponse {
+pub struct StatusResponse {
     #[prost(message, optional, tag = "1")]
     pub header: Option<ResponseHeader>,
     #[prost(string, tag = "2")]
@@ -329,13 +329,13 @@ pub(crate) struct StatusResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct HashKvRequest {
+pub struct HashKvRequest {
     #[prost(int64, tag = "1")]
     pub revision: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct HashKvResponse {
+pub struct HashKvResponse {
     #[prost(uint32, tag = "2")]
     pub hash: u32,
     #[prost(int64, tag = "3")]
@@ -343,7 +343,7 @@ pub(crate) struct HashKvResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct AlarmRequest {
+pub struct AlarmRequest {
     #[prost(enumeration = "AlarmAction", tag = "1")]
     pub action: i32,
     #[prost(uint64, tag = "2")]
@@ -368,10 +368,10 @@ pub(crate) enum Alarm {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct DefragmentRequest {}
+pub struct DefragmentRequest {}
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct AuthenticateRequest {
+pub struct AuthenticateRequest {
     #[prost(string, tag = "1")]
     pub name: String,
     #[prost(string, tag = "2")]
@@ -379,7 +379,7 @@ pub(crate) struct AuthenticateRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct AuthenticateResponse {
+pub struct AuthenticateResponse {
     #[prost(string, tag = "2")]
     pub token: String,
 }
@@ -392,14 +392,14 @@ pub(crate) struct SnapshotRequest {}
 
 /// One part of a snapshot.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct SnapshotResponse {
+pub struct SnapshotResponse {
     #[prost(bytes = "vec", tag = "3")]
     pub blob: Vec<u8>,
 }
 
 /// An answer of which only that it came is of interest.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Done {}
+pub struct Done {}
 
 #[cfg(test)]
 mod tests {

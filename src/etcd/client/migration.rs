@@ -4,12 +4,12 @@ use super::messages::{KeyValue, PutRequest, RangeRequest};
 use super::network::{Network, Reply};
 use super::rpc::Connection;
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::service::material::Material;
-use crate::ident::NodeName;
+use crate::cluster::PeerSeen;
+use crate::service::material::Material;
 use async_trait::async_trait;
 use hyper::Request;
 use hyper::body::Bytes;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 

@@ -7,11 +7,12 @@
 pub mod away;
 mod claim;
 pub mod failed_image;
+pub mod http;
 mod kept;
 mod liveness;
 pub mod lock;
 mod memory;
-pub(crate) mod messages;
+pub mod messages;
 pub mod migration;
 pub mod network;
 pub mod notices;
@@ -21,7 +22,7 @@ pub mod probe;
 pub mod quick;
 pub mod record;
 mod rolled;
-pub(crate) mod rpc;
+pub mod rpc;
 mod scratch;
 mod signed;
 pub mod upkeep;
@@ -30,12 +31,12 @@ use super::change::{Permit, Wanted};
 use super::cluster::View;
 use super::cluster::list::Listed;
 use super::{LocalStatus, Role};
-use crate::foreign;
-use crate::ident::NodeName;
 use messages::{
     Compare, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
     RequestOp, SnapshotResponse, StatusRequest, TxnRequest,
 };
+use quorate_base::ident::NodeName;
+use quorate_base::sanitize;
 use rpc::{Failure, Question, Request, Response, Server};
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -111,7 +112,7 @@ impl std::fmt::Debug for Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn new(name: &NodeName, address: SocketAddr, server: impl Server + 'static) -> Self {
+    pub fn new(name: &NodeName, address: SocketAddr, server: impl Server + 'static) -> Self {
         Self { name: name.clone(), address, server: Rc::new(server) }
     }
 
@@ -142,7 +143,7 @@ impl Endpoint {
         Ok(LocalStatus {
             cluster: header.cluster_id,
             member: header.member_id,
-            version: foreign::line(&status.version),
+            version: sanitize::line(&status.version),
             role: role(status.is_learner),
             leader: Some(status.leader).filter(|leader| *leader != 0),
             term: status.raft_term,
@@ -153,7 +154,7 @@ impl Endpoint {
                 .errors
                 .iter()
                 .filter(|error| error.contains("alarm"))
-                .map(|alarm| foreign::line(alarm))
+                .map(|alarm| sanitize::line(alarm))
                 .collect(),
         })
     }
@@ -298,8 +299,8 @@ impl ClientError {
     fn of(call: &'static str, address: SocketAddr, failure: Failure) -> Self {
         match failure {
             Failure::TimedOut => Self::TimedOut { call, address },
-            Failure::Unreachable(why) => Self::Unreachable { address, why: foreign::line(&why) },
-            Failure::Refused(message) => Self::Refused { call, address, message: foreign::line(&message) },
+            Failure::Unreachable(why) => Self::Unreachable { address, why: sanitize::line(&why) },
+            Failure::Refused(message) => Self::Refused { call, address, message: sanitize::line(&message) },
         }
     }
 
@@ -320,9 +321,9 @@ impl ClientError {
 fn listed(member: &Member) -> Listed {
     Listed {
         id: member.id,
-        name: foreign::line(&member.name),
-        peer_urls: member.peer_urls.iter().map(|url| foreign::line(url)).collect(),
-        client_urls: member.client_urls.iter().map(|url| foreign::line(url)).collect(),
+        name: sanitize::line(&member.name),
+        peer_urls: member.peer_urls.iter().map(|url| sanitize::line(url)).collect(),
+        client_urls: member.client_urls.iter().map(|url| sanitize::line(url)).collect(),
         role: role(member.is_learner),
     }
 }

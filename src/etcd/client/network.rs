@@ -3,15 +3,15 @@
 
 use super::rpc::Connection;
 use super::{ClientError, Endpoint, kept, probe};
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::service::material::Material;
-use crate::etcd::{AGENT_PORT, CLIENT_PORT};
-use crate::foreign;
-use crate::ident::NodeName;
+use crate::cluster::PeerSeen;
+use crate::service::material::Material;
+use crate::{AGENT_PORT, CLIENT_PORT};
 use async_trait::async_trait;
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::{Request, Response};
+use quorate_base::ident::NodeName;
+use quorate_base::sanitize;
 use std::net::{IpAddr, SocketAddr};
 
 /// The ports of all masters, as one of them reaches them.
@@ -40,7 +40,7 @@ impl Endpoint {
     pub async fn open(name: &NodeName, address: IpAddr, network: &dyn Network) -> Result<Self, ClientError> {
         let address = SocketAddr::new(address, CLIENT_PORT);
         let connected = network.connect(name, address).await;
-        connected.map_err(|why| ClientError::Unreachable { address, why: foreign::line(&why) })
+        connected.map_err(|why| ClientError::Unreachable { address, why: sanitize::line(&why) })
     }
 }
 
@@ -70,6 +70,6 @@ impl Network for Material {
     async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply {
         let tls = self.client().map_err(|error| error.to_string())?;
         let reply = probe::exchange_from(from, &tls, name, SocketAddr::new(to, AGENT_PORT), request.map(Full::new));
-        reply.await.map_err(|error| foreign::line(&error.to_string()))
+        reply.await.map_err(|error| sanitize::line(&error.to_string()))
     }
 }

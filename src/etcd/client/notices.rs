@@ -2,7 +2,7 @@
 
 use super::messages::{KeyValue, LeaseGrantRequest, PutRequest, RangeRequest};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 
 /// Below it, one key per master with what that master last told the others.

@@ -1,13 +1,13 @@
 //! Asking the listed members how they are, each at its own endpoint, all at once. `condition` judges what they say.
 
 use super::{ClientError, Endpoint};
-use crate::etcd::client::network::Network;
-use crate::etcd::cluster::condition::{Answer, Read, judge, unhealthy};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, Outlook, View};
-use crate::etcd::{LocalStatus, Role};
-use crate::ident::NodeName;
+use crate::client::network::Network;
+use crate::cluster::condition::{Answer, Read, judge, unhealthy};
+use crate::cluster::list::Listed;
+use crate::cluster::{Condition, Outlook, View};
+use crate::{LocalStatus, Role};
 use futures_util::future::join_all;
+use quorate_base::ident::NodeName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
@@ -64,7 +64,7 @@ async fn ask(listed: &Listed, network: &dyn Network) -> Result<Answer, String> {
 }
 
 /// Asks the member at `address` for all that it is judged by; gives back the connection too.
-pub(in crate::etcd) async fn ask_at(
+pub(crate) async fn ask_at(
     name: &NodeName,
     address: IpAddr,
     network: &dyn Network,

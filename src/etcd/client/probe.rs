@@ -4,16 +4,17 @@
 //! Its answer may be stale: it is evidence, never a ground for a change. Only a refused connection says that
 //! nothing listens; every other failure is unknown.
 
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::{CLIENT_PORT, PEER_PORT, Role};
-use crate::foreign;
-use crate::http::{self, HttpError};
-use crate::ident::NodeName;
+use crate::client::http;
+use crate::client::http::HttpError;
+use crate::cluster::PeerSeen;
+use crate::cluster::list::Listed;
+use crate::{CLIENT_PORT, PEER_PORT, Role};
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::{Request, Response, StatusCode};
 use jiff::Timestamp;
+use quorate_base::ident::NodeName;
+use quorate_base::sanitize;
 use rustls::ClientConfig;
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde::Deserialize;
@@ -84,7 +85,7 @@ pub async fn exchange(
 }
 
 /// Does what [`exchange`] does, from the address that the manifest gives this master where the host has it: the other
-/// side keeps places for those addresses ([`crate::etcd::genesis::admission`]).
+/// side keeps places for those addresses ([`crate::genesis::admission`]).
 ///
 /// # Errors
 /// As [`exchange`].
@@ -138,7 +139,7 @@ async fn talk(
     deadline: Duration,
     limit_bytes: usize,
 ) -> Result<(Option<CertificateDer<'static>>, Response<Bytes>), ProbeError> {
-    let broke_off = |why: String| ProbeError::Http { address, why: foreign::line(&why) };
+    let broke_off = |why: String| ProbeError::Http { address, why: sanitize::line(&why) };
     let talk = async {
         let stream =
             within(CONNECT_DEADLINE, address, connect(own, address)).await?.map_err(|source| match source.kind() {
@@ -192,8 +193,8 @@ async fn members_once(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr)
     };
     match answer {
         Err(ProbeError::Refused(_)) => PeerSeen::NotListening,
-        Err(error @ ProbeError::Http { .. }) => PeerSeen::HangsUp { why: foreign::line(&error.to_string()) },
-        Err(error) => PeerSeen::Silent { why: foreign::line(&error.to_string()) },
+        Err(error @ ProbeError::Http { .. }) => PeerSeen::HangsUp { why: sanitize::line(&error.to_string()) },
+        Err(error) => PeerSeen::Silent { why: sanitize::line(&error.to_string()) },
         Ok(answer) => read_members(&answer)
             .unwrap_or_else(|why| PeerSeen::Silent { why: format!("{address} gave no member list: {why}") }),
     }
@@ -274,7 +275,7 @@ fn read_members(answer: &Response<Bytes>) -> Result<PeerSeen, String> {
     let cluster = header
         .and_then(|text| u64::from_str_radix(text, 16).ok())
         .ok_or_else(|| "it names no cluster id".to_owned())?;
-    let members: Vec<WireMember> = foreign::json(answer.body()).map_err(|error| error.to_string())?;
+    let members: Vec<WireMember> = sanitize::json(answer.body()).map_err(|error| error.to_string())?;
     let members = members.into_iter().map(|member| Listed {
         id: member.id,
         name: member.name,

@@ -3,11 +3,11 @@
 use super::network::Network;
 use super::patience::while_running;
 use super::{ClientError, Endpoint};
-use crate::etcd::Role;
-use crate::etcd::cluster::condition::{Answer, Read};
-use crate::etcd::cluster::sample::Sample;
-use crate::ident::NodeName;
+use crate::Role;
+use crate::cluster::condition::{Answer, Read};
+use crate::cluster::sample::Sample;
 use futures_util::future::join_all;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;

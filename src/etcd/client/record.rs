@@ -2,9 +2,9 @@
 
 use super::messages::{Compare, PutRequest, RangeRequest, RequestOp};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::etcd::cluster::Edition;
-use crate::etcd::marker::round::Round;
-use crate::ident::{Generation, NodeName};
+use crate::cluster::Edition;
+use crate::marker::round::Round;
+use quorate_base::ident::{Generation, NodeName};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -105,8 +105,11 @@ impl Endpoint {
     pub(super) async fn recorded<T: DeserializeOwned>(&self, read: RangeRequest) -> Result<Recorded<T>, ClientError> {
         let found = self.ask("quorum read", READ_DEADLINE, read).await?;
         let Some(pair) = found.kvs.first() else { return Ok(Ok(None)) };
-        Ok(crate::record::read(&pair.value).map(Some).map_err(|error| {
-            crate::foreign::line(&format!("'{}' in etcd cannot be read: {error}", String::from_utf8_lossy(&pair.key)))
+        Ok(quorate_base::record::read(&pair.value).map(Some).map_err(|error| {
+            quorate_base::sanitize::line(&format!(
+                "'{}' in etcd cannot be read: {error}",
+                String::from_utf8_lossy(&pair.key)
+            ))
         }))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::messages::{RangeRequest, RequestOp};
 use super::{ClientError, Endpoint, READ_DEADLINE};
-use crate::turn::roll::rolled::Rolled;
+use quorate_model::reboot_lock::rollout::rolled::Rolled;
 
 /// The key.
 const ROLLED_KEY: &str = "/quorate/image/rolled";

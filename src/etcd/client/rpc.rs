@@ -3,7 +3,7 @@
 //! [`tonic`] does all that gRPC asks for; the messages are in [`messages`](super::messages).
 
 use super::messages::{self, AuthDisableRequest, Done, SnapshotRequest, SnapshotResponse};
-use crate::etcd::service::material::Material;
+use crate::service::material::Material;
 use async_trait::async_trait;
 use hyper_util::rt::TokioIo;
 use prost::Message;
@@ -31,14 +31,14 @@ const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 
 /// One member of etcd: a real one behind a [`Connection`], or one of the simulator.
 #[async_trait(?Send)]
-pub(crate) trait Server {
+pub trait Server {
     /// Makes one call. After a time-out, a change may or may not have been made.
     async fn call(&self, request: Request, deadline: Duration) -> Result<Response, Failure>;
 }
 
 /// The reason why a call has no answer.
 #[derive(Debug)]
-pub(crate) enum Failure {
+pub enum Failure {
     TimedOut,
     Unreachable(String),
     Refused(String),
@@ -60,8 +60,10 @@ pub(super) trait Question {
 
 macro_rules! calls {
     ($($name:ident: $question:ident => $answer:ident, $path:literal;)*) => {
-        pub(crate) enum Request { $($name(messages::$question),)* Snapshot, AuthDisable { token: String } }
-        pub(crate) enum Response { $($name(messages::$answer),)* Snapshot(Box<Streaming<SnapshotResponse>>), AuthDisable }
+        #[expect(missing_debug_implementations, reason = "it may hold a token or secrets")]
+        pub enum Request { $($name(messages::$question),)* Snapshot, AuthDisable { token: String } }
+        #[expect(missing_debug_implementations, reason = "it may hold a token or secrets")]
+        pub enum Response { $($name(messages::$answer),)* Snapshot(Box<Streaming<SnapshotResponse>>), AuthDisable }
 
         $(impl Question for messages::$question {
             type Answer = messages::$answer;

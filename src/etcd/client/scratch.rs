@@ -3,8 +3,8 @@
 use super::messages::{HashKvRequest, RangeRequest};
 use super::rpc::{self, Connection};
 use super::{ClientError, Endpoint};
-use crate::etcd::cluster::compare::Hash;
-use crate::foreign;
+use crate::cluster::compare::Hash;
+use quorate_base::sanitize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
@@ -22,7 +22,7 @@ impl Endpoint {
     pub async fn at_socket(path: &Path) -> Result<Self, ClientError> {
         // It has no address; errors name one all the same.
         let address = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-        let unreachable = |why: String| ClientError::Unreachable { address, why: foreign::line(&why) };
+        let unreachable = |why: String| ClientError::Unreachable { address, why: sanitize::line(&why) };
         let connection = Connection::to_socket(path).await.map_err(|error| unreachable(rpc::cause(&error)))?;
         let name = "restored".parse().map_err(|_| unreachable("no name".into()))?;
         Ok(Self::new(&name, address, connection))

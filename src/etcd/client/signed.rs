@@ -3,7 +3,7 @@
 
 use super::messages::{KeyValue, PutRequest, RangeRequest};
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 
 /// Below it, one key per master. They stand without a lease: they are needed for a master that is down, too.

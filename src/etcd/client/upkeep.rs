@@ -6,8 +6,8 @@ use super::messages::{
 };
 use super::rpc::Request;
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
-use crate::etcd::cluster::compare::Hash;
-use crate::foreign;
+use crate::cluster::compare::Hash;
+use quorate_base::sanitize;
 use std::time::Duration;
 
 const VALUES_AT_ONCE: i64 = 64;
@@ -78,7 +78,7 @@ impl Endpoint {
             ..RangeRequest::below(prefix).locally()
         };
         let found = self.ask("keys", READ_DEADLINE, read).await?;
-        let shown = |pair: &KeyValue| foreign::line(&String::from_utf8_lossy(&pair.key));
+        let shown = |pair: &KeyValue| sanitize::line(&String::from_utf8_lossy(&pair.key));
         Ok(Keys { count: u64::try_from(found.count).unwrap_or_default(), first: found.kvs.iter().map(shown).collect() })
     }
 

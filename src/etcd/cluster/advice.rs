@@ -1,7 +1,7 @@
 //! Advice for the administrator about the cluster, for some time soon.
 
-use crate::code::Code;
-use crate::ident::NodeName;
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
 use serde::{Deserialize, Serialize};
 
 /// Something that the administrator should do some time soon.

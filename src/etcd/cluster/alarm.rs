@@ -3,7 +3,7 @@
 //! Each member shows the alarms of all; only the member that an alarm names is at fault.
 
 use super::View;
-use crate::code::Code;
+use quorate_base::code::Code;
 
 /// One alarm, as a member shows it: `memberID:13803658152347727308 alarm:NOSPACE`.
 #[derive(Debug, Clone, PartialEq, Eq)]

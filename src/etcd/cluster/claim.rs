@@ -1,7 +1,7 @@
-//! The claim: which master is at work on its own member ([`crate::etcd::care`]), as the cluster remembers it.
+//! The claim: which master is at work on its own member ([`crate::upkeep`]), as the cluster remembers it.
 
-use crate::etcd::Desired;
-use crate::ident::NodeName;
+use crate::Desired;
+use quorate_base::ident::NodeName;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -66,7 +66,7 @@ pub enum Claimed {
 impl Claimed {
     /// Returns what `value` says; none when there is no such key.
     pub fn read(value: Option<&[u8]>) -> Self {
-        match value.map(crate::record::read) {
+        match value.map(quorate_base::record::read) {
             None => Claimed::Free,
             Some(Ok(claim)) => Claimed::By(claim),
             Some(Err(error)) => Claimed::Unreadable { why: error.to_string() },

@@ -1,7 +1,7 @@
 //! The comparison of the members' data: their hashes at one revision, compared. Pure.
 
 use super::advice::Advice;
-use crate::code::Code;
+use quorate_base::code::Code;
 use serde::{Deserialize, Serialize};
 
 /// The hash of a member's keys at one revision. Comparable with another one only behind the same compaction.

@@ -6,7 +6,7 @@
 use super::alarm::Alarm;
 use super::list::Listed;
 use super::{Condition, View};
-use crate::etcd::LocalStatus;
+use crate::LocalStatus;
 use std::collections::BTreeSet;
 
 /// The answer of a member about itself and, if it votes, about the others.
@@ -97,7 +97,7 @@ fn is_alarmed(status: &LocalStatus) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::Role;
+    use crate::Role;
 
     fn listed(id: u64, role: Role) -> Listed {
         let peer_urls = vec![format!("https://10.0.0.{id}:2380")];
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn fault_18_a_member_whose_list_has_a_zombie_or_a_reverted_learner_is_not_healthy() {
         let members = vec![listed(1, Role::Voter), listed(2, Role::Voter)];
-        let view = View { cluster: 1, ..crate::etcd::plan::tests::view(members.clone()).unwrap() };
+        let view = View { cluster: 1, ..crate::plan::tests::view(members.clone()).unwrap() };
         let status = LocalStatus {
             cluster: 1,
             member: 2,

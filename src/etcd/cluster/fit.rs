@@ -2,8 +2,8 @@
 
 use super::View;
 use super::list::Listed;
-use crate::etcd::{Desired, Role, peer_url};
-use crate::ident::NodeName;
+use crate::{Desired, Role, peer_url};
+use quorate_base::ident::NodeName;
 use std::net::IpAddr;
 
 /// The relation of an entry of the member list to the manifest.

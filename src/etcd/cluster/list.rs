@@ -1,6 +1,6 @@
 //! One entry of etcd's member list.
 
-use crate::etcd::Role;
+use crate::Role;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 

@@ -7,7 +7,7 @@ pub mod advice;
 pub mod alarm;
 pub mod claim;
 pub mod compare;
-pub(crate) mod condition;
+pub mod condition;
 pub mod fit;
 pub mod list;
 pub mod sample;
@@ -15,10 +15,10 @@ pub mod seats;
 
 use super::local::highwater::seal::Sealed;
 use super::marker::round::Nonce;
-use crate::ident::{Generation, NodeName};
-use crate::turn::Held;
 use claim::Claimed;
 use list::Listed;
+use quorate_base::ident::{Generation, NodeName};
+use quorate_model::reboot_lock::Held;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -192,7 +192,7 @@ pub fn evidence<'a>(view: Option<&'a View>, peers: &BTreeMap<NodeName, PeerSeen>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::Role;
+    use crate::Role;
 
     fn listed(client_urls: &[&str]) -> Listed {
         Listed {

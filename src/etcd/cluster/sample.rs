@@ -2,7 +2,7 @@
 
 use super::View;
 use super::condition::Answer;
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 
 /// The result of asking every master's member once.

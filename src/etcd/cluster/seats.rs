@@ -3,9 +3,9 @@
 use super::fit::{Fit, fit, own};
 use super::list::Listed;
 use super::{Condition, View};
-use crate::etcd::{Desired, Role};
-use crate::ident::NodeName;
-use crate::turn::permission::{List, Peer, Seat};
+use crate::{Desired, Role};
+use quorate_base::ident::NodeName;
+use quorate_model::reboot_lock::permission::{List, Peer, Seat};
 use std::collections::BTreeMap;
 
 /// Returns the list, without alarms and the masters' reports.
@@ -27,16 +27,16 @@ pub fn list(desired: &Desired, view: &View, conditions: &BTreeMap<u64, Condition
     }
 }
 
-pub(crate) fn seat(listed: Option<&Listed>) -> Seat {
+pub fn seat(listed: Option<&Listed>) -> Seat {
     listed.map_or(Seat::Absent, |listed| if listed.role == Role::Voter { Seat::Voter } else { Seat::Learner })
 }
 
-pub(crate) fn entry<'a>(desired: &Desired, view: &'a View, name: &NodeName) -> Option<&'a Listed> {
+pub fn entry<'a>(desired: &Desired, view: &'a View, name: &NodeName) -> Option<&'a Listed> {
     view.members.iter().find(|listed| fit(desired, listed) == Fit::Master(name.clone()))
 }
 
 /// Returns why a member is not known to be healthy.
-pub(crate) fn unhealthy(conditions: &BTreeMap<u64, Condition>, listed: Option<&Listed>) -> Option<String> {
+pub fn unhealthy(conditions: &BTreeMap<u64, Condition>, listed: Option<&Listed>) -> Option<String> {
     match listed.and_then(|listed| conditions.get(&listed.id)) {
         Some(Condition::Healthy) => None,
         Some(Condition::Unhealthy { why } | Condition::NotAsked { why }) => Some(why.clone()),

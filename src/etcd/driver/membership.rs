@@ -6,16 +6,16 @@
 //! time-out is ambiguous, so nothing is ever repeated without reading the list first. A run that is killed anywhere
 //! leaves a list that the next observation understands.
 
-use crate::etcd::EtcdError;
-use crate::etcd::change::{self, Facts, Next, Permit};
-use crate::etcd::client::record::{ChangeRecord, Stage};
-use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::task::Task;
-use crate::ident::NodeName;
-use crate::plan::{Blocked, Hold};
+use crate::change::{Facts, Next, Permit};
+use crate::client::record::{ChangeRecord, Stage};
+use crate::client::{ClientError, Endpoint, poll};
+use crate::cluster::View;
+use crate::cluster::list::Listed;
+use crate::task::Task;
+use crate::{EtcdError, change};
 use futures_util::future::join_all;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::{Blocked, Hold};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::net::IpAddr;

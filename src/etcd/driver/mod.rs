@@ -7,7 +7,7 @@
 mod membership;
 mod node;
 mod rescue;
-pub(crate) mod steps;
+pub mod steps;
 
 use super::genesis::peer::Agent;
 use super::local::storage;
@@ -17,11 +17,11 @@ use super::service::material::Material;
 use super::task::Task;
 use super::task::patience::Patience;
 use super::{Action, Desired, EtcdError, Observed, observe};
-use crate::durable;
-use crate::file::{Owner, RenderedFile};
-use crate::paths::Paths;
-use crate::systemd::UnitState;
-use crate::untrusted::Place;
+use quorate_base::durable;
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_base::paths::Paths;
+use quorate_base::untrusted::Place;
+use quorate_system::systemd::UnitState;
 
 /// The account that owns the files rendered for the unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl Driver {
         // These need no key.
         match action {
             Action::Unit(_) => return Ok(()),
-            Action::Render { file } if file.path.ends_with(crate::pki::KEY) => return self.render_pair(),
+            Action::Render { file } if file.path.ends_with(quorate_model::pki::KEY) => return self.render_pair(),
             Action::Render { file } => return self.render(file),
             Action::NoteFormers { masters } => return Ok(store::note_formers(paths, &desired.cluster, masters)?),
             Action::ArchiveData { name } => return self.archive(name),

@@ -1,16 +1,16 @@
 //! The real host behind [`Node`].
 
-use crate::etcd::client::Endpoint;
-use crate::etcd::marker::formers::Formers;
-use crate::etcd::marker::round::Nonce;
-use crate::etcd::marker::{Held, Marker, store};
-use crate::etcd::recovery::snapshot;
-use crate::etcd::task::node::Node;
-use crate::etcd::{DataDirectory, EtcdError, observe};
-use crate::ident::ClusterId;
-use crate::manifest::{EtcdPhase, refuted};
-use crate::paths::Paths;
+use crate::client::Endpoint;
+use crate::marker::formers::Formers;
+use crate::marker::round::Nonce;
+use crate::marker::{Held, Marker, store};
+use crate::recovery::snapshot;
+use crate::task::node::Node;
+use crate::{DataDirectory, EtcdError, observe};
 use async_trait::async_trait;
+use quorate_base::ident::ClusterId;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::{EtcdPhase, refuted};
 use std::path::PathBuf;
 use std::time::Duration;
 

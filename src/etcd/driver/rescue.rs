@@ -1,10 +1,10 @@
 //! Saves the data of a running member whose files were deleted, and tells the other masters.
 
-use crate::durable;
-use crate::etcd::EtcdError;
-use crate::etcd::client::Endpoint;
-use crate::etcd::recovery::snapshot;
-use crate::etcd::task::Task;
+use crate::EtcdError;
+use crate::client::Endpoint;
+use crate::recovery::snapshot;
+use crate::task::Task;
+use quorate_base::durable;
 use std::os::unix::ffi::OsStrExt;
 
 impl Task<'_> {

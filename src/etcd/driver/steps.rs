@@ -1,13 +1,14 @@
 //! The order of marker writes and calls to other masters in each step. Production and the simulator both run it.
 
-use crate::etcd::client::record::GenesisRecord;
-use crate::etcd::marker::Marker;
-use crate::etcd::task::{PAUSE, Task};
-use crate::etcd::{Action, Desired, EtcdError, RecoveryStep};
+use crate::client::record::GenesisRecord;
+use crate::marker::Marker;
+use crate::task::{PAUSE, Task};
+use crate::{Action, Desired, EtcdError, RecoveryStep};
 use tokio::time::Instant;
 
 /// The bootstrap agent of this master.
-pub(crate) trait Listener {
+#[expect(async_fn_in_trait, reason = "its futures stay on one thread")]
+pub trait Listener {
     /// Has the agent listen for `desired`, unless it does already.
     async fn listen(&mut self, desired: &Desired) -> Result<(), EtcdError>;
     fn close(&mut self);
@@ -15,7 +16,7 @@ pub(crate) trait Listener {
 
 impl Task<'_> {
     /// Carries out the rest of `action`, after the caller has done the part that concerns only local files and units.
-    pub(crate) async fn execute(&self, action: &Action, agent: &mut impl Listener) -> Result<(), EtcdError> {
+    pub async fn execute(&self, action: &Action, agent: &mut impl Listener) -> Result<(), EtcdError> {
         match action {
             Action::WriteMarker { marker } => {
                 // A master that prepared and was away hears of the commitment here, or later from etcd.

@@ -10,14 +10,14 @@
 //! leader included, brings no two honest ones to two rounds: each has seen the other's marker. A commitment is final,
 //! and a running cluster needs a quorum of committed masters, of which any two share one. A wiped master holds no
 //! marker, and no marker beside a committed one never becomes `new`. The masters of all rounds of a cluster are the
-//! same ([`crate::etcd::marker::formers`]): otherwise none of this would hold from one generation to the next.
+//! same ([`crate::marker::formers`]): otherwise none of this would hold from one generation to the next.
 
 use super::Attestation;
-use crate::etcd::marker::formers::{self, Formers, Vouch, vouch};
-use crate::etcd::marker::round::{Nonce, Round};
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::{DataDirectory, Desired};
-use crate::ident::{Digest, Generation, NodeName};
+use crate::marker::formers::{Formers, Vouch, vouch};
+use crate::marker::round::{Nonce, Round};
+use crate::marker::{Held, Marker, formers};
+use crate::{DataDirectory, Desired};
+use quorate_base::ident::{Digest, Generation, NodeName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -25,7 +25,7 @@ pub mod protocol;
 use super::DataDirectory;
 use super::marker::Held;
 use super::marker::formers::Formers;
-use crate::ident::{ClusterId, Digest, Generation, NodeName};
+use quorate_base::ident::{ClusterId, Digest, Generation, NodeName};
 use serde::{Deserialize, Serialize};
 
 /// The account that a master gives of itself when another one asks.

@@ -6,15 +6,16 @@
 
 use super::admission::{Admission, Admitted};
 use super::protocol::{CALM_PAUSE, answer, reply};
-use crate::etcd::client::probe;
-use crate::etcd::service::material::{self, Material, MaterialError};
-use crate::etcd::{AGENT_PORT, Desired, EtcdError};
-use crate::paths::Paths;
+use crate::client::probe;
+use crate::service::material;
+use crate::service::material::{Material, MaterialError};
+use crate::{AGENT_PORT, Desired, EtcdError};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
+use quorate_base::paths::Paths;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -4,19 +4,19 @@
 
 use super::Attestation;
 use super::machine::{self, Answer, Heard, Move, Prepare};
-use crate::etcd::client::network::Reply;
-use crate::etcd::cluster::{Evidence, PeerSeen, evidence};
-use crate::etcd::marker::round::Round;
-use crate::etcd::task::Task;
-use crate::etcd::task::node::Node;
-use crate::etcd::task::patience::Patience;
-use crate::etcd::{AGENT_PORT, Desired, EtcdError};
-use crate::foreign;
-use crate::ident::NodeName;
+use crate::client::network::Reply;
+use crate::cluster::{Evidence, PeerSeen, evidence};
+use crate::marker::round::Round;
+use crate::task::Task;
+use crate::task::node::Node;
+use crate::task::patience::Patience;
+use crate::{AGENT_PORT, Desired, EtcdError};
 use futures_util::future::join_all;
 use hyper::body::Bytes;
 use hyper::http::request::Builder;
 use hyper::{Method, Request, Response, StatusCode};
+use quorate_base::ident::NodeName;
+use quorate_base::sanitize;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
@@ -94,9 +94,9 @@ impl Task<'_> {
     async fn attestation(&self, name: &NodeName) -> Result<Attestation, String> {
         let answer = self.send(name, Request::get("/attestation"), Bytes::new()).await?;
         if answer.status() != StatusCode::OK {
-            return Err(format!("it refuses to report its bootstrap state: {}", foreign::bytes(answer.body())));
+            return Err(format!("it refuses to report its bootstrap state: {}", sanitize::bytes(answer.body())));
         }
-        let attestation: Attestation = foreign::json(answer.body())
+        let attestation: Attestation = sanitize::json(answer.body())
             .map_err(|error| format!("this version of quorate cannot read its bootstrap state: {error}"))?;
         if attestation.node != *name {
             return Err(format!("it calls itself {}", attestation.node));
@@ -112,7 +112,7 @@ impl Task<'_> {
         let asked = to.iter().map(|name| async move {
             match self.send(name, Request::post("/prepare"), body.clone()).await {
                 Ok(answer) if answer.status() == StatusCode::NO_CONTENT => None,
-                Ok(answer) => Some((name.clone(), foreign::bytes(answer.body()))),
+                Ok(answer) => Some((name.clone(), sanitize::bytes(answer.body()))),
                 Err(why) => Some((name.clone(), why)),
             }
         });
@@ -127,7 +127,7 @@ impl Task<'_> {
 }
 
 /// Answers one request of `from`. A promise is durable before it is given.
-pub(crate) fn answer(desired: &Desired, node: &dyn Node, from: &NodeName, request: &Request<Bytes>) -> Response<Bytes> {
+pub fn answer(desired: &Desired, node: &dyn Node, from: &NodeName, request: &Request<Bytes>) -> Response<Bytes> {
     let _alone = DECIDING.lock().unwrap_or_else(PoisonError::into_inner);
     let own = attest(desired, node);
     match (request.method(), request.uri().path()) {
@@ -136,7 +136,8 @@ pub(crate) fn answer(desired: &Desired, node: &dyn Node, from: &NodeName, reques
             Err(error) => reply(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
         },
         (&Method::POST, "/prepare") => {
-            match crate::record::read(request.body()).map(|asked| machine::prepare(desired, &own, from, &asked)) {
+            match quorate_base::record::read(request.body()).map(|asked| machine::prepare(desired, &own, from, &asked))
+            {
                 Ok(Answer::Persist(marker)) => match node.write_marker(&marker) {
                     Ok(()) => reply(StatusCode::NO_CONTENT, ""),
                     Err(error) => reply(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),

@@ -3,8 +3,9 @@
 //! `kubeadm reset` empties /var/lib/etcd even when etcd is external. New masters therefore use /var/lib/quorate-etcd.
 
 use super::storage;
-use crate::durable::{self, DurableError, failed};
-use crate::paths::Paths;
+use quorate_base::durable;
+use quorate_base::durable::{DurableError, failed};
+use quorate_base::paths::Paths;
 use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
@@ -108,7 +109,7 @@ impl Move {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::durable::killed;
+    use quorate_base::durable::killed;
 
     fn host() -> (tempfile::TempDir, Paths) {
         // Not in /tmp, which may be in memory.

@@ -1,7 +1,8 @@
 //! The etcd of this image, and the one that the data here was last seen with.
 
-use crate::durable::{self, DurableError};
-use crate::paths::Paths;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::paths::Paths;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 

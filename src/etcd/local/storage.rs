@@ -9,12 +9,12 @@
 use super::wal::damage::{Damage, Examiner, Place};
 use super::wal::requests::Requests;
 use super::wal::{MOST_SEGMENT_BYTES, MOST_SEGMENTS};
-use crate::durable::{self, DurableError};
-use crate::etcd::DataDirectory;
-use crate::paths::Paths;
-use crate::untrusted;
+use crate::DataDirectory;
 use nix::sys::statfs::{self, FsType};
 use nix::sys::statvfs::{self, FsFlags, Statvfs};
+use quorate_base::durable::DurableError;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, untrusted};
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::fs;
@@ -73,7 +73,7 @@ pub fn proven(paths: &Paths) -> Result<(), String> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(format!("cannot read '{}': {error}", place_of_note(paths).display())),
     };
-    let Ok(Note { path_in_file_system: noted }) = crate::record::read(&noted) else {
+    let Ok(Note { path_in_file_system: noted }) = quorate_base::record::read(&noted) else {
         return Err(format!("'{}', which records the data's location, is damaged", place_of_note(paths).display()));
     };
     let found = path_in_file_system(&data).map_err(|error| format!("cannot read the mount points: {error}"))?;
@@ -186,7 +186,7 @@ fn locate(path: &Path, mountinfo: &str) -> Option<PathBuf> {
 
 /// Returns a path of mountinfo as it is: the kernel writes blank, tab, line break and backslash as a backslash and
 /// three octal digits (`mangle_path` of fs/seq_file.c).
-pub(crate) fn unescaped(field: &str) -> PathBuf {
+pub fn unescaped(field: &str) -> PathBuf {
     let (mut bytes, mut rest) = (Vec::with_capacity(field.len()), field.as_bytes());
     while let Some((first, more)) = rest.split_first() {
         let octal = more.get(..3).filter(|_| *first == b'\\').and_then(|digits| str::from_utf8(digits).ok());

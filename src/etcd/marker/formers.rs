@@ -7,9 +7,9 @@
 //! generation may form the cluster only if one of its masters vouches that they are the same; where no master knows,
 //! none forms the cluster.
 
-use crate::ident::{Generation, NodeName};
-use crate::manifest::EtcdPhase;
-use crate::quorum::quorum;
+use quorate_base::ident::{Generation, NodeName};
+use quorate_model::manifest::EtcdPhase;
+use quorate_model::quorum::quorum;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -8,7 +8,7 @@ pub mod formers;
 pub mod round;
 pub mod store;
 
-use crate::ident::{ClusterId, Digest};
+use quorate_base::ident::{ClusterId, Digest};
 use round::{Nonce, Round};
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,6 +1,6 @@
 //! One attempt to form a cluster, and the nonce that makes it differ from every other.
 
-use crate::ident::{ClusterId, Digest, IdentError, NodeName};
+use quorate_base::ident::{ClusterId, Digest, IdentError, NodeName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;

@@ -6,15 +6,16 @@
 
 use super::formers::{Formers, Masters};
 use super::{Held, Marker};
-use crate::durable::{self, DurableError};
-use crate::ident::ClusterId;
-use crate::paths::Paths;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::ClusterId;
+use quorate_base::paths::Paths;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
 /// Returns where the marker lies.
 pub fn path(paths: &Paths) -> PathBuf {
-    paths.markers().join(crate::manifest::succession::MARKER)
+    paths.markers().join(quorate_model::manifest::succession::MARKER)
 }
 
 /// Reads the marker. A file that cannot be read or understood is unknown, not nothing.
@@ -25,7 +26,7 @@ pub fn read(paths: &Paths) -> Held {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Held::Nothing,
         Err(error) => return Held::Unknown { why: format!("cannot read '{}': {error}", path.display()) },
     };
-    match crate::record::read(&bytes) {
+    match quorate_base::record::read(&bytes) {
         Ok(marker) => Held::Marker(marker),
         Err(error) => Held::Unknown { why: format!("'{}' is not a marker: {error}", path.display()) },
     }
@@ -65,7 +66,7 @@ pub fn read_formers(paths: &Paths, cluster: &ClusterId) -> Formers {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Formers::NotSeen,
         Err(error) => return unknown(format!("it cannot be read: {error}")),
     };
-    match crate::record::read::<Note>(&bytes) {
+    match quorate_base::record::read::<Note>(&bytes) {
         Ok(note) if note.cluster == *cluster => Formers::Of { masters: note.masters },
         Ok(note) => unknown(format!("it is about cluster {}", note.cluster)),
         Err(error) => unknown(format!("it is damaged: {error}")),

@@ -73,7 +73,7 @@ fn make_room(file: &File) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::measure::{Measured, judge};
+    use crate::measure::{Measured, judge};
 
     /// Judges a disk by its rounds, each given as the usual time of a write and that of every tenth, in milliseconds.
     fn is_accepted(rounds: &[(u64, u64)]) -> bool {
@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn a_disk_is_measured_and_nothing_stays_of_it() {
         // Not in /tmp, which may be in memory and know no such files.
-        let place = tempfile::tempdir_in(concat!(env!("CARGO_MANIFEST_DIR"), "/target")).unwrap();
+        let place = tempfile::tempdir_in(concat!(env!("CARGO_MANIFEST_DIR"), "/../../target")).unwrap();
         let found = quietest(place.path()).unwrap().unwrap();
         assert!(found.median_us > 0 && found.p99_us >= found.median_us, "{found:?}");
         assert_eq!(std::fs::read_dir(place.path()).unwrap().count(), 0);

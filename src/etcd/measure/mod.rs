@@ -13,10 +13,10 @@ pub mod stalls;
 pub mod take;
 
 use super::cluster::advice::Advice;
-use crate::code::Code;
-use crate::ident::NodeName;
-use crate::manifest::settings::EtcdSettings;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::settings::EtcdSettings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,15 +1,16 @@
 //! The times that the running member has waited long for its disk, in a sync or a compaction, by etcd's own metrics.
 
-use crate::code::Code;
-use crate::etcd::cluster::advice::Advice;
-use crate::etcd::metrics_address;
-use crate::http::{self, HttpError};
-use crate::paths::Paths;
-use crate::{clock, durable};
+use crate::client::http;
+use crate::client::http::HttpError;
+use crate::cluster::advice::Advice;
+use crate::metrics_address;
 use http_body_util::Empty;
 use hyper::Request;
 use hyper::body::Bytes;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::code::Code;
+use quorate_base::paths::Paths;
+use quorate_base::{clock, durable};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::time::Duration;

@@ -2,14 +2,14 @@
 //! one.
 
 use super::{Measured, disk};
-use crate::clock::now;
-use crate::durable;
-use crate::etcd::local::storage;
-use crate::etcd::task::Task;
-use crate::etcd::{EtcdError, PEER_PORT};
-use crate::ident::NodeName;
-use crate::paths::Paths;
+use crate::local::storage;
+use crate::task::Task;
+use crate::{EtcdError, PEER_PORT};
 use futures_util::future::join_all;
+use quorate_base::clock::now;
+use quorate_base::durable;
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};

@@ -4,24 +4,24 @@
 //! has replaced its cluster. It asks all peers at once, each with a deadline of about a second, so that dead peers do
 //! not add up.
 
-use crate::etcd::care::{daily, defragment, quota, space};
-use crate::etcd::client::network::Network;
-use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::compare::Comparison;
-use crate::etcd::cluster::fit::{Fit, fit};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{PeerSeen, View};
-use crate::etcd::plan::needs;
-use crate::etcd::recovery::current;
-use crate::etcd::task::node::Node;
-use crate::etcd::{Desired, Local, Observed, RecoverySeen, Role};
-use crate::ident::NodeName;
+use crate::client::network::Network;
+use crate::client::{ClientError, Endpoint, poll};
+use crate::cluster::compare::Comparison;
+use crate::cluster::fit::{Fit, fit};
+use crate::cluster::list::Listed;
+use crate::cluster::{PeerSeen, View};
+use crate::plan::needs;
+use crate::recovery::current;
+use crate::task::node::Node;
+use crate::upkeep::{daily, defragment, quota, space};
+use crate::{Desired, Local, Observed, RecoverySeen, Role};
 use futures_util::future::join_all;
+use quorate_base::ident::NodeName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 /// Adds to `seen` what the plan needs of the cluster. `noted` is the last daily comparison of the members' data.
-pub(crate) async fn look(
+pub async fn look(
     desired: &Desired,
     seen: &mut Observed,
     node: &dyn Node,

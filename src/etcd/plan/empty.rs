@@ -1,21 +1,22 @@
 //! Rows without data: genesis, a start that was agreed to, joining, or waiting. Never `new` on a guess.
 
 use super::{START, changing, facts, moving, render, render_start};
-use crate::code::Code;
-use crate::etcd::change::{self, Wanted};
-use crate::etcd::cluster::fit::own;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, Evidence, PeerSeen, View, evidence};
-use crate::etcd::marker::Marker;
-use crate::etcd::marker::formers::WAY_OUT;
-use crate::etcd::marker::round::Round;
-use crate::etcd::service::material::Material;
-use crate::etcd::service::{Start, key_files, revoked};
-use crate::etcd::{Action, Desired, Observed, Recent, Role, client_url, measure, peer_url};
-use crate::ident::NodeName;
-use crate::manifest::EtcdPhase;
-use crate::plan::{Blocked, Part, Plan};
-use crate::systemd::{self, Unit, UnitState};
+use crate::change::Wanted;
+use crate::cluster::fit::own;
+use crate::cluster::list::Listed;
+use crate::cluster::{Condition, Evidence, PeerSeen, View, evidence};
+use crate::marker::Marker;
+use crate::marker::formers::WAY_OUT;
+use crate::marker::round::Round;
+use crate::service::material::Material;
+use crate::service::{Start, key_files, revoked};
+use crate::{Action, Desired, Observed, Recent, Role, change, client_url, measure, peer_url};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::{Blocked, Part, Plan};
+use quorate_model::manifest::EtcdPhase;
+use quorate_system::systemd;
+use quorate_system::systemd::{Unit, UnitState};
 
 /// Decides the rows without data: genesis, a start that was committed, joining, or waiting. Never `new` on a guess.
 pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, marker: Option<&Marker>) -> Plan<Action> {
@@ -220,7 +221,7 @@ fn unable(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
 /// Measures the disk and the paths, or says what is wrong with them; nothing where they carry a member.
 fn unmeasured(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
     let mut plan = Plan::default();
-    if let Some((why, remedy)) = crate::etcd::arbiter::too_small(desired, seen) {
+    if let Some((why, remedy)) = crate::arbiter::too_small(desired, seen) {
         plan.block(Code::ArbiterDiskSmall.refused(START, why, remedy));
         return Some(plan);
     }

@@ -1,19 +1,19 @@
 //! Rows of a master that the manifest no longer names: it leaves by itself, and its data is put aside.
 //!
 //! It keeps serving until the cluster can spare it. Others remove it only when it does not go
-//! ([`crate::etcd::change::due`]).
+//! ([`crate::change::due`]).
 
 use super::{GONE, changing, existing};
-use crate::code::Code;
-use crate::etcd::action::aside::{Ended, put_aside};
-use crate::etcd::change::Wanted;
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::marker::Marker;
-use crate::etcd::service::material::Material;
-use crate::etcd::{Action, DataDirectory, Desired, Observed, peer_url};
-use crate::plan::Plan;
-use crate::systemd::UnitState;
+use crate::action::aside::{Ended, put_aside};
+use crate::change::Wanted;
+use crate::cluster::View;
+use crate::cluster::list::Listed;
+use crate::marker::Marker;
+use crate::service::material::Material;
+use crate::{Action, DataDirectory, Desired, Observed, peer_url};
+use quorate_base::code::Code;
+use quorate_base::plan::Plan;
+use quorate_system::systemd::UnitState;
 
 /// Returns what a leaving master does next. First match wins.
 pub(super) fn leave(desired: &Desired, seen: &Observed, material: &Material, marker: Option<&Marker>) -> Plan<Action> {

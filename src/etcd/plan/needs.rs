@@ -4,15 +4,15 @@
 //! `tests/needs.rs` holds it against the rows: a fact that is not asked for never changes what is decided.
 
 use super::{replaced, unfit};
-use crate::etcd::care::{defragment, restart};
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::compare::Comparison;
-use crate::etcd::cluster::fit::{Fit, fit, own};
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::recovery::plan::superseded;
-use crate::etcd::{DataDirectory, Desired, Local, Observed, Role, arbiter};
-use crate::manifest::EtcdPhase;
-use crate::systemd::UnitState;
+use crate::cluster::View;
+use crate::cluster::compare::Comparison;
+use crate::cluster::fit::{Fit, fit, own};
+use crate::marker::{Held, Marker};
+use crate::recovery::plan::superseded;
+use crate::upkeep::{defragment, restart};
+use crate::{DataDirectory, Desired, Local, Observed, Role, arbiter};
+use quorate_model::manifest::EtcdPhase;
+use quorate_system::systemd::UnitState;
 
 /// Returns whether the other masters' ports and lists can change what is done here. Not while this host's member reads
 /// with quorum; and an existing data directory is started without them, as is a start that all have agreed to.

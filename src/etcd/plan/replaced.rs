@@ -2,12 +2,12 @@
 //! is removed and it joins as a new member. Until then the data is kept as it is.
 
 use super::*;
-use crate::code::Code;
-use crate::etcd::cluster::Condition;
-use crate::etcd::cluster::compare::Comparison;
-use crate::etcd::local::wal::damage::Damage;
-use crate::etcd::local::wal::tail::Log;
-use crate::file::Owner;
+use crate::cluster::Condition;
+use crate::cluster::compare::Comparison;
+use crate::local::wal::damage::Damage;
+use crate::local::wal::tail::Log;
+use quorate_base::code::Code;
+use quorate_base::file::Owner;
 use std::collections::BTreeSet;
 
 /// Returns a log that etcd will never start from again (fault 19).

@@ -1,13 +1,13 @@
 //! The conditions under which an administrator may archive this master's data or reset its bootstrap.
 
 use super::plan;
-use crate::code::Code;
-use crate::etcd::cluster::alarm::{Alarm, Kind};
-use crate::etcd::cluster::{Evidence, evidence};
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::{DataDirectory, Desired, Local, Observed};
-use crate::manifest::EtcdPhase;
-use crate::systemd::UnitState;
+use crate::cluster::alarm::{Alarm, Kind};
+use crate::cluster::{Evidence, evidence};
+use crate::marker::{Held, Marker};
+use crate::{DataDirectory, Desired, Local, Observed};
+use quorate_base::code::Code;
+use quorate_model::manifest::EtcdPhase;
+use quorate_system::systemd::UnitState;
 
 /// The refusals whose remedy offers `quorate etcd archive`.
 const ENDED_BY_ARCHIVING: [Code; 4] =

@@ -6,35 +6,35 @@ mod running;
 mod trouble;
 
 use super::*;
-use crate::etcd::action::CareStep;
-use crate::etcd::change::watch::Watched;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, PeerSeen};
-use crate::etcd::marker::Stamp;
-use crate::etcd::marker::formers::Formers;
-use crate::etcd::marker::round::{Nonce, Round};
-use crate::etcd::measure::{Measured, SyncTime};
-use crate::etcd::{Places, Recent, client_url, peer_url};
-use crate::file::ObservedFile;
-use crate::ident::{Digest, Generation, NodeName};
-use crate::plan::Hold;
+use crate::action::CareStep;
+use crate::change::watch::Watched;
+use crate::cluster::list::Listed;
+use crate::cluster::{Condition, PeerSeen};
+use crate::marker::Stamp;
+use crate::marker::formers::Formers;
+use crate::marker::round::{Nonce, Round};
+use crate::measure::{Measured, SyncTime};
+use crate::{Places, Recent, client_url, peer_url};
+use quorate_base::file::ObservedFile;
+use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_base::plan::Hold;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
-pub(in crate::etcd) const ETCD: u64 = 0xc1;
+pub(crate) const ETCD: u64 = 0xc1;
 
-pub(in crate::etcd) fn address(number: u8) -> IpAddr {
+pub(crate) fn address(number: u8) -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(10, 0, 0, number))
 }
 
-pub(in crate::etcd) fn name(number: u8) -> NodeName {
+pub(crate) fn name(number: u8) -> NodeName {
     format!("m{number}").parse().unwrap()
 }
 
 /// Returns what a manifest of m1, m2 and m3 asks of m3.
-pub(in crate::etcd) fn desired() -> Desired {
+pub(crate) fn desired() -> Desired {
     Desired {
         arbiter: None,
         me: name(3),
@@ -43,7 +43,7 @@ pub(in crate::etcd) fn desired() -> Desired {
         former: BTreeMap::new(),
         phase: EtcdPhase::Genesis,
         follows: None,
-        earlier: crate::manifest::earlier::Earlier::Clear,
+        earlier: quorate_model::manifest::earlier::Earlier::Clear,
         issued_at: Default::default(),
         acknowledged: Default::default(),
         settings: Default::default(),
@@ -53,7 +53,7 @@ pub(in crate::etcd) fn desired() -> Desired {
     }
 }
 
-pub(in crate::etcd) fn sealed(cluster_id: u64) -> Desired {
+pub(crate) fn sealed(cluster_id: u64) -> Desired {
     Desired { phase: EtcdPhase::Formed { cluster_id }, ..desired() }
 }
 
@@ -61,15 +61,15 @@ fn round() -> Round {
     Round { cluster: desired().cluster, members: desired().members, nonce: Nonce::of([7; 16]) }
 }
 
-pub(in crate::etcd) fn prepared() -> Held {
+pub(crate) fn prepared() -> Held {
     Held::Marker(Marker::Prepared { round: round() })
 }
 
-pub(in crate::etcd) fn committed() -> Held {
+pub(crate) fn committed() -> Held {
     Held::Marker(Marker::Committed { round: round() })
 }
 
-pub(in crate::etcd) fn executed() -> Held {
+pub(crate) fn executed() -> Held {
     Held::Marker(Marker::Executed { round: round(), untouched: Some(stamp(1)) })
 }
 
@@ -77,19 +77,19 @@ fn stamp(modified_ns: i64) -> Stamp {
     Stamp { device: 1, inode: 2, modified_s: 3, modified_ns }
 }
 
-pub(in crate::etcd) fn joining() -> Held {
+pub(crate) fn joining() -> Held {
     Held::Marker(Marker::Joining { cluster: desired().cluster, etcd: ETCD, member: 3 })
 }
 
-pub(in crate::etcd) fn formed() -> Held {
+pub(crate) fn formed() -> Held {
     Held::Marker(Marker::Formed { cluster: desired().cluster, etcd: ETCD, member: 3 })
 }
 
-pub(in crate::etcd) fn removed() -> Held {
+pub(crate) fn removed() -> Held {
     Held::Marker(Marker::Removed { cluster: desired().cluster, etcd: ETCD, member: 3 })
 }
 
-pub(in crate::etcd) fn voter(number: u8) -> Listed {
+pub(crate) fn voter(number: u8) -> Listed {
     Listed {
         id: number.into(),
         name: name(number).to_string(),
@@ -100,11 +100,11 @@ pub(in crate::etcd) fn voter(number: u8) -> Listed {
 }
 
 /// Returns a member that was added and never ran.
-pub(in crate::etcd) fn unstarted(number: u8) -> Listed {
+pub(crate) fn unstarted(number: u8) -> Listed {
     Listed { name: String::new(), client_urls: Vec::new(), role: Role::Learner, ..voter(number) }
 }
 
-pub(in crate::etcd) fn view(members: impl IntoIterator<Item = Listed>) -> Option<View> {
+pub(crate) fn view(members: impl IntoIterator<Item = Listed>) -> Option<View> {
     let members = members.into_iter().collect();
     Some(View {
         unreadable: None,
@@ -117,13 +117,13 @@ pub(in crate::etcd) fn view(members: impl IntoIterator<Item = Listed>) -> Option
         generation: None,
         recovered: None,
         marks: BTreeMap::new(),
-        turn: crate::turn::Held::Free,
+        turn: quorate_model::reboot_lock::Held::Free,
         claimed: Default::default(),
         from: name(1),
     })
 }
 
-pub(in crate::etcd) fn answers(role: Role) -> Local {
+pub(crate) fn answers(role: Role) -> Local {
     Local::Answers(LocalStatus {
         cluster: ETCD,
         member: 3,
@@ -143,13 +143,13 @@ fn material() -> Material {
 }
 
 /// Returns figures of a disk and of paths that carry a member.
-pub(in crate::etcd) fn good() -> Measured {
+pub(crate) fn good() -> Measured {
     let sync = Some(SyncTime { p99_us: 900, median_us: 400 });
     Measured { at: jiff::Timestamp::UNIX_EPOCH, sync, free_mib: Some(5000), round_trip_us: BTreeMap::new() }
 }
 
 /// Returns a host with an empty data directory, nothing running and silent peers.
-pub(in crate::etcd) fn fresh() -> Observed {
+pub(crate) fn fresh() -> Observed {
     let silent = || PeerSeen::Silent { why: "timed out".into() };
     Observed {
         data: DataDirectory::Empty,
@@ -189,7 +189,7 @@ pub(in crate::etcd) fn fresh() -> Observed {
 }
 
 /// Returns a member as it should be: running, voting, recorded, its files in place.
-pub(in crate::etcd) fn healthy() -> Observed {
+pub(crate) fn healthy() -> Observed {
     let seen = fresh();
     let mut wanted = key_files(&seen.places, &material()).to_vec();
     wanted.push(revoked::file(&[], &seen.places, &material()));
@@ -214,7 +214,7 @@ fn written_down<T: Serialize + DeserializeOwned>(value: &T) -> T {
 }
 
 /// Returns the plan in one line: steps by their kind, blocked items by their hold.
-pub(in crate::etcd) fn outline(desired: &Desired, seen: &Observed) -> String {
+pub(crate) fn outline(desired: &Desired, seen: &Observed) -> String {
     let plan = plan(desired, seen);
     let again = super::plan(&written_down(desired), &written_down(&seen.without_secrets()));
     assert_eq!(serde_json::to_value(&again).unwrap(), serde_json::to_value(&plan).unwrap(), "from {seen:?}");

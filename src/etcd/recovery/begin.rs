@@ -2,15 +2,15 @@
 //! while a majority runs.
 
 use super::RECOVER;
-use crate::code::Code;
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::{Desired, Observed, Role, peer_url};
-use crate::ident::NodeName;
-use crate::manifest::Recovery;
-use crate::manifest::earlier::Earlier;
-use crate::plan::{Blocked, Hold};
-use crate::quorum::quorum;
+use crate::cluster::PeerSeen;
+use crate::cluster::list::Listed;
+use crate::{Desired, Observed, Role, peer_url};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::{Blocked, Hold};
+use quorate_model::manifest::Recovery;
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::quorum::quorum;
 use std::collections::BTreeMap;
 
 /// Returns what keeps the named master from beginning: the time, another recovery, or a lost cluster that is not lost.

@@ -1,13 +1,13 @@
 //! Decides which etcd cluster is the current one. Lost masters that return together have a quorum of their own, so a
 //! quorum read alone does not tell. Pure.
 
-use crate::code::Code;
-use crate::etcd::cluster::View;
-use crate::etcd::{Desired, Observed};
-use crate::ident::NodeName;
-use crate::manifest::EtcdPhase;
-use crate::plan::Blocked;
-use crate::systemd::UnitState;
+use crate::cluster::View;
+use crate::{Desired, Observed};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::Blocked;
+use quorate_model::manifest::EtcdPhase;
+use quorate_system::systemd::UnitState;
 
 const STOPPED: &str = "etcd stays stopped";
 

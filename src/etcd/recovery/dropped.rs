@@ -1,9 +1,9 @@
 //! A backup that was dropped beside the manifest: whether it is the one that the directive names, and if not, what it
 //! is.
 
-use crate::ident::{ClusterId, Digest, NodeName};
-use crate::manifest::DroppedBackup;
 use jiff::Timestamp;
+use quorate_base::ident::{ClusterId, Digest, NodeName};
+use quorate_model::manifest::DroppedBackup;
 use serde::Deserialize;
 
 /// The dropped file: etcd's snapshot as 'quorate backup decrypt' writes it.

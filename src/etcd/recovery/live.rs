@@ -2,13 +2,13 @@
 //! discards that cluster on purpose. Pure.
 
 use super::RECOVER;
-use crate::code::Code;
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::{Action, Desired, Local, Observed, RecoveryStep};
-use crate::manifest::{EtcdPhase, Recovery};
-use crate::plan::{Blocked, Plan};
-use crate::quorum::quorum;
+use crate::cluster::PeerSeen;
+use crate::{Action, Desired, Local, Observed, RecoveryStep};
 use jiff::SignedDuration;
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Plan};
+use quorate_model::manifest::{EtcdPhase, Recovery};
+use quorate_model::quorum::quorum;
 
 /// The others stay stopped for this long after the order's end, since a restore that began in time may still run.
 const RESTORED_WITHIN: SignedDuration = SignedDuration::from_mins(10);
@@ -113,7 +113,7 @@ pub(super) fn still_running(desired: &Desired, seen: &Observed, order: &Recovery
     let running: Vec<_> = peers.filter(|name| seen.peers.get(name) != Some(&PeerSeen::NotListening)).collect();
     let may_write = seen.has_quorum(order.lost) || running.len() >= quorum(desired.members.len());
     (order.discards_live_cluster() && may_write).then(|| {
-        let names = crate::manifest::host::joined(running, ", ");
+        let names = quorate_model::manifest::host::joined(running, ", ");
         Code::RecoveryPending.waiting(
             RECOVER,
             format!("{names} may still run etcd cluster {:x}", order.lost),

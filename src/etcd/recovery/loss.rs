@@ -1,17 +1,17 @@
 //! The steps of a recovery that talk to other masters: affirming the loss, and recording the new cluster.
 
 use super::begin::{is_newest, renumbered, running};
-use crate::etcd::EtcdError;
-use crate::etcd::client::record::{self, ChangeRecord};
-use crate::etcd::client::{ClientError, Endpoint};
-use crate::etcd::cluster::{Edition, PeerSeen, Recovered};
-use crate::etcd::marker::{Begun, Marker, Stage};
-use crate::etcd::task::Task;
-use crate::ident::{Digest, Generation, NodeName};
-use crate::manifest::Recovery;
-use crate::plan::Hold;
-use crate::quorum::quorum;
+use crate::EtcdError;
+use crate::client::record::ChangeRecord;
+use crate::client::{ClientError, Endpoint, record};
+use crate::cluster::{Edition, PeerSeen, Recovered};
+use crate::marker::{Begun, Marker, Stage};
+use crate::task::Task;
 use futures_util::future::join_all;
+use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_base::plan::Hold;
+use quorate_model::manifest::Recovery;
+use quorate_model::quorum::quorum;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

@@ -6,14 +6,14 @@
 mod begun;
 
 use super::{RECOVER, begin, current, live};
-use crate::code::Code;
-use crate::etcd::action::aside::{Ended, put_aside};
-use crate::etcd::cluster::{PeerSeen, View};
-use crate::etcd::marker::Marker;
-use crate::etcd::{Action, DataDirectory, Desired, Observed, RecoveryStep as Step, peer_url};
-use crate::manifest::{EtcdPhase, Recovery};
-use crate::plan::{Blocked, Plan};
-use crate::systemd::{Unit, UnitAction, UnitState, Verb};
+use crate::action::aside::{Ended, put_aside};
+use crate::cluster::{PeerSeen, View};
+use crate::marker::Marker;
+use crate::{Action, DataDirectory, Desired, Observed, RecoveryStep as Step, peer_url};
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Plan};
+use quorate_model::manifest::{EtcdPhase, Recovery};
+use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 
 /// The master whose turn it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,7 +73,7 @@ fn refuted(desired: &Desired, seen: &Observed, cluster: u64) -> Option<Turn> {
 
 /// Returns this master's membership in a cluster that came out of one recovery, where a signed manifest goes on with
 /// the one that came out of another recovery of the same lost cluster.
-pub(in crate::etcd) fn superseded(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<Ended> {
+pub(crate) fn superseded(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<Ended> {
     let own = own_cluster(seen, marker)?;
     let view = seen.view.as_ref().filter(|view| view.cluster == own)?;
     let follows = |lost: u64| view.replaces(lost);

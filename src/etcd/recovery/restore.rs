@@ -4,18 +4,16 @@
 //! moved in by one rename, so that what lies there is always whole.
 
 use super::{dropped, snapshot};
-use crate::etcd::local::highwater;
-use crate::etcd::local::programs;
-use crate::etcd::local::storage;
-use crate::etcd::marker::Begun;
-use crate::etcd::task::Task;
-use crate::etcd::{EtcdError, RecoveryStep, peer_url};
-use crate::foreign;
-use crate::hashing::Hasher;
-use crate::ident::Digest;
-use crate::journal::chain;
-use crate::manifest::{DroppedBackup, EtcdPhase, Recovery};
-use crate::untrusted::{Place, ReadError};
+use crate::local::{highwater, programs, storage};
+use crate::marker::Begun;
+use crate::task::Task;
+use crate::{EtcdError, RecoveryStep, peer_url};
+use quorate_base::hashing::Hasher;
+use quorate_base::ident::Digest;
+use quorate_base::journal::chain;
+use quorate_base::sanitize;
+use quorate_base::untrusted::{Place, ReadError};
+use quorate_model::manifest::{DroppedBackup, EtcdPhase, Recovery};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -102,7 +100,7 @@ impl Restore<'_> {
             .map_err(failed("run", &tool))?;
         if !ran.status.success() {
             let said = String::from_utf8_lossy(&ran.stderr);
-            let last = foreign::line(said.lines().last().unwrap_or("nothing"));
+            let last = sanitize::line(said.lines().last().unwrap_or("nothing"));
             return Err(self.task.refused(format!(
                 "'{}' does not restore '{}': {last}",
                 tool.display(),

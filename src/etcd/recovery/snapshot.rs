@@ -1,10 +1,10 @@
 //! A snapshot on this host's own disk before a voter is removed (M8), and only as many of them as are useful.
 
-use crate::durable;
-use crate::etcd::EtcdError;
-use crate::etcd::client::{ClientError, Endpoint};
-use crate::hashing::Hasher;
-use crate::ident::Digest;
+use crate::EtcdError;
+use crate::client::{ClientError, Endpoint};
+use quorate_base::durable;
+use quorate_base::hashing::Hasher;
+use quorate_base::ident::Digest;
 use std::fs::{self, File};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;

@@ -3,8 +3,8 @@
 //! One certificate serves all of a master's roles; a peer is who its certificate's DNS name says, and only names
 //! of the manifest count. Pure: bytes in, configurations out.
 
-use crate::ident::{Digest, NodeName};
-use crate::manifest::serial::CertificateSerial;
+use quorate_base::ident::{Digest, NodeName};
+use quorate_model::manifest::serial::CertificateSerial;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use x509_parser::extensions::GeneralName;
 use zeroize::Zeroizing;
 
-pub use crate::pki::{CA, CERTIFICATE, KEY};
+pub use quorate_model::pki::{CA, CERTIFICATE, KEY};
 
 /// Key material in PEM, as it lies on the host.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

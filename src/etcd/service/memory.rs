@@ -5,8 +5,8 @@
 
 use super::step::Programs;
 use super::version::series;
-use crate::etcd::Places;
-use crate::file::{Owner, RenderedFile};
+use crate::Places;
+use quorate_base::file::{Owner, RenderedFile};
 
 /// The name of the environment file.
 pub const FILE: &str = "memory";

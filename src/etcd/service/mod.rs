@@ -14,9 +14,9 @@ pub mod version;
 
 use super::marker::round::Round;
 use super::{Places, client_url, metrics_url, peer_url};
-use crate::file::{Owner, RenderedFile};
-use crate::ident::NodeName;
 use material::Material;
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -120,7 +120,7 @@ mod tests {
             members: [("m1", "10.0.0.1"), ("m2", "10.0.0.2")]
                 .map(|(name, address)| (name.parse().unwrap(), address.parse().unwrap()))
                 .into(),
-            nonce: crate::etcd::marker::round::Nonce::of([7; 16]),
+            nonce: crate::marker::round::Nonce::of([7; 16]),
         }
     }
 
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn another_nonce_is_another_token() {
-        let other = Round { nonce: crate::etcd::marker::round::Nonce::of([8; 16]), ..round() };
+        let other = Round { nonce: crate::marker::round::Nonce::of([8; 16]), ..round() };
         assert_ne!(round().token(), other.token());
     }
 

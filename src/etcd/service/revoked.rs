@@ -5,9 +5,9 @@
 //! who made it, and its signature is empty.
 
 use super::material::Material;
-use crate::etcd::Places;
-use crate::file::{Owner, RenderedFile};
-use crate::manifest::serial::CertificateSerial;
+use crate::Places;
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_model::manifest::serial::CertificateSerial;
 
 const INTEGER: u8 = 0x02;
 const BITS: u8 = 0x03;
@@ -82,7 +82,7 @@ fn of(tag: u8, parts: &[impl AsRef<[u8]>]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::yaml::read::Scalar;
+    use quorate_model::yaml::read::Scalar;
     use x509_parser::prelude::FromDer;
     use x509_parser::revocation_list::CertificateRevocationList;
 

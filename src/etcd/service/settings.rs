@@ -6,11 +6,11 @@
 //! the quota is left out of it: a file system that grows is no reason to restart a member.
 
 use super::material::Material;
-use crate::etcd::{METRICS_PORT, Places, metrics_url};
-use crate::file::{Owner, RenderedFile};
-use crate::manifest::scalar::{Keeping, Size};
-use crate::manifest::settings::EtcdSettings;
-use crate::yaml::read::Scalar as _;
+use crate::{METRICS_PORT, Places, metrics_url};
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_model::manifest::scalar::{Keeping, Size};
+use quorate_model::manifest::settings::EtcdSettings;
+use quorate_model::yaml::read::Scalar as _;
 use std::net::{IpAddr, SocketAddr};
 
 /// The name of the record.

@@ -8,7 +8,7 @@ use super::version::{ends_from_old_entries, required_before, series};
 use serde::{Deserialize, Serialize};
 
 /// While 3.6 runs for the first time on the data of an older one, it takes a snapshot after so many entries: 3.7 cannot
-/// read what lies before it ([`crate::etcd::local::wal::requests`]).
+/// read what lies before it ([`crate::local::wal::requests`]).
 const SNAPSHOT_COUNT: &str = "100";
 
 /// The reason that keeps an etcd from starting, and the way on.

@@ -1,19 +1,19 @@
 //! The questions of `quorate etcd`: every listed member at its own endpoint, with this master's certificate, beginning
 //! at its own member. Changes nothing.
 
-use crate::etcd::LocalStatus;
-use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::Condition;
-use crate::etcd::cluster::claim::Claimed;
-use crate::etcd::cluster::compare::{self, Comparison};
-use crate::etcd::cluster::condition::{Answer, judge, unhealthy};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::observe::read_material;
-use crate::etcd::service::material::Material;
-use crate::ident::NodeName;
-use crate::paths::Paths;
-use crate::turn::Held;
+use crate::LocalStatus;
+use crate::client::{ClientError, Endpoint, poll};
+use crate::cluster::claim::Claimed;
+use crate::cluster::compare::Comparison;
+use crate::cluster::condition::{Answer, judge, unhealthy};
+use crate::cluster::list::Listed;
+use crate::cluster::{Condition, compare};
+use crate::observe::read_material;
+use crate::service::material::Material;
 use futures_util::future::join_all;
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
+use quorate_model::reboot_lock::Held;
 use std::net::IpAddr;
 
 /// The reason why nothing can be asked.

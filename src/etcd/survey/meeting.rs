@@ -1,13 +1,13 @@
 //! Meeting the other masters' etcd with a certificate: whether it accepts that one, and of which CA its own is.
 
-use crate::etcd::Desired;
-use crate::etcd::client::probe;
-use crate::etcd::service::material::Material;
-use crate::foreign;
-use crate::ident::NodeName;
-use crate::pki::Met;
-use crate::pki::bundle::{self, Bundle};
+use crate::Desired;
+use crate::client::probe;
+use crate::service::material::Material;
 use futures_util::future::join_all;
+use quorate_base::ident::NodeName;
+use quorate_base::sanitize;
+use quorate_model::pki::bundle::Bundle;
+use quorate_model::pki::{Met, bundle};
 use std::collections::BTreeMap;
 
 /// Asks all at once, each with the deadlines of [`probe`].
@@ -28,7 +28,7 @@ pub async fn meet(desired: &Desired, shown: &Bundle) -> BTreeMap<NodeName, Met> 
             });
             let met = match issuer {
                 Ok(shows) => Met::Accepts { shows },
-                Err(why) => Met::Not { why: foreign::line(&why) },
+                Err(why) => Met::Not { why: sanitize::line(&why) },
             };
             (name.clone(), met)
         }

@@ -6,18 +6,17 @@ pub mod summary;
 
 pub use summary::unasked;
 
-use super::care::daily;
-use super::client::Endpoint;
-use super::client::{poll, probe};
+use super::client::{Endpoint, poll, probe};
 use super::cluster::list::Listed;
 use super::cluster::{Outlook, View};
 use super::local::highwater::Mark;
 use super::local::highwater::seal::Secret;
 use super::service::material::Material;
 use super::{Desired, LocalStatus, Observed};
-use crate::etcd::client::network::Network;
-use crate::ident::NodeName;
+use crate::client::network::Network;
+use crate::upkeep::daily;
 use futures_util::future::join_all;
+use quorate_base::ident::NodeName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use summary::{Answers, Summary, summarise};

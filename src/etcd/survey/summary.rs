@@ -1,19 +1,19 @@
 //! The words of `quorate status` about etcd: members, roles, health, quorum.
 
-use crate::code::Code;
-use crate::etcd::cluster::advice::Advice;
-use crate::etcd::cluster::alarm::Alarm;
-use crate::etcd::cluster::compare::Comparison;
-use crate::etcd::cluster::condition::{Answer, judge};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, Evidence, View, evidence};
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::measure::{self, Measured};
-use crate::etcd::service::version;
-use crate::etcd::{DataDirectory, Desired, LocalStatus, Observed, Role, peer_url};
-use crate::ident::NodeName;
-use crate::manifest::EtcdPhase;
-use crate::turn::{Held as TurnHeld, Released};
+use crate::cluster::advice::Advice;
+use crate::cluster::alarm::Alarm;
+use crate::cluster::compare::Comparison;
+use crate::cluster::condition::{Answer, judge};
+use crate::cluster::list::Listed;
+use crate::cluster::{Condition, Evidence, View, evidence};
+use crate::marker::{Held, Marker};
+use crate::measure::Measured;
+use crate::service::version;
+use crate::{DataDirectory, Desired, LocalStatus, Observed, Role, measure, peer_url};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::EtcdPhase;
+use quorate_model::reboot_lock::{Held as TurnHeld, Released};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -52,12 +52,7 @@ pub struct MemberSummary {
 
 impl MemberSummary {
     /// Returns the line of a member that was asked. `entry` is its place in `view`.
-    pub(crate) fn judged(
-        name: String,
-        view: Option<&View>,
-        entry: Option<&Listed>,
-        answer: &Result<Answer, String>,
-    ) -> Self {
+    pub fn judged(name: String, view: Option<&View>, entry: Option<&Listed>, answer: &Result<Answer, String>) -> Self {
         let said = answer.as_ref().ok().map(|answer| &answer.status);
         let leads = view.zip(entry).is_some_and(|(view, entry)| entry.id == view.leader);
         Self {
@@ -288,10 +283,10 @@ fn own_cluster(seen: &Observed) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::Local;
-    use crate::etcd::cluster::PeerSeen;
-    use crate::etcd::cluster::condition::Read;
-    use crate::etcd::plan::tests::{ETCD, answers, desired, formed, fresh, healthy, name};
+    use crate::Local;
+    use crate::cluster::PeerSeen;
+    use crate::cluster::condition::Read;
+    use crate::plan::tests::{ETCD, answers, desired, formed, fresh, healthy, name};
 
     fn said(status: LocalStatus) -> Result<Answer, String> {
         Ok(Answer { status, members: None, read: Read::Current })

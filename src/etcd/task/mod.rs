@@ -10,9 +10,9 @@ pub mod patience;
 use super::client::network::Network;
 use super::client::{ClientError, Endpoint};
 use super::{Desired, EtcdError};
-use crate::paths::Paths;
 use node::Node;
 use patience::Patience;
+use quorate_base::paths::Paths;
 use std::time::Duration;
 use tokio::time::Instant;
 

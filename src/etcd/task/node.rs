@@ -1,13 +1,13 @@
 //! The part of this host that drivers use between two calls to etcd: marker, clock and random numbers.
 
-use crate::etcd::client::Endpoint;
-use crate::etcd::marker::formers::Formers;
-use crate::etcd::marker::round::Nonce;
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::{DataDirectory, EtcdError};
-use crate::ident::ClusterId;
-use crate::manifest::EtcdPhase;
+use crate::client::Endpoint;
+use crate::marker::formers::Formers;
+use crate::marker::round::Nonce;
+use crate::marker::{Held, Marker};
+use crate::{DataDirectory, EtcdError};
 use async_trait::async_trait;
+use quorate_base::ident::ClusterId;
+use quorate_model::manifest::EtcdPhase;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -1,13 +1,13 @@
 //! Taking and giving back the claim: the lock on the member list first, then everything is looked at anew.
 
 use super::{may_begin, rest};
-use crate::etcd::change::{Facts, successor};
-use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::claim::Claim;
-use crate::etcd::task::Task;
-use crate::etcd::task::patience::Patience;
-use crate::etcd::{CareStep, EtcdError};
-use crate::ident::NodeName;
+use crate::change::{Facts, successor};
+use crate::client::{ClientError, Endpoint, poll};
+use crate::cluster::claim::Claim;
+use crate::task::Task;
+use crate::task::patience::Patience;
+use crate::{CareStep, EtcdError};
+use quorate_base::ident::NodeName;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -71,7 +71,7 @@ impl Task<'_> {
         &self,
         endpoint: &Endpoint,
         claim: &Claim,
-        lock: &crate::etcd::client::lock::MembersLock,
+        lock: &crate::client::lock::MembersLock,
     ) -> Result<Option<String>, ClientError> {
         let view = endpoint.view().await?;
         let asked = poll::poll(&view, self.network).await;

@@ -2,15 +2,15 @@
 //! out; a master whose own data differs compares once more before it replaces itself ([`super::super::plan`]). etcd's
 //! own check would raise an alarm at which all of etcd refuses everything.
 
-use crate::durable;
-use crate::etcd::client::network::Network;
-use crate::etcd::client::{Endpoint, poll};
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::compare::{Comparison, Hash, MOST_HASHED_BYTES, compare, is_due};
-use crate::etcd::local::boot::boot_s;
-use crate::etcd::{Desired, Observed, Places};
-use crate::ident::NodeName;
+use crate::client::network::Network;
+use crate::client::{Endpoint, poll};
+use crate::cluster::View;
+use crate::cluster::compare::{Comparison, Hash, MOST_HASHED_BYTES, compare, is_due};
+use crate::local::boot::boot_s;
+use crate::{Desired, Observed, Places};
 use futures_util::future::join_all;
+use quorate_base::durable;
+use quorate_base::ident::NodeName;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
@@ -25,7 +25,7 @@ struct Note {
 
 /// Returns what the newest comparison said, made anew when a day has passed; none when there was none in this boot.
 /// `answered` are those masters' members that can be asked.
-pub(in crate::etcd) async fn comparison(
+pub(crate) async fn comparison(
     desired: &Desired,
     seen: &Observed,
     answered: &[(NodeName, Endpoint)],
@@ -46,13 +46,13 @@ pub(in crate::etcd) async fn comparison(
 }
 
 /// Returns what the newest comparison of this boot said, if there was one.
-pub(in crate::etcd) fn noted(places: &Places) -> Option<Comparison> {
+pub(crate) fn noted(places: &Places) -> Option<Comparison> {
     read(&place(places)).map(|note| note.verdict)
 }
 
 /// Returns the members of the list, compared now, which counts as the comparison of the day. Those that cannot be asked
 /// count as members without a hash.
-pub(in crate::etcd) async fn again(places: &Places, view: &View, network: &dyn Network) -> Comparison {
+pub(crate) async fn again(places: &Places, view: &View, network: &dyn Network) -> Comparison {
     let opened = join_all(view.members.iter().filter_map(poll::endpoint_of).map(|(name, address)| async move {
         let endpoint = Endpoint::open(&name, address, network).await.ok()?;
         Some((name, endpoint))

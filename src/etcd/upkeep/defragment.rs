@@ -2,18 +2,18 @@
 //! leader last and as a follower by then, and only where that gives the disk back enough. Pure.
 
 use super::{may_begin, space};
-use crate::code::Code;
-use crate::etcd::change::Facts;
-use crate::etcd::cluster::claim::{Claim, Claimed, Work};
-use crate::etcd::cluster::fit::own;
-use crate::etcd::cluster::{Condition, View};
-use crate::etcd::service::version;
-use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
-use crate::ident::NodeName;
-use crate::manifest::settings::Defragment;
-use crate::plan::Plan;
-use crate::turn::Held;
-use crate::turn::permission::may_change_members;
+use crate::change::Facts;
+use crate::cluster::claim::{Claim, Claimed, Work};
+use crate::cluster::fit::own;
+use crate::cluster::{Condition, View};
+use crate::service::version;
+use crate::{CareStep, Desired, LocalStatus, Observed, Role};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::Plan;
+use quorate_model::manifest::settings::Defragment;
+use quorate_model::reboot_lock::Held;
+use quorate_model::reboot_lock::permission::may_change_members;
 use std::time::Duration;
 
 /// A member that was defragmented is left alone for so long, whatever it says of its size: each time costs it a moment
@@ -33,13 +33,13 @@ pub fn is_worth(status: &LocalStatus, bounds: Defragment) -> bool {
 /// Returns whether this host's own member should be defragmented, by what it says of itself and what is remembered
 /// here.
 pub fn is_due(desired: &Desired, seen: &Observed) -> bool {
-    let etcd::Local::Answers(status) = &seen.local else { return false };
+    let crate::Local::Answers(status) = &seen.local else { return false };
     let rested = seen.defragmented_ago.is_none_or(|ago| ago >= NOT_AGAIN_WITHIN);
     !desired.is_leaving() && rested && is_worth(status, desired.settings.defragment)
 }
 
 /// Returns what is next for a member that runs and votes. Nothing when there is little to gain and it holds no claim.
-pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &View) -> Plan<etcd::Action> {
+pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &View) -> Plan<crate::Action> {
     let mut plan = Plan::default();
     let claim = Claim { holder: desired.me.clone(), work: Work::Defragment };
     let mine = view.claimed.of(&desired.me) == Some(&claim);
@@ -47,7 +47,7 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
         let healthy =
             own(desired, view).and_then(|listed| seen.conditions.get(&listed.id)) == Some(&Condition::Healthy);
         if mine && healthy {
-            plan.step(etcd::Action::Care(CareStep::Give { claim }), "its member is done and healthy");
+            plan.step(crate::Action::Care(CareStep::Give { claim }), "its member is done and healthy");
         } else if mine {
             plan.block(Code::DefragmentPending.waiting(WHAT, "its member is not healthy yet", "it being healthy"));
         }
@@ -75,8 +75,8 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
     }
     let free = status.database_bytes.saturating_sub(status.in_use_bytes) >> 20;
     let why = format!("{free} MiB of its {} MiB are free inside the database", status.database_bytes >> 20);
-    plan.step(etcd::Action::Care(CareStep::Take { claim }), "one master at a time is at work");
-    plan.step(etcd::Action::Care(CareStep::Defragment), why);
+    plan.step(crate::Action::Care(CareStep::Take { claim }), "one master at a time is at work");
+    plan.step(crate::Action::Care(CareStep::Defragment), why);
     plan
 }
 

@@ -20,11 +20,12 @@ pub mod space;
 use super::change::Facts;
 use super::cluster::fit::own;
 use super::cluster::seats;
-use crate::code::Code;
-use crate::plan::Blocked;
-use crate::quorum::membership::Safety;
-use crate::turn::owner::Waiver;
-use crate::turn::permission::{self, Cluster, Wait};
+use quorate_base::code::Code;
+use quorate_base::plan::Blocked;
+use quorate_model::quorum::membership::Safety;
+use quorate_model::reboot_lock::owner::Waiver;
+use quorate_model::reboot_lock::permission;
+use quorate_model::reboot_lock::permission::{Cluster, Wait};
 
 /// All masters are due at once, so none has converged. A cluster of one or two must be able to change its settings.
 const WAIVERS: &[Waiver] = &[Waiver::PeerReports, Waiver::SmallCluster];
@@ -52,4 +53,4 @@ pub fn may_begin(Facts { desired, view, conditions, .. }: Facts<'_>) -> Result<(
 }
 
 #[cfg(test)]
-pub(in crate::etcd) mod tests;
+pub(crate) mod tests;

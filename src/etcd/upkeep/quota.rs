@@ -2,14 +2,14 @@
 //! operator orders these restarts, one at a time, until a quorum has room. The remaining members restart by themselves.
 
 use super::{restart, space};
-use crate::code::Code;
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::fit::{Fit, fit};
-use crate::etcd::service::settings::quota_bytes;
-use crate::etcd::{Action, CareStep, Desired, Local, LocalStatus, Observed, Role};
-use crate::plan::Plan;
-use crate::quorum::quorum;
-use crate::turn::permission::may_change_members;
+use crate::cluster::View;
+use crate::cluster::fit::{Fit, fit};
+use crate::service::settings::quota_bytes;
+use crate::{Action, CareStep, Desired, Local, LocalStatus, Observed, Role};
+use quorate_base::code::Code;
+use quorate_base::plan::Plan;
+use quorate_model::quorum::quorum;
+use quorate_model::reboot_lock::permission::may_change_members;
 
 const REMEDY: &str =
     "'quorate apply --key KEY' on the workstation, or 'quorate etcd raise-quota' on each master in turn";

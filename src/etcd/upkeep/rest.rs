@@ -1,9 +1,9 @@
 //! The time of the last defragmentation of this host's member, on the clock of this boot. Under /run: a reboot forgets
 //! it, and one time too many does no harm.
 
-use crate::durable;
-use crate::etcd::local::boot::boot_s;
-use crate::paths::Paths;
+use crate::local::boot::boot_s;
+use quorate_base::durable;
+use quorate_base::paths::Paths;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(super) fn note(paths: &Paths) {
 }
 
 /// Returns how long ago that was; none when it was not at all.
-pub(in crate::etcd) fn ago(paths: &Paths) -> Option<Duration> {
+pub(crate) fn ago(paths: &Paths) -> Option<Duration> {
     let noted_s: u64 = std::fs::read_to_string(place(paths)).ok()?.parse().ok()?;
     Some(Duration::from_secs(boot_s().saturating_sub(noted_s)))
 }

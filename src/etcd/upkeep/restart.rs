@@ -2,16 +2,16 @@
 //! them healthy before and between. Pure.
 
 use super::may_begin;
-use crate::code::Code;
-use crate::etcd::change::{Facts, successor};
-use crate::etcd::cluster::claim::{Claim, Work};
-use crate::etcd::cluster::fit::own;
-use crate::etcd::cluster::{Condition, View};
-use crate::etcd::service::settings::{quota_bytes, record};
-use crate::etcd::{self, CareStep, Desired, Observed};
-use crate::manifest::scalar::Size;
-use crate::plan::Plan;
-use crate::systemd::{Unit, UnitAction, Verb};
+use crate::change::{Facts, successor};
+use crate::cluster::claim::{Claim, Work};
+use crate::cluster::fit::own;
+use crate::cluster::{Condition, View};
+use crate::service::settings::{quota_bytes, record};
+use crate::{CareStep, Desired, Observed};
+use quorate_base::code::Code;
+use quorate_base::plan::Plan;
+use quorate_model::manifest::scalar::Size;
+use quorate_system::systemd::{Unit, UnitAction, Verb};
 use std::time::Duration;
 
 /// Returns whether the running member was started with other settings than the manifest names, or it is not known with
@@ -22,7 +22,7 @@ pub fn is_due(desired: &Desired, seen: &Observed) -> bool {
 }
 
 /// Returns what is next for a member that runs and votes. Nothing when its settings are right and it holds no claim.
-pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Action> {
+pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<crate::Action> {
     let mut plan = Plan::default();
     let claim = Claim { holder: desired.me.clone(), work: Work::Restart };
     let mine = view.claimed.of(&desired.me) == Some(&claim);
@@ -32,7 +32,7 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
             let own = own(desired, view).and_then(|listed| seen.conditions.get(&listed.id));
             match own {
                 Some(Condition::Healthy) => plan.step(
-                    etcd::Action::Care(CareStep::Give { claim }),
+                    crate::Action::Care(CareStep::Give { claim }),
                     "its member runs with the settings of the manifest and is healthy",
                 ),
                 _ => {
@@ -62,7 +62,7 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
         plan.block(Code::RestartPending.waiting(WHAT, why, until));
         return plan;
     }
-    plan.step(etcd::Action::Care(CareStep::Take { claim }), "members restart one at a time");
+    plan.step(crate::Action::Care(CareStep::Take { claim }), "members restart one at a time");
     // That hands leadership on. The others have to follow a member that stays: two that do not reach each other both
     // follow this one, and without it have no quorum. So the next look judges them.
     if own(desired, view).is_some_and(|own| own.id == view.leader && successor(facts, own).is_some()) {
@@ -73,17 +73,17 @@ pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<etcd::Actio
     plan
 }
 
-fn unit(verb: Verb) -> etcd::Action {
-    etcd::Action::Unit(UnitAction { unit: Unit::Etcd, verb })
+fn unit(verb: Verb) -> crate::Action {
+    crate::Action::Unit(UnitAction { unit: Unit::Etcd, verb })
 }
 
-pub(super) fn stop(plan: &mut Plan<etcd::Action>) {
+pub(super) fn stop(plan: &mut Plan<crate::Action>) {
     plan.step(unit(Verb::Stop), WHY);
 }
 
-pub(super) fn start(plan: &mut Plan<etcd::Action>, desired: &Desired, seen: &Observed) {
+pub(super) fn start(plan: &mut Plan<crate::Action>, desired: &Desired, seen: &Observed) {
     plan.step(
-        etcd::Action::Render { file: record(&desired.settings, &seen.places, seen.material.as_ref().ok()) },
+        crate::Action::Render { file: record(&desired.settings, &seen.places, seen.material.as_ref().ok()) },
         "it records the settings that the member runs with",
     );
     plan.step(unit(Verb::Start), WHY);

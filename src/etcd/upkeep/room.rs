@@ -1,14 +1,13 @@
 //! Making room in a full database: compact, write every database anew, end the alarm; or say what fills it.
 
 use super::space::{self, behind, compacted_up_to, has_room, largest, order, prefix_of};
-use crate::etcd::EtcdError;
-use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::View;
-use crate::etcd::local::storage;
-use crate::etcd::service::settings::quota_bytes;
-use crate::etcd::task::PAUSE;
-use crate::etcd::task::Task;
-use crate::foreign;
+use crate::EtcdError;
+use crate::client::{ClientError, Endpoint, poll};
+use crate::cluster::View;
+use crate::local::storage;
+use crate::service::settings::quota_bytes;
+use crate::task::{PAUSE, Task};
+use quorate_base::sanitize;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -104,7 +103,7 @@ pub async fn prefixes(endpoint: &Endpoint) -> Result<Vec<(String, u64)>, ClientE
     let mut from = vec![0];
     while let Some(key) = endpoint.key_from(&from).await? {
         let prefix = prefix_of(&key);
-        counts.push((foreign::line(&String::from_utf8_lossy(prefix)), endpoint.keys(prefix, 0).await?.count));
+        counts.push((sanitize::line(&String::from_utf8_lossy(prefix)), endpoint.keys(prefix, 0).await?.count));
         match behind(prefix) {
             Some(next) if counts.len() < MOST_PREFIXES => from = next,
             _ => break,

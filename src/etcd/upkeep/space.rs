@@ -2,15 +2,15 @@
 //! does it for all. Nothing can be claimed meanwhile, for a claim is a write; the lowest-named master that serves is
 //! known to all. Pure.
 
-use crate::code::Code;
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::alarm::{Alarm, Kind};
-use crate::etcd::cluster::fit::{Fit, fit};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::{self, CareStep, Desired, LocalStatus, Observed, Role};
-use crate::ident::NodeName;
-use crate::manifest::scalar::Size;
-use crate::plan::Plan;
+use crate::cluster::View;
+use crate::cluster::alarm::{Alarm, Kind};
+use crate::cluster::fit::{Fit, fit};
+use crate::cluster::list::Listed;
+use crate::{CareStep, Desired, LocalStatus, Observed, Role};
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::Plan;
+use quorate_model::manifest::scalar::Size;
 use std::collections::BTreeSet;
 
 /// Revisions that a compaction leaves: a watch that is this little behind goes on, and one that is further behind
@@ -26,14 +26,14 @@ pub fn full(status: &LocalStatus) -> Vec<Alarm> {
 }
 
 /// Returns what is next while the database of some member is full.
-pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> Plan<etcd::Action> {
+pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> Plan<crate::Action> {
     let mut plan = Plan::default();
     let (what, _) = alarm.in_words(Some(view));
     // A member keeps voting while it is defragmented, and writes are refused anyway, so a dead master is no obstacle.
     match actor(desired, order(view, &seen.serving).into_iter()) {
         Some(actor) if actor == desired.me => {
             let why = format!("{what}; what a compaction frees is given back to the disk");
-            plan.step(etcd::Action::Care(CareStep::MakeRoom { margin: MARGIN_REVISIONS }), why);
+            plan.step(crate::Action::Care(CareStep::MakeRoom { margin: MARGIN_REVISIONS }), why);
         }
         Some(actor) => plan.block(Code::DatabaseFull.waiting(WHAT, what, format!("{actor} making room"))),
         None => plan.block(Code::DatabaseFull.waiting(WHAT, what, "a member that the manifest names answering")),
@@ -120,22 +120,22 @@ pub(super) const WHAT: &str = "the database of etcd is full";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::Local;
-    use crate::etcd::cluster::Condition;
-    use crate::etcd::plan::tests::{answers, desired, healthy, name, outline, view, voter};
+    use crate::Local;
+    use crate::cluster::Condition;
+    use crate::plan::tests::{answers, desired, healthy, name, outline, view, voter};
 
     fn full(me: u8) -> (Desired, Observed) {
         let Local::Answers(status) = answers(Role::Voter) else { panic!() };
         let alarms = vec!["memberID:2 alarm:NOSPACE".to_owned()];
         let local = Local::Answers(LocalStatus { member: me.into(), alarms, ..status });
-        let held = crate::etcd::marker::Held::Marker(crate::etcd::marker::Marker::Formed {
+        let held = crate::marker::Held::Marker(crate::marker::Marker::Formed {
             cluster: desired().cluster,
-            etcd: crate::etcd::plan::tests::ETCD,
+            etcd: crate::plan::tests::ETCD,
             member: me.into(),
         });
         let conditions = [1, 3].map(|id| (id, Condition::Healthy)).into();
         let seen = Observed { local, held, conditions, serving: [1, 2, 3].into(), ..healthy() };
-        (Desired { me: name(me), address: crate::etcd::plan::tests::address(me), ..desired() }, seen)
+        (Desired { me: name(me), address: crate::plan::tests::address(me), ..desired() }, seen)
     }
 
     #[test]

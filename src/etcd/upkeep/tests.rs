@@ -1,15 +1,13 @@
 use super::*;
-use crate::etcd::Role;
-use crate::etcd::cluster::Condition;
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::claim::{Claim, Claimed, Work};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::plan::tests::{address, answers, desired, healthy, name, outline, unstarted, view, voter};
-use crate::etcd::{Desired, Local, LocalStatus, Observed};
-use crate::ident::Generation;
-use crate::manifest::scalar::Size;
-use crate::manifest::settings::EtcdSettings;
-use crate::plan::Hold;
+use crate::cluster::claim::{Claim, Claimed, Work};
+use crate::cluster::list::Listed;
+use crate::cluster::{Condition, View};
+use crate::plan::tests::{address, answers, desired, healthy, name, outline, unstarted, view, voter};
+use crate::{Desired, Local, LocalStatus, Observed, Role};
+use quorate_base::ident::Generation;
+use quorate_base::plan::Hold;
+use quorate_model::manifest::scalar::Size;
+use quorate_model::manifest::settings::EtcdSettings;
 use std::time::Duration;
 
 fn claimed(number: u8) -> Claimed {
@@ -27,7 +25,7 @@ fn changed() -> Desired {
 }
 
 /// Returns m3 as it should be, but for the settings of [`changed`]; the environment is there already.
-pub(in crate::etcd) fn behind() -> Observed {
+pub(crate) fn behind() -> Observed {
     let conditions = [1, 2, 3].map(|id| (id, Condition::Healthy)).into();
     Observed { conditions, view: of(Claimed::Free), ..healthy() }
 }
@@ -74,7 +72,7 @@ fn other_settings_restart_the_member_with_the_claim_and_only_while_everybody_is_
 
 #[test]
 fn no_work_on_a_member_begins_while_another_master_is_away_on_purpose() {
-    use crate::turn::{BootId, Held, Purpose, Turn};
+    use quorate_model::reboot_lock::{BootId, Held, Purpose, Turn};
     let of = |holder: u8| {
         let boot = BootId::read(&"0".repeat(32)).unwrap();
         let (reason, since) = (String::new(), "2026-01-01T00:00:00Z".parse().unwrap());
@@ -130,12 +128,12 @@ fn a_member_that_is_back_and_healthy_gives_the_claim_back() {
 
 #[test]
 fn a_member_that_starts_anyway_takes_the_new_settings_with_it() {
-    use crate::systemd::UnitState;
+    use quorate_system::systemd::UnitState;
     for unit in [UnitState::Inactive, UnitState::Failed { result: "exit-code".into(), status: None }] {
-        let seen = Observed { unit, local: crate::etcd::Local::Silent { why: "down".into() }, view: None, ..behind() };
+        let seen = Observed { unit, local: crate::Local::Silent { why: "down".into() }, view: None, ..behind() };
         assert_eq!(outline(&changed(), &seen), "env start");
-        let notes = |step: &crate::plan::Step<_>| matches!(&step.action, crate::etcd::Action::Render { file } if file.path.ends_with("settings"));
-        assert!(crate::etcd::plan::plan(&changed(), &seen).steps.iter().any(notes), "what it runs with from now on");
+        let notes = |step: &quorate_base::plan::Step<_>| matches!(&step.action, crate::Action::Render { file } if file.path.ends_with("settings"));
+        assert!(crate::plan::plan(&changed(), &seen).steps.iter().any(notes), "what it runs with from now on");
     }
     let starting = Observed { unit: UnitState::Changing, view: None, ..behind() };
     assert_eq!(outline(&changed(), &starting), "env WAIT", "the note is about the process that starts");
@@ -152,7 +150,7 @@ fn a_member_above_its_old_quota_restarts_without_a_claim_only_if_a_quorum_has_ro
     };
     assert!(outline(&raised, &seen(1 << 29)).contains("take stop"));
     assert!(!outline(&raised, &seen(1 << 30)).contains("take"));
-    assert_eq!(crate::etcd::plan::plan(&raised, &seen(1 << 30)).blocked[0].code, crate::code::Code::QuotaNeedsRestart);
+    assert_eq!(crate::plan::plan(&raised, &seen(1 << 30)).blocked[0].code, quorate_base::code::Code::QuotaNeedsRestart);
     let beside = |roomy: &[u64], claim| {
         outline(&raised, &Observed { roomy: roomy.iter().copied().collect(), view: of(claim), ..seen(1 << 30) })
     };
@@ -175,7 +173,7 @@ fn a_quota_below_what_the_database_has_restarts_nobody() {
     let seen = |database_bytes| Observed { database_bytes: Some(database_bytes), ..behind() };
     assert!(outline(&small, &seen(1 << 29)).contains("take stop"));
     assert_eq!(outline(&small, &seen(3 << 30)), "env REFUSE");
-    let plan = crate::etcd::plan::plan(&small, &seen(3 << 30));
+    let plan = crate::plan::plan(&small, &seen(3 << 30));
     let said = &plan.blocked[0];
     assert_eq!(said.hold, Hold::Refused);
     assert!(said.why.contains("the database has 3GiB, more than the quota of 1GiB"), "{}", said.why);
@@ -268,10 +266,10 @@ fn by_hand_a_member_is_defragmented_only_while_the_others_serve() {
     let lost = LocalStatus { leader: None, ..status };
     let ask = |claimed: &Claimed, leader, second: Option<&LocalStatus>| {
         let members = [("m1", Role::Voter, Some(&serves)), ("m2", Role::Voter, second), ("m4", Role::Learner, None)];
-        defragment::by_hand(&name(1), &crate::turn::Held::Free, claimed, leader, &members)
+        defragment::by_hand(&name(1), &quorate_model::reboot_lock::Held::Free, claimed, leader, &members)
     };
     let beside_a_reboot = |status: &LocalStatus| {
-        let held = crate::turn::Held::By(crate::turn::tests::turn(2, 1));
+        let held = quorate_model::reboot_lock::Held::By(quorate_model::reboot_lock::testing::turn(2, 1));
         defragment::by_hand(&name(1), &held, &Claimed::Free, Some(1), &[("m2", Role::Voter, Some(status))])
     };
     assert!(beside_a_reboot(&serves).unwrap_err().contains("reboot lock"));
@@ -284,7 +282,10 @@ fn by_hand_a_member_is_defragmented_only_while_the_others_serve() {
     assert!(ask(&Claimed::Free, None, Some(&serves)).unwrap_err().contains("quorum"));
     let full = LocalStatus { alarms: vec!["alarm:NOSPACE".into()], ..serves.clone() };
     let beside_dead = [("m1", Role::Voter, Some(&full)), ("m2", Role::Voter, None)];
-    assert_eq!(defragment::by_hand(&name(1), &crate::turn::Held::Free, &claimed(2), Some(1), &beside_dead), Ok(()));
+    assert_eq!(
+        defragment::by_hand(&name(1), &quorate_model::reboot_lock::Held::Free, &claimed(2), Some(1), &beside_dead),
+        Ok(())
+    );
     for silent in [None, Some(&lost)] {
         assert!(ask(&Claimed::Free, Some(1), silent).unwrap_err().starts_with("m2 does not serve"));
     }

@@ -2,9 +2,9 @@
 //! record, so they are a third file in the store, encrypted like the snapshot.
 
 use super::sealed::{self, Key};
-use crate::paths::Paths;
-use crate::trust::store;
+use crate::intake::store;
 use age::x25519::Identity;
+use quorate_base::paths::Paths;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 

@@ -2,10 +2,10 @@
 //! what quorate did not write.
 
 use super::{Record, newest_proven};
-use crate::ident::NodeName;
-use crate::manifest::Keep;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::Keep;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -2,13 +2,13 @@
 //! release copies and expires them with it.
 
 use super::sealed::{self, Key};
-use crate::etcd::client::{ClientError, Endpoint};
-use crate::ident::ClusterId;
-use crate::kubernetes::master::keys::{Scope, collect};
-use crate::kubernetes::{Keys, encryption};
-use crate::paths::Paths;
+use crate::kubernetes::keys::{Scope, collect};
 use age::x25519::Identity;
 use base64ct::{Base64, Encoding};
+use quorate_base::ident::ClusterId;
+use quorate_base::paths::Paths;
+use quorate_etcd::client::{ClientError, Endpoint};
+use quorate_model::kubernetes::{Keys, encryption};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use zeroize::Zeroizing;
@@ -76,5 +76,5 @@ pub(super) async fn missing_key(
         .await?;
     let has =
         |name: &String| keys.iter().flat_map(|keys| keys.files.values()).any(|file| encryption::has_key(file, name));
-    Ok(needed.iter().find(|name| !has(name)).map(|name| crate::foreign::line(name)))
+    Ok(needed.iter().find(|name| !has(name)).map(|name| quorate_base::sanitize::line(name)))
 }

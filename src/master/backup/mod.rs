@@ -15,8 +15,8 @@ pub mod store;
 pub mod take;
 pub mod turn;
 
-use crate::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

@@ -4,9 +4,9 @@
 //! a cross-check against the member. They are read before the snapshot, so no later compaction affects them.
 
 use super::Proven;
-use crate::etcd::cluster::compare::Hash;
-use crate::ident::Digest;
 use jiff::Timestamp;
+use quorate_base::ident::Digest;
+use quorate_etcd::cluster::compare::Hash;
 
 /// The snapshot as it was taken.
 #[derive(Debug, Clone, PartialEq, Eq)]

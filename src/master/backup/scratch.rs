@@ -4,10 +4,10 @@
 //! data with it.
 
 use super::{paced, proof};
-use crate::etcd::client::{ClientError, Endpoint};
-use crate::etcd::cluster::compare::Hash;
-use crate::foreign;
-use crate::ident::Digest;
+use quorate_base::ident::Digest;
+use quorate_base::sanitize;
+use quorate_etcd::client::{ClientError, Endpoint};
+use quorate_etcd::cluster::compare::Hash;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -170,7 +170,7 @@ impl Scratch {
 
     fn last_logged(&self) -> String {
         let said = fs::read_to_string(self.place.join(LOG)).unwrap_or_default();
-        foreign::line(said.lines().last().unwrap_or("it says nothing"))
+        sanitize::line(said.lines().last().unwrap_or("it says nothing"))
     }
 
     #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd on what was restored")]

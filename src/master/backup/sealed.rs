@@ -3,18 +3,16 @@
 //! Each master has a key of its own beside the place of its node key, and every backup that it takes is encrypted to it
 //! as well: so it can read back and restore what it wrote. It opens no backup of another master.
 
-use crate::durable::{self, DurableError};
-use crate::hashing::Hasher;
-use crate::ident::Digest;
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::systemd::credentials::CredentialError;
-use crate::systemd::secrets;
 use age::secrecy::{ExposeSecret, SecretString};
-use age::ssh;
-use age::x25519;
-use age::{Decryptor, Encryptor, Identity, Recipient};
-use quorate_base::warning;
+use age::{Decryptor, Encryptor, Identity, Recipient, ssh, x25519};
+use quorate_base::durable::DurableError;
+use quorate_base::hashing::Hasher;
+use quorate_base::ident::Digest;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, warning};
+use quorate_system::systemd::credentials::CredentialError;
+use quorate_system::systemd::secrets;
 use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
@@ -163,7 +161,7 @@ impl Key {
     /// It cannot be read, or is none that can be used, or the passphrase is not its own.
     pub fn read(path: &Path, mut ask: impl FnMut() -> io::Result<String>) -> Result<Self, SealError> {
         let unusable = |why: String| SealError::Key { path: path.to_owned(), why };
-        let bytes = crate::limited::read(path, MOST_KEY_BYTES).map_err(|error| unusable(error.to_string()))?;
+        let bytes = quorate_base::limited::read(path, MOST_KEY_BYTES).map_err(|error| unusable(error.to_string()))?;
         let text = Zeroizing::new(String::from_utf8_lossy(&Zeroizing::new(bytes)).replace('\u{feff}', ""));
         let mut keys: Vec<Box<dyn Identity>> = Vec::new();
         let mut why = "it holds none in UTF-8; give the private key, not the '.pub' beside it".to_owned();

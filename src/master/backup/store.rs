@@ -9,13 +9,13 @@ pub mod fault;
 mod transport;
 
 use super::{Record, context, paced};
-use crate::ident::{ClusterId, Digest, NodeName};
-use crate::manifest::Store as Place;
-use crate::paths::Paths;
 use bucket::{Access, Bucket};
 use directory::{Directory, DirectoryError};
 use fault::BucketError;
 use jiff::Timestamp;
+use quorate_base::ident::{ClusterId, Digest, NodeName};
+use quorate_base::paths::Paths;
+use quorate_model::manifest::Store as Place;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
@@ -112,7 +112,11 @@ impl Store {
     ///
     /// # Errors
     /// No CA vouches for the server.
-    pub fn in_bucket(place: &crate::manifest::Bucket, cluster: &ClusterId, access: Access) -> Result<Self, StoreError> {
+    pub fn in_bucket(
+        place: &quorate_model::manifest::Bucket,
+        cluster: &ClusterId,
+        access: Access,
+    ) -> Result<Self, StoreError> {
         let bucket = Bucket::open(place, &folder(cluster), access)?;
         Ok(Self { cluster: cluster.clone(), files: Files::Bucket(Box::new(bucket)) })
     }
@@ -146,7 +150,7 @@ impl Store {
         for stem in stems(&self.names().await?) {
             match self.read(&stem).await? {
                 Ok(record) => records.extend(record),
-                Err(why) => unreadable.push(Unreadable { stem: crate::foreign::line(&stem), why }),
+                Err(why) => unreadable.push(Unreadable { stem: quorate_base::sanitize::line(&stem), why }),
             }
         }
         records.sort_by_key(|record| record.taken_at);
@@ -174,10 +178,10 @@ impl Store {
     async fn read(&self, stem: &str) -> Result<Result<Option<Record>, String>, StoreError> {
         let name = format!("{stem}{RECORD}");
         let bytes = self.read_file(&name, MOST_RECORD_BYTES).await?;
-        let decode = |bytes: Vec<u8>| match crate::record::read::<Record>(&bytes) {
+        let decode = |bytes: Vec<u8>| match quorate_base::record::read::<Record>(&bytes) {
             Ok(record) if record.cluster == self.cluster && record.stem() == stem => Ok(record),
             Ok(_) => Err("it describes another backup".into()),
-            Err(error) => Err(crate::foreign::line(&error.to_string())),
+            Err(error) => Err(quorate_base::sanitize::line(&error.to_string())),
         };
         Ok(bytes.and_then(|bytes| bytes.map(decode).transpose()))
     }

@@ -7,21 +7,22 @@ use super::sealed::{self, Hashing, Key, SealError};
 use super::store::{Store, StoreError};
 use super::turn::{Due, Seat, Turn, turn};
 use super::{Newest, Proven, Record, SCHEMA, State, Trouble, keep};
-use crate::durable::{self, DurableError};
-use crate::etcd::client::ClientError;
-use crate::etcd::cluster::Condition;
-use crate::etcd::cluster::compare::MOST_HASHED_BYTES;
-use crate::etcd::local::programs;
-use crate::etcd::recovery::snapshot::{self, Checked};
-use crate::etcd::survey::inspect::{InspectError, Inspector, Look};
-use crate::etcd::{EtcdError, Role};
-use crate::foreign;
-use crate::journal::chain;
-use crate::manifest::{Backup, Manifest};
-use crate::paths::Paths;
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::statvfs::statvfs;
+use quorate_base::durable::DurableError;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, sanitize};
+use quorate_etcd::client::ClientError;
+use quorate_etcd::cluster::Condition;
+use quorate_etcd::cluster::compare::MOST_HASHED_BYTES;
+use quorate_etcd::local::programs;
+use quorate_etcd::recovery::snapshot;
+use quorate_etcd::recovery::snapshot::Checked;
+use quorate_etcd::survey::inspect::{InspectError, Inspector, Look};
+use quorate_etcd::{EtcdError, Role};
+use quorate_model::manifest::{Backup, Manifest};
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -168,7 +169,7 @@ impl Taker<'_> {
             not_before: None,
         };
         if let Err(error) = self.act(&mut looked).await {
-            let what = foreign::line(&chain(&error));
+            let what = sanitize::line(&chain(&error));
             // During a pause, status goes on showing why the last attempt failed.
             let cause = same.and_then(|before| before.trouble).filter(|_| matches!(error, TakeError::Paused(_)));
             looked.state.trouble = cause.or(Some(Trouble { what, remedy: error.remedy() }));
@@ -282,7 +283,7 @@ impl Taker<'_> {
             quorate_base::warnln!("warning: this backup lacks the manifest and the history: {error}");
             None
         });
-        record.context = context.as_deref().map(crate::ident::Digest::of);
+        record.context = context.as_deref().map(quorate_base::ident::Digest::of);
         let taken = Taken { snapshot: record.snapshot, revisions: (before, inspector.own.revision().await?), held };
         // Retention only removes files that have a record. If this run dies, the next one supplies it.
         durable::replace(&self.paths.backup_pending(), &serde_json::to_vec(&record).unwrap_or_default(), 0o600, None)?;
@@ -353,7 +354,7 @@ impl Taker<'_> {
     }
 
     fn record(&self, inspector: &Inspector, found: &Look) -> Record {
-        let nothing = crate::ident::Digest::of(b"");
+        let nothing = quorate_base::ident::Digest::of(b"");
         let mut members: Vec<String> = found.members.iter().map(|member| member.listed.name.clone()).collect();
         members.sort();
         Record {
@@ -407,7 +408,7 @@ fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
 
 fn seats(look: &Look, manifest: &Manifest) -> Vec<Seat> {
     let Ok(leader) = look.leader else { return Vec::new() };
-    let seat = |found: &crate::etcd::survey::inspect::Found| Seat {
+    let seat = |found: &quorate_etcd::survey::inspect::Found| Seat {
         name: found.listed.name.clone(),
         serves: found.listed.role == Role::Voter && found.condition == Condition::Healthy,
         leads: found.listed.id == leader,

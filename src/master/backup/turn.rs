@@ -6,8 +6,8 @@
 //! whose
 //! store is away does not keep the cluster from a backup. Two that act at once write two backups.
 
-use crate::ident::NodeName;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::NodeName;
 use std::time::Duration;
 
 /// A member as it was found.

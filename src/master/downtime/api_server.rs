@@ -3,11 +3,10 @@
 //! On SIGTERM an API server removes itself from the `kubernetes` Service, for which it needs etcd. Without that, pods
 //! would be sent to this master until its lease had expired, and would keep their connections for longer.
 
-use crate::kubernetes::master::api_server;
-use crate::kubernetes::relief;
-use crate::kubernetes::{Error, Result};
-use crate::paths::Paths;
+use crate::kubernetes::api_server;
 use crate::process::{self, Process};
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::{Error, Result, relief};
 use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -86,7 +85,7 @@ pub async fn restore(paths: &Paths, address: IpAddr) -> Result {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kubernetes::presence::Presence;
+    use quorate_model::kubernetes::presence::Presence;
     use quorate_testkit::server::{Answer, Server};
     use relief::Server::{Ready, Slow, Unreachable, Unready};
     use std::net::{Ipv4Addr, TcpListener};
@@ -107,7 +106,7 @@ mod tests {
         let pod = format!("spec: {{ containers: [{{ livenessProbe: {{ httpGet: {{ port: {port} }} }} }}] }}");
         let manifests = paths.kubernetes().join("manifests");
         std::fs::create_dir_all(&manifests).unwrap();
-        std::fs::write(manifests.join("kube-apiserver.yaml"), crate::kubernetes::presence::stop(&pod).unwrap())
+        std::fs::write(manifests.join("kube-apiserver.yaml"), quorate_model::kubernetes::presence::stop(&pod).unwrap())
             .unwrap();
         (root, paths)
     }

@@ -2,16 +2,16 @@
 
 use super::Absence;
 use super::host::Host;
-use crate::etcd::change;
-use crate::etcd::client::away::TurnRead;
-use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::claim::{Claim, Work};
-use crate::etcd::cluster::fit::own;
-use crate::etcd::cluster::{Outlook, View};
-use crate::ident::NodeName;
-use crate::quorum::membership::Safety;
-use crate::turn::permission::{Cluster, Facts, Taking, may_take, passes};
-use crate::turn::{Held, Purpose, Turn};
+use quorate_base::ident::NodeName;
+use quorate_etcd::change;
+use quorate_etcd::client::away::TurnRead;
+use quorate_etcd::client::{ClientError, Endpoint, poll};
+use quorate_etcd::cluster::claim::{Claim, Work};
+use quorate_etcd::cluster::fit::own;
+use quorate_etcd::cluster::{Outlook, View};
+use quorate_model::quorum::membership::Safety;
+use quorate_model::reboot_lock::permission::{Cluster, Facts, Taking, may_take, passes};
+use quorate_model::reboot_lock::{Held, Purpose, Turn};
 
 /// A request for the reboot lock.
 pub(super) struct Request<'a> {

@@ -4,12 +4,12 @@ use super::Absence;
 use super::control_plane::TIMER_PATIENCE;
 use super::host::Host;
 use super::relief::{Job, Locking};
-use crate::kubernetes::change::Edit;
-use crate::kubernetes::master::Kubeadm;
-use crate::kubernetes::relief::{Server, Stop};
-use crate::kubernetes::state::Urgency;
-use crate::kubernetes::{Error, Result, Work};
-use crate::turn::Owner;
+use crate::kubernetes::Kubeadm;
+use quorate_model::kubernetes::change::Edit;
+use quorate_model::kubernetes::relief::{Server, Stop};
+use quorate_model::kubernetes::state::Urgency;
+use quorate_model::kubernetes::{Error, Result, Work};
+use quorate_model::reboot_lock::Owner;
 use std::time::Duration;
 
 const OWNER: Owner = Owner::KubernetesConfiguration;

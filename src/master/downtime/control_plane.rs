@@ -3,11 +3,11 @@
 use super::Absence;
 use super::host::Host;
 use super::relief::{Job, Locking};
-use crate::kubernetes::master::Kubeadm;
-use crate::kubernetes::relief::Stop;
-use crate::kubernetes::state::Urgency;
-use crate::kubernetes::{Error, Result, Upgrade, Work};
-use crate::turn::Owner;
+use crate::kubernetes::Kubeadm;
+use quorate_model::kubernetes::relief::Stop;
+use quorate_model::kubernetes::state::Urgency;
+use quorate_model::kubernetes::{Error, Result, Upgrade, Work};
+use quorate_model::reboot_lock::Owner;
 use std::time::Duration;
 
 const RENEWAL: &str = "certificate renewal";

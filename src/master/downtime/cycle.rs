@@ -16,12 +16,12 @@
 use super::cluster::{Grant, Request};
 use super::host::Host;
 use super::{Absence, AbsenceError, Asked};
-use crate::etcd::client::ClientError;
-use crate::etcd::cluster::claim::Work;
-use crate::quorum::membership::Safety;
-use crate::turn::owner::Waiver;
-use crate::turn::permission::{Facts, hands_on, last_server, may_ask, may_stop, unattended};
-use crate::turn::{Held, Maintenance, Owner, Turn};
+use quorate_etcd::client::ClientError;
+use quorate_etcd::cluster::claim::Work;
+use quorate_model::quorum::membership::Safety;
+use quorate_model::reboot_lock::owner::Waiver;
+use quorate_model::reboot_lock::permission::{Facts, hands_on, last_server, may_ask, may_stop, unattended};
+use quorate_model::reboot_lock::{Held, Maintenance, Owner, Turn};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 

@@ -1,23 +1,23 @@
 //! The facts that the turn is judged by, made of what was read: the words of `etcd` and `status` in those of `turn`.
 //! Pure.
 
-use crate::etcd;
-use crate::etcd::change::MEMBER_LIST;
-use crate::etcd::change::watch::LAG_ENTRIES;
-use crate::etcd::cluster::fit::own;
-use crate::etcd::cluster::seats::{self, entry, seat, unhealthy};
-use crate::etcd::cluster::{Outlook, View};
-use crate::ident::NodeName;
-use crate::manifest::EtcdPhase;
-use crate::plan::{Blocked, Hold};
 use crate::status::findings::ails;
 use crate::status::notice::Notice;
 use crate::status::{Phase, Status, VrrpRole};
-use crate::turn::permission::{Cluster, Facts, List, Told};
-use crate::turn::proof::Here;
-use crate::turn::roll::{self, Place};
-use crate::turn::{BootId, Held};
 use jiff::Timestamp;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::{Blocked, Hold};
+use quorate_etcd as etcd;
+use quorate_etcd::change::MEMBER_LIST;
+use quorate_etcd::change::watch::LAG_ENTRIES;
+use quorate_etcd::cluster::fit::own;
+use quorate_etcd::cluster::seats::{entry, seat, unhealthy};
+use quorate_etcd::cluster::{Outlook, View, seats};
+use quorate_model::manifest::EtcdPhase;
+use quorate_model::reboot_lock::permission::{Cluster, Facts, List, Told};
+use quorate_model::reboot_lock::proof::Here;
+use quorate_model::reboot_lock::rollout::Place;
+use quorate_model::reboot_lock::{BootId, Held, rollout};
 
 /// Returns what `may_go` decides by: `outlook`, or why there is none; `formed` is what this host's own marker says.
 pub fn facts(desired: &etcd::Desired, outlook: Result<&Outlook, String>, formed: bool) -> Facts {
@@ -90,7 +90,7 @@ pub struct Places {
     /// This master's.
     pub own: Place,
     /// The others, in the order of the manifest.
-    pub peers: Vec<roll::Peer>,
+    pub peers: Vec<rollout::Peer>,
 }
 
 /// Returns what the roll of an image decides by; `status` is the account of the last run here.
@@ -106,7 +106,7 @@ pub fn places(desired: &etcd::Desired, outlook: &Outlook, status: &Status) -> Pl
     let peer = |name: &NodeName| {
         let notice = notice(outlook, name);
         let role = notice.as_ref().map(|notice| notice.vrrp);
-        roll::Peer { name: name.clone(), place: place(name, role), told: notice.and_then(|notice| notice.image) }
+        rollout::Peer { name: name.clone(), place: place(name, role), told: notice.and_then(|notice| notice.image) }
     };
     let own = status.masters.iter().find(|master| master.name == desired.me).map(|master| master.vrrp);
     Places { own: place(&desired.me, own), peers: desired.peers().map(|(name, _)| peer(name)).collect() }

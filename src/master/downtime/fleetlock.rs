@@ -1,19 +1,19 @@
-//! One FleetLock request on one connection (`turn/fleetlock`): reads it within bounds, and answers for this host.
+//! One FleetLock request on one connection (`model/reboot_lock/fleetlock`): reads it within bounds, and answers for this host.
 
 use super::host::Host;
 use super::inhibitor::let_pass;
 use super::{Absence, AbsenceError, Asked};
-use crate::lock::LockError;
 use crate::status::Status;
-use crate::systemd::bus::Bus;
-use crate::turn::Owner;
-use crate::turn::fleetlock::{Answer, Ask, BODY_LIMIT_BYTES, Client, HEADER, Head, ask, client, ruled};
-use crate::turn::proof::Over;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::fleetlock::{Answer, Ask, BODY_LIMIT_BYTES, Client, HEADER, Head, ask, client, ruled};
+use quorate_model::reboot_lock::proof::Over;
+use quorate_system::run_lock::LockError;
+use quorate_system::systemd::bus::Bus;
 use std::cell::Cell;
 use std::convert::Infallible;
 use std::time::Duration;

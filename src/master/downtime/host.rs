@@ -1,21 +1,21 @@
 //! The state of this host that planned downtime depends on: maintenance, boot, image and the run lock.
 
 use super::AbsenceError;
-use crate::durable;
-use crate::etcd::task::node::Node;
-use crate::foreign;
-use crate::journal::chain;
-use crate::kubernetes;
-use crate::kubernetes::master::{api_server, roll, work};
-use crate::kubernetes::presence::Presence;
-use crate::kubernetes::relief::Server;
-use crate::lock::{self, Lock, LockError};
-use crate::paths::Paths;
-use crate::systemd::bus::Bus;
-use crate::systemd::{Unit, UnitAction, Verb};
-use crate::turn::backoff::Failure;
-use crate::turn::{BootId, Maintenance, Owner};
-use crate::version::ImageVersion;
+use crate::kubernetes::{api_server, roll, work};
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::version::ImageVersion;
+use quorate_base::{durable, sanitize};
+use quorate_etcd::task::node::Node;
+use quorate_model::kubernetes;
+use quorate_model::kubernetes::presence::Presence;
+use quorate_model::kubernetes::relief::Server;
+use quorate_model::reboot_lock::backoff::Failure;
+use quorate_model::reboot_lock::{BootId, Maintenance, Owner};
+use quorate_system::run_lock;
+use quorate_system::run_lock::{Lock, LockError};
+use quorate_system::systemd::bus::Bus;
+use quorate_system::systemd::{Unit, UnitAction, Verb};
 use std::fs;
 use std::io::ErrorKind;
 use std::net::IpAddr;
@@ -81,7 +81,7 @@ impl Host for Paths {
     type Lock = Lock;
 
     async fn lock_runs(&self, patience: Duration) -> Result<Lock, LockError> {
-        lock::take_over(self, patience).await
+        run_lock::take_over(self, patience).await
     }
 
     fn in_maintenance(&self) -> Option<Maintenance> {
@@ -138,11 +138,11 @@ impl Host for Paths {
 
     async fn begin_work(&self) -> Result<Lock, LockError> {
         // A process that only tests the lock holds it for a moment.
-        lock::take(&self.working_lock(), Duration::from_secs(10), |_| {}).await
+        run_lock::take(&self.working_lock(), Duration::from_secs(10), |_| {}).await
     }
 
     fn is_working(&self) -> bool {
-        lock::is_held(&self.working_lock())
+        run_lock::is_held(&self.working_lock())
     }
 
     fn has_left_node(&self) -> bool {
@@ -164,7 +164,7 @@ impl Host for Paths {
     }
 
     fn image(&self) -> (Option<ImageVersion>, bool) {
-        (crate::trust::host::image_version(self).ok().flatten(), crate::delivery::here::is_on_trial(self))
+        (crate::intake::trust_files::image_version(self).ok().flatten(), crate::update::here::is_on_trial(self))
     }
 }
 
@@ -190,7 +190,7 @@ pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
     let note = match fs::read(paths.maintenance()) {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
-        Ok(bytes) => match foreign::json(&bytes) {
+        Ok(bytes) => match sanitize::json(&bytes) {
             Ok(maintenance) => Some(maintenance),
             Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
         },

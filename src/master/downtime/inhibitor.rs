@@ -1,4 +1,4 @@
-//! Keeps the inhibitor that holds a shutdown back in step with the cluster. `turn/shutdown` decides.
+//! Keeps the inhibitor that holds a shutdown back in step with the cluster. `model/reboot_lock/shutdown` decides.
 //!
 //! logind ends an inhibitor when the last copy of its descriptor is closed, and every process here ends within minutes.
 //! systemd keeps the descriptor for quorate-handover.service, which is active as long as the host is up: `quorate turn
@@ -8,14 +8,14 @@ use super::cycle::ANSWERED_WITHIN;
 use super::facts::facts;
 use super::host::Host as _;
 use super::{Absence, AbsenceError};
-use crate::etcd::Desired;
-use crate::etcd::cluster::Outlook;
-use crate::paths::Paths;
-use crate::systemd::HANDOVER;
-use crate::systemd::bus::{Bus, BusError};
-use crate::systemd::logind::LogindError;
-use crate::turn::shutdown::{Due, Inhibitor, due, inhibitor, name};
 use quorate_base::notify;
+use quorate_base::paths::Paths;
+use quorate_etcd::Desired;
+use quorate_etcd::cluster::Outlook;
+use quorate_model::reboot_lock::shutdown::{Due, Inhibitor, due, inhibitor, name};
+use quorate_system::systemd::HANDOVER;
+use quorate_system::systemd::bus::{Bus, BusError};
+use quorate_system::systemd::logind::LogindError;
 use std::convert::Infallible;
 use std::os::fd::AsFd;
 use std::time::Duration;

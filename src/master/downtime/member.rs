@@ -4,16 +4,17 @@ use super::cycle::Result;
 use super::host::Host as _;
 use super::relief::{can_send_clients_away, withdraw_api};
 use super::{Absence, AbsenceError};
-use crate::durable;
-use crate::etcd::care::quota;
-use crate::etcd::service::settings;
-use crate::etcd::{self, Action, Local, Observed};
-use crate::journal::chain;
-use crate::lock::Lock;
-use crate::paths::Paths;
-use crate::systemd::bus::Bus;
-use crate::systemd::{Unit, UnitAction, Verb};
-use crate::turn::Owner;
+use quorate_base::durable;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_etcd as etcd;
+use quorate_etcd::service::settings;
+use quorate_etcd::upkeep::quota;
+use quorate_etcd::{Action, Local, Observed};
+use quorate_model::reboot_lock::Owner;
+use quorate_system::run_lock::Lock;
+use quorate_system::systemd::bus::Bus;
+use quorate_system::systemd::{Unit, UnitAction, Verb};
 use std::time::Duration;
 
 /// Longer than `TimeoutStopSec=` of etcd's unit.

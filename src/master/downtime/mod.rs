@@ -19,22 +19,23 @@ pub mod trial;
 
 pub use cluster::Grant;
 
-use crate::etcd;
-use crate::etcd::client::ClientError;
-use crate::etcd::client::network::Network;
-use crate::etcd::cluster::Outlook;
-use crate::etcd::cluster::claim::Claimed;
-use crate::etcd::marker::{Held as MarkerHeld, Marker};
-use crate::ident::NodeName;
-use crate::lock::{self, Lock};
-use crate::paths::Paths;
-use crate::quorum::membership::Safety;
 use crate::status::Status;
-use crate::turn::permission::{Cluster, Facts, may_go};
-use crate::turn::proof::{Here, Over, is_over};
-use crate::turn::{BootId, Held, Maintenance, Owner, Turn};
 use facts::Own;
 use host::Host;
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
+use quorate_etcd as etcd;
+use quorate_etcd::client::ClientError;
+use quorate_etcd::client::network::Network;
+use quorate_etcd::cluster::Outlook;
+use quorate_etcd::cluster::claim::Claimed;
+use quorate_etcd::marker::{Held as MarkerHeld, Marker};
+use quorate_model::quorum::membership::Safety;
+use quorate_model::reboot_lock::permission::{Cluster, Facts, may_go};
+use quorate_model::reboot_lock::proof::{Here, Over, is_over};
+use quorate_model::reboot_lock::{BootId, Held, Maintenance, Owner, Turn};
+use quorate_system::run_lock;
+use quorate_system::run_lock::Lock;
 use std::collections::BTreeSet;
 
 const WORKING: &str = "a renewal, restart or upgrade of Kubernetes runs on this master";
@@ -90,10 +91,10 @@ pub enum AbsenceError {
     },
     /// systemd refuses the reboot.
     #[error("cannot reboot this host")]
-    Reboot(#[from] Box<crate::systemd::bus::BusError>),
+    Reboot(#[from] Box<quorate_system::systemd::bus::BusError>),
     /// Another run does not end.
     #[error(transparent)]
-    Locked(#[from] lock::LockError),
+    Locked(#[from] run_lock::LockError),
     /// The note of maintenance cannot be written or removed.
     #[error("cannot update the maintenance file: {why}")]
     Note {
@@ -105,7 +106,7 @@ pub enum AbsenceError {
 impl AbsenceError {
     /// Returns whether waiting may be enough.
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::NotAsked { .. } | Self::NotNow { .. } | Self::Locked(lock::LockError::Held { .. }))
+        matches!(self, Self::NotAsked { .. } | Self::NotNow { .. } | Self::Locked(run_lock::LockError::Held { .. }))
     }
 }
 
@@ -208,7 +209,7 @@ impl<H: Host> Absence<H> {
 
     /// Returns the lock that this master would write now.
     pub(crate) fn turn(&self, owner: Owner, reason: &str) -> Turn {
-        let (holder, boot, reason) = (self.desired.me.clone(), self.boot.clone(), crate::foreign::line(reason));
+        let (holder, boot, reason) = (self.desired.me.clone(), self.boot.clone(), quorate_base::sanitize::line(reason));
         Turn {
             holder,
             boot,

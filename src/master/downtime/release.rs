@@ -3,12 +3,12 @@
 use super::cycle::Result;
 use super::host::Host;
 use super::{Absence, AbsenceError, TurnAtEnd, facts, roll};
-use crate::etcd::cluster::claim::Work;
-use crate::ident::NodeName;
 use crate::status::Status;
-use crate::turn::permission::may_release;
-use crate::turn::proof::{Over, is_back};
-use crate::turn::{Held, Owner, Released, Turn};
+use quorate_base::ident::NodeName;
+use quorate_etcd::cluster::claim::Work;
+use quorate_model::reboot_lock::permission::may_release;
+use quorate_model::reboot_lock::proof::{Over, is_back};
+use quorate_model::reboot_lock::{Held, Owner, Released, Turn};
 
 impl<H: Host> Absence<H> {
     /// Releases a lock of this boot whose work has not begun.

@@ -1,30 +1,34 @@
 //! The roll of an image at the end of a run: this master goes when it is next, and one that came back with another
-//! image than it went for has the cluster remember that. The shell around `turn/roll`.
+//! image than it went for has the cluster remember that. The shell around `model/reboot_lock/rollout`.
 
 use super::host::Host;
 use super::system::System;
 use super::{Absence, AbsenceError};
-use crate::delivery::{self, DeliveryError, fetch, here, os_release, services};
-use crate::durable;
-use crate::etcd::client::Endpoint;
-use crate::etcd::task::node::Node;
-use crate::foreign;
-use crate::ident::Generation;
-use crate::journal::chain;
-use crate::kubernetes::master::roll::{self as node, Departure};
-use crate::kubernetes::{self, version::Version};
-use crate::manifest::Manifest;
-use crate::manifest::image::Image;
-use crate::paths::Paths;
+use crate::kubernetes::roll as node;
+use crate::kubernetes::roll::Departure;
 use crate::status::image::ImageStatus;
 use crate::status::{Phase, Status};
-use crate::systemd;
-use crate::systemd::bus::Bus;
-use crate::turn::roll::delivery::offer;
-use crate::turn::roll::rolled::Rolled;
-use crate::turn::roll::{Facts, Failure, Memory, Next, Returned, Whereabouts, next, returned, whereabouts};
-use crate::turn::{Held, Owner, Turn};
-use crate::version::ImageVersion;
+use crate::update;
+use crate::update::{DeliveryError, fetch, here, os_release, services};
+use quorate_base::ident::Generation;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::version::ImageVersion;
+use quorate_base::{durable, sanitize};
+use quorate_etcd::client::Endpoint;
+use quorate_etcd::task::node::Node;
+use quorate_model::kubernetes;
+use quorate_model::kubernetes::version::Version;
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::image::Image;
+use quorate_model::reboot_lock::rollout::delivery::offer;
+use quorate_model::reboot_lock::rollout::rolled::Rolled;
+use quorate_model::reboot_lock::rollout::{
+    Facts, Failure, Memory, Next, Returned, Whereabouts, next, returned, whereabouts,
+};
+use quorate_model::reboot_lock::{Held, Owner, Turn};
+use quorate_system::systemd;
+use quorate_system::systemd::bus::Bus;
 
 /// Goes, if this master is next, or notes why not. Returns what came of it, when that is new.
 ///
@@ -63,7 +67,7 @@ pub async fn go_on(
 /// Returns what the last run here came to, if that was for the manifest in force, and how far the version is on its
 /// way.
 pub fn kept(paths: &Paths, manifest: &Manifest) -> Option<ImageStatus> {
-    let asked = manifest.image.as_ref().and_then(delivery::errand);
+    let asked = manifest.image.as_ref().and_then(update::errand);
     let delivery = fetch::account(paths).filter(|account| Some(&account.errand) == asked.as_ref());
     written(paths, manifest).map(|status| ImageStatus { delivery, ..status })
 }
@@ -71,7 +75,7 @@ pub fn kept(paths: &Paths, manifest: &Manifest) -> Option<ImageStatus> {
 fn written(paths: &Paths, manifest: &Manifest) -> Option<ImageStatus> {
     manifest.image.as_ref()?;
     let text = std::fs::read(paths.roll()).ok()?;
-    foreign::json::<ImageStatus>(&text).ok().filter(|account| account.generation == manifest.generation)
+    sanitize::json::<ImageStatus>(&text).ok().filter(|account| account.generation == manifest.generation)
 }
 
 async fn step(
@@ -201,7 +205,7 @@ async fn facts(asked: &Image, status: &Status, absence: &Absence) -> Result<Fact
         place: places.own,
         peers: places.peers,
         memory,
-        offer: delivery::errand(asked).map(|errand| offer(&errand, fetch::account(paths).as_ref(), absence.host.now())),
+        offer: update::errand(asked).map(|errand| offer(&errand, fetch::account(paths).as_ref(), absence.host.now())),
     })
 }
 
@@ -231,7 +235,7 @@ async fn note(
         return Ok(());
     }
     let (version, master) = (version.clone(), subject.me.clone());
-    let failure = Failure { version, generation, master, why: foreign::line(&why), at: absence.host.now() };
+    let failure = Failure { version, generation, master, why: sanitize::line(&why), at: absence.host.now() };
     if endpoint.note_failed_image(&failure, &read).await? {
         return Ok(());
     }

@@ -1,13 +1,13 @@
-//! Reboots this master, and hands over during any shutdown. `turn/shutdown` decides.
+//! Reboots this master, and hands over during any shutdown. `model/reboot_lock/shutdown` decides.
 
 use super::cycle::{ASK_AGAIN, Result};
 use super::host::Host;
 use super::system::System;
 use super::{Absence, Grant};
-use crate::quorum::membership::Safety;
-use crate::systemd::{Unit, UnitState};
-use crate::turn::shutdown::{Leaving, Shutdown};
-use crate::turn::{Owner, Turn};
+use quorate_model::quorum::membership::Safety;
+use quorate_model::reboot_lock::shutdown::{Leaving, Shutdown};
+use quorate_model::reboot_lock::{Owner, Turn};
+use quorate_system::systemd::{Unit, UnitState};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -18,7 +18,7 @@ impl<H: Host> Absence<H> {
     /// Reboots under `turn`. The VIP leaves first, because kubelet ends the API server once logind announces a reboot.
     ///
     /// After an error the master stays: the VRRP daemon starts again, and the lock is released.
-    pub(crate) async fn reboot(&self, turn: &Turn, system: &impl System) -> Result {
+    pub async fn reboot(&self, turn: &Turn, system: &impl System) -> Result {
         system.end_inhibitor().await;
         let ran = system.unit_state(Unit::Vrrpd).await == UnitState::Active;
         let asked = async {
@@ -40,7 +40,7 @@ impl<H: Host> Absence<H> {
     }
 
     /// Takes the lock while everything here still serves; then evicts pods, and hands over the VIP, the leadership and the API's clients.
-    pub(crate) async fn hand_over(&self, system: &impl System, tell: &mut dyn FnMut(&str)) {
+    pub async fn hand_over(&self, system: &impl System, tell: &mut dyn FnMut(&str)) {
         let mut granted = self.take_leave(system, tell).await;
         let Shutdown { for_good, overridden } = system.shutdown().await;
         if granted.is_ok() && !for_good && !overridden {

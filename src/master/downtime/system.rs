@@ -2,16 +2,17 @@
 
 use super::inhibitor::let_pass;
 use super::{AbsenceError, api_server};
-use crate::systemd::bus::Bus;
-use crate::systemd::{SWITCHED_OFF_BY, Unit, UnitState};
-use crate::turn::shutdown::{Shutdown, binds_root};
+use quorate_model::reboot_lock::shutdown::{Shutdown, binds_root};
+use quorate_system::systemd::bus::Bus;
+use quorate_system::systemd::{SWITCHED_OFF_BY, Unit, UnitState};
 use std::time::Duration;
 
 /// The time that the VRRP daemon has to resign: it needs milliseconds.
 const RESIGNED_WITHIN: Duration = Duration::from_secs(3);
 
 /// The service manager of this host, or of a machine of the simulator.
-pub(crate) trait System {
+#[expect(async_fn_in_trait, reason = "its futures stay on one thread")]
+pub trait System {
     async fn unit_state(&self, unit: Unit) -> UnitState;
     /// Starts the VRRP daemon. If that fails, the next run does.
     async fn start_vrrp(&self);

@@ -1,6 +1,6 @@
 //! The decisions of a network change: whether it needs the reboot lock, and whether it is kept.
 
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! chrony, on hosts that run it in place of systemd-timesyncd.
 
-use crate::manifest::host::Host;
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::host::Host;
 use std::process::Command;
 use std::{fs, io};
 

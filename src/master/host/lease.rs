@@ -1,10 +1,10 @@
 //! Stores the DHCP lease of this master's address, as systemd-networkd describes it.
 
 use super::{Lease, store, system};
-use crate::ident::Mac;
-use crate::manifest::host::{Network, Route};
-use crate::paths::Paths;
 use ipnet::IpNet;
+use quorate_base::ident::Mac;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::host::{Network, Route};
 use serde::Deserialize;
 use serde_json::Value;
 use std::io;

@@ -1,8 +1,8 @@
 //! Finds the kernel's links that a network of the manifest means.
 
 use super::networkd;
-use crate::manifest::host::{Network, Port, joined};
-use crate::network::Link;
+use crate::vip::link::Link;
+use quorate_model::manifest::host::{Network, Port, joined};
 use std::net::IpAddr;
 
 /// Returns the link that is `port`.

@@ -15,9 +15,9 @@ pub mod services;
 pub mod store;
 pub mod system;
 
-use crate::ident::{Digest, Mac};
-use crate::manifest::host::{Network, Route};
 use ipnet::IpNet;
+use quorate_base::ident::{Digest, Mac};
+use quorate_model::manifest::host::{Network, Route};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

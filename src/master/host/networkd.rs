@@ -1,8 +1,8 @@
 //! The configuration files of systemd-networkd.
 
 use super::Lease;
-use crate::ident::Mac;
-use crate::manifest::host::{BondMode, Link, Network, Port};
+use quorate_base::ident::Mac;
+use quorate_model::manifest::host::{BondMode, Link, Network, Port};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -162,7 +162,7 @@ fn without_server(network: &Network, lease: Option<&Lease>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::host::tests::{network, with_links};
+    use quorate_model::manifest::host::testing::{network, with_links};
 
     #[test]
     fn only_the_top_link_gets_the_address_and_every_link_gets_the_mtu() {

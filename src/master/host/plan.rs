@@ -1,8 +1,8 @@
 //! Decides which links and routes a network change removes itself, because networkd would leave them.
 
 use super::networkd;
-use crate::manifest::host::{BondMode, Network, Port};
 use ipnet::IpNet;
+use quorate_model::manifest::host::{BondMode, Network, Port};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -47,7 +47,7 @@ fn routes(network: &Network) -> impl Iterator<Item = (IpNet, IpAddr)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::host::tests::network;
+    use quorate_model::manifest::host::testing::network;
 
     const STACKED: &str =
         "mtu: 1500; bond: lacp; ports: [a, b]; vlan: 7; routes: [{ to: 10.50.0.0/16, via: 10.20.0.2 }]";

@@ -2,13 +2,13 @@
 
 use super::change::{Path, Peers};
 use super::{links, system};
-use crate::etcd::PEER_PORT;
-use crate::manifest::Master;
-use crate::manifest::host::Network;
-use crate::network::Link;
+use crate::vip::link::Link;
 use futures_util::TryStreamExt;
 use futures_util::future::join_all;
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourState};
+use quorate_etcd::PEER_PORT;
+use quorate_model::manifest::Master;
+use quorate_model::manifest::host::Network;
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::time::Duration;

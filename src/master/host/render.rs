@@ -1,8 +1,8 @@
 //! The configuration files of resolved, timesyncd, sshd and containerd.
 
-use crate::manifest::host::{Host, joined};
-use crate::manifest::{Manifest, api};
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::host::{Host, joined};
+use quorate_model::manifest::{Manifest, api};
 use std::collections::BTreeSet;
 
 /// Returns the drop-in of systemd-resolved.
@@ -52,7 +52,7 @@ pub fn authorized_keys(host: &Host) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::host::tests::edited;
+    use quorate_model::manifest::host::testing::edited;
 
     #[test]
     fn the_cluster_bypasses_the_proxy() {

@@ -2,9 +2,9 @@
 
 use super::store::put;
 use super::{chrony, render, system};
-use crate::manifest::Manifest;
-use crate::paths::Paths;
-use crate::systemd::bus::{Bus, Restart};
+use quorate_base::paths::Paths;
+use quorate_model::manifest::Manifest;
+use quorate_system::systemd::bus::{Bus, Restart};
 use std::path::PathBuf;
 use std::{fs, io};
 

@@ -1,8 +1,8 @@
 //! Reads and writes the files of the host's settings.
 
 use super::{Record, Report};
-use crate::paths::Paths;
-use crate::{durable, foreign};
+use quorate_base::paths::Paths;
+use quorate_base::{durable, sanitize};
 use serde::Serialize;
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -10,7 +10,7 @@ use std::path::Path;
 
 /// Returns the last report; none on a host whose settings quorate has not touched in this boot.
 pub fn report(paths: &Paths) -> Option<Report> {
-    foreign::json(&fs::read(paths.host_report()).ok()?).ok()
+    sanitize::json(&fs::read(paths.host_report()).ok()?).ok()
 }
 
 /// Returns the record of the network; an empty one before the first.

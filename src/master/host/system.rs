@@ -2,12 +2,13 @@
 
 use super::store::{put, save};
 use super::{Record, lease, links, networkd, plan};
-use crate::manifest::host::Network;
-use crate::network::{self, Link};
-use crate::paths::Paths;
-use crate::systemd::bus::{Bus, Restart};
+use crate::vip::link;
+use crate::vip::link::Link;
 use ipnet::IpNet;
 use nix::net::if_::if_nametoindex;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::host::Network;
+use quorate_system::systemd::bus::{Bus, Restart};
 use rtnetlink::{Handle, LinkUnspec, RouteMessageBuilder};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -130,9 +131,9 @@ pub(super) async fn describe(link: &str) -> io::Result<serde_json::Value> {
 /// # Errors
 /// The kernel cannot be asked.
 pub async fn links() -> io::Result<Vec<Link>> {
-    match network::kernel::observe().await {
-        network::Observed::Links(links) => Ok(links),
-        network::Observed::Unknown { why } => Err(io::Error::other(why)),
+    match link::kernel::observe().await {
+        link::Observed::Links(links) => Ok(links),
+        link::Observed::Unknown { why } => Err(io::Error::other(why)),
     }
 }
 

@@ -12,11 +12,11 @@ mod stock;
 use self::held::Held;
 use super::elf::Machine;
 use super::{Content, Entry, EntryState, Payload, TreeKind, layout};
-use crate::trust::keyring::Keyring;
-use crate::trust::policy::Policy;
 use nix::errno::Errno;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use nix::sys::stat::{SFlag, fstat};
+use quorate_model::trust::keyring::Keyring;
+use quorate_model::trust::policy::Policy;
 use std::ffi::OsStr;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -131,7 +131,7 @@ impl Payload {
     /// Names the file that cannot be read.
     pub fn read(quorate: &Path, vrrpd: &Path, trust: Option<&Path>) -> Result<Self, InstallError> {
         let read = |what, path: &Path, most| {
-            crate::limited::read(path, most).map_err(|source| InstallError::Payload {
+            quorate_base::limited::read(path, most).map_err(|source| InstallError::Payload {
                 what,
                 path: path.to_owned(),
                 source,
@@ -141,7 +141,7 @@ impl Payload {
             quorate: read("the program", quorate, MOST_PROGRAM_BYTES)?,
             vrrpd: read("the VRRP daemon", vrrpd, MOST_PROGRAM_BYTES)?,
             trust: trust
-                .map(|trust| read("the trust file", trust, crate::trust::keyring::MOST_BYTES))
+                .map(|trust| read("the trust file", trust, quorate_model::trust::keyring::MOST_BYTES))
                 .transpose()?
                 .unwrap_or_default(),
         };

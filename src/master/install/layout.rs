@@ -13,49 +13,49 @@ use std::path::{Path, PathBuf};
 
 /// The units as they land in `/usr/lib/systemd/system`.
 const UNITS: [(&str, &str); 28] = [
-    ("quorate-firstboot.service", include_str!("../../units/quorate-firstboot.service")),
-    ("quorate-fallback.service", include_str!("../../units/quorate-fallback.service")),
-    ("quorate-reconcile.service", include_str!("../../units/quorate-reconcile.service")),
-    ("quorate-reconcile.timer", include_str!("../../units/quorate-reconcile.timer")),
-    ("quorate-reconcile.path", include_str!("../../units/quorate-reconcile.path")),
-    ("quorate-vrrpd.service", include_str!("../../units/quorate-vrrpd.service")),
-    ("quorate-handover.service", include_str!("../../units/quorate-handover.service")),
-    ("quorate-fleetlock.socket", include_str!("../../units/quorate-fleetlock.socket")),
-    ("quorate-fleetlock@.service", include_str!("../../units/quorate-fleetlock@.service")),
-    ("quorate-varlink.socket", include_str!("../../units/quorate-varlink.socket")),
-    ("quorate-varlink@.service", include_str!("../../units/quorate-varlink@.service")),
-    ("quorate-seal.socket", include_str!("../../units/quorate-seal.socket")),
-    ("quorate-seal@.service", include_str!("../../units/quorate-seal@.service")),
-    ("quorate-shutdown-watch.service", include_str!("../../units/quorate-shutdown-watch.service")),
-    ("quorate-data-watch.path", include_str!("../../units/quorate-data-watch.path")),
-    ("quorate-data-watch.service", include_str!("../../units/quorate-data-watch.service")),
-    ("quorate-volume.service", include_str!("../../units/quorate-volume.service")),
-    ("quorate-host.service", include_str!("../../units/quorate-host.service")),
-    ("quorate-fetch.service", include_str!("../../units/quorate-fetch.service")),
-    ("quorate-fetch.timer", include_str!("../../units/quorate-fetch.timer")),
-    ("quorate-backup.service", include_str!("../../units/quorate-backup.service")),
-    ("quorate-backup.timer", include_str!("../../units/quorate-backup.timer")),
-    ("quorate-kubernetes.service", include_str!("../../units/quorate-kubernetes.service")),
-    ("quorate-kubernetes.timer", include_str!("../../units/quorate-kubernetes.timer")),
-    ("quorate-image.service", include_str!("../../units/quorate-image.service")),
-    ("quorate-image-fetch.service", include_str!("../../units/quorate-image-fetch.service")),
-    ("quorate-etcd-memory.service", include_str!("../../units/quorate-etcd-memory.service")),
-    ("quorate-etcd.service", include_str!("../../units/quorate-etcd.service")),
+    ("quorate-firstboot.service", include_str!("../../../units/quorate-firstboot.service")),
+    ("quorate-fallback.service", include_str!("../../../units/quorate-fallback.service")),
+    ("quorate-reconcile.service", include_str!("../../../units/quorate-reconcile.service")),
+    ("quorate-reconcile.timer", include_str!("../../../units/quorate-reconcile.timer")),
+    ("quorate-reconcile.path", include_str!("../../../units/quorate-reconcile.path")),
+    ("quorate-vrrpd.service", include_str!("../../../units/quorate-vrrpd.service")),
+    ("quorate-handover.service", include_str!("../../../units/quorate-handover.service")),
+    ("quorate-fleetlock.socket", include_str!("../../../units/quorate-fleetlock.socket")),
+    ("quorate-fleetlock@.service", include_str!("../../../units/quorate-fleetlock@.service")),
+    ("quorate-varlink.socket", include_str!("../../../units/quorate-varlink.socket")),
+    ("quorate-varlink@.service", include_str!("../../../units/quorate-varlink@.service")),
+    ("quorate-seal.socket", include_str!("../../../units/quorate-seal.socket")),
+    ("quorate-seal@.service", include_str!("../../../units/quorate-seal@.service")),
+    ("quorate-shutdown-watch.service", include_str!("../../../units/quorate-shutdown-watch.service")),
+    ("quorate-data-watch.path", include_str!("../../../units/quorate-data-watch.path")),
+    ("quorate-data-watch.service", include_str!("../../../units/quorate-data-watch.service")),
+    ("quorate-volume.service", include_str!("../../../units/quorate-volume.service")),
+    ("quorate-host.service", include_str!("../../../units/quorate-host.service")),
+    ("quorate-fetch.service", include_str!("../../../units/quorate-fetch.service")),
+    ("quorate-fetch.timer", include_str!("../../../units/quorate-fetch.timer")),
+    ("quorate-backup.service", include_str!("../../../units/quorate-backup.service")),
+    ("quorate-backup.timer", include_str!("../../../units/quorate-backup.timer")),
+    ("quorate-kubernetes.service", include_str!("../../../units/quorate-kubernetes.service")),
+    ("quorate-kubernetes.timer", include_str!("../../../units/quorate-kubernetes.timer")),
+    ("quorate-image.service", include_str!("../../../units/quorate-image.service")),
+    ("quorate-image-fetch.service", include_str!("../../../units/quorate-image-fetch.service")),
+    ("quorate-etcd-memory.service", include_str!("../../../units/quorate-etcd-memory.service")),
+    ("quorate-etcd.service", include_str!("../../../units/quorate-etcd.service")),
 ];
 
 /// Further texts, below `/usr/lib`.
 const TEXTS: [(&str, &str); 20] = [
     ("systemd/system-preset/50-quorate.preset", PRESET),
-    ("tmpfiles.d/quorate.conf", include_str!("../../units/tmpfiles.conf")),
-    ("sysusers.d/quorate.conf", include_str!("../../units/sysusers.conf")),
-    ("systemd/networkd.conf.d/50-quorate.conf", include_str!("../../units/networkd.conf")),
-    ("udev/rules.d/90-quorate.rules", include_str!("../../units/90-quorate.rules")),
-    ("systemd/system/etcd.service.d/50-quorate.conf", include_str!("../../units/etcd.service.conf")),
+    ("tmpfiles.d/quorate.conf", include_str!("../../../units/tmpfiles.conf")),
+    ("sysusers.d/quorate.conf", include_str!("../../../units/sysusers.conf")),
+    ("systemd/networkd.conf.d/50-quorate.conf", include_str!("../../../units/networkd.conf")),
+    ("udev/rules.d/90-quorate.rules", include_str!("../../../units/90-quorate.rules")),
+    ("systemd/system/etcd.service.d/50-quorate.conf", include_str!("../../../units/etcd.service.conf")),
     ("systemd/system/quorate-seal@.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-shutdown-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
-    ("systemd/system/quorate.slice", include_str!("../../units/quorate.slice")),
-    ("systemd/system/containerd.service.d/50-quorate.conf", include_str!("../../units/containerd.service.conf")),
-    ("systemd/system/kubelet.service.d/50-quorate.conf", include_str!("../../units/kubelet.service.conf")),
+    ("systemd/system/quorate.slice", include_str!("../../../units/quorate.slice")),
+    ("systemd/system/containerd.service.d/50-quorate.conf", include_str!("../../../units/containerd.service.conf")),
+    ("systemd/system/kubelet.service.d/50-quorate.conf", include_str!("../../../units/kubelet.service.conf")),
     ("systemd/system/quorate-data-watch.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-etcd-memory.service.d/10-sandbox.conf", LOCAL_SANDBOX),
     ("systemd/system/quorate-firstboot.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
@@ -64,14 +64,14 @@ const TEXTS: [(&str, &str); 20] = [
     ("systemd/system/quorate-handover.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-fleetlock@.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
     ("systemd/system/quorate-varlink@.service.d/10-sandbox.conf", RECONCILE_SANDBOX),
-    ("systemd/system/quorate-varlink@.service.d/20-bounds.conf", include_str!("../../units/varlink-bounds.conf")),
+    ("systemd/system/quorate-varlink@.service.d/20-bounds.conf", include_str!("../../../units/varlink-bounds.conf")),
 ];
 
 /// The directories of tmpfiles.d in order of precedence, also on a read-only `/etc`.
 const DIRECTORIES: [(&str, u32); 2] = [("etc/quorate", 0o755), ("etc/quorate/drop", 0o700)];
 
 /// Turns on, on a host that has quorate from a package, what the preset enables in an image.
-const TARGET: (&str, &str) = ("quorate.target", include_str!("../../units/quorate.target"));
+const TARGET: (&str, &str) = ("quorate.target", include_str!("../../../units/quorate.target"));
 
 /// Takes the place of the preset there: a first boot enables whatever no preset names (systemd.preset(5)).
 const PACKAGED_PRESET: &str = "# 'systemctl enable quorate.target' turns quorate on.\ndisable quorate*\n";
@@ -79,10 +79,10 @@ const PACKAGED_PRESET: &str = "# 'systemctl enable quorate.target' turns quorate
 /// The place of a packaged host's own trust. No package could bring it: it is what the site decides.
 const OWN_TRUST: &str = "/etc/quorate/trust";
 
-const PRESET: &str = include_str!("../../units/50-quorate.preset");
-const RECONCILE_SANDBOX: &str = include_str!("../../units/reconcile-sandbox.conf");
-const LOCAL_SANDBOX: &str = include_str!("../../units/local-sandbox.conf");
-const NETWORKD_KEEP: &str = include_str!("../../units/networkd-keep.conf");
+const PRESET: &str = include_str!("../../../units/50-quorate.preset");
+const RECONCILE_SANDBOX: &str = include_str!("../../../units/reconcile-sandbox.conf");
+const LOCAL_SANDBOX: &str = include_str!("../../../units/local-sandbox.conf");
+const NETWORKD_KEEP: &str = include_str!("../../../units/networkd-keep.conf");
 
 const PROGRAM: &str = "/usr/bin/quorate";
 const DAEMON: &str = "/usr/lib/quorate/quorate-vrrpd";
@@ -199,7 +199,7 @@ mod users;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::paths::Paths;
+    use quorate_base::paths::Paths;
     use std::collections::BTreeSet;
 
     fn payload() -> Payload {
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn the_directories_are_those_that_tmpfiles_makes_on_a_writable_etc() {
-        let tmpfiles = include_str!("../../units/tmpfiles.conf");
+        let tmpfiles = include_str!("../../../units/tmpfiles.conf");
         for (path, mode) in DIRECTORIES {
             let wanted = ["d".to_owned(), format!("/{path}"), format!("{mode:04o}")];
             let stands =
@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn a_daemon_writes_into_no_place_from_which_its_unit_takes_its_start() {
-        let tmpfiles = include_str!("../../units/tmpfiles.conf");
+        let tmpfiles = include_str!("../../../units/tmpfiles.conf");
         let run = format!("/{}", Paths::below("").etcd_run().display());
         let lines: Vec<Vec<&str>> = tmpfiles.lines().map(|line| line.split_whitespace().collect()).collect();
         let [line] = lines.iter().filter(|words| words.get(1) == Some(&&*run)).collect::<Vec<_>>()[..] else {
@@ -249,10 +249,10 @@ mod tests {
     fn what_reads_bytes_of_others_as_root_has_a_bound_of_memory() {
         for unit in [
             RECONCILE_SANDBOX,
-            include_str!("../../units/quorate-volume.service"),
-            include_str!("../../units/quorate-fetch.service"),
-            include_str!("../../units/quorate-backup.service"),
-            include_str!("../../units/quorate-image-fetch.service"),
+            include_str!("../../../units/quorate-volume.service"),
+            include_str!("../../../units/quorate-fetch.service"),
+            include_str!("../../../units/quorate-backup.service"),
+            include_str!("../../../units/quorate-image-fetch.service"),
         ] {
             assert!(unit.lines().any(|line| line.starts_with("MemoryMax=")), "{unit}");
         }
@@ -262,10 +262,10 @@ mod tests {
     fn what_holds_private_keys_leaves_no_core_file() {
         for unit in [
             RECONCILE_SANDBOX,
-            include_str!("../../units/quorate-volume.service"),
-            include_str!("../../units/quorate-fetch.service"),
-            include_str!("../../units/quorate-etcd.service"),
-            include_str!("../../units/quorate-backup.service"),
+            include_str!("../../../units/quorate-volume.service"),
+            include_str!("../../../units/quorate-fetch.service"),
+            include_str!("../../../units/quorate-etcd.service"),
+            include_str!("../../../units/quorate-backup.service"),
         ] {
             assert!(unit.lines().any(|line| line == "LimitCORE=0"), "{unit}");
         }
@@ -285,12 +285,12 @@ mod tests {
     /// The boot is blessed, or its image left, by how this unit ends; 3, 5 and 6 are refusals.
     #[test]
     fn a_boot_is_blessed_by_what_speaks_for_the_image_and_a_refusal_is_no_success() {
-        let unit = include_str!("../../units/quorate-firstboot.service");
+        let unit = include_str!("../../../units/quorate-firstboot.service");
         let has = |line: &str| unit.lines().any(|found| found == line);
         assert!(has("ExecStart=/usr/bin/quorate reconcile --at-boot"));
         assert!(has("SuccessExitStatus=75") && has("OnFailure=quorate-fallback.service"));
         assert!(has("Before=boot-complete.target") && has("RequiredBy=boot-complete.target"));
-        let regular = include_str!("../../units/quorate-reconcile.service");
+        let regular = include_str!("../../../units/quorate-reconcile.service");
         assert!(regular.lines().any(|line| line == "ExecStart=/usr/bin/quorate reconcile"), "where a refusal shows");
     }
 

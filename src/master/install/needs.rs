@@ -5,7 +5,8 @@
 
 use super::elf::Machine;
 use super::{EntryState, TreeKind};
-use crate::etcd::service::version::{self, Soundness};
+use quorate_etcd::service::version;
+use quorate_etcd::service::version::Soundness;
 use std::path::{Path, PathBuf};
 
 /// The oldest systemd that masters support.

@@ -1,12 +1,12 @@
 //! The choice among the offers, and the reasons against the others.
 
-use crate::ident::ClusterId;
-use crate::manifest::dates;
-use crate::manifest::refusal::Class;
-use crate::manifest::{Manifest, succession};
-use crate::trust::clock::Clock;
-use crate::trust::rollback::{self, Admission, HighWater, Least, RollbackError};
-use crate::version::ImageVersion;
+use quorate_base::ident::ClusterId;
+use quorate_base::version::ImageVersion;
+use quorate_model::manifest::refusal::Class;
+use quorate_model::manifest::{Manifest, dates, succession};
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::rollback;
+use quorate_model::trust::rollback::{Admission, HighWater, Least, RollbackError};
 use std::collections::BTreeSet;
 
 /// The criteria that this host holds every offer against.

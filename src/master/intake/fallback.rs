@@ -4,10 +4,11 @@
 //! that is started after a newer one was blessed runs the newest generation that it can read.
 
 use super::{Class, Kept, Refused, opened};
-use crate::paths::Paths;
-use crate::trust::host::{self, Roots};
-use crate::trust::store::{self, Mark, StoreError};
-use crate::turn::roll::slot;
+use crate::intake::store::{Mark, StoreError};
+use crate::intake::trust_files::Roots;
+use crate::intake::{store, trust_files};
+use quorate_base::paths::Paths;
+use quorate_model::reboot_lock::rollout::slot;
 use std::convert::Infallible;
 use std::path::Path;
 
@@ -16,7 +17,7 @@ const BOOT_COUNTED: &str = "/sys/firmware/efi/efivars/LoaderBootCountPath-4a67b0
 
 /// Returns why nothing new is stored now. A host without a manifest has nothing to lose by a fallback.
 pub(super) fn on_trial(paths: &Paths) -> Result<Option<String>, StoreError> {
-    let runs = match (store::high_water(paths)?, host::image_version(paths)) {
+    let runs = match (store::high_water(paths)?, trust_files::image_version(paths)) {
         (None, _) | (_, Ok(None)) => return Ok(None),
         (_, Ok(Some(runs))) => runs,
         (_, Err(error)) => {
@@ -26,7 +27,7 @@ pub(super) fn on_trial(paths: &Paths) -> Result<Option<String>, StoreError> {
             );
         }
     };
-    Ok(match host::kernels(paths) {
+    Ok(match trust_files::kernels(paths) {
         Ok((id, names)) => slot::fallback(&names, &id, &runs).map(|other| {
             format!(
                 "image {runs} is on trial, and image {other} might not read this file after a fallback; the first \

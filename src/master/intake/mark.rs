@@ -1,12 +1,14 @@
 //! The mark that every offer is held against: the one on disk, as a crash or a restart of the generations leaves it.
 
 use super::Kept;
-use crate::manifest::Manifest;
-use crate::paths::Paths;
-use crate::trust::host::Roots;
-use crate::trust::rollback::{HighWater, Restart, restarted};
-use crate::trust::store::{self, Accepted, Mark, StoreError};
-use crate::trust::{self, Purpose};
+use crate::intake::store;
+use crate::intake::store::{Accepted, Mark, StoreError};
+use crate::intake::trust_files::Roots;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::Manifest;
+use quorate_model::trust;
+use quorate_model::trust::Purpose;
+use quorate_model::trust::rollback::{HighWater, Restart, restarted};
 
 /// Returns the highest generation that counts.
 pub(super) fn highest(paths: &Paths, roots: &Roots, kept: Option<&Kept>) -> Result<Option<HighWater>, StoreError> {
@@ -54,8 +56,8 @@ fn vouched(paths: &Paths, roots: &Roots, restart: Restart, mark: &HighWater) -> 
 mod tests {
     use super::super::tests::{Host, generation, in_force};
     use super::super::{Class, Mode};
-    use crate::trust::TRUST_NAMESPACE;
-    use crate::trust::tests::{key, line, sign};
+    use quorate_model::trust::TRUST_NAMESPACE;
+    use quorate_model::trust::testing::{key, line, sign};
     use std::fs;
 
     const OURS: u8 = 1;
@@ -139,7 +141,7 @@ mod tests {
     #[test]
     fn a_restart_keeps_the_cluster_pinned_and_the_masters_as_they_are() {
         let host = driven_up();
-        host.write(&host.paths().markers().join(crate::manifest::succession::MARKER), "{}");
+        host.write(&host.paths().markers().join(quorate_model::manifest::succession::MARKER), "{}");
         take_away(&host, 2, &[OURS], "restartGenerationsAt: 6\n");
         host.drop_signed(&generation(6).replace("3f0c6a52", "00000000"), OURS);
         assert!(host.run(Mode::Store).refused[0].why.contains("the manifest is for cluster 00000000"));
@@ -154,7 +156,7 @@ mod tests {
     #[test]
     fn what_cannot_be_read_is_not_forgotten() {
         let host = driven_up();
-        let digest = crate::ident::Digest::of(generation(2005).as_bytes());
+        let digest = quorate_base::ident::Digest::of(generation(2005).as_bytes());
         host.write(&host.paths().manifests().join(format!("2005-{digest}/manifest.yaml")), "damaged");
         take_away(&host, 2, &[OURS], "restartGenerationsAt: 6\n");
         host.drop_signed(&generation(6), OURS);

@@ -14,29 +14,33 @@ mod mark;
 mod rehearsal;
 mod remembered;
 mod rotate;
+pub mod source;
+pub mod store;
+pub mod trust_files;
 
-pub use super::refusal::Class;
+pub use quorate_model::manifest::refusal::Class;
 pub use rehearsal::{Verdict, rehearse};
 pub use remembered::{earlier, former_masters, named_before};
 
-use super::Manifest;
-use super::parse::{Parsed, parse, parse_in_force};
-use super::source::pair::PairError;
-use super::source::{self, Candidate, Origin, Where};
-use crate::durable::DurableError;
-use crate::ident::{Digest, Generation};
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::trust::clock::Clock;
-use crate::trust::host::{self, ImageError, Roots};
-use crate::trust::keyring::Keyring;
-use crate::trust::rollback::Least;
-use crate::trust::rotation::Root;
-use crate::trust::store::{self, Mark, Record, StoreError, Stored};
-use crate::trust::{self, Purpose, Verified};
-use crate::yaml::finding::{Findings, Weight};
 use choice::{Criteria, Offered, choose};
+use quorate_base::durable::DurableError;
+use quorate_base::ident::{Digest, Generation};
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::parse::{Parsed, parse, parse_in_force};
+use quorate_model::trust;
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::keyring::Keyring;
+use quorate_model::trust::rollback::Least;
+use quorate_model::trust::rotation::Root;
+use quorate_model::trust::{Purpose, Verified};
+use quorate_model::yaml::finding::{Findings, Weight};
 use serde::Serialize;
+use source::pair::PairError;
+use source::{Candidate, Origin, Where};
+use store::{Mark, Record, StoreError, Stored};
+use trust_files::{ImageError, Roots};
 
 /// The mode of an intake: with or without keeping an accepted manifest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -142,7 +146,7 @@ pub fn intake(paths: &Paths, clock: Clock, mode: Mode) -> Result<Intake, IntakeE
 /// # Errors
 /// As [`intake`].
 pub fn in_force(paths: &Paths) -> Result<Option<InForce>, IntakeError> {
-    Ok(intake_from(Where::Nowhere, paths, host::clock(paths), Mode::DryRun)?.in_force)
+    Ok(intake_from(Where::Nowhere, paths, trust_files::clock(paths), Mode::DryRun)?.in_force)
 }
 
 /// Returns the manifest in force or, before this host has accepted any, the drop that it would accept.
@@ -151,7 +155,7 @@ pub fn in_force(paths: &Paths) -> Result<Option<InForce>, IntakeError> {
 /// As [`intake`].
 pub fn in_force_or_first(paths: &Paths) -> Result<Option<InForce>, IntakeError> {
     match in_force(paths)? {
-        None => Ok(intake(paths, host::clock(paths), Mode::DryRun)?.in_force),
+        None => Ok(intake(paths, trust_files::clock(paths), Mode::DryRun)?.in_force),
         stored => Ok(stored),
     }
 }
@@ -162,7 +166,7 @@ pub fn in_force_or_first(paths: &Paths) -> Result<Option<InForce>, IntakeError> 
 /// As [`intake`].
 pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) -> Result<Intake, IntakeError> {
     let on_trial = fallback::on_trial(paths)?;
-    let (roots, mut refused) = rotate::rotate(host::roots(paths)?, paths, clock, mode, on_trial.as_deref())?;
+    let (roots, mut refused) = rotate::rotate(trust_files::roots(paths)?, paths, clock, mode, on_trial.as_deref())?;
     let keyring = &roots.current.keyring;
     let mut notes: Vec<String> =
         keyring.spoiled().iter().map(|line| format!("{}: {line}", paths.allowed_signers().display())).collect();
@@ -187,7 +191,7 @@ pub fn intake_from(place: Where<'_>, paths: &Paths, clock: Clock, mode: Mode) ->
             clock.now.strftime("%FT%TZ")
         ));
     }
-    let image = host::image_version(paths)?;
+    let image = trust_files::image_version(paths)?;
     notes.extend(accepted.and_then(|manifest| choice::image_lags(image.as_ref(), manifest)));
     let mut offers = offers(source::look(paths, place), keyring, &clock, accepted, &mut refused);
     let offered: Vec<Offered<'_>> = offers.iter().map(Offer::offered).collect();
@@ -248,19 +252,20 @@ fn criteria<'a>(
     paths: &Paths,
     roots: &Roots,
     kept: Option<&'a Kept>,
-    image: Option<&'a crate::version::ImageVersion>,
+    image: Option<&'a quorate_base::version::ImageVersion>,
     clock: &'a Clock,
 ) -> Result<Criteria<'a>, IntakeError> {
     Ok(Criteria {
         in_force: kept.map(|kept| kept.in_force.manifest.get()),
         highest: mark::highest(paths, roots, kept)?,
-        least: Least { image: host::least_generation(paths)?, restart: roots.current.restart },
+        least: Least { image: trust_files::least_generation(paths)?, restart: roots.current.restart },
         threshold: roots.current.keyring.threshold(),
         image,
         clock,
         provisioning_awaited: false,
-        kept_cluster: kept.and_then(|kept| super::refuted::kept_cluster(paths, &kept.in_force.manifest.get().etcd)),
-        has_marker: paths.markers().join(super::succession::MARKER).try_exists().unwrap_or(true),
+        kept_cluster: kept
+            .and_then(|kept| quorate_model::manifest::refuted::kept_cluster(paths, &kept.in_force.manifest.get().etcd)),
+        has_marker: paths.markers().join(quorate_model::manifest::succession::MARKER).try_exists().unwrap_or(true),
     })
 }
 

@@ -1,14 +1,16 @@
 //! The manifests that this host accepted before the one in force, read back and verified again.
 
-use crate::ident::NodeName;
-use crate::journal::chain;
-use crate::manifest::earlier::{Earlier, judge};
-use crate::manifest::identity::{self, HostFacts};
-use crate::manifest::parse::parse_in_force;
-use crate::manifest::{EtcdPhase, Manifest, Master, former};
-use crate::paths::Paths;
-use crate::trust::store::{self, Accepted};
-use crate::trust::{self, Purpose, host};
+use crate::intake::store::Accepted;
+use crate::intake::{store, trust_files};
+use quorate_base::ident::NodeName;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::earlier::{Earlier, judge};
+use quorate_model::manifest::identity::HostFacts;
+use quorate_model::manifest::parse::parse_in_force;
+use quorate_model::manifest::{EtcdPhase, Manifest, Master, former, identity};
+use quorate_model::trust;
+use quorate_model::trust::Purpose;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -40,7 +42,7 @@ pub fn named_before(paths: &Paths, manifest: &Manifest, facts: &HostFacts) -> Op
 
 /// Returns everything but `manifest` that this host accepted, oldest generation first, verified again.
 fn accepted_before(paths: &Paths, manifest: &Manifest) -> Result<Vec<Result<Manifest, String>>, String> {
-    let roots = host::roots(paths).map_err(|error| chain(&error))?;
+    let roots = trust_files::roots(paths).map_err(|error| chain(&error))?;
     let accepted = store::accepted(paths).map_err(|error| chain(&error))?;
     let read = |one: &Accepted| {
         let named = |why: &str| format!("generation {} that was accepted here: {why}", one.generation);
@@ -62,7 +64,7 @@ mod tests {
     use super::super::Mode;
     use super::super::tests::{Host, generation};
     use super::*;
-    use crate::ident::Generation;
+    use quorate_base::ident::Generation;
     use std::fs;
     use std::path::Path;
 

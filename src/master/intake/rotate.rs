@@ -1,14 +1,15 @@
 //! The intake of trust files: before any manifest is judged, whom to trust is settled.
 
 use super::{Class, IntakeError, Mode, Refused};
-use crate::ident::Digest;
-use crate::journal::chain;
-use crate::manifest::source::{self, Candidate};
-use crate::paths::Paths;
-use crate::trust::Purpose;
-use crate::trust::clock::Clock;
-use crate::trust::host::{self, Roots};
-use crate::trust::rotation::{self, Root, RotationError};
+use crate::intake::source::Candidate;
+use crate::intake::trust_files::Roots;
+use crate::intake::{source, trust_files};
+use quorate_base::ident::Digest;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::rotation::{Root, RotationError};
+use quorate_model::trust::{Purpose, rotation};
 
 /// Takes up every dropped trust file that follows, and says why the others do not.
 pub(super) fn rotate(
@@ -38,7 +39,7 @@ pub(super) fn rotate(
             return Ok((roots, refused));
         }
         if mode == Mode::Store {
-            host::keep_root(paths, root.version, &candidate.bytes, &candidate.signature)?;
+            trust_files::keep_root(paths, root.version, &candidate.bytes, &candidate.signature)?;
         }
         roots.advance(root);
         candidates.retain(|other| other.bytes != candidate.bytes);
@@ -73,8 +74,8 @@ pub(super) fn unread(root: &Root) -> Option<(Class, String)> {
 mod tests {
     use super::super::tests::Host;
     use super::*;
-    use crate::trust::TRUST_NAMESPACE;
-    use crate::trust::tests::{key, line, sign};
+    use quorate_model::trust::TRUST_NAMESPACE;
+    use quorate_model::trust::testing::{key, line, sign};
 
     fn trust_file(version: u64, seed: u8) -> String {
         format!("kind: TrustRoot\nversion: {version}\nsigners: |\n  {}", line(&key(seed), "ops", ""))
@@ -136,7 +137,8 @@ mod tests {
         host.run(Mode::Store);
         host.write(&host.paths().trust_files().join("2.yaml"), &trust_file(2, 1));
         assert!(
-            super::super::intake(&host.paths(), crate::trust::tests::at("2026-11-22T21:00:00Z"), Mode::Store).is_err()
+            super::super::intake(&host.paths(), quorate_model::trust::testing::at("2026-11-22T21:00:00Z"), Mode::Store)
+                .is_err()
         );
     }
 }

@@ -7,16 +7,16 @@
 //! ([`marked`]). Nothing is trusted for lying here: the caller verifies the signature again before it reads what was
 //! signed.
 
-use super::envelope;
-use super::host::{ReadError, bytes, text};
-use super::rollback::HighWater;
-use crate::durable::{self, DurableError};
-use crate::ident::{ClusterId, Digest, Generation};
-use crate::paths::Paths;
+use super::trust_files::{ReadError, bytes, text};
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::{ClusterId, Digest, Generation};
+use quorate_base::paths::Paths;
+use quorate_model::trust::envelope;
+use quorate_model::trust::rollback::HighWater;
 use serde::{Deserialize, Serialize};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// Well above the largest manifest that any release accepts (16 MiB).
 const MOST_STORED_BYTES: u64 = 16 << 20;
@@ -159,7 +159,7 @@ fn stored(directory: &Path) -> Result<Option<Stored>, StoreError> {
 pub fn high_water(paths: &Paths) -> Result<Option<Mark>, StoreError> {
     let path = paths.ratchet();
     let Some(text) = text(&path)? else { return Ok(None) };
-    let file = crate::record::read(text.as_bytes());
+    let file = quorate_base::record::read(text.as_bytes());
     let MarkFile { cluster_id, generation, digest, trust_version } =
         file.map_err(|source| StoreError::Mark { path, manifests: paths.manifests(), source })?;
     Ok(Some(Mark { highest: HighWater { cluster_id, generation, digest }, trust_version }))

@@ -6,9 +6,9 @@ mod explored;
 mod hostile;
 
 use super::*;
-use crate::manifest::identity::{Fact, HostFacts};
-use crate::trust::MANIFEST_NAMESPACE;
-use crate::trust::tests::{at, key, line, sign};
+use quorate_model::manifest::identity::{Fact, HostFacts};
+use quorate_model::trust::MANIFEST_NAMESPACE;
+use quorate_model::trust::testing::{at, key, line, sign};
 use std::fs;
 use std::path::PathBuf;
 
@@ -224,7 +224,7 @@ fn every_refused_drop_leaves_the_last_good_manifest_in_force_and_the_store_untou
         let host = Host::new();
         host.drop(EXAMPLE);
         host.run(Mode::Store);
-        host.write(&host.paths().markers().join(crate::manifest::succession::MARKER), "{}");
+        host.write(&host.paths().markers().join(quorate_model::manifest::succession::MARKER), "{}");
         let before = host.state();
         make(&host);
         let result = host.run(Mode::Store);
@@ -344,7 +344,7 @@ fn a_run_killed_between_two_writes_is_finished_by_the_next() {
     // Killed before switching: the directory is there, nothing points to it.
     fs::remove_file(host.paths().manifests().join("current")).unwrap();
     std::os::unix::fs::symlink(
-        format!("1-{}", crate::ident::Digest::of(generation(1).as_bytes())),
+        format!("1-{}", quorate_base::ident::Digest::of(generation(1).as_bytes())),
         host.paths().manifests().join("current"),
     )
     .unwrap();

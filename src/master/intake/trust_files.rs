@@ -1,18 +1,18 @@
 //! The statements of the image and this host about trust: whose signatures count, what is the least generation, what
 //! time it is.
 
-use super::Purpose;
-use super::clock::Clock;
-use super::keyring::{self, Keyring};
-use super::policy::{self, Policy};
-use super::rollback::Restart;
-use super::rotation::{self, Root, RotationError};
-use crate::durable::{self, DurableError};
-use crate::ident::{Digest, Generation};
-use crate::paths::Paths;
-use crate::untrusted;
-use crate::version::ImageVersion;
 use jiff::Timestamp;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::{Digest, Generation};
+use quorate_base::paths::Paths;
+use quorate_base::version::ImageVersion;
+use quorate_base::{durable, untrusted};
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::keyring::Keyring;
+use quorate_model::trust::policy::Policy;
+use quorate_model::trust::rollback::Restart;
+use quorate_model::trust::rotation::{Root, RotationError};
+use quorate_model::trust::{Purpose, keyring, policy, rotation};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -48,7 +48,7 @@ pub enum ImageError {
     LeastGeneration(PathBuf),
     /// The trust policy has mistakes.
     #[error("the trust policy cannot be used")]
-    Policy(#[source] Box<crate::yaml::finding::Findings>),
+    Policy(#[source] Box<quorate_model::yaml::finding::Findings>),
 }
 
 /// Returns the list of allowed signers with its policy, from the image. Absent files trust no key.

@@ -2,13 +2,15 @@
 
 use super::kubelet::Kubelet;
 use super::{files, pods, programs};
-use crate::kubernetes::presence::{self, Presence};
-use crate::kubernetes::relief::Server;
-use crate::kubernetes::{Result, service};
-use crate::manifest::parse::API_PORT;
-use crate::manifest::{api, intake};
-use crate::paths::Paths;
-use crate::pki::{bundle, handshake};
+use crate::intake;
+use crate::pki::handshake;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::presence::Presence;
+use quorate_model::kubernetes::relief::Server;
+use quorate_model::kubernetes::{Result, presence, service};
+use quorate_model::manifest::api;
+use quorate_model::manifest::parse::API_PORT;
+use quorate_model::pki::bundle;
 use reqwest::redirect::Policy;
 use reqwest::tls::TlsInfo;
 use reqwest::{Response, StatusCode};
@@ -89,5 +91,5 @@ async fn readyz(server: SocketAddr) -> std::result::Result<Response, Box<dyn Err
 
 fn has_expired(answer: &Response) -> bool {
     let certificate = answer.extensions().get::<TlsInfo>().and_then(|tls| bundle::parsed(tls.peer_certificate()?).ok());
-    certificate.is_some_and(|certificate| bundle::Validity::of(&certificate).not_after < crate::clock::now())
+    certificate.is_some_and(|certificate| bundle::Validity::of(&certificate).not_after < quorate_base::clock::now())
 }

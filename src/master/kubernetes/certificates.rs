@@ -1,11 +1,11 @@
 //! Reads the certificates that kubeadm and kubelet keep on this master.
 
 use super::files;
-use crate::kubernetes::settings::PKI;
-use crate::kubernetes::state::{Certificate, Renewer};
-use crate::kubernetes::{Error, Result, document, kubeconfig, pod};
-use crate::paths::Paths;
-use crate::pki::bundle;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::settings::PKI;
+use quorate_model::kubernetes::state::{Certificate, Renewer};
+use quorate_model::kubernetes::{Error, Result, document, kubeconfig, pod};
+use quorate_model::pki::bundle;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 

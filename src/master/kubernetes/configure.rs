@@ -1,14 +1,14 @@
 //! Works out the files of a change to this master's running control plane. kubeadm writes them into a staging folder.
 
 use super::{Local, certificates, files, kubelet, pods, programs};
-use crate::durable::failed;
-use crate::kubernetes::change::{self, Change, Edit, Files, Reach};
-use crate::kubernetes::pod::{self, API_SERVER, Fields};
-use crate::kubernetes::presence::Presence;
-use crate::kubernetes::service::{self, RECONCILER};
-use crate::kubernetes::settings::{CLUSTER, INIT, PKI, Settings};
-use crate::kubernetes::{Error, Result, document, drift, encryption, endpoint, yaml};
-use crate::manifest::host::joined;
+use quorate_base::durable::failed;
+use quorate_model::kubernetes::change::{Change, Edit, Files, Reach};
+use quorate_model::kubernetes::pod::{API_SERVER, Fields};
+use quorate_model::kubernetes::presence::Presence;
+use quorate_model::kubernetes::service::RECONCILER;
+use quorate_model::kubernetes::settings::{CLUSTER, INIT, PKI, Settings};
+use quorate_model::kubernetes::{Error, Result, change, document, drift, encryption, endpoint, pod, service, yaml};
+use quorate_model::manifest::host::joined;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -143,7 +143,7 @@ impl Local<'_> {
             let path = self.paths.kubernetes().join(name);
             let Some(mut config) = files::read_yaml(&path)? else { continue };
             let Some(server) = config.pointer_mut("/clusters/0/cluster/server") else { continue };
-            let was = crate::foreign::line(server.as_str().unwrap_or_default());
+            let was = quorate_base::sanitize::line(server.as_str().unwrap_or_default());
             let Some(url) = endpoint::replacement(&was, &wanted, Some(own)) else { continue };
             edit.difference.lines.push(format!("{name}: use {url} instead of {was}"));
             *server = url.into();
@@ -188,7 +188,7 @@ impl Local<'_> {
             if files::read(&self.paths.at(path))?.unwrap_or_default() == *text && self.paths.at(path).exists() {
                 continue;
             }
-            edit.difference.lines.push(format!("write {}", crate::foreign::path(path)));
+            edit.difference.lines.push(format!("write {}", quorate_base::sanitize::path(path)));
             edit.files.0.insert(self.paths.at(path), text.clone());
             let reads = |name: &&str| pods.get(name).is_some_and(|pod| pods::host_files(pod).any(|it| it.1 == *path));
             let readers: Vec<_> = pods::ALL.into_iter().filter(reads).collect();
@@ -228,7 +228,7 @@ impl Local<'_> {
     /// Checks that the pod can read each file that its flags name.
     fn check_inputs(&self, pod: &Value, delivered: &Files) -> Result {
         for (flag, value) in pod::flags(pod).filter(|(flag, value)| pods::is_input(flag) && value.starts_with('/')) {
-            let shown = crate::foreign::line(&format!("--{flag}={value}"));
+            let shown = quorate_base::sanitize::line(&format!("--{flag}={value}"));
             let Some((_, path)) = pods::host_files(pod).find(|(found, _)| found.strip_prefix("--") == Some(flag))
             else {
                 return Err(Error::Refused(format!(

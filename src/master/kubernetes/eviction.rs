@@ -1,9 +1,9 @@
 //! Evicts this master's pods before a reboot. `kubectl drain` would either stop at a pod without a controller, or delete it.
 
 use super::programs;
-use crate::kubernetes::eviction::{may_go, movable, replica_selector};
-use crate::kubernetes::{Error, Result};
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::eviction::{may_go, movable, replica_selector};
+use quorate_model::kubernetes::{Error, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,7 +1,8 @@
 //! Reads and writes kubeadm's files and quorate's records about them. Only root may read what is written.
 
-use crate::durable::{self, failed};
-use crate::kubernetes::{Error, Result, document};
+use quorate_base::durable;
+use quorate_base::durable::failed;
+use quorate_model::kubernetes::{Error, Result, document};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

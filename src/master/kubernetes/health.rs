@@ -2,14 +2,14 @@
 
 use super::kubelet::Kubelet;
 use super::{Local, certificates, files, logs, pods, programs, work};
-use crate::foreign;
-use crate::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
-use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, marks, plan, workloads};
-use crate::manifest::{Manifest, Master};
-use crate::paths::Paths;
 use crate::pki::handshake;
-use crate::turn::Owner;
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
+use quorate_model::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, marks, plan, workloads};
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::reboot_lock::Owner;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -44,8 +44,8 @@ pub fn observe(paths: &Paths, place: Option<(&Manifest, &Master)>) -> Option<Con
         Ok(unfinished) => seen.unfinished = unfinished.iter().map(ToString::to_string).collect(),
         Err(error) => seen.unreadable.push(error.to_string()),
     }
-    seen.unfinished.extend(paths.kubernetes_stale().exists().then(|| crate::kubernetes::RESTART.to_owned()));
-    let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(crate::clock::now()));
+    seen.unfinished.extend(paths.kubernetes_stale().exists().then(|| quorate_model::kubernetes::RESTART.to_owned()));
+    let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(quorate_base::clock::now()));
     (seen.failed_renewal, seen.failed_drain) = (recent(Owner::KubernetesRenewal), recent(Owner::Image));
     let is_unfinished = seen.unfinished.contains(&Work::Configure.to_string());
     seen.failed_undo = recent(Owner::KubernetesConfiguration).filter(|_| is_unfinished);
@@ -108,7 +108,7 @@ pub fn nodes(paths: &Paths) -> Result<Vec<Node>> {
 pub(super) fn node(node: &Value) -> Node {
     let status = &node["status"];
     Node {
-        name: foreign::line(node["metadata"]["name"].as_str().unwrap_or_default()),
+        name: sanitize::line(node["metadata"]["name"].as_str().unwrap_or_default()),
         kubelet: status["nodeInfo"]["kubeletVersion"].as_str().and_then(Version::within),
         is_master: node["metadata"]["labels"].get(marks::CONTROL_PLANE).is_some(),
         is_ready: workloads::is_ready(node),

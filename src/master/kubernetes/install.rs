@@ -1,9 +1,9 @@
 //! Installs a change's files and restarts what reads them, or puts the earlier files back.
 
 use super::{Local, certificates, files, logs, pods, programs, work};
-use crate::kubernetes::change::Edit;
-use crate::kubernetes::pod::{self, API_SERVER};
-use crate::kubernetes::{Error, Result, Work, items, workloads};
+use quorate_model::kubernetes::change::Edit;
+use quorate_model::kubernetes::pod::API_SERVER;
+use quorate_model::kubernetes::{Error, Result, Work, items, pod, workloads};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -128,16 +128,16 @@ impl Local<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kubernetes::change::Files;
-    use crate::kubernetes::settings::{Settings, Site};
-    use crate::paths::Paths;
+    use quorate_base::paths::Paths;
+    use quorate_model::kubernetes::change::Files;
+    use quorate_model::kubernetes::settings::{Settings, Site};
     use std::fs;
 
     #[test]
     fn an_undo_restores_changed_emptied_and_empty_files_and_removes_new_ones() {
         let (root, example) = (tempfile::tempdir().unwrap(), include_bytes!("../../../spec/examples/servers.yaml"));
         let (paths, manifest) =
-            (Paths::below(root.path()), crate::manifest::parse::parse("", example).unwrap().manifest);
+            (Paths::below(root.path()), quorate_model::manifest::parse::parse("", example).unwrap().manifest);
         let site = Site { manifest: &manifest, me: manifest.servers().next().unwrap(), generated: Settings::default() };
         let local = Local { paths: &paths, site, given: Settings::default() };
         let all = ["changed", "emptied", "empty", "new"].map(|name| paths.kubernetes().join(name));

@@ -1,11 +1,11 @@
 //! The files that all masters share. A master's own keys, such as its etcd client key, are never among them.
 
 use super::{files, pods};
-use crate::ident::{ClusterId, Digest};
-use crate::kubernetes::drift::KeyDigests;
-use crate::kubernetes::settings::Settings;
-use crate::kubernetes::{Error, Keys, Result, encryption, pod};
-use crate::paths::Paths;
+use quorate_base::ident::{ClusterId, Digest};
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::drift::KeyDigests;
+use quorate_model::kubernetes::settings::Settings;
+use quorate_model::kubernetes::{Error, Keys, Result, encryption, pod};
 use std::path::{Path, PathBuf};
 
 const SHARED: [&str; 6] = ["ca.crt", "ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.key", "sa.pub"];

@@ -1,10 +1,10 @@
 //! The control plane as planned downtime sees it.
 
 use super::{Local, certificates, work};
-use crate::clock::now;
-use crate::kubernetes::change::Edit;
-use crate::kubernetes::state::Urgency;
-use crate::kubernetes::{Error, Result, Upgrade, Work};
+use quorate_base::clock::now;
+use quorate_model::kubernetes::change::Edit;
+use quorate_model::kubernetes::state::Urgency;
+use quorate_model::kubernetes::{Error, Result, Upgrade, Work};
 
 /// kubeadm's control plane on this master, or on a machine of the simulator.
 pub(crate) trait Kubeadm {

@@ -1,11 +1,11 @@
 //! kubelet's files on this master, and whether it and its container runtime answer.
 
 use super::files;
-use crate::kubernetes::Result;
-use crate::paths::Paths;
 use crate::pki::handshake;
 use nix::errno::Errno;
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, UnixAddr, connect, socket};
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::Result;
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsRawFd;

@@ -4,8 +4,8 @@
 //! relies on a binding that only `init` and `upgrade apply` create. A cluster of an earlier patch release lacks it.
 
 use super::programs;
-use crate::kubernetes::Result;
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::Result;
 
 const BINDING: &str = "kubeadm:apiserver-kubelet-client";
 

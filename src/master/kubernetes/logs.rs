@@ -1,10 +1,10 @@
 //! Reads the logs that kubelet keeps of the static pods.
 
 use super::{files, health, pods};
-use crate::journal::chain;
-use crate::kubernetes::Error;
-use crate::paths::Paths;
-use crate::{foreign, untrusted};
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{sanitize, untrusted};
+use quorate_model::kubernetes::Error;
 use std::fs;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -85,6 +85,6 @@ fn last_lines(paths: &Paths, name: &str) -> Option<String> {
     let tail = tail(newest(paths, name).first()?, TAIL_BYTES).ok()?;
     let lines: Vec<_> = tail.lines().filter(|line| !line.trim().is_empty()).collect();
     let last: Vec<_> =
-        lines[lines.len().saturating_sub(LINES)..].iter().map(|line| foreign::line(line.trim())).collect();
+        lines[lines.len().saturating_sub(LINES)..].iter().map(|line| sanitize::line(line.trim())).collect();
     Some(last.join(" | "))
 }

@@ -29,10 +29,10 @@ mod workloads;
 pub use health::{nodes, observe, track_nodes};
 pub(crate) use kubeadm::Kubeadm;
 
-use super::settings::{CLUSTER, KUBELET, Settings, Site};
-use super::{Result, Survey, document, kubeconfig, older, plan};
-use crate::ident::Digest;
-use crate::paths::Paths;
+use quorate_base::ident::Digest;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::settings::{CLUSTER, KUBELET, Settings, Site};
+use quorate_model::kubernetes::{Result, Survey, document, kubeconfig, older, plan};
 use std::time::Duration;
 
 /// The stored copy of kubeadm's configuration is refreshed at this age.
@@ -89,7 +89,7 @@ impl Local<'_> {
     /// kubeadm fails.
     pub fn kubeconfig(&self) -> Result<String> {
         let (issued, stored) = (self.sign_admin()?, self.stored()?);
-        Ok(match kubeconfig::server(&issued).zip(stored.endpoint().map(super::endpoint::url)) {
+        Ok(match kubeconfig::server(&issued).zip(stored.endpoint().map(quorate_model::kubernetes::endpoint::url)) {
             Some((manifests, clusters)) => issued.replacen(&manifests, &clusters, 1),
             None => issued,
         })
@@ -131,7 +131,8 @@ impl Local<'_> {
 
     /// Returns whether that copy is missing or old.
     pub fn needs_refresh(&self) -> bool {
-        let age = files::modified(&self.paths.kubeadm_settings()).map(|at| crate::clock::now().duration_since(at));
+        let age =
+            files::modified(&self.paths.kubeadm_settings()).map(|at| quorate_base::clock::now().duration_since(at));
         age.is_none_or(|age| age.unsigned_abs() > REFRESH_AFTER)
     }
 

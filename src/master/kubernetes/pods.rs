@@ -1,17 +1,17 @@
 //! The control plane's static pods.
 
 use super::{files, programs};
-use crate::kubernetes::pod::{RESTARTED, SECTIONS};
-use crate::kubernetes::settings::merge;
-use crate::kubernetes::version::Version;
-use crate::kubernetes::{Result, encryption, items, yaml};
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::pod::{RESTARTED, SECTIONS};
+use quorate_model::kubernetes::settings::merge;
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::{Result, encryption, items, yaml};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-pub(super) use crate::kubernetes::pod::API_SERVER;
+pub(super) use quorate_model::kubernetes::pod::API_SERVER;
 
 pub(super) const ALL: [&str; 3] = [API_SERVER, SECTIONS[1].0, SECTIONS[2].0];
 
@@ -53,7 +53,10 @@ pub(super) fn restart_with(paths: &Paths, name: &str, change: impl FnOnce(&mut V
 
 /// Writes a pod with a new stamp, so that kubelet replaces the one that runs.
 pub(super) fn write(paths: &Paths, name: &str, mut pod: Value) -> Result {
-    merge(&mut pod, &json!({ "metadata": { "annotations": { RESTARTED: format!("@{}", crate::clock::now()) } } }));
+    merge(
+        &mut pod,
+        &json!({ "metadata": { "annotations": { RESTARTED: format!("@{}", quorate_base::clock::now()) } } }),
+    );
     files::write(&file(paths, name), &yaml(&pod)?)
 }
 

@@ -1,10 +1,10 @@
 //! Probes an address of a former master, to learn whether its host is off.
 
 use super::kubelet;
-use crate::kubernetes::retirement::Probe;
-use crate::kubernetes::{Error, Result};
 use futures_util::TryStreamExt;
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState};
+use quorate_model::kubernetes::retirement::Probe;
+use quorate_model::kubernetes::{Error, Result};
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! Runs kubeadm, kubectl and kubelet. Arguments never hold a secret.
 
-use crate::durable::failed;
-use crate::foreign;
-use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Result, items};
-use crate::paths::Paths;
+use quorate_base::durable::failed;
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::{Error, Result, items};
 use serde_json::Value;
 use std::io::Write;
 use std::path::Path;
@@ -35,7 +35,7 @@ fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Resul
     }
     let errors = String::from_utf8_lossy(&output.stderr);
     let lines: Vec<_> =
-        errors.lines().filter(|line| !NOISE.iter().any(|it| line.contains(it))).map(foreign::line).collect();
+        errors.lines().filter(|line| !NOISE.iter().any(|it| line.contains(it))).map(sanitize::line).collect();
     let verbs: Vec<_> = words.iter().copied().take_while(|word| !word.starts_with('-')).collect();
     let said = lines[lines.len().saturating_sub(ERROR_LINES)..].join(" ");
     Err(Error::Failed(format!("'{program} {}' failed ({}): {said}", verbs.join(" "), output.status)))
@@ -108,7 +108,8 @@ pub(super) fn json(output: &str) -> Result<Value> {
 }
 
 pub(super) fn version(text: &str) -> Result<Version> {
-    Version::within(text).ok_or_else(|| Error::Failed(format!("'{}' names no Kubernetes version", foreign::line(text))))
+    Version::within(text)
+        .ok_or_else(|| Error::Failed(format!("'{}' names no Kubernetes version", sanitize::line(text))))
 }
 
 pub(super) fn kubeadm_version(kubeadm: &str) -> Result<Version> {

@@ -1,11 +1,11 @@
 //! Updates the cluster's own records of the endpoint and of kubeadm's settings, once all masters run them.
 
 use super::{Local, files, programs};
-use crate::foreign;
-use crate::kubernetes::change::Reach;
-use crate::kubernetes::settings::{CLUSTER, merge};
-use crate::kubernetes::{Result, document, endpoint, pod, yaml};
-use crate::manifest::api;
+use quorate_base::sanitize;
+use quorate_model::kubernetes::change::Reach;
+use quorate_model::kubernetes::settings::{CLUSTER, merge};
+use quorate_model::kubernetes::{Result, document, endpoint, pod, yaml};
+use quorate_model::manifest::api;
 use serde_json::{Value, json};
 
 const SYSTEM: &str = "kube-system";
@@ -58,7 +58,7 @@ impl Local<'_> {
             merge(&mut cluster, &json!({ "etcd": { "external": { "httpEndpoints": copy } } }));
         }
         let (old, new) = (pod::fields(&stored), pod::fields(&cluster));
-        let describe = |path| foreign::line(&format!("kubeadm-config: {}", pod::describe(path, &old, &new)));
+        let describe = |path| sanitize::line(&format!("kubeadm-config: {}", pod::describe(path, &old, &new)));
         lines.extend(pod::differing(&old, &new).map(describe));
         if !is_dry_run {
             self.keep_endpoints()?;

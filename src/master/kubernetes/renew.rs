@@ -1,8 +1,8 @@
 //! Renews kubeadm's certificates on this master. It needs no working API.
 
 use super::{Local, certificates, files, logs, pods, programs, work};
-use crate::clock::now;
-use crate::kubernetes::{Result, document, yaml};
+use quorate_base::clock::now;
+use quorate_model::kubernetes::{Result, document, yaml};
 
 const BOOTSTRAP: &str = "bootstrap-kubelet.conf";
 

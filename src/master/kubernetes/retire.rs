@@ -2,9 +2,9 @@
 
 use super::probe::probe;
 use super::{Local, eviction, files, health, programs};
-use crate::kubernetes::eviction::unmanaged;
-use crate::kubernetes::retirement::{Probe, check_ended};
-use crate::kubernetes::{Error, Result};
+use quorate_model::kubernetes::eviction::unmanaged;
+use quorate_model::kubernetes::retirement::{Probe, check_ended};
+use quorate_model::kubernetes::{Error, Result};
 
 impl Local<'_> {
     /// Evicts the pods of a Node. One that is not Ready would never report them gone, and is only cordoned.

@@ -2,11 +2,11 @@
 
 use super::kubelet::Kubelet;
 use super::{certificates, eviction, files, health, pods, programs};
-use crate::kubernetes::state::Certificate;
-use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Result, items, plan};
-use crate::paths::Paths;
-use crate::turn::BootId;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::state::Certificate;
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::{Error, Result, items, plan};
+use quorate_model::reboot_lock::BootId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -113,7 +113,7 @@ pub fn check_kubelet(paths: &Paths) -> Result {
         programs::kubeadm_version("kubeadm")?;
         programs::run("kubectl", &["version", "--client"])?;
     }
-    let is_valid = |it: Option<Certificate>| it.is_some_and(|it| !it.is_due(crate::clock::now()));
+    let is_valid = |it: Option<Certificate>| it.is_some_and(|it| !it.is_due(quorate_base::clock::now()));
     if !certificates::of_kubelet(paths).is_ok_and(is_valid) && !paths.kubernetes_roll().exists() {
         return Ok(());
     }

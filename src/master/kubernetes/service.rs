@@ -2,10 +2,10 @@
 
 use super::api_server::CONNECT_LIMIT;
 use super::{Local, certificates, files, pods, programs};
-use crate::kubernetes::Result;
-use crate::kubernetes::service::{self, Change, OWN_SLICE, Plan, SERVICE};
-use crate::kubernetes::settings::CLUSTER;
-use crate::manifest::api;
+use quorate_model::kubernetes::service::{Change, OWN_SLICE, Plan, SERVICE};
+use quorate_model::kubernetes::settings::CLUSTER;
+use quorate_model::kubernetes::{Result, service};
+use quorate_model::manifest::api;
 use serde_json::json;
 use std::net::{SocketAddr, TcpStream};
 

@@ -2,9 +2,9 @@
 //! first attempt; the other phases can be repeated.
 
 use super::{Local, files, keys, kubelet_access, logs, nodes, pods, programs, work};
-use crate::kubernetes::change::{self, Files};
-use crate::kubernetes::settings::{CLUSTER, Settings};
-use crate::kubernetes::{Error, Keys, Result, Work, drift, encryption, hardening};
+use quorate_model::kubernetes::change::Files;
+use quorate_model::kubernetes::settings::{CLUSTER, Settings};
+use quorate_model::kubernetes::{Error, Keys, Result, Work, change, drift, encryption, hardening};
 use serde_json::Value;
 use std::path::Path;
 use zeroize::Zeroizing;

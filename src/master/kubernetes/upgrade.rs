@@ -1,8 +1,8 @@
 //! Upgrades this master's control plane.
 
 use super::{Local, certificates, files, nodes, pods, programs, work};
-use crate::kubernetes::version::Version;
-use crate::kubernetes::{Error, Result, UPLOADED_KUBEADM, Upgrade, Work};
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::{Error, Result, UPLOADED_KUBEADM, Upgrade, Work};
 use std::path::Path;
 
 /// The record of the version that the last upgrade went for.

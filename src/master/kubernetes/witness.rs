@@ -1,9 +1,9 @@
 //! Gets a token and Secrets from a working API server before a change, and tries them on this master's afterwards.
 
 use super::{Local, files, logs, programs};
-use crate::kubernetes::proof::{Answers, Fitness, judge};
-use crate::kubernetes::{Error, Result, document};
-use crate::manifest::Master;
+use quorate_model::kubernetes::proof::{Answers, Fitness, judge};
+use quorate_model::kubernetes::{Error, Result, document};
+use quorate_model::manifest::Master;
 use serde_json::json;
 use std::cell::RefCell;
 use zeroize::Zeroizing;
@@ -34,7 +34,7 @@ impl Local<'_> {
     fn witness_at(&self, master: &Master) -> Result<Witness> {
         let server = format!("--server={}", self.site.server(master));
         let run = |words: &[&str]| programs::kubectl(self.paths, &[words, &[&server]].concat());
-        let data = json!({ "written": format!("by {} at {}", master.name, crate::clock::now()) });
+        let data = json!({ "written": format!("by {} at {}", master.name, quorate_base::clock::now()) });
         let secret =
             json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": SECRET }, "stringData": data });
         let file = programs::private_file(self.paths, &secret.to_string())?;

@@ -2,11 +2,11 @@
 //! their earlier content.
 
 use super::{certificates, files, pods};
-use crate::durable::failed;
-use crate::kubernetes::{Result, Work};
-use crate::paths::Paths;
-use crate::turn::Owner;
-use crate::turn::backoff::Failure;
+use quorate_base::durable::failed;
+use quorate_base::paths::Paths;
+use quorate_model::kubernetes::{Result, Work};
+use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::backoff::Failure;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -37,9 +37,10 @@ pub(super) fn unfinished(paths: &Paths) -> Result<Vec<Work>> {
 
 /// Returns the unfinished work that no process carries on. The timer also takes the lock, for a moment each minute.
 pub(super) fn interrupted(paths: &Paths) -> Result<Vec<Work>> {
-    let is_fresh =
-        |work| files::modified(&record(paths, work)).is_some_and(|at| crate::clock::now().duration_since(at) < STEP);
-    let runs = |work| is_fresh(work) && crate::lock::is_held(&paths.kubernetes_lock());
+    let is_fresh = |work| {
+        files::modified(&record(paths, work)).is_some_and(|at| quorate_base::clock::now().duration_since(at) < STEP)
+    };
+    let runs = |work| is_fresh(work) && quorate_system::run_lock::is_held(&paths.kubernetes_lock());
     Ok(unfinished(paths)?.into_iter().filter(|work| !runs(*work)).collect())
 }
 
@@ -95,7 +96,29 @@ pub(super) fn sync(paths: &Paths) -> Result {
 pub fn end(paths: &Paths, work: Work) -> Result {
     sync(paths)?;
     let record = record(paths, work);
-    let archived = record.with_extension(format!("{}.json", crate::clock::now().strftime("%Y%m%dT%H%M%SZ")));
+    let archived = record.with_extension(format!("{}.json", quorate_base::clock::now().strftime("%Y%m%dT%H%M%SZ")));
     std::fs::rename(&record, &archived).map_err(failed("archive", &record))?;
     files::sync(&archived)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn resumed_work_restores_the_files_that_a_power_cut_emptied_or_lost() {
+        use std::fs;
+        let root = tempfile::tempdir().unwrap();
+        let paths = quorate_base::paths::Paths::below(root.path());
+        fs::create_dir_all(paths.kubernetes().join("manifests")).unwrap();
+        let files =
+            ["admin.conf", "manifests/kube-scheduler.yaml", "scheduler.conf"].map(|it| paths.kubernetes().join(it));
+        files.iter().for_each(|file| fs::write(file, "old").unwrap());
+        begin(&paths, Work::Upgrade).unwrap();
+        fs::write(&files[0], "").and(fs::remove_file(&files[1])).and(fs::write(&files[2], "new")).unwrap();
+        begin(&paths, Work::Upgrade).unwrap();
+        assert_eq!(files.map(|file| fs::read_to_string(file).unwrap()), ["old", "old", "new"]);
+        end(&paths, Work::Upgrade).unwrap();
+        assert_eq!(has_begun(&paths, Work::Upgrade), Ok(false));
+    }
 }

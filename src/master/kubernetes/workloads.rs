@@ -2,10 +2,10 @@
 
 use super::kubelet::{Kubelet, flags_file};
 use super::{Local, certificates, eviction, files, nodes, programs};
-use crate::etcd::service::settings::quota_bytes;
-use crate::kubernetes::marks::{self, CONTROL_PLANE, NO_BALANCER};
-use crate::kubernetes::settings::Settings;
-use crate::kubernetes::{Error, Result, items, workloads};
+use quorate_etcd::service::settings::quota_bytes;
+use quorate_model::kubernetes::marks::{CONTROL_PLANE, NO_BALANCER};
+use quorate_model::kubernetes::settings::Settings;
+use quorate_model::kubernetes::{Error, Result, items, marks, workloads};
 use serde_json::{Value, json};
 
 const DNS: &str = "--selector=k8s-app=kube-dns";

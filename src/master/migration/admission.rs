@@ -1,14 +1,15 @@
 //! Judges whether the running cluster is the one that the manifest names.
 
-use super::{Consent, Error, Result};
+use super::{Error, Result};
 use crate::downtime::facts::renamed;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::seats::unhealthy;
-use crate::etcd::cluster::{Condition, View};
-use crate::etcd::service::version::series;
-use crate::etcd::{Desired, Role, peer_url};
-use crate::ident::NodeName;
-use crate::quorum::quorum;
+use quorate_base::ident::NodeName;
+use quorate_etcd::cluster::list::Listed;
+use quorate_etcd::cluster::seats::unhealthy;
+use quorate_etcd::cluster::{Condition, View};
+use quorate_etcd::service::version::series;
+use quorate_etcd::{Desired, Role, peer_url};
+use quorate_model::protocol::Consent;
+use quorate_model::quorum::quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns `view` with each member under the name and client URL that quorate gives it. The `lost` need not be listed.
@@ -63,7 +64,10 @@ pub fn without(peers: &[&NodeName], consent: &Consent, stops_member: bool) -> Re
         )));
     }
     let loss = format!("with {left} of {all} members, the API is down while one restarts; no write is lost");
-    consent.covers((stops_member && left < all && left == quorum(all)).then(|| ("downtime".to_owned(), loss)))
+    super::require_consent(
+        consent,
+        (stops_member && left < all && left == quorum(all)).then(|| ("downtime".to_owned(), loss)),
+    )
 }
 
 fn remaining<'a>(view: &'a View, lost: &BTreeSet<NodeName>) -> impl Iterator<Item = &'a Listed> {

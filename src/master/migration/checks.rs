@@ -4,13 +4,13 @@ use super::flags::{self, Fate};
 use super::identify::{self, Pods};
 use super::steps::{Master, failure, passes};
 use super::{Error, Result, admission, data, kubeadm, listen, old_etcd, pod, service, store, wire};
-use crate::etcd::client::poll;
-use crate::etcd::local::{programs, storage};
-use crate::etcd::service::settings::quota_bytes;
-use crate::manifest::migration::{Migration, Service};
 use crate::preflight;
 use crate::process::{self, Process};
-use crate::virtual_router::derive;
+use crate::vip::derive;
+use quorate_etcd::client::poll;
+use quorate_etcd::local::{programs, storage};
+use quorate_etcd::service::settings::quota_bytes;
+use quorate_model::manifest::migration::{Migration, Service};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
@@ -79,7 +79,7 @@ impl Master<'_> {
                 Fate::Blocking(loss) => losses.push((flag, loss)),
             }
         }
-        self.consent.covers(losses).map(|()| notes)
+        super::require_consent(self.consent, losses).map(|()| notes)
     }
 
     fn check_host(&self, from: &Migration) -> Result {
@@ -144,7 +144,10 @@ impl Master<'_> {
         };
         let loss =
             |vip: IpAddr| format!("{vip} would end with {old}; add it to 'spec.vip.addresses' or 'spec.routers'");
-        self.consent.covers(held.into_iter().filter(|vip| !vips.contains(vip)).map(|vip| (vip.to_string(), loss(vip))))
+        super::require_consent(
+            self.consent,
+            held.into_iter().filter(|vip| !vips.contains(vip)).map(|vip| (vip.to_string(), loss(vip))),
+        )
     }
 }
 

@@ -2,8 +2,9 @@
 //! copy that started again would have forgotten its votes.
 
 use super::{Error, OldEtcd, Result, store};
-use crate::durable::{self, failed};
-use crate::paths::Paths;
+use quorate_base::durable;
+use quorate_base::durable::failed;
+use quorate_base::paths::Paths;
 use std::fs::{self, File};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, lchown, symlink};

@@ -1,17 +1,20 @@
 //! Drafts a manifest from what runs on this master: etcd, the API server, and keepalived or kube-vip.
 
-use super::{Draft, Master, vip};
-use crate::etcd::client::{Endpoint, poll};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::peer_url;
-use crate::etcd::service::version::{self, Soundness};
-use crate::ident::NodeName;
-use crate::manifest::migration::Migration;
+pub mod vip;
+
 use crate::migration::flags::{self, Fate, Flags};
 use crate::migration::identify::{self, Pods};
 use crate::migration::{ADMIN_CONF, Error, Result, old_etcd};
-use crate::network;
 use crate::process::{self, Process};
+use crate::vip::link;
+use quorate_base::ident::NodeName;
+use quorate_etcd::client::{Endpoint, poll};
+use quorate_etcd::cluster::list::Listed;
+use quorate_etcd::peer_url;
+use quorate_etcd::service::version;
+use quorate_etcd::service::version::Soundness;
+use quorate_model::import::{Draft, Master};
+use quorate_model::manifest::migration::Migration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{IpAddr, TcpStream};
@@ -82,7 +85,7 @@ async fn masters(members: &[Listed], own: IpAddr, hostname: &str, draft: &mut Dr
         _ => None,
     };
     let mut macs: BTreeMap<IpAddr, String> = neighbours.lines().filter_map(neighbour).collect();
-    if let network::Observed::Links(links) = network::kernel::observe().await {
+    if let link::Observed::Links(links) = link::kernel::observe().await {
         macs.extend(links.iter().find(|link| link.holds(own)).and_then(|link| Some((own, link.mac?.to_string()))));
     }
     draft.masters.clear();
@@ -105,7 +108,8 @@ async fn masters(members: &[Listed], own: IpAddr, hostname: &str, draft: &mut Dr
 }
 
 fn api_settings(flags: &Flags, draft: &mut Draft) {
-    let port = flags.get("secure-port").and_then(|port| port.parse().ok()).unwrap_or(crate::manifest::parse::API_PORT);
+    let port =
+        flags.get("secure-port").and_then(|port| port.parse().ok()).unwrap_or(quorate_model::manifest::parse::API_PORT);
     // That file can switch anonymous requests off too.
     let may_refuse = flags.get("anonymous-auth").is_some_and(|it| flags::is_false(it))
         || flags.contains_key("authentication-config");

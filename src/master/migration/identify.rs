@@ -2,8 +2,8 @@
 
 use super::flags::authorities;
 use super::{ADMIN_CONF, Error, Result, pod};
-use crate::manifest::migration::Service;
 use crate::process::{self, Process};
+use quorate_model::manifest::migration::Service;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 pub struct Pods(BTreeMap<PathBuf, Value>);
 
 fn yaml(file: &Path) -> Option<Value> {
-    pod::parse(str::from_utf8(&crate::limited::read(file, 1 << 20).ok()?).ok()?).ok()
+    pod::parse(str::from_utf8(&quorate_base::limited::read(file, 1 << 20).ok()?).ok()?).ok()
 }
 
 /// Returns the addresses of `HOST:PORT`; none if the name does not resolve.

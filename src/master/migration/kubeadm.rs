@@ -1,7 +1,7 @@
 //! The `etcd` section of kubeadm's stored configuration, from which `kubeadm upgrade` writes the static pods.
 
 use super::{ADMIN_CONF, Error, Result, pod, service, store};
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
 use serde_json::{Value, json};
 use std::path::Path;
 

@@ -3,11 +3,11 @@
 use super::flags::{authorities, is_false};
 use super::identify::{only, resolve};
 use super::{Error, OldEtcd, Result};
-use crate::durable::failed;
-use crate::etcd::PEER_PORT;
-use crate::etcd::client::migration::Mixed;
-use crate::etcd::service::material::Material;
 use crate::process::{self, Process};
+use quorate_base::durable::failed;
+use quorate_etcd::PEER_PORT;
+use quorate_etcd::client::migration::Mixed;
+use quorate_etcd::service::material::Material;
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::MetadataExt;
@@ -43,7 +43,7 @@ pub fn serves(etcd: Process, members: &[IpAddr], api: Process) -> Result {
         Some(other) => Err(Error::Refused(format!(
             "the API server's --etcd-servers names '{}', which is no member of {etcd}; list only its members there, or \
              start from a snapshot of the other etcd ('quorate migrate --help')",
-            crate::foreign::line(other)
+            quorate_base::sanitize::line(other)
         ))),
     }
 }

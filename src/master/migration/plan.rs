@@ -2,9 +2,9 @@
 //!
 //! Every step is idempotent, so an interrupted stage is run again from its first step, in either direction.
 
-use super::{Progress, Stage};
-use crate::ident::NodeName;
-use crate::manifest::migration::{Migration, Service};
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::migration::{Migration, Service};
+use quorate_model::protocol::{Progress, Stage};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -19,7 +19,7 @@ pub enum Direction {
 
 /// One step on one master; `Display` says what it does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Step<'a> {
+pub enum Step<'a> {
     Snapshot,
     SaveKubeadm,
     StopOldVip(&'a Service),

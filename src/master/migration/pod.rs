@@ -21,7 +21,7 @@ pub(super) const FLAGS: [(&str, &str); 4] = [
 pub fn parse(text: &str) -> Result<Value> {
     let read = serde_saphyr::from_str(text).map(Value::Object);
     read.map_err(|error| {
-        Error::Refused(format!("its YAML cannot be read: {}", crate::foreign::line(&error.to_string())))
+        Error::Refused(format!("its YAML cannot be read: {}", quorate_base::sanitize::line(&error.to_string())))
     })
 }
 

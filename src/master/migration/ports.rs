@@ -1,12 +1,13 @@
 //! Finds another program at etcd's ports, before this host has a member of its own.
 
 use super::Stranger;
-use crate::durable::{self, DurableError};
-use crate::etcd::marker::{Held, Marker, store};
-use crate::etcd::{CLIENT_PORT, PEER_PORT};
-use crate::paths::Paths;
 use crate::process;
-use crate::systemd::UnitState;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::paths::Paths;
+use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::{CLIENT_PORT, PEER_PORT};
+use quorate_system::systemd::UnitState;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 

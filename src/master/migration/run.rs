@@ -3,16 +3,17 @@
 use super::plan::{self, Direction};
 use super::stages::Stages;
 use super::steps::{Master, OLD_ETCD};
-use super::{Consent, Error, Result, admission, old_etcd, store};
+use super::{Error, Result, admission, old_etcd, store};
 use crate::downtime::{Absence, host};
-use crate::etcd;
-use crate::etcd::client::Endpoint;
-use crate::etcd::client::migration::Mixed;
-use crate::manifest::Manifest;
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
+use quorate_etcd as etcd;
+use quorate_etcd::client::Endpoint;
+use quorate_etcd::client::migration::Mixed;
+use quorate_model::manifest::Manifest;
+use quorate_model::protocol::Consent;
 
 /// A migration on this master, in one direction.
-pub(crate) type Run<'a> = Stages<'a, Paths, Master<'a>>;
+pub type Run<'a> = Stages<'a, Paths, Master<'a>>;
 
 impl<'a> Run<'a> {
     pub async fn open(

@@ -1,9 +1,9 @@
 //! Stops and starts other software's units and static pods. What is stopped stays stopped over a reboot.
 
 use super::{Error, Result, store};
-use crate::manifest::migration::Service;
-use crate::paths::Paths;
-use crate::{durable, foreign};
+use quorate_base::paths::Paths;
+use quorate_base::{durable, sanitize};
+use quorate_model::manifest::migration::Service;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,7 +13,7 @@ pub(super) fn run(program: &str, arguments: &[&str]) -> Result<String> {
     let failed = |why: String| Error::Failed(format!("'{program} {}' failed: {why}", arguments.join(" ")));
     let output = Command::new(program).args(arguments).output().map_err(|error| failed(error.to_string()))?;
     if !output.status.success() {
-        return Err(failed(foreign::sentence(String::from_utf8_lossy(&output.stderr).trim())));
+        return Err(failed(sanitize::sentence(String::from_utf8_lossy(&output.stderr).trim())));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

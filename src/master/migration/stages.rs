@@ -1,21 +1,23 @@
 //! Takes one master through the stages, each as planned downtime.
 
 use super::plan::{self, Direction, Step};
-use super::{Error, Progress, Result, Stage};
+use super::{Error, Result};
 use crate::downtime::cycle::drain;
 use crate::downtime::host::Host;
 use crate::downtime::{Absence, AbsenceError, Asked};
-use crate::ident::NodeName;
-use crate::manifest::migration::Migration;
-use crate::turn::Owner;
-use crate::turn::owner::MIGRATION;
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::migration::Migration;
+use quorate_model::protocol::{Progress, Stage};
+use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::owner::MIGRATION;
 use std::time::Duration;
 
 /// The longest wait for a run of reconcile to end.
 const PATIENCE: Duration = Duration::from_secs(360);
 
 /// The software that a migration changes: this master's, or that of a machine of the simulator.
-pub(crate) trait Software {
+#[expect(async_fn_in_trait, reason = "its futures stay on one thread")]
+pub trait Software {
     fn progress(&self) -> Result<Progress>;
     fn save(&self, progress: Progress) -> Result;
     /// Checks what `stage` needs beyond the reboot lock.
@@ -28,7 +30,8 @@ pub(crate) trait Software {
 }
 
 /// A migration on one master, in one direction.
-pub(crate) struct Stages<'a, H, S> {
+#[derive(Debug)]
+pub struct Stages<'a, H, S> {
     pub absence: Absence<H>,
     pub software: S,
     pub from: &'a Migration,
@@ -146,7 +149,7 @@ impl From<AbsenceError> for Error {
         if error.is_transient() {
             Self::Waiting(error.to_string())
         } else {
-            Self::Failed(crate::journal::chain(&error))
+            Self::Failed(quorate_base::journal::chain(&error))
         }
     }
 }

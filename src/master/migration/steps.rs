@@ -2,25 +2,27 @@
 
 use super::plan::{Direction, Step};
 use super::stages::Software;
-use super::{
-    Consent, Error, OldEtcd, Progress, Result, Stage, admission, data, identify, kubeadm, old_etcd, pod, service, store,
-};
+use super::{Error, OldEtcd, Result, admission, data, identify, kubeadm, old_etcd, pod, service, store};
 use crate::downtime::host;
-use crate::durable::{self, failed};
-use crate::etcd::client::migration::Mixed;
-use crate::etcd::client::{ClientError, Endpoint, poll};
-use crate::etcd::cluster::View;
-use crate::etcd::local::{highwater, location, storage};
-use crate::etcd::marker::{self, Marker};
-use crate::etcd::recovery::snapshot;
-use crate::etcd::task::node::Node;
-use crate::journal::chain;
-use crate::manifest::Manifest;
-use crate::manifest::migration::Service;
-use crate::paths::Paths;
 use crate::process;
-use crate::systemd::Unit;
-use crate::{etcd, network};
+use crate::vip::link;
+use quorate_base::durable;
+use quorate_base::durable::failed;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_etcd as etcd;
+use quorate_etcd::client::migration::Mixed;
+use quorate_etcd::client::{ClientError, Endpoint, poll};
+use quorate_etcd::cluster::View;
+use quorate_etcd::local::{highwater, location, storage};
+use quorate_etcd::marker;
+use quorate_etcd::marker::Marker;
+use quorate_etcd::recovery::snapshot;
+use quorate_etcd::task::node::Node;
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::migration::Service;
+use quorate_model::protocol::{Consent, Progress, Stage};
+use quorate_system::systemd::Unit;
 use quorate_vrrp::config::Target;
 use quorate_vrrp::health::probe;
 use quorate_vrrp::{machine, state};
@@ -44,7 +46,8 @@ pub(super) fn failure(error: impl std::error::Error + 'static) -> Error {
 }
 
 /// This master.
-pub(crate) struct Master<'a> {
+#[derive(Debug)]
+pub struct Master<'a> {
     pub paths: &'a Paths,
     pub manifest: &'a Manifest,
     pub desired: &'a etcd::Desired,
@@ -111,9 +114,9 @@ impl Software for Master<'_> {
         let is_shared = self.manifest.migration.as_ref().is_some_and(|from| from.shared_vip);
         let further = self.manifest.routers.iter().filter(|_| !is_shared && direction == Direction::Forward);
         let mut vips = self.manifest.vip.addresses.iter().chain(further.flat_map(|router| &router.vip.addresses));
-        match network::kernel::observe().await {
-            network::Observed::Links(links) => Ok(vips.any(|vip| links.iter().any(|link| link.holds(*vip)))),
-            network::Observed::Unknown { why } => Err(Error::Waiting(why)),
+        match link::kernel::observe().await {
+            link::Observed::Links(links) => Ok(vips.any(|vip| links.iter().any(|link| link.holds(*vip)))),
+            link::Observed::Unknown { why } => Err(Error::Waiting(why)),
         }
     }
 
@@ -192,7 +195,7 @@ impl Master<'_> {
     }
 
     fn api_port(&self) -> u16 {
-        self.manifest.api.as_ref().map_or(crate::manifest::parse::API_PORT, |api| api.port)
+        self.manifest.api.as_ref().map_or(quorate_model::manifest::parse::API_PORT, |api| api.port)
     }
 
     pub fn api_is_ready(&self) -> Result {
@@ -208,7 +211,7 @@ impl Master<'_> {
         host::end_maintenance(self.paths).map_err(failure)?;
         drop(run_lock);
         until(async || {
-            let text = crate::untrusted::read_file(&self.paths.vrrpd_state(), 1 << 20).unwrap_or_default();
+            let text = quorate_base::untrusted::read_file(&self.paths.vrrpd_state(), 1 << 20).unwrap_or_default();
             let state = serde_json::from_slice::<state::State>(&text).inspect_err(|_| reconcile());
             let is_ready = state.is_ok_and(|state| {
                 state.unhealthy.is_empty() && state.routers.iter().all(|it| it.state != machine::State::Initialize)

@@ -1,10 +1,12 @@
 //! The files of a migration: its progress, and copies of everything that it changes.
 
-use super::{Error, Progress, Result};
-use crate::durable::{self, DurableError, failed};
-use crate::ident::Digest;
-use crate::journal::chain;
-use crate::paths::Paths;
+use super::{Error, Result};
+use quorate_base::durable;
+use quorate_base::durable::{DurableError, failed};
+use quorate_base::ident::Digest;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_model::protocol::Progress;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs;

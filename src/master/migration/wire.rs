@@ -1,7 +1,7 @@
 //! Reads the old software's advertisements, and compares them with the routers of the manifest.
 
-use crate::ident::Password;
-use crate::manifest::host::joined;
+use quorate_base::ident::Password;
+use quorate_model::manifest::host::joined;
 use quorate_vrrp::config::{Router, Transport};
 use quorate_vrrp::packet::{self, ChecksumForm, Datagram, Family, PROTOCOL, TTL, Version};
 use quorate_vrrp::socket::AUTHENTICATION_HEADER;

@@ -1,9 +1,10 @@
 //! Keeps keys that this machine cannot open when new ones replace them. Back in its old board, the disk uses them again.
 
-use super::KEY;
-use crate::durable::{self, DurableError};
-use crate::ident::Digest;
-use crate::paths::Paths;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::Digest;
+use quorate_base::paths::Paths;
+use quorate_model::pki::KEY;
 use std::fs;
 use std::path::PathBuf;
 

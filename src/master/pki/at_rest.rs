@@ -3,15 +3,16 @@
 //! An image that is on trial is left for the one before it when it fails. That one may be of a time before keys were
 //! sealed, and would have none. So a host whose key lies in clear keeps it so until its image is blessed.
 
-use super::bundle::{Fault, MOST_BYTES};
-use super::{CLIENT_KEY, KEY, SERVER_KEY};
-use crate::delivery::here;
-use crate::durable::{self, DurableError};
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::systemd::credentials::{self, Binding, CredentialError};
-use crate::systemd::secrets;
-use crate::untrusted::{self, ReadError};
+use crate::update::here;
+use quorate_base::durable::DurableError;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::untrusted::ReadError;
+use quorate_base::{durable, untrusted};
+use quorate_model::pki::bundle::{Fault, MOST_BYTES};
+use quorate_model::pki::{CLIENT_KEY, KEY, SERVER_KEY};
+use quorate_system::systemd::credentials::{Binding, CredentialError};
+use quorate_system::systemd::{credentials, secrets};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;

@@ -1,21 +1,20 @@
 //! Asking an EST service (RFC 7030) to renew this master's certificates.
 
-use super::{Question, Renewal, Tried, answer};
-use crate::durable::{self, DurableError};
-use crate::foreign;
-use crate::https::{self, Client, FetchError, Redirects, trust};
-use crate::ident::Digest;
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::pki::Desired;
-use crate::pki::bundle::{Fault, der, parsed};
 use base64ct::{Base64, Encoding as _};
 use jiff::Timestamp;
-use quorate_base::warning;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::Digest;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, sanitize, warning};
+use quorate_model::pki::Desired;
+use quorate_model::pki::bundle::{Fault, der, parsed};
+use quorate_model::pki::renewal::{Question, Renewal, Tried, answer};
+use quorate_system::https;
+use quorate_system::https::{Client, FetchError, Redirects, trust};
 use reqwest::{Method, RequestBuilder, StatusCode, header};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -130,8 +129,8 @@ async fn post(renewal: &Renewal, question: &Question, now: Timestamp) -> Result<
     let body = read(client.send(Method::POST, &question.url, https::DEADLINE, complete).await?).await?;
     // The first is the one that was asked for (RFC 5272 §4.1 has them in any order; a CA is none for this key).
     let issued = answer::certificates(&body)?;
-    let own = super::request::key_of(&question.request)?;
-    let own = issued.into_iter().find(|certificate| super::request::has_key(certificate, &own));
+    let own = quorate_model::pki::renewal::request::key_of(&question.request)?;
+    let own = issued.into_iter().find(|certificate| quorate_model::pki::renewal::request::has_key(certificate, &own));
     own.ok_or_else(|| Fault::Answer("it holds no certificate for the requesting key".into()).into())
 }
 
@@ -146,7 +145,7 @@ async fn read(answer: https::Answer) -> Result<Vec<u8>, EstError> {
         return Ok(body);
     }
     let said = String::from_utf8_lossy(body.get(..MOST_SAID).unwrap_or(&body)).trim().to_owned();
-    let said = if said.is_empty() { said } else { format!(": {}", foreign::sentence(&said)) };
+    let said = if said.is_empty() { said } else { format!(": {}", sanitize::sentence(&said)) };
     Err(EstError::Refused { status, said, retry_after })
 }
 
@@ -176,3 +175,6 @@ pub(super) fn with_issuers(certificate: &str, known: &str) -> Result<Vec<Certifi
     }
     Ok(chain)
 }
+
+#[cfg(test)]
+mod tests;

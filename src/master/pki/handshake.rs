@@ -1,16 +1,12 @@
 //! Connecting to the API server of this host, as far as its certificate.
 
-use super::serving::{Seen, judge};
+use quorate_base::handshake::{builder, shake};
 use quorate_base::tls::{self, Presented, Rule};
+use quorate_model::pki::serving::{Seen, judge};
+use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection};
 use std::io::{Error, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
-use std::sync::Arc;
-use std::time::Duration;
-
-/// The limit of connecting, of sending and of hearing, each. On loopback only a server that hangs needs it.
-const LIMIT: Duration = Duration::from_secs(1);
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// Returns what the listener at `port` of this host shows, to be verified by clients of `vips`; `handed_over` is the
 /// CA that quorate gave it a certificate of.
@@ -27,26 +23,6 @@ pub fn answers(server: SocketAddr) -> Option<bool> {
     shown(server).map_or_else(|error| (error.kind() == ErrorKind::ConnectionRefused).then_some(false), |_| Some(true))
 }
 
-/// Checks that a server at `host` has a certificate for that name from the CA in the PEM text `ca`.
-///
-/// # Errors
-/// None has, or none answers.
-pub fn verify(host: &str, port: u16, ca: &str) -> Result<(), Error> {
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add_parsable_certificates(
-        pem::parse_many(ca).map_err(Error::other)?.into_iter().map(|it| it.into_contents().into()),
-    );
-    let config = builder()?.with_root_certificates(roots).with_no_client_auth();
-    let name = ServerName::try_from(host.to_owned()).map_err(Error::other)?;
-    let works = (host, port).to_socket_addrs()?.any(|server| shake(server, config.clone(), name.clone()).is_ok());
-    works.then_some(()).ok_or_else(|| Error::other("no server has a valid certificate"))
-}
-
-fn builder() -> Result<rustls::ConfigBuilder<ClientConfig, rustls::WantsVerifier>, Error> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    builder.with_safe_default_protocol_versions().map_err(Error::other)
-}
-
 /// Returns the settings of a client that accepts any certificate.
 pub(crate) fn unverified() -> Result<ClientConfig, Error> {
     Ok(tls::judged_by(builder()?, Whatever).with_no_client_auth())
@@ -55,25 +31,6 @@ pub(crate) fn unverified() -> Result<ClientConfig, Error> {
 /// Returns the certificate in DER form; `InvalidData` where the answer is none of TLS.
 fn shown(server: SocketAddr) -> Result<Vec<u8>, Error> {
     shake(server, unverified()?, ServerName::from(IpAddr::V4(Ipv4Addr::LOCALHOST)))
-}
-
-fn shake(server: SocketAddr, config: ClientConfig, name: ServerName<'static>) -> Result<Vec<u8>, Error> {
-    let mut stream = TcpStream::connect_timeout(&server, LIMIT)?;
-    stream.set_read_timeout(Some(LIMIT))?;
-    stream.set_write_timeout(Some(LIMIT))?;
-    let mut connection = ClientConnection::new(Arc::new(config), name).map_err(Error::other)?;
-    while connection.is_handshaking() {
-        connection.complete_io(&mut stream).map_err(|error| {
-            match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-                Some(rustls::Error::InvalidMessage(_)) => error,
-                _ if error.kind() == ErrorKind::InvalidData => Error::other(error.to_string()),
-                _ => error,
-            }
-        })?;
-    }
-    let certificates = connection.peer_certificates().unwrap_or_default();
-    let first = certificates.first().ok_or_else(|| Error::other("it shows no certificate"))?;
-    Ok(first.to_vec())
 }
 
 /// Takes any certificate: it is looked at and nothing is believed of what answers.
@@ -89,13 +46,14 @@ impl Rule for Whatever {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pki::issue::Authority;
-    use crate::pki::profile;
+    use quorate_model::pki::issue::Authority;
+    use quorate_model::pki::profile;
     use rustls::pki_types::pem::PemObject;
     use rustls::pki_types::{CertificateDer, PrivateKeyDer};
     use rustls::{ServerConfig, ServerConnection};
     use std::io::{Read, Write};
-    use std::net::TcpListener;
+    use std::net::{TcpListener, TcpStream};
+    use std::sync::Arc;
 
     /// Starts a listener on loopback that does this with one connection.
     fn with_one(connection: impl FnOnce(TcpStream) + Send + 'static) -> u16 {
@@ -108,8 +66,8 @@ mod tests {
     #[test]
     fn a_port_that_something_else_has_taken_is_told_from_a_server_and_from_silence() {
         let now: jiff::Timestamp = "2026-11-22T20:00:00Z".parse().unwrap();
-        let text = include_bytes!("../../spec/examples/three-masters.yaml");
-        let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
+        let text = include_bytes!("../../../spec/examples/three-masters.yaml");
+        let manifest = quorate_model::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
         let authority = Authority::create(&profile::serving_authority(now)).unwrap();
         let profile = profile::api_server(&manifest, manifest.servers().next().unwrap(), &[], now);
         let bundle = authority.issue(&profile).unwrap();

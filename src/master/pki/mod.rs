@@ -1,32 +1,38 @@
 //! Key material on a master: what was dropped, what is installed, and putting a bundle in force.
 
-use super::archive;
-use super::at_rest::{self, read, read_key};
-use super::bundle::{Bundle, Fault, MOST_BYTES, fingerprint};
-use super::certificates::Certificates;
-use super::enrol::{self, Ask};
-use super::hand_over::{self, Account, Lying};
-use super::issue::IssueError;
-use super::keys::Keys;
-use super::request::Request;
-use super::{
-    Action, CA, CERTIFICATE, CLIENT_CERTIFICATE, CLIENT_KEY, Dropped, DroppedKey, Installed, KEY, Observed, Pinned,
-    SERVER_CA, SERVER_CERTIFICATE, SERVER_KEY,
-};
-use crate::durable::{self, DurableError};
-use crate::file::RenderedFile;
-use crate::manifest::source::{self, Origin};
-use crate::paths::Paths;
+pub mod archive;
+pub mod at_rest;
+pub mod est;
+pub mod handshake;
+
+use crate::intake::source;
+use crate::intake::source::Origin;
+use at_rest::{read, read_key};
 use nix::unistd::AccessFlags;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::file::RenderedFile;
+use quorate_base::paths::Paths;
+use quorate_model::pki::bundle::{Bundle, Fault, MOST_BYTES, fingerprint};
+use quorate_model::pki::certificates::Certificates;
+use quorate_model::pki::enrol::Ask;
+use quorate_model::pki::hand_over::{Account, Lying};
+use quorate_model::pki::issue::IssueError;
+use quorate_model::pki::keys::Keys;
+use quorate_model::pki::request::Request;
+use quorate_model::pki::{
+    Action, CA, CERTIFICATE, CLIENT_CERTIFICATE, CLIENT_KEY, Dropped, DroppedKey, Installed, KEY, Observed, Pinned,
+    SERVER_CA, SERVER_CERTIFICATE, SERVER_KEY, enrol, hand_over,
+};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
-/// Returns everything on this host that [`super::plan`] needs, as of `now`.
+/// Returns everything on this host that [`quorate_model::pki::plan`] needs, as of `now`.
 ///
-/// A run asks apart for what the other masters show and accept, where [`super::succession::question`] wants it.
+/// A run asks apart for what the other masters show and accept, where [`quorate_model::pki::succession::question`] wants it.
 pub fn observe(paths: &Paths, now: jiff::Timestamp) -> Observed {
     let place = paths.node_pki();
     let (installed, pinned, enrolment) = (installed(paths), pinned(&place), enrolment(paths));
@@ -198,7 +204,7 @@ fn hand_over(files: &[RenderedFile], owner: (u32, u32)) -> Result<(), DurableErr
     Ok(())
 }
 
-/// Returns what [`super::hand_over`] needs of this host.
+/// Returns what [`quorate_model::pki::hand_over`] needs of this host.
 pub fn observe_handed_over(desired: &hand_over::Desired) -> hand_over::Observed {
     let account = match nix::unistd::User::from_name(&desired.user) {
         Ok(Some(user)) => Account::Known { uid: user.uid.as_raw(), gid: user.gid.as_raw() },
@@ -267,9 +273,9 @@ fn read_set(paths: &Paths, place: &Path) -> Installed {
 #[allow(clippy::unwrap_used, clippy::disallowed_methods)]
 mod tests {
     use super::*;
-    use crate::durable::killed;
-    use crate::pki::issue::Authority;
-    use crate::pki::{Desired, plan, profile};
+    use quorate_base::durable::killed;
+    use quorate_model::pki::issue::Authority;
+    use quorate_model::pki::{Desired, plan, profile};
     use std::fs;
 
     fn now() -> jiff::Timestamp {
@@ -287,13 +293,13 @@ mod tests {
     struct Host {
         root: tempfile::TempDir,
         authority: Authority,
-        manifest: crate::manifest::Manifest,
+        manifest: quorate_model::manifest::Manifest,
     }
 
     impl Host {
         fn new() -> Self {
-            let text = include_bytes!("../../spec/examples/three-masters.yaml");
-            let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
+            let text = include_bytes!("../../../spec/examples/three-masters.yaml");
+            let manifest = quorate_model::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
             let authority = Authority::create(&profile::authority(now())).unwrap();
             Self { root: tempfile::tempdir().unwrap(), authority, manifest }
         }

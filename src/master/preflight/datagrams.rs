@@ -1,6 +1,6 @@
 //! Tests VRRP and the daemon's UDP port. Neither gets an answer, so all masters send and listen at the same time.
 
-use super::{Problem, Traffic};
+use quorate_model::protocol::{Problem, Traffic};
 use quorate_vrrp::client_list::PORT;
 use quorate_vrrp::config::Router;
 use quorate_vrrp::netlink::Route;

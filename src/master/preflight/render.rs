@@ -1,9 +1,9 @@
 //! Describes blocked traffic, with the commands that open it.
 
-use super::{Problem, Traffic};
-use crate::etcd::AGENT_PORT;
-use crate::manifest::Manifest;
-use crate::manifest::host::joined;
+use quorate_etcd::AGENT_PORT;
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::host::joined;
+use quorate_model::protocol::{Problem, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 

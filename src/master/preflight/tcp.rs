@@ -1,10 +1,10 @@
 //! Tests the TCP ports of other masters. Nothing has to listen there: a reset proves that the packet arrived.
 
-use super::{Problem, Traffic};
-use crate::etcd::{AGENT_PORT, CLIENT_PORT, PEER_PORT};
-use crate::manifest::Manifest;
 use futures_util::future::try_join_all;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
+use quorate_etcd::{AGENT_PORT, CLIENT_PORT, PEER_PORT};
+use quorate_model::manifest::Manifest;
+use quorate_model::protocol::{Problem, Traffic};
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd};

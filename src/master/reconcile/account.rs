@@ -3,21 +3,21 @@
 use super::apply::{Ending, Event, Failure};
 use super::{Desired, Observed};
 use crate::backup::take;
-use crate::clock::now;
 use crate::downtime::roll;
-use crate::durable::{self, DurableError};
-use crate::etcd::measure::stalls;
-use crate::foreign;
-use crate::journal::chain;
-use crate::kubernetes::drift;
-use crate::kubernetes::master::keys;
-use crate::paths::Paths;
-use crate::plan::Blocked;
+use crate::kubernetes::keys;
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::notice::Notice;
 use crate::status::{Activity, FailedStep, Phase, RefusedDrop, Status, Warning, metrics};
-use crate::systemd::UnitState;
 use jiff::Timestamp;
+use quorate_base::clock::now;
+use quorate_base::durable::DurableError;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::plan::Blocked;
+use quorate_base::{durable, sanitize};
+use quorate_etcd::measure::stalls;
+use quorate_model::kubernetes::drift;
+use quorate_system::systemd::UnitState;
 
 /// Readable by all users: it names hosts and reasons, and no secret.
 const MODE: u32 = 0o644;
@@ -60,7 +60,7 @@ impl Account<'_> {
         failed.splice(0..0, self.failed.iter().cloned());
         // The drop could not be read: however well the rest goes, this host is not what the manifest asks for.
         let phase = if self.failed.is_empty() || phase == Phase::Converging { phase } else { Phase::Failed };
-        let mut status = foreign::document(compose(Known {
+        let mut status = sanitize::document(compose(Known {
             at: now(),
             phase,
             refused_drops: &self.refused_drops,
@@ -74,10 +74,10 @@ impl Account<'_> {
             failed,
             backup: take::state(self.paths),
         }));
-        status.image_built_at = crate::trust::host::image_built_at(self.paths);
+        status.image_built_at = crate::intake::trust_files::image_built_at(self.paths);
         status.host_settings = crate::host::store::report(self.paths);
         let place = cluster.and_then(|cluster| Some((cluster.manifest, cluster.me?)));
-        status.kubernetes = foreign::document(crate::kubernetes::master::observe(self.paths, place));
+        status.kubernetes = sanitize::document(crate::kubernetes::observe(self.paths, place));
         if let Some((plane, cluster)) = status.kubernetes.as_mut().zip(cluster) {
             plane.differing_keys = differing_keys(self.paths, cluster);
         }

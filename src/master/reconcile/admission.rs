@@ -1,11 +1,12 @@
 //! Predicts what reconcile would refuse on this host under a manifest, so that `quorate apply` does not deliver it.
 
 use crate::host::{links, networkd};
-use crate::manifest::host::{AUTO_INTERFACE, Network};
-use crate::manifest::scalar::Size;
-use crate::manifest::{EtcdPhase, Manifest, Master};
-use crate::network::{self, Observed};
-use crate::plan::Hold;
+use crate::vip::link;
+use crate::vip::link::Observed;
+use quorate_base::plan::Hold;
+use quorate_model::manifest::host::{AUTO_INTERFACE, Network};
+use quorate_model::manifest::scalar::Size;
+use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -49,13 +50,10 @@ fn refusals(manifest: &Manifest, me: &Master, present: Option<&Network>, facts: 
     let stays = wanted == present && all.iter().any(|link| link.holds(me.address));
     let planned = wanted.map(Network::all_links).unwrap_or_default();
     let created: Vec<_> = (0..planned.len()).flat_map(|at| networkd::created(&planned, at)).collect();
-    let main = network::Desired::new(manifest, me);
+    let main = link::Desired::new(manifest, me);
     let further = manifest.routers.iter().map(|router| {
-        let desired = network::Desired {
-            label: router.vip.interface.clone(),
-            vips: router.vip.addresses.clone(),
-            ..main.clone()
-        };
+        let desired =
+            link::Desired { label: router.vip.interface.clone(), vips: router.vip.addresses.clone(), ..main.clone() };
         (desired, Some("correct its 'vip' in 'spec.routers'"))
     });
     for (mut desired, remedy) in [(main.clone(), None)].into_iter().chain(further) {
@@ -64,7 +62,7 @@ fn refusals(manifest: &Manifest, me: &Master, present: Option<&Network>, facts: 
             continue;
         }
         desired.vips.retain(|_| stays);
-        let blocked = network::plan::carrier(&desired, &facts.links).err().unwrap_or_default();
+        let blocked = link::plan::carrier(&desired, &facts.links).err().unwrap_or_default();
         let refused = blocked.iter().filter(|it| it.hold == Hold::Refused);
         found.extend(refused.map(|it| format!("{}; {}", it.why, remedy.unwrap_or(&it.unblock))));
     }
@@ -85,8 +83,8 @@ fn quota(manifest: &Manifest, facts: &Facts) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::host::tests::edited;
-    use crate::network::{Carrier, Link};
+    use crate::vip::link::{Carrier, Link};
+    use quorate_model::manifest::host::testing::edited;
 
     type Edits<'a> = &'a [(&'a str, &'a str)];
 

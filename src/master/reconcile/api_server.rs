@@ -1,11 +1,12 @@
 //! Adds the API server to a plan: it leaves pods before its member stops, and returns when no work keeps it away.
 
 use super::{Action, Desired, Observed};
-use crate::etcd::{self, CareStep};
-use crate::kubernetes::presence::Presence;
-use crate::plan::{Plan, Step};
-use crate::systemd::{Unit, UnitAction, UnitState, Verb};
-use crate::virtual_router;
+use crate::vip;
+use quorate_base::plan::{Plan, Step};
+use quorate_etcd as etcd;
+use quorate_etcd::CareStep;
+use quorate_model::kubernetes::presence::Presence;
+use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use serde::Serialize;
 use std::fmt;
 
@@ -48,7 +49,7 @@ pub(super) fn add(mut plan: Plan<Action>, desired: &Desired, observed: &Observed
     match (observed.api_server, claim.zip(work)) {
         (Presence::Listed, _) if desired.is_leaving() => {
             // Only together with the VIP: a server that has no relief stays, and the plan has to settle.
-            if let Some(at) = find(|action| matches!(action, Action::Vrrp(virtual_router::Action::Unit(_)))) {
+            if let Some(at) = find(|action| matches!(action, Action::Vrrp(vip::Action::Unit(_)))) {
                 plan.steps.insert(at + 1, withdraw);
             }
         }
@@ -80,10 +81,10 @@ pub(super) fn without(plan: &Plan<Action>) -> impl Iterator<Item = &Step<Action>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::cluster::claim::{Claim, Work};
     use crate::reconcile::host::Host as _;
     use crate::reconcile::sim;
-    use crate::turn::{Maintenance, Owner};
+    use quorate_etcd::cluster::claim::{Claim, Work};
+    use quorate_model::reboot_lock::{Maintenance, Owner};
 
     #[tokio::test]
     async fn the_server_stops_between_two_judgements_of_the_claim_and_starts_before_its_release() {

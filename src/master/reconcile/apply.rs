@@ -6,7 +6,7 @@
 use super::host::{Fault, Host, StepError};
 use super::{Action, Desired, Observed, plan};
 use crate::downtime::facts;
-use crate::plan::{Blocked, Hold, Part, Plan, Step};
+use quorate_base::plan::{Blocked, Hold, Part, Plan, Step};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;

@@ -9,18 +9,17 @@ use super::observe::{asked_of, facts};
 use super::run::{RunError, Told};
 use super::trial::{self, Answer, Asked, Decision, Look, Trial};
 use super::{Desired, Observed, plan};
-use crate::clock::now;
-use crate::durable::DurableError;
-use crate::ident::{Generation, NodeName};
-use crate::journal::chain;
-use crate::manifest::identity;
-use crate::manifest::intake::in_force;
-use crate::manifest::intake::{Change, Mode, Refused, intake_from};
-use crate::manifest::source::Where;
-use crate::paths::Paths;
-use crate::plan::{Blocked, Hold};
+use crate::intake;
+use crate::intake::source::Where;
+use crate::intake::{Change, Mode, Refused, in_force, intake_from};
 use crate::status::Activity;
-use crate::trust;
+use quorate_base::clock::now;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::{Generation, NodeName};
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::plan::{Blocked, Hold};
+use quorate_model::manifest::identity;
 use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -95,7 +94,7 @@ pub(super) async fn attempt(
     paths: &Paths,
     tell: &mut dyn FnMut(Told<'_>),
 ) -> Result<Ended, RunError> {
-    let clock = || trust::host::clock(paths);
+    let clock = || intake::trust_files::clock(paths);
     let not_begun = |why: String| Ok(Ended::NotBegun { why });
     let file = asked_for.manifest.clone();
     let Some(in_force) = in_force(paths)? else {
@@ -111,7 +110,7 @@ pub(super) async fn attempt(
     };
     let digest = candidate.manifest.get().digest;
     let facts = facts(paths).await;
-    let mine = |manifest: crate::trust::Verified<crate::manifest::Manifest>| {
+    let mine = |manifest: quorate_model::trust::Verified<quorate_model::manifest::Manifest>| {
         let me = identity::which(manifest.get(), &facts).map_err(|error| error.to_string())?.name.clone();
         asked_of(&me, manifest, paths).ok_or_else(|| "the manifest no longer lists this master".to_owned())
     };

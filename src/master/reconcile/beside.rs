@@ -2,12 +2,13 @@
 
 use super::plan::changes_membership;
 use super::{Action, Desired, Observed};
-use crate::code::Code;
-use crate::etcd::marker::Held;
-use crate::etcd::{self, DataDirectory};
-use crate::manifest::migration::UNFINISHED;
-use crate::migration::{Progress, Stage};
-use crate::plan::{Blocked, Plan};
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Plan};
+use quorate_etcd as etcd;
+use quorate_etcd::DataDirectory;
+use quorate_etcd::marker::Held;
+use quorate_model::manifest::migration::UNFINISHED;
+use quorate_model::protocol::{Progress, Stage};
 
 /// Returns whether the manifest asks for a migration, or one was or may have been left half done.
 pub(super) fn is_migrating(desired: &Desired, observed: &Observed) -> bool {
@@ -24,7 +25,7 @@ pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Obs
         // That cluster's keepalived may hold the VIP here, and the daemon would take it off.
         let has_other_data = is_new && observed.etcd.data == DataDirectory::HasWal && observed.etcd.view.is_none();
         let is_etcd = observed.stranger.as_ref().is_some_and(|stranger| stranger.is_etcd);
-        if (has_other_data || is_etcd) && observed.vrrp.unit != crate::systemd::UnitState::Active {
+        if (has_other_data || is_etcd) && observed.vrrp.unit != quorate_system::systemd::UnitState::Active {
             withhold(&mut plan, Code::HostInUse.refused(NO_VIP, "another cluster may use this host", "see 'etcd'"));
         }
         if let Some(stranger) = &observed.stranger {
@@ -69,7 +70,7 @@ mod tests {
     use super::super::host::Host as _;
     use super::super::sim::{self, SimHost};
     use super::*;
-    use crate::plan::Part;
+    use quorate_base::plan::Part;
 
     #[tokio::test(start_paused = true)]
     async fn unreadable_progress_holds_back_a_new_master_and_leaves_a_member_its_vip() {

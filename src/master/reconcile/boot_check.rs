@@ -5,21 +5,21 @@
 //! otherwise take an update back. All of it is shown, and the next run of the timer ends by it.
 //! The exception is an etcd [`member`] that does not start.
 
-pub(super) mod member;
+pub mod member;
 
-use super::Exit;
-use super::reconcile::{classes, exit_of_phase, exit_of_refused};
-use crate::code::Code;
-use crate::manifest::intake::Refused;
-use crate::manifest::source::Origin;
-use crate::plan::{Blocked, Hold, Part};
+use crate::intake::Refused;
+use crate::intake::source::Origin;
+use crate::reconcile::exit::{classes, exit_of_phase, exit_of_refused};
 use crate::reconcile::host::Fault;
 use crate::reconcile::run::{Finished, RunError};
 use crate::status::Phase;
+use quorate_base::code::Code;
+use quorate_base::exit::Exit;
+use quorate_base::plan::{Blocked, Hold, Part};
 
 /// The account of a finished run, as far as it tells about the image.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Facts<'a> {
+pub struct Facts<'a> {
     phase: Phase,
     blocked: &'a [Blocked],
     faults: &'a [Fault],
@@ -29,14 +29,14 @@ pub(super) struct Facts<'a> {
 
 impl<'a> Facts<'a> {
     /// Returns what that run says.
-    pub(super) fn of(finished: &'a Finished) -> Self {
+    pub fn of(finished: &'a Finished) -> Self {
         let Finished { status, faults, knows_its_units, refused, tried: _ } = finished;
         Self { phase: status.phase, blocked: &status.blocked, faults, knows_its_units: *knows_its_units, refused }
     }
 }
 
 /// Returns how the process ends.
-pub(super) fn exit(facts: &Facts<'_>) -> Exit {
+pub fn exit(facts: &Facts<'_>) -> Exit {
     // What this host accepted, or the image itself carries, and this image refuses.
     let own = |one: &&Refused| matches!(one.origin, Origin::Accepted(_) | Origin::Image(_));
     if let Some(exit) = exit_of_refused(classes(facts.refused.iter().filter(own))) {
@@ -64,7 +64,7 @@ fn is_of_this_host(blocked: &Blocked) -> bool {
 }
 
 /// Returns the exit of a process that did not come to a run that it could account for.
-pub(super) fn exit_without_a_run(error: &RunError) -> Exit {
+pub fn exit_without_a_run(error: &RunError) -> Exit {
     match Fault::here(error) {
         Fault::Here => Exit::Failed,
         Fault::Elsewhere => Exit::Waiting,

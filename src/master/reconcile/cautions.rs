@@ -1,13 +1,13 @@
 //! Looks for risks to this host's key, data and clock that no plan can remove. Status shows them as notes.
 
-use crate::code::Code;
-use crate::etcd::cluster::advice::Advice;
-use crate::etcd::local::storage;
-use crate::manifest::Master;
-use crate::paths::Paths;
-use crate::pki::KEY;
-use crate::systemd::credentials::Binding;
-use crate::systemd::secrets;
+use quorate_base::code::Code;
+use quorate_base::paths::Paths;
+use quorate_etcd::cluster::advice::Advice;
+use quorate_etcd::local::storage;
+use quorate_model::manifest::Master;
+use quorate_model::pki::KEY;
+use quorate_system::systemd::credentials::Binding;
+use quorate_system::systemd::secrets;
 use rustls::client::verify_server_name;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -29,7 +29,7 @@ const FREE_THE_TPM: &str = "an owner password is the usual cause: remove it with
 /// Returns the risks that this host has.
 pub(super) fn look(paths: &Paths) -> impl Iterator<Item = Advice> {
     // Without a marker, the data is another etcd's.
-    let own_data = shared_directory(paths).filter(|_| crate::etcd::marker::store::path(paths).exists());
+    let own_data = shared_directory(paths).filter(|_| quorate_etcd::marker::store::path(paths).exists());
     [key(paths), counter(paths), own_data, rescued(paths), clock(paths)].into_iter().flatten()
 }
 

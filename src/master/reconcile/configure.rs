@@ -2,16 +2,16 @@
 
 use super::observe;
 use crate::downtime::trial::{self, Change, Verdict};
-use crate::etcd::marker::{self, Held, Marker};
 use crate::host::change::{self, Method, Path, Peers};
 use crate::host::{Record, Report, State, lease, links, probe, render, services, store, system};
-use crate::journal::chain;
-use crate::manifest::host::Network;
-use crate::manifest::identity;
-use crate::manifest::intake::{in_force, in_force_or_first};
-use crate::manifest::{Manifest, Master};
-use crate::paths::Paths;
-use crate::systemd::bus::Bus;
+use crate::intake::{in_force, in_force_or_first};
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_etcd::marker;
+use quorate_etcd::marker::{Held, Marker};
+use quorate_model::manifest::host::Network;
+use quorate_model::manifest::{Manifest, Master, identity};
+use quorate_system::systemd::bus::Bus;
 use std::io;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

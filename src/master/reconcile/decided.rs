@@ -7,11 +7,11 @@
 
 use super::plan::VipRole;
 use super::{Action, Desired, Observed, plan};
-use crate::code::Code;
-use crate::etcd;
-use crate::pki;
-use crate::plan::{Blocked, Part, Plan, Step};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Part, Plan, Step};
+use quorate_etcd as etcd;
+use quorate_model::pki;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::fmt;

@@ -1,9 +1,9 @@
 //! Finds out from sysfs whether the master's keys and etcd's data lie on dm-crypt.
 
-use crate::foreign;
-use crate::paths::Paths;
 use crate::status::encryption::Encryption;
 use nix::sys::stat::{major, minor};
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
@@ -21,7 +21,7 @@ pub(crate) fn observe(paths: &Paths) -> Option<Encryption> {
         encrypted,
         recovery_key: is_managed.then(|| paths.recovery_key_saved().exists()),
         tpm: is_managed.then(|| !paths.volume_without_tpm().exists()),
-        outside: outside.map(|it| foreign::path(it)).collect(),
+        outside: outside.map(|it| sanitize::path(it)).collect(),
     })
 }
 
@@ -64,7 +64,7 @@ mod tests {
         assert_eq!(observe(&paths), Some(Encryption::default()));
 
         write(&device.join("slaves/dm-0/dm/uuid"), "CRYPT-LUKS2-1-var");
-        let outside = vec![foreign::path(&paths.own_etcd_data())];
+        let outside = vec![sanitize::path(&paths.own_etcd_data())];
         assert_eq!(observe(&paths), Some(Encryption { encrypted: true, outside, ..Encryption::default() }));
         write(&paths.encrypted_var(), "");
         assert_eq!(observe(&paths).unwrap().recovery_key, Some(false));

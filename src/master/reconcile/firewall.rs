@@ -6,12 +6,13 @@
 //! other.
 
 use super::{Desired, Observed};
-use crate::code::Code;
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::{AGENT_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT};
-use crate::ident::Digest;
-use crate::manifest::{self, EtcdPhase};
-use crate::plan::Blocked;
+use quorate_base::code::Code;
+use quorate_base::ident::Digest;
+use quorate_base::plan::Blocked;
+use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::{AGENT_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT};
+use quorate_model::manifest;
+use quorate_model::manifest::EtcdPhase;
 use quorate_vrrp::firewall::{Admitted, Firewall, Net};
 use quorate_vrrp::state::{ObservedState, State};
 use std::collections::{BTreeMap, BTreeSet};

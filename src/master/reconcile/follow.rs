@@ -2,17 +2,16 @@
 
 use super::machine::RUN_UNIT;
 use super::observe;
-use crate::etcd::client::quick::Connections;
-use crate::etcd::observe::read_material;
-use crate::foreign;
-use crate::journal::chain;
-use crate::paths::Paths;
 use crate::status::live::UNITS;
 use crate::status::trigger::{Signs, Trigger, is_paused};
 use crate::status::{Status, members};
-use crate::systemd::bus::{Bus, BusError};
 use futures_util::future::join_all;
-use quorate_base::warning;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{sanitize, warning};
+use quorate_etcd::client::quick::Connections;
+use quorate_etcd::observe::read_material;
+use quorate_system::systemd::bus::{Bus, BusError};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -30,7 +29,7 @@ pub async fn follow(paths: &Paths) -> Infallible {
     period.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         period.tick().await;
-        let status = std::fs::read(paths.status()).ok().and_then(|text| foreign::json::<Status>(&text).ok());
+        let status = std::fs::read(paths.status()).ok().and_then(|text| sanitize::json::<Status>(&text).ok());
         let leaders = match (status, read_material(paths)) {
             (Some(status), Ok(material)) => connections.leaders(&members::targets(&status), &material).await,
             // A run reports both faults.

@@ -1,18 +1,18 @@
 //! A master's copy of the cluster's history: it adds the certificates in use, and reports unfinished work.
 
-use crate::code::Code;
-use crate::etcd::cluster::advice::Advice;
-use crate::ident::NodeName;
-use crate::manifest::Manifest;
-use crate::paths::Paths;
-use crate::pki::history::History;
-use crate::pki::ledger::Issued;
-use crate::pki::retired::{Facts, Usage};
-use crate::pki::set::CertificateSet;
-use crate::pki::undone::Undone;
-use crate::pki::{CA, CERTIFICATE, CLIENT_CERTIFICATE};
 use crate::status::notice::Notice;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
+use quorate_etcd::cluster::advice::Advice;
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::history::History;
+use quorate_model::pki::ledger::Issued;
+use quorate_model::pki::retired::{Facts, Usage};
+use quorate_model::pki::set::CertificateSet;
+use quorate_model::pki::undone::Undone;
+use quorate_model::pki::{CA, CERTIFICATE, CLIENT_CERTIFICATE};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -1,8 +1,8 @@
 //! The seam between the loop and the world: two verbs in our own vocabulary.
 
 use super::{Action, Desired, Observed};
-use crate::code::Code;
-use crate::plan::{Blocked, Hold, Step};
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Hold, Step};
 use std::error::Error;
 use std::io;
 use tokio::time::Instant;

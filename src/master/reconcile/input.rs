@@ -1,6 +1,6 @@
 //! Notices that something was dropped while a run is under way, without reading any of it.
 
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -23,7 +23,7 @@ impl Drops {
     /// Remembers what lies there now.
     pub fn seen(paths: &Paths) -> Self {
         let directories: Vec<PathBuf> = paths.drops().into_iter().chain([paths.collected()]).collect();
-        let files = [paths.maintenance(), crate::lock::request(paths)];
+        let files = [paths.maintenance(), quorate_system::run_lock::request(paths)];
         let seen = look(&directories, &files);
         Self { directories, files, seen }
     }

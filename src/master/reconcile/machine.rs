@@ -4,27 +4,29 @@ use super::api_server::ApiStep;
 use super::host::{Fault, Host, StepError};
 use super::input::Drops;
 use super::storage::Looks;
-use super::{Action, Desired, Observed, cautions, consult, observe};
-use crate::clock::now;
-use crate::delivery::here;
+use super::{Action, Desired, Observed, cautions, observe, peer_sync};
 use crate::downtime::host::maintenance;
 use crate::downtime::inhibitor::{self, HoldBackError};
-use crate::downtime::roll;
-use crate::downtime::{self, Absence, AbsenceError, TurnAtEnd};
-use crate::etcd::EtcdError;
-use crate::etcd::cluster::Outlook;
-use crate::etcd::driver::{Account, Driver};
-use crate::etcd::survey::meeting;
-use crate::etcd::task::patience::Patience;
-use crate::ident::Generation;
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::plan::Hold;
+use crate::downtime::{self, Absence, AbsenceError, TurnAtEnd, roll};
 use crate::status::Status;
 use crate::status::notice::Notice;
-use crate::systemd::bus::{Bus, BusError};
-use crate::systemd::{Unit, UnitAction, UnitState, Verb};
-use crate::{etcd, migration, network, pki, virtual_router};
+use crate::update::here;
+use crate::vip::link;
+use crate::{migration, vip};
+use quorate_base::clock::now;
+use quorate_base::ident::Generation;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::plan::Hold;
+use quorate_etcd as etcd;
+use quorate_etcd::cluster::Outlook;
+use quorate_etcd::driver::{Account, Driver};
+use quorate_etcd::survey::meeting;
+use quorate_etcd::task::patience::Patience;
+use quorate_etcd::{EtcdError, upkeep};
+use quorate_model::pki;
+use quorate_system::systemd::bus::{Bus, BusError};
+use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use std::cell::RefCell;
 use std::path::Path;
 use std::pin::Pin;
@@ -95,10 +97,10 @@ impl Machine {
         let secret = etcd::local::highwater::mark::secret(&self.paths)?;
         let asked = desired.manifest().image.as_ref();
         let image = asked.map(|asked| here::told(&self.paths, &asked.version));
-        let kubernetes_keys = crate::kubernetes::master::keys::digests(&self.paths);
+        let kubernetes_keys = crate::kubernetes::keys::digests(&self.paths);
         let notice = serde_json::to_vec(&Notice { image, certificates, kubernetes_keys, ..notice })?;
         let member = etcd::survey::publish(&desired.etcd(), &material, &secret, notice).await?;
-        if let Some(papers) = consult::papers(&self.paths) {
+        if let Some(papers) = peer_sync::papers(&self.paths) {
             etcd::survey::publish_signed(&desired.etcd(), &material, papers).await?;
         }
         etcd::local::programs::note(&self.paths, &member.version)?;
@@ -243,7 +245,7 @@ impl Machine {
 impl Host for Machine {
     async fn observe(&mut self, desired: &Desired) -> Observed {
         let (network, vrrpd, member, api_shown) = tokio::join!(
-            network::kernel::observe(),
+            link::kernel::observe(),
             self.unit(Unit::Vrrpd),
             self.unit(Unit::Etcd),
             observe::api_shown(desired)
@@ -267,15 +269,15 @@ impl Host for Machine {
         cluster
             .advice
             .extend(certificate.ok().and_then(|pem| cautions::lacks_vip(pem, &desired.manifest().vip.addresses)));
-        let mut pki = pki::host::observe(&self.paths, now());
+        let mut pki = crate::pki::observe(&self.paths, now());
         if let Some(shown) = pki::succession::question(&desired.pki(), &pki) {
             pki.others = meeting::meet(&desired.etcd(), &shown).await;
         }
         Observed {
             pki,
-            api: desired.api().map(|desired| pki::host::observe_handed_over(&desired)),
+            api: desired.api().map(|desired| crate::pki::observe_handed_over(&desired)),
             api_shown,
-            api_server: crate::kubernetes::master::api_server::presence(&self.paths),
+            api_server: crate::kubernetes::api_server::presence(&self.paths),
             network,
             vrrp: observe::vrrp(&self.paths, vrrpd),
             sources: observe::sources(desired.manifest(), desired.me()),
@@ -297,7 +299,7 @@ impl Host for Machine {
     ) -> Result<(), StepError> {
         self.outlook = None;
         match action {
-            Action::Vrrp(virtual_router::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
+            Action::Vrrp(vip::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
                 if (unit.unit, unit.verb) == (Unit::Etcd, Verb::Stop) && desired.api().is_some() {
                     self.member_stopped = Some(Instant::now());
                 }
@@ -306,13 +308,13 @@ impl Host for Machine {
                     self.member_stopped.take_if(|_| (unit.unit, unit.verb) == (Unit::Etcd, Verb::Start))
                 {
                     progress("waiting for the API server to reconnect to etcd");
-                    tokio::time::sleep(etcd::care::restart::reconnected_after(since.elapsed())).await;
+                    tokio::time::sleep(upkeep::restart::reconnected_after(since.elapsed())).await;
                 }
                 Ok(())
             }
-            Action::Vrrp(virtual_router::Action::WriteConfig(file)) => {
+            Action::Vrrp(vip::Action::WriteConfig(file)) => {
                 let owner = match file.owner {
-                    crate::file::Owner::Vrrpd => {
+                    quorate_base::file::Owner::Vrrpd => {
                         let group =
                             nix::unistd::Group::from_name(VRRPD_GROUP).and_then(|it| it.ok_or(nix::Error::ENOENT));
                         Some((
@@ -327,7 +329,7 @@ impl Host for Machine {
                     }
                     _ => None,
                 };
-                crate::durable::replace(&file.path, &file.content, file.mode, owner)
+                quorate_base::durable::replace(&file.path, &file.content, file.mode, owner)
                     .map_err(|error| StepError::here(format!("could not {action}"), error))
             }
             Action::ApiServer(ApiStep::Withdraw) => {
@@ -343,12 +345,12 @@ impl Host for Machine {
             Action::Etcd(step) => self.etcd_action(desired, step, deadline, progress).await,
             Action::Pki(pki::Action::Renew(renewal)) => {
                 progress(&action.to_string());
-                pki::renewal::est::renew(&self.paths, renewal, &desired.pki(), now())
+                crate::pki::est::renew(&self.paths, renewal, &desired.pki(), now())
                     .await
                     .map_err(|error| StepError::here(format!("could not {action}"), error))
             }
             Action::Pki(step) => {
-                pki::host::execute(&self.paths, step)
+                crate::pki::execute(&self.paths, step)
                     .map_err(|error| StepError::here(format!("could not {action}"), error))?;
                 if let pki::Action::Remove { files } = step {
                     self.drops.without(files);

@@ -9,41 +9,48 @@ pub mod api_server;
 pub mod apply;
 pub mod attempt;
 mod beside;
+pub mod boot_check;
 mod cautions;
 pub mod configure;
-mod consult;
 pub mod decided;
-pub(crate) mod encryption;
+pub mod dry_run;
+pub mod encryption;
+pub mod exit;
 pub mod firewall;
 pub mod follow;
 mod history;
 pub mod host;
 pub mod input;
+pub mod live_status;
 pub mod machine;
 mod moves;
 pub mod observe;
+mod peer_sync;
 pub mod plan;
 pub mod protection;
 pub mod recording;
 pub mod run;
-#[cfg(test)]
-pub(crate) mod sim;
+#[cfg(any(test, feature = "testing"))]
+pub mod sim;
 pub mod storage;
 pub mod story;
 pub mod trial;
 
-use crate::file::{Owner, RenderedFile};
-use crate::ident::NodeName;
-use crate::kubernetes::presence::Presence;
-use crate::manifest::earlier::Earlier;
-use crate::manifest::{Manifest, Master};
-use crate::paths::Paths;
-use crate::plan::Part;
 use crate::status::Volume;
-use crate::trust::Verified;
-use crate::turn::Maintenance;
-use crate::{etcd, migration, network, pki, virtual_router};
+use crate::vip::link;
+use crate::{migration, vip};
 use api_server::ApiStep;
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
+use quorate_base::plan::Part;
+use quorate_etcd as etcd;
+use quorate_model::kubernetes::presence::Presence;
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::reboot_lock::Maintenance;
+use quorate_model::trust::Verified;
+use quorate_model::{pki, protocol};
 use quorate_vrrp::config::Router;
 use quorate_vrrp::firewall::Firewall;
 use serde::Serialize;
@@ -114,7 +121,7 @@ impl Desired {
 
     /// Returns the part for the virtual router, on the link that was found for it, with whom the daemon lets to etcd's
     /// ports.
-    pub fn vrrp(&self, link: &str, firewall: Option<Firewall>, further: Vec<Router>) -> virtual_router::Desired {
+    pub fn vrrp(&self, link: &str, firewall: Option<Firewall>, further: Vec<Router>) -> vip::Desired {
         self.vrrp_of(self.manifest(), link, firewall, further)
     }
 
@@ -124,15 +131,15 @@ impl Desired {
         link: &str,
         firewall: Option<Firewall>,
         further: Vec<Router>,
-    ) -> virtual_router::Desired {
-        let mut config = virtual_router::derive::config(manifest, &self.me, link, firewall);
-        virtual_router::derive::watch_api(&mut config, self.manifest(), &etcd::metrics_url(self.me.address));
+    ) -> vip::Desired {
+        let mut config = vip::derive::config(manifest, &self.me, link, firewall);
+        vip::derive::watch_api(&mut config, self.manifest(), &etcd::metrics_url(self.me.address));
         config.routers.extend(further);
         // Without a password, all users may run `quorate-vrrpd --check`.
         let is_secret = config.routers.iter().any(|router| router.password.is_some());
         let (mode, owner) = if is_secret { (0o640, Owner::Vrrpd) } else { (0o644, Owner::Root) };
         let config = RenderedFile { path: self.paths.vrrpd_config(), mode, owner, content: config.render() };
-        virtual_router::Desired { config }
+        vip::Desired { config }
     }
 
     /// Returns the part for the etcd member.
@@ -146,8 +153,8 @@ impl Desired {
     }
 
     /// Returns the part for the network.
-    pub fn network(&self) -> network::Desired {
-        network::Desired::new(self.manifest(), &self.me)
+    pub fn network(&self) -> link::Desired {
+        link::Desired::new(self.manifest(), &self.me)
     }
 }
 
@@ -164,9 +171,9 @@ pub struct Observed {
     /// The API server's static pod.
     pub api_server: Presence,
     /// Links and addresses.
-    pub network: network::Observed,
+    pub network: link::Observed,
     /// The VRRP daemon.
-    pub vrrp: virtual_router::Observed,
+    pub vrrp: vip::Observed,
     /// From which address this host speaks to other masters, where it has a route; asked when the manifest has a
     /// firewall.
     pub sources: BTreeMap<IpAddr, IpAddr>,
@@ -179,7 +186,7 @@ pub struct Observed {
     /// Another program that uses etcd's ports, on a host that has no member of its own.
     pub stranger: Option<migration::Stranger>,
     /// The progress of `quorate migrate` on this host, or why it is unknown.
-    pub migration: Result<migration::Progress, String>,
+    pub migration: Result<protocol::Progress, String>,
     /// The file systems that are written to; no plan rests on them, status names one that is full.
     pub storage: Vec<Volume>,
 }
@@ -191,7 +198,7 @@ pub enum Action {
     /// On keys and certificates.
     Pki(pki::Action),
     /// On the virtual router.
-    Vrrp(virtual_router::Action),
+    Vrrp(vip::Action),
     /// On the etcd member.
     Etcd(etcd::Action),
     /// On the API server's static pod.
@@ -222,10 +229,8 @@ impl Action {
             Action::Pki(pki::Action::Trust { .. }) => "spec.pki.trust",
             Action::Pki(pki::Action::Renew(_)) => "spec.pki.renewal",
             Action::Pki(pki::Action::HandOver { .. }) | Action::ApiServer(_) => "spec.api",
-            Action::Vrrp(virtual_router::Action::WriteConfig(_)) => {
-                "spec.vip, spec.vrrp, spec.health, spec.etcd.firewall"
-            }
-            Action::Vrrp(virtual_router::Action::Unit(_)) => "spec.vip",
+            Action::Vrrp(vip::Action::WriteConfig(_)) => "spec.vip, spec.vrrp, spec.health, spec.etcd.firewall",
+            Action::Vrrp(vip::Action::Unit(_)) => "spec.vip",
             Action::Etcd(E::Recovery(_)) => "spec.etcd.recovery",
             Action::Etcd(E::Members(_)) => "spec.masters",
             Action::Etcd(

@@ -1,9 +1,9 @@
 //! The moves of the turn since the last run here: every master's journal has it, wherever it was moved.
 
-use crate::durable;
-use crate::paths::Paths;
 use crate::status::{EtcdStatus, Status};
-use crate::turn::{Released, Turn};
+use quorate_base::durable;
+use quorate_base::paths::Paths;
+use quorate_model::reboot_lock::{Released, Turn};
 use serde::{Deserialize, Serialize};
 
 /// The last report; below /run, so that a boot begins with what stands there.
@@ -46,7 +46,7 @@ fn told(before: Told, after: &Told) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::turn::tests::{at, name, turn};
+    use quorate_model::reboot_lock::testing::{at, name, turn};
 
     #[test]
     fn a_turn_that_is_taken_ends_or_is_taken_away_is_told_once() {

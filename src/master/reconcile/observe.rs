@@ -2,23 +2,23 @@
 
 use super::Desired;
 use crate::downtime::{Absence, AbsenceError};
-use crate::durable;
-use crate::etcd::marker::{Held, Marker, store};
-use crate::foreign;
-use crate::ident::NodeName;
-use crate::journal::chain;
-use crate::manifest::identity::{self, Fact, HostFacts, IdentityError};
-use crate::manifest::intake;
-use crate::manifest::{Identity, Manifest, Master};
-use crate::network;
-use crate::paths::Paths;
-use crate::pki::bundle::MOST_BYTES;
-use crate::pki::serving::Seen;
-use crate::pki::{SERVER_CA, handshake};
-use crate::systemd::UnitState;
-use crate::trust::Verified;
-use crate::untrusted::{self, ReadError};
-use crate::{etcd, virtual_router};
+use crate::pki::handshake;
+use crate::vip::link;
+use crate::{intake, vip};
+use quorate_base::ident::NodeName;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::untrusted::ReadError;
+use quorate_base::{durable, sanitize, untrusted};
+use quorate_etcd as etcd;
+use quorate_etcd::marker::{Held, Marker, store};
+use quorate_model::manifest::identity::{Fact, HostFacts, IdentityError};
+use quorate_model::manifest::{Identity, Manifest, Master, identity};
+use quorate_model::pki::SERVER_CA;
+use quorate_model::pki::bundle::MOST_BYTES;
+use quorate_model::pki::serving::Seen;
+use quorate_model::trust::Verified;
+use quorate_system::systemd::UnitState;
 use quorate_vrrp::state::ObservedState;
 use std::collections::BTreeMap;
 use std::fs;
@@ -33,9 +33,9 @@ pub async fn facts(paths: &Paths) -> HostFacts {
             Ok(id) => Fact::Known(id),
             Err(_) => Fact::Unknown { why: format!("'{}' holds none", paths.machine_id().display()) },
         }),
-        macs: match network::kernel::observe().await {
-            network::Observed::Links(links) => Fact::Known(network::kernel::macs(&links)),
-            network::Observed::Unknown { why } => Fact::Unknown { why },
+        macs: match link::kernel::observe().await {
+            link::Observed::Links(links) => Fact::Known(link::kernel::macs(&links)),
+            link::Observed::Unknown { why } => Fact::Unknown { why },
         },
         hostname: identity::hostname(text(&paths.hostname()), || match nix::unistd::gethostname() {
             Ok(name) => Fact::Known(name.to_string_lossy().into_owned()),
@@ -78,13 +78,13 @@ pub async fn desired(manifest: Verified<Manifest>, paths: &Paths) -> Result<Opti
 async fn kept(desired: &Desired) -> Option<(Master, u64)> {
     let Held::Marker(Marker::Formed { etcd: cluster, .. }) = store::read(desired.paths()) else { return None };
     let (name, address) = etcd::observe::read_material(desired.paths()).ok()?.issued_to()?;
-    let lacks_it = address != desired.me().address && !has_address(desired, &network::kernel::observe().await);
+    let lacks_it = address != desired.me().address && !has_address(desired, &link::kernel::observe().await);
     lacks_it.then(|| (Master { name, address, ..desired.me().clone() }, cluster))
 }
 
 /// Returns whether a link is known to have this master's address. A network on trial may still be reverted.
-pub(super) fn has_address(desired: &Desired, network: &network::Observed) -> bool {
-    let network::Observed::Links(links) = network else { return false };
+pub(super) fn has_address(desired: &Desired, network: &link::Observed) -> bool {
+    let link::Observed::Links(links) = network else { return false };
     links.iter().flat_map(|link| &link.addresses).any(|net| net.addr() == desired.me().address)
         && matches!(desired.paths().network_trial().try_exists(), Ok(false))
 }
@@ -117,12 +117,8 @@ fn former(manifest: &Manifest, facts: &HostFacts, paths: &Paths) -> Option<Maste
 }
 
 /// Returns the VRRP daemon: its configuration as rendered, its unit, and what it says of itself.
-pub fn vrrp(paths: &Paths, unit: UnitState) -> virtual_router::Observed {
-    virtual_router::Observed {
-        config_file: durable::observe(&paths.vrrpd_config()),
-        unit,
-        state: state(&paths.vrrpd_state()),
-    }
+pub fn vrrp(paths: &Paths, unit: UnitState) -> vip::Observed {
+    vip::Observed { config_file: durable::observe(&paths.vrrpd_config()), unit, state: state(&paths.vrrpd_state()) }
 }
 
 /// Opens this master for planned downtime, by the manifest in force.
@@ -147,7 +143,7 @@ const MOST_STATE_BYTES: u64 = 1 << 20;
 /// Returns the document of the VRRP daemon at `path`. The daemon has its own user, who may put anything in this place.
 pub fn state(path: &Path) -> ObservedState {
     match untrusted::read_file(path, MOST_STATE_BYTES) {
-        Ok(bytes) => match foreign::json(&bytes) {
+        Ok(bytes) => match sanitize::json(&bytes) {
             Ok(state) => ObservedState::Present(Box::new(state)),
             Err(error) => ObservedState::Unknown { why: format!("cannot read '{}': {error}", path.display()) },
         },
@@ -189,9 +185,9 @@ pub fn sources(manifest: &Manifest, me: &Master) -> BTreeMap<IpAddr, IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::parse::parse;
-    use crate::pki::issue::Authority;
-    use crate::pki::{CA, CERTIFICATE, KEY, profile};
+    use quorate_model::manifest::parse::parse;
+    use quorate_model::pki::issue::Authority;
+    use quorate_model::pki::{CA, CERTIFICATE, KEY, profile};
 
     #[test]
     fn a_daemon_that_never_ran_is_absent_and_a_torn_document_is_unknown() {

@@ -6,17 +6,16 @@
 //! the host goes on with what it has: the first formation looks the same.
 
 use super::observe;
-use crate::etcd::service::material::Material;
-use crate::etcd::survey;
-use crate::ident::{Digest, NodeName};
-use crate::manifest::intake::{Mode, intake};
-use crate::manifest::source::collected::{self, Collection, Slot};
-use crate::manifest::source::{DROPPED_MANIFEST, DROPPED_TRUST};
-use crate::paths::Paths;
-use crate::pki;
-use crate::trust::clock::Clock;
-use crate::trust::host::{self, Paper};
-use crate::trust::store;
+use crate::intake::source::collected::{Collection, Slot};
+use crate::intake::source::{DROPPED_MANIFEST, DROPPED_TRUST, collected};
+use crate::intake::trust_files::Paper;
+use crate::intake::{Mode, intake, store, trust_files};
+use quorate_base::ident::{Digest, NodeName};
+use quorate_base::paths::Paths;
+use quorate_etcd::service::material::Material;
+use quorate_etcd::survey;
+use quorate_model::pki;
+use quorate_model::trust::clock::Clock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -41,7 +40,7 @@ pub(super) struct Papers {
 pub(super) fn papers(paths: &Paths) -> Option<Vec<u8>> {
     let stored = store::current(paths).ok()??;
     let manifest = Paper { content: String::from_utf8(stored.bytes).ok()?, signature: stored.signature };
-    serde_json::to_vec(&Papers { manifest, trust: host::accepted_trust(paths).ok()? }).ok()
+    serde_json::to_vec(&Papers { manifest, trust: trust_files::accepted_trust(paths).ok()? }).ok()
 }
 
 /// Asks, on a host that has accepted nothing yet, and keeps the answers where the intake looks. Nothing depends on it.
@@ -64,7 +63,7 @@ pub(super) async fn sync(desired: &super::Desired) {
         return;
     }
     let paths = desired.paths();
-    let Ok(material) = crate::etcd::observe::read_material(paths) else { return };
+    let Ok(material) = quorate_etcd::observe::read_material(paths) else { return };
     let mut answers = survey::signed(&desired.etcd(), &material, SYNC_PATIENCE).await;
     if answers.is_empty() {
         return;
@@ -87,7 +86,7 @@ pub(super) async fn sync(desired: &super::Desired) {
 fn has_news(paths: &Paths, text: &[u8]) -> bool {
     let Ok(papers) = serde_json::from_slice::<Papers>(text) else { return false };
     let (manifests, trust) =
-        (store::accepted(paths).unwrap_or_default(), host::accepted_trust(paths).unwrap_or_default());
+        (store::accepted(paths).unwrap_or_default(), trust_files::accepted_trust(paths).unwrap_or_default());
     let digest = Digest::of(papers.manifest.content.as_bytes());
     manifests.iter().all(|known| known.digest != digest) || papers.trust.iter().any(|paper| !trust.contains(paper))
 }
@@ -96,7 +95,7 @@ fn has_news(paths: &Paths, text: &[u8]) -> bool {
 async fn first(paths: &Paths, clock: Clock) -> Option<(super::Desired, Material)> {
     let manifest = intake(paths, clock, Mode::DryRun).ok()?.in_force?.manifest;
     let desired = observe::desired(manifest, paths).await.ok()??;
-    let seen = pki::host::observe(paths, clock.now);
+    let seen = crate::pki::observe(paths, clock.now);
     let plan = pki::plan::plan(&desired.pki(), &seen);
     let install = plan.steps.into_iter().find_map(|step| match step.action {
         pki::Action::Install { files, .. } => Some(files),
@@ -119,7 +118,7 @@ async fn first(paths: &Paths, clock: Clock) -> Option<(super::Desired, Material)
     Some((desired, material))
 }
 
-fn keep(paths: &Paths, answers: BTreeMap<NodeName, Vec<u8>>) -> Result<(), crate::durable::DurableError> {
+fn keep(paths: &Paths, answers: BTreeMap<NodeName, Vec<u8>>) -> Result<(), quorate_base::durable::DurableError> {
     let collection = Collection::begin(paths)?;
     for (name, text) in answers {
         // Another version may write other words; then this master is as good as silent.

@@ -1,15 +1,19 @@
 //! The plan of the whole host: each subject's plan in the order in which one rests on the other.
 
 use super::{Action, Desired, Observed, firewall};
-use crate::code::Code;
-use crate::etcd::CareStep;
-use crate::etcd::cluster::claim::Claimed;
-use crate::file::ObservedFile;
-use crate::manifest::{EtcdPhase, Master, Transport};
-use crate::plan::{Blocked, Hold, Part, Plan, Step};
-use crate::systemd::{self, Unit, UnitAction, UnitState, Verb};
-use crate::turn::{Maintenance, Owner};
-use crate::{etcd, network, pki, virtual_router};
+use crate::vip;
+use crate::vip::link;
+use quorate_base::code::Code;
+use quorate_base::file::ObservedFile;
+use quorate_base::plan::{Blocked, Hold, Part, Plan, Step};
+use quorate_etcd as etcd;
+use quorate_etcd::CareStep;
+use quorate_etcd::cluster::claim::Claimed;
+use quorate_model::manifest::{EtcdPhase, Master, Transport};
+use quorate_model::pki;
+use quorate_model::reboot_lock::{Maintenance, Owner};
+use quorate_system::systemd;
+use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use quorate_vrrp::machine::State;
 use quorate_vrrp::state::ObservedState;
 use serde::{Deserialize, Serialize};
@@ -118,13 +122,13 @@ fn await_address(desired: &Desired, observed: &Observed, kept: &Master) -> Plan<
         let mut listed = observed.etcd.view.iter().flat_map(|view| &view.members);
         listed.any(|listed| listed.name == master.name.as_str() && listed.peer_urls == [etcd::peer_url(master.address)])
     };
-    let is_missing = network::plan::carrier(&desired.network(), &observed.network).is_err();
+    let is_missing = link::plan::carrier(&desired.network(), &observed.network).is_err();
     if is_missing
         && desired.manifest().vrrp.transport == Transport::Unicast
         && desired.manifest().voters.iter().any(stays)
     {
         plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
-            .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
+            .map(|action| Action::Vrrp(vip::Action::Unit(action)));
     }
     plan.block(Code::AddressChangePending.waiting(
         &format!("this master keeps its certificate and its etcd member at {}", kept.address),
@@ -228,7 +232,7 @@ impl VipRole {
 fn leave(desired: &Desired, observed: &Observed) -> Plan<Action> {
     let why = format!("generation {} does not name this master", desired.manifest().generation);
     let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
-        .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
+        .map(|action| Action::Vrrp(vip::Action::Unit(action)));
     // The VIP leaves before, in the same plan.
     plan.extend(member(&desired.etcd(), &observed.etcd, VipRole::default()).map(Action::Etcd));
     plan
@@ -238,13 +242,13 @@ fn leave(desired: &Desired, observed: &Observed) -> Plan<Action> {
 fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
     let why = maintenance.to_string();
     let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
-        .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
+        .map(|action| Action::Vrrp(vip::Action::Unit(action)));
     let (code, until) = match maintenance.owner() {
         Owner::Network => (Code::NetworkTrial, "the end of that trial"),
         Owner::KubernetesRenewal => (Code::InMaintenance, "the end of the renewal"),
         Owner::KubernetesService => (Code::InMaintenance, "the restart of the API server"),
         Owner::KubernetesConfiguration => (Code::InMaintenance, "the end of the change to the control plane"),
-        Owner::KubernetesUpgrade => (Code::InMaintenance, crate::turn::proof::UPGRADE_ENDS),
+        Owner::KubernetesUpgrade => (Code::InMaintenance, quorate_model::reboot_lock::proof::UPGRADE_ENDS),
         Owner::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
         _ => (Code::InMaintenance, "'quorate maintenance end' on this host"),
     };
@@ -257,10 +261,8 @@ fn further_routers(desired: &Desired, observed: &Observed) -> (Vec<quorate_vrrp:
     let (mut routers, mut obstacles) = (Vec::new(), Vec::new());
     for router in &desired.manifest().routers {
         let (label, vips) = (router.vip.interface.clone(), router.vip.addresses.clone());
-        match network::plan::carrier(&network::Desired { label, vips, ..desired.network() }, &observed.network) {
-            Ok(link) => {
-                routers.push(virtual_router::derive::further(desired.manifest(), desired.me(), &link.name, router))
-            }
+        match link::plan::carrier(&link::Desired { label, vips, ..desired.network() }, &observed.network) {
+            Ok(link) => routers.push(vip::derive::further(desired.manifest(), desired.me(), &link.name, router)),
             Err(blocked) => obstacles.extend(blocked.into_iter().map(|blocked| Blocked {
                 what: format!("virtual router {}: {}", router.vrrp.router_id, blocked.what),
                 unblock: match blocked.hold {
@@ -282,21 +284,21 @@ fn vip(desired: &Desired, observed: &Observed) -> Plan<Action> {
     // The API server here may still pass its probe, and would answer from the given-up cluster's data.
     if let Some(blocked) = etcd::recovery::current::obstacle(&desired.etcd(), &observed.etcd) {
         let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &blocked.why)
-            .map(|action| Action::Vrrp(virtual_router::Action::Unit(action)));
+            .map(|action| Action::Vrrp(vip::Action::Unit(action)));
         plan.block(Blocked { part: Part::Vrrp, what: "this master does not take the VIP".into(), ..blocked });
         return plan;
     }
-    match network::plan::carrier(&desired.network(), &observed.network) {
+    match link::plan::carrier(&desired.network(), &observed.network) {
         Ok(link) => {
             let (firewall, held) = firewall::firewall(desired, observed);
             let not_in_force = |config| firewall::not_in_force(firewall.as_ref(), &config, &observed.vrrp.state);
             let (further, obstacles) = further_routers(desired, observed);
             let wanted = desired.vrrp(&link.name, firewall.clone(), further);
-            let mut plan = virtual_router::plan::plan(&wanted, &observed.vrrp).map(Action::Vrrp);
+            let mut plan = vip::plan::plan(&wanted, &observed.vrrp).map(Action::Vrrp);
             plan.blocked.extend(held.or_else(|| not_in_force(wanted.config.digest())));
             plan.blocked.extend(obstacles);
             // The daemon does it, since the VIP has one writer.
-            let elsewhere = network::plan::configured_elsewhere(&desired.network(), &observed.network);
+            let elsewhere = link::plan::configured_elsewhere(&desired.network(), &observed.network);
             if let (Some(step), [(link, net), ..]) = (plan.steps.last_mut(), elsewhere.as_slice()) {
                 step.why.push_str(&format!("; it takes the VIP {net}, configured by something else, off '{link}'"));
             }
@@ -311,38 +313,38 @@ fn vip(desired: &Desired, observed: &Observed) -> Plan<Action> {
 }
 
 /// Keeps the daemon running although a VIP is refused: with its last configuration, or after a boot with the other VIPs.
-fn without_refused_vips(desired: &Desired, observed: &Observed) -> Plan<virtual_router::Action> {
+fn without_refused_vips(desired: &Desired, observed: &Observed) -> Plan<vip::Action> {
     if desired.kept.is_some() {
         return Plan::default();
     }
     if observed.vrrp.config_file != ObservedFile::Absent {
         let why = "the VIPs of its last configuration need it";
-        return systemd::plan::running(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, why)
-            .map(virtual_router::Action::Unit);
+        return systemd::plan::running(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, why).map(vip::Action::Unit);
     }
-    let carrier = |vips| network::plan::carrier(&network::Desired { vips, ..desired.network() }, &observed.network);
+    let carrier = |vips| link::plan::carrier(&link::Desired { vips, ..desired.network() }, &observed.network);
     let mut usable = desired.manifest().clone();
     usable.vip.addresses.retain(|vip| carrier(vec![*vip]).is_ok());
     let (Ok(link), false) = (carrier(Vec::new()), usable.vip.addresses.is_empty()) else { return Plan::default() };
     let (firewall, further) = (firewall::firewall(desired, observed).0, further_routers(desired, observed).0);
-    virtual_router::plan::plan(&desired.vrrp_of(&usable, &link.name, firewall, further), &observed.vrrp)
+    vip::plan::plan(&desired.vrrp_of(&usable, &link.name, firewall, further), &observed.vrrp)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::cluster::claim::{Claim, Work};
+    use quorate_etcd::cluster::claim::{Claim, Work};
 
     #[tokio::test]
     async fn a_refused_second_vip_does_not_keep_the_daemon_stopped() {
-        use crate::reconcile::{host::Host as _, sim};
+        use crate::reconcile::host::Host as _;
+        use crate::reconcile::sim;
         let (mut host, desired) =
             (sim::SimHost::new(), sim::desired(&[("10.20.0.100", "10.20.0.100, \"fd00:20::100\"")]));
         for case in ["after a boot", "after a trial"] {
             host.vrrpd = UnitState::Inactive;
             let plan = vip(&desired, &host.observe(&desired).await);
             for Step { action, .. } in &plan.steps {
-                if let Action::Vrrp(virtual_router::Action::WriteConfig(file)) = action {
+                if let Action::Vrrp(vip::Action::WriteConfig(file)) = action {
                     assert!(!String::from_utf8_lossy(&file.content).contains("fd00"));
                 }
                 host.effect(&desired, action);

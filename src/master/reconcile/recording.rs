@@ -6,11 +6,11 @@
 use super::Desired;
 use super::apply::Event;
 use super::decided::{Decided, Otherwise};
-use crate::clock::now;
-use crate::durable::{DurableError, failed};
-use crate::foreign;
-use crate::paths::Paths;
-use crate::plan::Plan;
+use quorate_base::clock::now;
+use quorate_base::durable::{DurableError, failed};
+use quorate_base::paths::Paths;
+use quorate_base::plan::Plan;
+use quorate_base::sanitize;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::fs::{self, OpenOptions};
@@ -129,7 +129,7 @@ pub fn replay(recording: impl BufRead) -> Result<Replayed, ReplayError> {
             break;
         }
         let decided: Decided = serde_json::from_slice(&text)
-            .map_err(|error| ReplayError::Foreign { line, why: foreign::line(&error.to_string()) })?;
+            .map_err(|error| ReplayError::Foreign { line, why: sanitize::line(&error.to_string()) })?;
         replayed.decisions += 1;
         replayed.otherwise.extend(decided.again().err().map(|otherwise| *otherwise));
     }

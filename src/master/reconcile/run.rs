@@ -3,32 +3,34 @@
 use super::account::{Account, Follower, News};
 use super::apply::{self, Ending, Event, Failure};
 use super::attempt::{self, Ended, Try};
-use super::consult::{self, consult};
 use super::host::{Fault, Host};
 use super::machine::Machine;
+use super::peer_sync::consult;
 use super::recording::Recorder;
-use super::{Desired, configure, moves, observe};
-use crate::clock::now;
-use crate::code::Code;
+use super::{Desired, configure, moves, observe, peer_sync};
 use crate::downtime::TurnAtEnd;
 use crate::downtime::inhibitor::{self, HoldBackError};
-use crate::durable::{self, DurableError};
-use crate::etcd::local::location;
-use crate::etcd::marker;
-use crate::etcd::measure::stalls;
-use crate::journal::chain;
-use crate::lock::{self, LockError};
-use crate::manifest::identity::{self, IdentityError};
-use crate::manifest::intake::{Change, Class, Intake, IntakeError, Mode, Refused, intake, intake_from};
-use crate::manifest::source::{Origin, Where};
-use crate::paths::Paths;
-use crate::plan::Blocked;
+use crate::intake::source::{Origin, Where};
+use crate::intake::{Change, Class, Intake, IntakeError, Mode, Refused, intake, intake_from};
 use crate::status::compose::Cluster;
 use crate::status::{EtcdStatus, FailedStep, Phase, RefusedDrop, Status};
-use crate::systemd::logind::LogindError;
-use crate::trust;
-use crate::turn::proof::is_looked_for;
 use jiff::Timestamp;
+use quorate_base::clock::now;
+use quorate_base::code::Code;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::plan::Blocked;
+use quorate_etcd::local::location;
+use quorate_etcd::marker;
+use quorate_etcd::measure::stalls;
+use quorate_model::manifest::identity;
+use quorate_model::manifest::identity::IdentityError;
+use quorate_model::reboot_lock::proof::is_looked_for;
+use quorate_system::run_lock;
+use quorate_system::run_lock::LockError;
+use quorate_system::systemd::logind::LogindError;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -108,7 +110,7 @@ pub struct Finished {
 pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Result<Finished, RunError> {
     let Options { paths, patience, trial, at_boot } = options;
     durable::directory(&paths.run(), 0o755)?;
-    let mut held = lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
+    let mut held = run_lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
     let has_marker = marker::store::read(paths) != marker::Held::Nothing;
     if has_marker && let Err(error) = location::renew_note(paths) {
         tell(Told::Ignored(&format!("cannot record the location of etcd's data: {}", chain(&error))));
@@ -128,11 +130,11 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
     let deadline = Instant::now() + *patience;
     let mut proof = Proof { at_boot: *at_boot, said: String::new(), since: None };
     loop {
-        consult(paths, trust::host::clock(paths)).await;
+        consult(paths, crate::intake::trust_files::clock(paths)).await;
         // Before the intake: what is dropped while it reads makes this pass begin again.
         let mut machine = Machine::new(paths.clone()).await;
-        if lock::is_requested(paths) {
-            held = lock::step_aside(held, paths, *patience).await?;
+        if run_lock::is_requested(paths) {
+            held = run_lock::step_aside(held, paths, *patience).await?;
             continue;
         }
         let (intake, failed) = take_in(paths, mode(paths).await, tell)?;
@@ -195,10 +197,11 @@ impl Passed {
 /// Returns whether to store what the intake chooses. The first manifest binds a host to its cluster for good, so a
 /// seed that was made for other machines is shown with its fault and not stored.
 async fn mode(paths: &Paths) -> Mode {
-    if !matches!(trust::store::high_water(paths), Ok(None)) {
+    if !matches!(crate::intake::store::high_water(paths), Ok(None)) {
         return Mode::Store;
     }
-    let first = intake(paths, trust::host::clock(paths), Mode::DryRun).ok().and_then(|intake| intake.in_force);
+    let first =
+        intake(paths, crate::intake::trust_files::clock(paths), Mode::DryRun).ok().and_then(|intake| intake.in_force);
     match first.as_ref().map(|first| first.manifest.get()).filter(|manifest| manifest.host.is_some()) {
         Some(seed) if identity::which(seed, &observe::facts(paths).await).is_err() => Mode::DryRun,
         _ => Mode::Store,
@@ -211,7 +214,7 @@ async fn meanwhile(desired: &Desired) -> Infallible {
         sleep(Duration::from_secs(15)).await;
         configure::request(desired.paths(), desired.manifest()).await;
         configure::remember_lease(desired).await;
-        consult::sync(desired).await;
+        peer_sync::sync(desired).await;
     }
 }
 
@@ -222,7 +225,7 @@ fn take_in(
     mode: Mode,
     tell: &mut dyn FnMut(Told<'_>),
 ) -> Result<(Intake, Vec<(FailedStep, Fault)>), RunError> {
-    let clock = || trust::host::clock(paths);
+    let clock = || crate::intake::trust_files::clock(paths);
     let error = match intake(paths, clock(), mode) {
         Ok(intake) if mode == Mode::DryRun => return Ok((Intake { change: Change::Nothing, ..intake }, Vec::new())),
         Ok(intake) => return Ok((intake, Vec::new())),
@@ -333,7 +336,7 @@ async fn pass(
         }
         hold_back(machine, Some(&desired), tell).await;
         moves::news(paths, status).iter().for_each(|what| tell(Told::Turn(what)));
-        consult::sync(&desired).await;
+        peer_sync::sync(&desired).await;
     }
     Ok(status.map(|status| Passed { status, faults, knows_its_units, unproven }))
 }

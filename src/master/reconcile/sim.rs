@@ -4,29 +4,31 @@
 
 use super::host::{Fault, Host, StepError};
 use super::{Action, Desired, Observed};
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{Condition, View};
-use crate::etcd::marker::formers::Formers;
-use crate::etcd::marker::round::Round;
-use crate::etcd::marker::{Held, Marker, Stamp};
-use crate::etcd::service::material::Material;
-use crate::etcd::survey::summary::{Leading, MemberSummary, Quorum, Summary};
-use crate::etcd::{self, DataDirectory, Local, LocalStatus, Places, Role};
-use crate::file::{ObservedFile, RenderedFile};
-use crate::ident::{Digest, Generation, NodeName};
-use crate::manifest::parse::parse;
-use crate::network::{self, Carrier, Link};
-use crate::paths::Paths;
-use crate::pki::issue::Authority;
-use crate::pki::{self, Dropped, Installed, profile};
-use crate::plan::Hold;
 use crate::status::notice::Notice;
 use crate::status::{Phase, VrrpRole};
-use crate::systemd::{Unit, UnitState, Verb};
-use crate::trust::Verified;
-use crate::turn;
-use crate::virtual_router;
+use crate::vip;
+use crate::vip::link;
+use crate::vip::link::{Carrier, Link};
 use ipnet::IpNet;
+use quorate_base::file::{ObservedFile, RenderedFile};
+use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_base::paths::Paths;
+use quorate_base::plan::Hold;
+use quorate_etcd as etcd;
+use quorate_etcd::cluster::list::Listed;
+use quorate_etcd::cluster::{Condition, View};
+use quorate_etcd::marker::formers::Formers;
+use quorate_etcd::marker::round::Round;
+use quorate_etcd::marker::{Held, Marker, Stamp};
+use quorate_etcd::service::material::Material;
+use quorate_etcd::survey::summary::{Leading, MemberSummary, Quorum, Summary};
+use quorate_etcd::{DataDirectory, Local, LocalStatus, Places, Role};
+use quorate_model::manifest::parse::parse;
+use quorate_model::pki::issue::Authority;
+use quorate_model::pki::{Dropped, Installed, profile};
+use quorate_model::trust::Verified;
+use quorate_model::{pki, reboot_lock};
+use quorate_system::systemd::{Unit, UnitState, Verb};
 use quorate_vrrp::config::Fence;
 use quorate_vrrp::counters::Counted;
 use quorate_vrrp::machine;
@@ -41,7 +43,7 @@ const MEMBER: u64 = 0xa1;
 
 /// The cause of the failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Death {
+pub enum Death {
     /// Before the effect of the n-th action.
     Before(usize),
     /// After its effect, before the caller hears of it.
@@ -50,49 +52,49 @@ pub(crate) enum Death {
 }
 
 /// One master of three whose peers are well; everything that outlives a process.
-#[derive(Clone)]
-pub(crate) struct SimHost {
-    pub(crate) address: IpAddr,
-    pub(crate) dropped: pki::bundle::Bundle,
-    pub(crate) installed: Installed,
+#[derive(Clone, Debug)]
+pub struct SimHost {
+    pub address: IpAddr,
+    pub dropped: pki::bundle::Bundle,
+    pub installed: Installed,
     /// True when the bundle lies in the drop directory.
-    pub(crate) bundle: bool,
+    pub bundle: bool,
     /// The fault of the file that lies there, when it is no bundle at all.
-    pub(crate) bundle_reads: Option<pki::bundle::Fault>,
+    pub bundle_reads: Option<pki::bundle::Fault>,
     /// Its enrolment, where no bundle was dropped.
-    pub(crate) enrolment: pki::enrol::Seen,
-    pub(crate) link: Carrier,
-    pub(crate) files: BTreeMap<PathBuf, (Digest, u32)>,
-    pub(crate) vrrpd: UnitState,
-    pub(crate) vrrpd_runs: Option<Digest>,
-    pub(crate) etcd: UnitState,
-    pub(crate) data: DataDirectory,
+    pub enrolment: pki::enrol::Seen,
+    pub link: Carrier,
+    pub files: BTreeMap<PathBuf, (Digest, u32)>,
+    pub vrrpd: UnitState,
+    pub vrrpd_runs: Option<Digest>,
+    pub etcd: UnitState,
+    pub data: DataDirectory,
     /// The number of times that anything was put into the data directory.
-    pub(crate) touched: i64,
-    pub(crate) held: Held,
-    pub(crate) formers: Formers,
-    pub(crate) peers_agree: bool,
-    pub(crate) dropped_meanwhile: bool,
+    pub touched: i64,
+    pub held: Held,
+    pub formers: Formers,
+    pub peers_agree: bool,
+    pub dropped_meanwhile: bool,
     /// The part that the daemon plays once it runs.
-    pub(crate) role: machine::State,
+    pub role: machine::State,
     /// The roles that the other masters report, at their next notice and after it; those that are missing do not
     /// answer.
-    pub(crate) others: BTreeMap<NodeName, VrrpRole>,
+    pub others: BTreeMap<NodeName, VrrpRole>,
     /// The time when the others told last, in seconds.
-    pub(crate) told_at: i64,
+    pub told_at: i64,
     /// True when they tell again before every look.
-    pub(crate) talkative: bool,
+    pub talkative: bool,
     /// The entries of the member list, once etcd runs.
-    pub(crate) listed: Vec<Listed>,
+    pub listed: Vec<Listed>,
     // What belongs to one process.
     /// As the cluster remembers it.
-    pub(crate) turn: turn::Held,
-    pub(crate) executed: usize,
-    pub(crate) death: Death,
+    pub turn: reboot_lock::Held,
+    pub executed: usize,
+    pub death: Death,
 }
 
 impl SimHost {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         let manifest = manifest(EXAMPLE, &[]);
         let authority = Authority::create(&profile::authority(now())).unwrap();
         let master = &manifest.get().voters[0];
@@ -124,7 +126,7 @@ impl SimHost {
             told_at: 0,
             talkative: true,
             listed: vec![listed(1)],
-            turn: turn::Held::Free,
+            turn: reboot_lock::Held::Free,
             executed: 0,
             death: Death::Never,
         }
@@ -138,13 +140,13 @@ impl SimHost {
     }
 
     /// Loses what is not on the disk, with the power.
-    pub(crate) fn boots(&mut self) {
+    pub fn boots(&mut self) {
         self.files.clear();
         (self.vrrpd, self.vrrpd_runs) = (UnitState::Inactive, None);
     }
 
     /// Gets a new disk.
-    pub(crate) fn installed_anew(&mut self) {
+    pub fn installed_anew(&mut self) {
         self.boots();
         (self.installed, self.bundle) = (Installed::Absent, true);
     }
@@ -161,8 +163,8 @@ impl SimHost {
             Action::Pki(pki::Action::Remove { .. }) => self.enrolment = pki::enrol::Seen::nothing(),
             // The manifests of simulations name no API server, no second CA and no service.
             Action::Pki(pki::Action::HandOver { .. } | pki::Action::Trust { .. } | pki::Action::Renew(_)) => {}
-            Action::Vrrp(virtual_router::Action::WriteConfig(file)) => self.write(file),
-            Action::Vrrp(virtual_router::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
+            Action::Vrrp(vip::Action::WriteConfig(file)) => self.write(file),
+            Action::Vrrp(vip::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
                 match (unit.unit, unit.verb) {
                     (Unit::Vrrpd, Verb::Start | Verb::ResetAndStart | Verb::Reload) => {
                         self.vrrpd = UnitState::Active;
@@ -213,7 +215,7 @@ impl SimHost {
             recovered: None,
             marks: BTreeMap::new(),
             turn: self.turn.clone(),
-            claimed: crate::etcd::cluster::claim::Claimed::Free,
+            claimed: quorate_etcd::cluster::claim::Claimed::Free,
             from: desired.me().name.clone(),
         })
     }
@@ -358,7 +360,7 @@ impl Host for SimHost {
             api: None,
             api_shown: None,
             api_server: Default::default(),
-            network: network::Observed::Links(vec![Link {
+            network: link::Observed::Links(vec![Link {
                 name: "eth0".into(),
                 alt_names: Vec::new(),
                 mac: None,
@@ -367,7 +369,7 @@ impl Host for SimHost {
                 addresses: vec![IpNet::new(self.address, 24).unwrap()],
                 gateways: Vec::new(),
             }]),
-            vrrp: virtual_router::Observed {
+            vrrp: vip::Observed {
                 config_file: self.file(&desired.paths().vrrpd_config()),
                 unit: self.vrrpd.clone(),
                 state,
@@ -477,7 +479,7 @@ pub(crate) fn now() -> jiff::Timestamp {
 pub(crate) const EXAMPLE: &str = "spec/examples/three-masters.yaml";
 
 /// Returns an example with some of its text replaced.
-pub(crate) fn manifest(path: &str, edits: &[(&str, &str)]) -> Verified<crate::manifest::Manifest> {
+pub(crate) fn manifest(path: &str, edits: &[(&str, &str)]) -> Verified<quorate_model::manifest::Manifest> {
     let mut text = std::fs::read_to_string(path).unwrap();
     for (old, new) in edits {
         assert!(text.contains(old), "{path} has no '{old}'");
@@ -487,7 +489,7 @@ pub(crate) fn manifest(path: &str, edits: &[(&str, &str)]) -> Verified<crate::ma
 }
 
 /// Returns what it asks of its first master.
-pub(crate) fn desired(edits: &[(&str, &str)]) -> Desired {
+pub fn desired(edits: &[(&str, &str)]) -> Desired {
     let manifest = manifest(EXAMPLE, edits);
     let me = manifest.get().voters[0].name.clone();
     Desired::new(manifest, &me, Paths::default()).unwrap()

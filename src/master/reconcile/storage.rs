@@ -3,15 +3,15 @@
 //! A full disk is looked through within bounds, on that one file system and through no link. What is counted is handed
 //! to [`room::largest`], which decides what to name.
 
-use crate::etcd::local::storage;
-use crate::foreign;
-use crate::paths::Paths;
 use crate::status::room::{self, Counted, Room, room};
 use crate::status::{Usage, Volume};
 use nix::dir::Dir;
 use nix::fcntl::{AtFlags, OFlag};
 use nix::sys::stat::{FileStat, Mode, SFlag, fstat, fstatat};
 use nix::sys::statvfs::statvfs;
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
+use quorate_etcd::local::storage;
 use std::collections::{HashSet, VecDeque};
 use std::ffi::OsStr;
 use std::fs;
@@ -53,7 +53,7 @@ pub fn storage(paths: &Paths, bounds: Option<Bounds>) -> Vec<Volume> {
         }
         let mut volume = measured(&path, there)?;
         let mount = mount_point(there, device);
-        volume.mount = Some(foreign::path(&mount));
+        volume.mount = Some(sanitize::path(&mount));
         if let Some((entries, until)) = until.filter(|_| room(&volume) == Room::Full) {
             volume.usage = usage(&mount, entries, until, room::out_of_files(&volume));
         }
@@ -106,7 +106,7 @@ fn usage(mount: &Path, most: usize, until: Instant, by_files: bool) -> Option<Us
     let top = open(mount)?;
     let device = fstat(&top).ok()?.st_dev;
     let mut walk = Walk { device, counted: Vec::new(), seen: HashSet::new(), entries: 0, most, until };
-    walk.counted.push(Counted { directory: foreign::path(mount), above: None, bytes: 0, files: 0 });
+    walk.counted.push(Counted { directory: sanitize::path(mount), above: None, bytes: 0, files: 0 });
     let mut queue = VecDeque::from([Below { path: mount.to_owned(), counts_for: 0, depth: 0, is_open: true }]);
     let mut whole = true;
     while let Some(next) = queue.pop_front() {
@@ -181,7 +181,7 @@ impl Walk {
             let path = here.path.join(name);
             if here.is_open && here.depth < MOST_DEPTH {
                 counts_for = self.counted.len();
-                let (directory, above) = (foreign::path(&path), Some(here.counts_for));
+                let (directory, above) = (sanitize::path(&path), Some(here.counts_for));
                 self.counted.push(Counted { directory, above, bytes: 0, files: 0 });
             }
             let all_users = Mode::S_IROTH | Mode::S_IXOTH;
@@ -240,7 +240,7 @@ mod tests {
         let found = used(top, 1000, Duration::from_secs(20));
         assert!(found.whole);
         let told: Vec<_> =
-            found.largest.iter().map(|taken| taken.directory.trim_start_matches(&*foreign::path(top))).collect();
+            found.largest.iter().map(|taken| taken.directory.trim_start_matches(&*sanitize::path(top))).collect();
         assert_eq!(told, ["/log/journal/0b7e5ac0", "/lib/private"], "{found:?}");
         let kib: Vec<_> = found.largest.iter().map(|taken| taken.bytes >> 10).collect();
         assert!((3000..3200).contains(&kib[0]) && (900..1100).contains(&kib[1]), "each file once: {found:?}");

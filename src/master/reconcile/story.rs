@@ -3,13 +3,13 @@
 //! Pure. The two forms are held by the cases in `tests/plan` and, as JSON, by `spec/plan.schema.json`.
 
 use super::Action;
-use crate::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
-use crate::manifest::Manifest;
-use crate::manifest::refusal::Class;
-use crate::plan::{Blocked, Hold, Part, Plan, Step};
 use crate::status::human::{Paint, Tone};
 use crate::status::image::ImageStatus;
-use crate::turn::Turn;
+use quorate_base::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
+use quorate_base::plan::{Blocked, Hold, Part, Plan, Step};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::refusal::Class;
+use quorate_model::reboot_lock::Turn;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 use std::fmt::{self, Write};

@@ -11,12 +11,12 @@
 //! had died.
 
 use super::{Action, Observed};
-use crate::code::Code;
-use crate::ident::NodeName;
-use crate::plan::{Blocked, Hold, Part, Plan};
 use crate::status::VrrpRole;
 use crate::status::notice::Notice;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::{Blocked, Hold, Part, Plan};
 use quorate_vrrp::machine;
 use quorate_vrrp::state::ObservedState;
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ impl Look {
         };
         let answers = |name: &&NodeName| {
             let member = observed.cluster.members.iter().find(|member| member.name == name.as_str());
-            member.is_some_and(|member| member.health == crate::etcd::cluster::Condition::Healthy)
+            member.is_some_and(|member| member.health == quorate_etcd::cluster::Condition::Healthy)
         };
         let told = |name: &NodeName| {
             let notice: Notice = serde_json::from_slice(observed.cluster.notices.get(name)?).ok()?;

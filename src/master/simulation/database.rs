@@ -1,8 +1,8 @@
 //! A database at its quota, and etcd's NOSPACE alarm.
 
 use super::State;
-use crate::etcd::client::messages::{Done, StatusResponse};
-use crate::etcd::client::rpc::{Request, Response};
+use quorate_etcd::client::messages::{Done, StatusResponse};
+use quorate_etcd::client::rpc::{Request, Response};
 use quorate_testkit::etcd::Error;
 use std::collections::BTreeSet;
 

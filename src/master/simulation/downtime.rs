@@ -5,26 +5,25 @@ use super::{Shared, Watchman, interrupted, manifests};
 use crate::downtime::host::Host as _;
 use crate::downtime::system::System as _;
 use crate::downtime::{Absence, Asked, TurnAtEnd, control_plane, fleetlock, is_under_way, roll, trial};
-use crate::etcd::client::away::TURN_KEY;
-use crate::etcd::client::notices::NOTICES_KEY;
-use crate::etcd::local::highwater::Mark;
-use crate::etcd::local::highwater::seal::Secret;
-use crate::etcd::survey;
-use crate::kubernetes::change::Edit;
-use crate::kubernetes::pod::API_SERVER;
-use crate::kubernetes::presence::Presence;
-use crate::kubernetes::{Error, Upgrade, Work};
 use crate::migration::plan::Direction;
 use crate::reconcile::apply::Ending;
 use crate::reconcile::host::Host as _;
 use crate::reconcile::{Desired, Observed};
-use crate::status::Volume;
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::notice::Notice;
-use crate::status::{Phase, Status};
-use crate::turn::Owner;
-use crate::turn::fleetlock::{Answer, Client};
-use crate::turn::roll::Next;
+use crate::status::{Phase, Status, Volume};
+use quorate_etcd::client::away::TURN_KEY;
+use quorate_etcd::client::notices::NOTICES_KEY;
+use quorate_etcd::local::highwater::Mark;
+use quorate_etcd::local::highwater::seal::Secret;
+use quorate_etcd::survey;
+use quorate_model::kubernetes::change::Edit;
+use quorate_model::kubernetes::pod::API_SERVER;
+use quorate_model::kubernetes::presence::Presence;
+use quorate_model::kubernetes::{Error, Upgrade, Work};
+use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::fleetlock::{Answer, Client};
+use quorate_model::reboot_lock::rollout::Next;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -45,7 +44,7 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
     let (name, key) = (manifests::name(me), format!("{NOTICES_KEY}{}", manifests::name(me)));
     let own = world.with(|state| serde_json::from_str::<Notice>(&state.etcd.shown(me)?.1.values.get(&key)?.text).ok());
     (host.others, host.etcd) =
-        (own.map(|notice| (name, notice.vrrp)).into_iter().collect(), crate::systemd::UnitState::Active);
+        (own.map(|notice| (name, notice.vrrp)).into_iter().collect(), quorate_system::systemd::UnitState::Active);
     let seen = host.observe(desired).await;
     let (seat, mut status) = (Seat::new(world.clone(), me), status(world, desired, &seen, phase, blocked));
     if seat.with(|machine| machine.work.disk_full) {
@@ -86,7 +85,7 @@ fn status(
     desired: &Desired,
     seen: &Observed,
     phase: Phase,
-    blocked: Vec<crate::plan::Blocked>,
+    blocked: Vec<quorate_base::plan::Blocked>,
 ) -> Status {
     let shown = Seen {
         pki: &seen.pki,

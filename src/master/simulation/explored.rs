@@ -14,7 +14,7 @@ mod tests;
 
 use super::seat::Seat;
 use super::{Shared, life, manifests};
-use crate::etcd;
+use quorate_etcd as etcd;
 use std::future::{Future, pending};
 use std::pin::Pin;
 use std::time::Duration;

@@ -4,11 +4,11 @@
 use super::downtime::request;
 use super::manifests::{self, Intent, MACHINES};
 use super::{Shared, life, recovery, unit};
-use crate::etcd::marker::{Held, Marker};
-use crate::manifest::{Manifest, succession};
-use crate::trust::Verified;
-use crate::turn::Owner;
 use jiff::SignedDuration;
+use quorate_etcd::marker::{Held, Marker};
+use quorate_model::manifest::{Manifest, succession};
+use quorate_model::reboot_lock::Owner;
+use quorate_model::trust::Verified;
 use quorate_testkit::chance::Chance;
 use quorate_testkit::etcd::Disk;
 use std::fmt;

@@ -1,14 +1,14 @@
 //! The laws that no world may break, by name.
 
 use super::State;
-use crate::etcd::client::away::{RELEASED_KEY, TURN_KEY};
-use crate::etcd::client::record::MEMBERS_KEY;
-use crate::etcd::client::rpc::{Request, Response};
-use crate::ident::Generation;
 use crate::reconcile::Desired;
 use crate::reconcile::apply::{Ending, Event};
 use crate::reconcile::decided::Decided;
 use jiff::Timestamp;
+use quorate_base::ident::Generation;
+use quorate_etcd::client::away::{RELEASED_KEY, TURN_KEY};
+use quorate_etcd::client::record::MEMBERS_KEY;
+use quorate_etcd::client::rpc::{Request, Response};
 use quorate_testkit::etcd::{Disk, Id};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

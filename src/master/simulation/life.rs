@@ -2,8 +2,8 @@
 
 use super::seat::Seat;
 use super::{Shared, Watchman, downtime, manifests};
-use crate::plan::Blocked;
 use crate::reconcile::apply::{Ending, Event, converge};
+use quorate_base::plan::Blocked;
 use std::time::Duration;
 use tokio::task::spawn_local;
 use tokio::time::Instant;

@@ -1,14 +1,14 @@
 //! The manifests that the administrators of the world sign, and the masters that they may name.
 
-use crate::ident::NodeName;
-use crate::manifest::Manifest;
-use crate::manifest::parse::parse;
-use crate::pki::bundle::Bundle;
-use crate::pki::issue::Authority;
-use crate::pki::profile;
 use crate::reconcile::sim;
-use crate::trust::Verified;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::parse::parse;
+use quorate_model::pki::bundle::Bundle;
+use quorate_model::pki::issue::Authority;
+use quorate_model::pki::profile;
+use quorate_model::trust::Verified;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 

@@ -54,23 +54,23 @@ mod wire;
 mod work;
 mod workstation;
 
-use crate::etcd::change::watch::Record;
-use crate::etcd::local::highwater::Mark;
-use crate::etcd::local::highwater::seal::Secret;
-use crate::etcd::marker::Held;
-use crate::etcd::marker::formers::Formers;
-use crate::etcd::marker::round::Nonce;
-use crate::ident::NodeName;
-use crate::manifest::earlier::{self, Earlier};
-use crate::manifest::{EtcdPhase, Identity, Manifest, Master, former, refuted, succession};
-use crate::paths::Paths;
 use crate::reconcile::Desired;
 use crate::reconcile::sim::{self, SimHost};
-use crate::trust::Verified;
-use crate::turn::{BootId, Maintenance};
 use jiff::Timestamp;
 use laws::Laws;
 use manifests::Intent;
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
+use quorate_etcd::change::watch::Record;
+use quorate_etcd::local::highwater::Mark;
+use quorate_etcd::local::highwater::seal::Secret;
+use quorate_etcd::marker::Held;
+use quorate_etcd::marker::formers::Formers;
+use quorate_etcd::marker::round::Nonce;
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::manifest::{EtcdPhase, Identity, Manifest, Master, earlier, former, refuted, succession};
+use quorate_model::reboot_lock::{BootId, Maintenance};
+use quorate_model::trust::Verified;
 use quorate_testkit::chance::Chance;
 use quorate_testkit::etcd::{Disk, Etcd};
 use quorate_vrrp::config::Router;
@@ -147,7 +147,7 @@ struct Machine {
     failed: Option<String>,
     record: Record,
     /// The manifest for which its agent of genesis listens.
-    agent: Option<crate::etcd::Desired>,
+    agent: Option<quorate_etcd::Desired>,
     /// The run of reconcile.
     run: Option<AbortHandle>,
     /// A manifest came since the run began.
@@ -245,7 +245,7 @@ impl World {
         };
         for number in 0..manifests::MACHINES {
             let address = manifests::address(number);
-            let (peer, client) = (crate::etcd::peer_url(address), crate::etcd::client_url(address));
+            let (peer, client) = (quorate_etcd::peer_url(address), quorate_etcd::client_url(address));
             etcd.host(manifests::name(number).as_str(), &peer, &client);
             etcd.silent.insert(number);
         }

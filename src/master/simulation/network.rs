@@ -2,17 +2,17 @@
 
 use super::seat::Seat;
 use super::{State, manifests};
-use crate::etcd::Role;
-use crate::etcd::client::Endpoint;
-use crate::etcd::client::messages::{self as m, Done};
-use crate::etcd::client::network::{Network, Reply};
-use crate::etcd::client::rpc::{Failure, Request, Response, Server};
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::genesis::protocol;
-use crate::ident::NodeName;
 use async_trait::async_trait;
 use hyper::body::Bytes;
+use quorate_base::ident::NodeName;
+use quorate_etcd::Role;
+use quorate_etcd::client::messages::Done;
+use quorate_etcd::client::network::{Network, Reply};
+use quorate_etcd::client::rpc::{Failure, Request, Response, Server};
+use quorate_etcd::client::{Endpoint, messages as m};
+use quorate_etcd::cluster::PeerSeen;
+use quorate_etcd::cluster::list::Listed;
+use quorate_etcd::genesis::protocol;
 use quorate_testkit::etcd::{Error, Member, Value};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::{IpAddr, SocketAddr};

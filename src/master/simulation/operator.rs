@@ -1,9 +1,9 @@
 //! An operator who runs the commands that status prints, and knows no others.
 
 use super::seat::Seat;
-use crate::code::Code;
 use crate::downtime::host::Host as _;
 use crate::status::findings::findings;
+use quorate_base::code::Code;
 
 /// Follows one of the remedies that status shows on this master.
 pub(super) async fn attend(seat: &Seat) {

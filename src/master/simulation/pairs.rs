@@ -7,10 +7,10 @@ use super::laws::Law;
 use super::manifests::{self, Intent};
 use super::seat::Seat;
 use super::{Shared, State, faults, life, operator, returned};
-use crate::etcd::cluster::claim::Claimed;
-use crate::pki::Installed;
-use crate::turn::Owner;
 use futures_util::future::join_all;
+use quorate_etcd::cluster::claim::Claimed;
+use quorate_model::pki::Installed;
+use quorate_model::reboot_lock::Owner;
 use std::time::Duration;
 use tokio::time::sleep;
 

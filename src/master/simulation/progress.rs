@@ -8,15 +8,16 @@ use super::network::LOCK;
 use super::seat::Seat;
 use super::{life, manifests, operator};
 use crate::downtime::host::Host as _;
-use crate::etcd::client::away::TURN_KEY;
-use crate::etcd::client::lock::LOCK_S;
-use crate::etcd::cluster::claim::Claimed;
-use crate::kubernetes::presence::Presence;
-use crate::turn::Owner::{
-    self, FleetLock, Image, KubernetesConfiguration, KubernetesRenewal, KubernetesService, KubernetesUpgrade,
-    Maintenance, Migration, Network, Reboot,
-};
 use futures_util::future::join_all;
+use quorate_etcd::client::away::TURN_KEY;
+use quorate_etcd::client::lock::LOCK_S;
+use quorate_etcd::cluster::claim::Claimed;
+use quorate_model::kubernetes::presence::Presence;
+use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Owner::{
+    FleetLock, Image, KubernetesConfiguration, KubernetesRenewal, KubernetesService, KubernetesUpgrade, Maintenance,
+    Migration, Network, Reboot,
+};
 use quorate_testkit::chance::Chance;
 use quorate_testkit::etcd::Value;
 use std::time::Duration;
@@ -337,7 +338,7 @@ fn no_certificate_expires_under_an_unreadable_claim() {
 #[test]
 fn no_certificate_expires_behind_an_interrupted_change_that_gets_no_lock() {
     scenario(3, 0, async |all| {
-        all[0].with(|it| it.plane.begun.extend([crate::kubernetes::Work::Configure]));
+        all[0].with(|it| it.plane.begun.extend([quorate_model::kubernetes::Work::Configure]));
         all[0].put("/quorate/care", Some(Value { text: "{".into(), lease: None }));
         within(all, (LIFETIME / 2).as_mins().try_into().unwrap(), everywhere(all, KubernetesRenewal)).await;
         assert!(all[0].with(|it| it.plane.begun.is_empty()));

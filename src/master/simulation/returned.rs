@@ -139,7 +139,7 @@ fn a_running_old_majority_stops_only_when_it_sees_the_recovered_cluster() {
 
 #[test]
 fn a_power_cut_before_or_after_the_archive_only_delays_the_join() {
-    use crate::etcd::marker::{Held, Marker};
+    use quorate_etcd::marker::{Held, Marker};
     among(3, 0, async |seat| {
         let (world, lost) = (&seat.world, &[0, 2]);
         let old = recover_without(world, lost).await;

@@ -1,17 +1,18 @@
 //! One master as the loop of reconcile sees it.
 
 use super::{Machine, Shared, manifests, node, wire};
-use crate::etcd::marker::formers::Formers;
-use crate::etcd::task::Task;
-use crate::etcd::task::patience::Patience;
-use crate::paths::Paths;
-use crate::plan::Hold;
 use crate::reconcile::api_server::ApiStep;
 use crate::reconcile::host::{Fault, Host, StepError};
 use crate::reconcile::machine::step_error;
 use crate::reconcile::{Action, Desired, Observed};
-use crate::systemd::{UnitAction, Verb};
-use crate::{etcd, virtual_router};
+use crate::vip;
+use quorate_base::paths::Paths;
+use quorate_base::plan::Hold;
+use quorate_etcd as etcd;
+use quorate_etcd::marker::formers::Formers;
+use quorate_etcd::task::Task;
+use quorate_etcd::task::patience::Patience;
+use quorate_system::systemd::{UnitAction, Verb};
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -87,7 +88,7 @@ impl Host for Seat {
         seen.maintenance = crate::downtime::host::Host::in_maintenance(self);
         seen.api_server = self.with(|machine| machine.api_presence(self.me));
         // One daemon stands for quorate's and for the former software's.
-        seen.migration = Ok(crate::migration::Progress { owns_vip: true, ..self.with(|it| it.work.progress) });
+        seen.migration = Ok(quorate_model::protocol::Progress { owns_vip: true, ..self.with(|it| it.work.progress) });
         seen
     }
 
@@ -109,27 +110,27 @@ impl Host for Seat {
                 self.restore_api_server();
                 Ok(())
             }
-            Action::Vrrp(virtual_router::Action::Unit(_)) if self.with(|machine| machine.work.vrrp_fails) => {
+            Action::Vrrp(vip::Action::Unit(_)) if self.with(|machine| machine.work.vrrp_fails) => {
                 Err(failed("start the VRRP daemon", "exit-code"))
             }
-            Action::Pki(_) | Action::Vrrp(virtual_router::Action::WriteConfig(_) | virtual_router::Action::Unit(_)) => {
+            Action::Pki(_) | Action::Vrrp(vip::Action::WriteConfig(_) | vip::Action::Unit(_)) => {
                 self.world.change(|state| {
                     let machine = &mut state.machines[self.me];
                     match action {
-                        Action::Vrrp(virtual_router::Action::WriteConfig(file)) => {
+                        Action::Vrrp(vip::Action::WriteConfig(file)) => {
                             machine.rendered = Some(wire::router(&file.content));
                         }
-                        Action::Vrrp(virtual_router::Action::Unit(UnitAction { verb: Verb::Stop, .. })) => {
+                        Action::Vrrp(vip::Action::Unit(UnitAction { verb: Verb::Stop, .. })) => {
                             machine.runs = None;
                         }
-                        Action::Vrrp(virtual_router::Action::Unit(_)) => machine.runs.clone_from(&machine.rendered),
+                        Action::Vrrp(vip::Action::Unit(_)) => machine.runs.clone_from(&machine.rendered),
                         _ => {}
                     }
                     let host = &mut machine.host;
                     host.effect(desired, action);
                     // What was taken over is cleared away: reading certificates is most of the work of this world.
                     host.bundle &= !matches!(action, Action::Pki(_));
-                    if matches!(action, Action::Pki(crate::pki::Action::Install { .. })) {
+                    if matches!(action, Action::Pki(quorate_model::pki::Action::Install { .. })) {
                         state.set_expired(self.me, false);
                     }
                 });

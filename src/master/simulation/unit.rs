@@ -3,17 +3,17 @@
 use super::State;
 use super::laws::Law;
 use super::seat::{Seat, failed, held};
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::plan::replaced::PANICKED;
-use crate::plan::Hold;
 use crate::reconcile::host::StepError;
-use crate::systemd::{Unit, UnitAction, UnitState, Verb};
+use quorate_base::plan::Hold;
+use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::plan::replaced::PANICKED;
+use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use quorate_testkit::etcd::{End, Id, Start};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A start that is not ready by then is seen as changing by the next look (`reconcile/machine`).
+/// A start that is not ready by then is seen as changing by the next look (`master/reconcile/machine`).
 const JOB_DEADLINE: Duration = Duration::from_secs(10);
 
 impl Seat {

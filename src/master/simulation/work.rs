@@ -6,12 +6,13 @@ use super::manifests::{self, MACHINES};
 use super::seat::Seat;
 use super::{State, unit};
 use crate::downtime::trial::{Change, Verdict};
-use crate::etcd::client::away::TURN_KEY;
-use crate::etcd::cluster::claim::Claimed;
+use crate::migration::Result;
 use crate::migration::plan::{Direction, Step};
 use crate::migration::stages::Software;
-use crate::migration::{Progress, Result, Stage};
-use crate::turn::{Maintenance, Owner, Turn};
+use quorate_etcd::client::away::TURN_KEY;
+use quorate_etcd::cluster::claim::Claimed;
+use quorate_model::protocol::{Progress, Stage};
+use quorate_model::reboot_lock::{Maintenance, Owner, Turn};
 use std::io;
 
 /// The state of such work on one machine.

@@ -3,23 +3,25 @@
 
 use super::seat::Seat;
 use super::{Shared, State, manifests};
-use crate::etcd::marker::{Held, Marker};
-use crate::ident::{Digest, Generation, NodeName};
-use crate::manifest::next::{successor, with_phase};
-use crate::manifest::{EtcdPhase, Manifest, Master};
-use crate::pki::history::History;
 use crate::reconcile::host::Host as _;
-use crate::remote::cluster::{Answer, Cluster, Host};
-use crate::remote::plan::folder::Pki;
-use crate::remote::plan::origin::{File, Origin};
-use crate::remote::plan::recovery::age::Age;
-use crate::remote::plan::recovery::remains::{Data, Disk};
-use crate::remote::plan::recovery::{Evidence, Request, Source, Stored, choose, draft, guard, refuses_data};
-use crate::remote::plan::{Folder, Signature, Step, plan};
-use crate::remote::requests::InForce;
-use crate::remote::ssh::Login;
-use crate::remote::status::Summary;
+use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_etcd::marker::{Held, Marker};
+use quorate_model::manifest::next::{successor, with_phase};
+use quorate_model::manifest::{EtcdPhase, Manifest, Master};
+use quorate_model::pki::history::History;
 use quorate_testkit::etcd as model;
+use quorate_workstation::remote::cluster::{Answer, Cluster, Host};
+use quorate_workstation::remote::plan::folder::Pki;
+use quorate_workstation::remote::plan::origin::{File, Origin};
+use quorate_workstation::remote::plan::recovery::age::Age;
+use quorate_workstation::remote::plan::recovery::remains::{Data, Disk};
+use quorate_workstation::remote::plan::recovery::{
+    Evidence, Request, Source, Stored, choose, draft, guard, refuses_data,
+};
+use quorate_workstation::remote::plan::{Folder, Signature, Step, plan};
+use quorate_workstation::remote::requests::InForce;
+use quorate_workstation::remote::ssh::Login;
+use quorate_workstation::remote::status::Summary;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -94,7 +96,7 @@ impl Workstation {
         let Some(desired) = self.world.desired(me) else { return Ok(Answer::default()) };
         let before = seat.with(|machine| machine.host.clone()).observe(&desired).await;
         let seen = seat.look(&desired.etcd(), before.etcd).await;
-        let blocked = crate::etcd::plan::plan(&desired.etcd(), &seen).blocked;
+        let blocked = quorate_etcd::plan::plan(&desired.etcd(), &seen).blocked;
         let etcd = json!({ "clusterId": seen.view.map(|view| format!("{:016x}", view.cluster)) });
         let status: Summary = serde_json::from_value(json!({ "etcd": etcd, "blocked": blocked })).unwrap();
         let manifest = desired.manifest().clone();

@@ -1,7 +1,7 @@
 //! The API server of this host in the status document.
 
 use super::Status;
-use crate::pki::serving::Seen;
+use quorate_model::pki::serving::Seen;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 

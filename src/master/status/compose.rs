@@ -9,21 +9,21 @@ use super::{
     VrrpCounters, VrrpRole, Warning, vote,
 };
 use crate::backup;
-use crate::code::Code;
-use crate::etcd::Role;
-use crate::etcd::cluster::Condition;
-use crate::etcd::cluster::advice::Advice;
-use crate::etcd::survey::summary::{Leading, MemberSummary, Quorum, Summary};
-use crate::ident::NodeName;
-use crate::manifest::role::{MasterRole, probes_of};
-use crate::manifest::{Manifest, Master};
-use crate::network;
-use crate::pki::{self, Installed};
-use crate::plan::{Blocked, Part};
-use crate::quorum;
 use crate::status::hindrance::{Hindrance, hindrance};
 use crate::status::image::ImageStatus;
 use crate::status::notice::Notice;
+use crate::vip::link;
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_base::plan::{Blocked, Part};
+use quorate_etcd::Role;
+use quorate_etcd::cluster::Condition;
+use quorate_etcd::cluster::advice::Advice;
+use quorate_etcd::survey::summary::{Leading, MemberSummary, Quorum, Summary};
+use quorate_model::manifest::role::{MasterRole, probes_of};
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::pki::Installed;
+use quorate_model::{pki, quorum};
 use quorate_vrrp::machine::State as RouterPhase;
 use quorate_vrrp::state::{self, ObservedState, RouterState};
 use std::collections::BTreeMap;
@@ -77,7 +77,7 @@ pub struct Seen<'a> {
     /// The certificate that the API server shows to its clients.
     pub api: Option<&'a pki::serving::Seen>,
     /// The kernel's links.
-    pub network: &'a network::Observed,
+    pub network: &'a link::Observed,
     /// The VRRP daemon's own document.
     pub vrrp: &'a ObservedState,
     /// The etcd cluster.
@@ -355,7 +355,7 @@ pub(super) fn strangers(state: &ObservedState) -> Vec<Warning> {
         what: format!(
             "virtual router {} with {} is {:?} here",
             router.vrid,
-            crate::manifest::host::joined(&router.addresses, ", "),
+            quorate_model::manifest::host::joined(&router.addresses, ", "),
             router.state
         ),
         remedy: "'journalctl -u quorate-vrrpd' lists its moves".into(),
@@ -373,8 +373,8 @@ fn router(state: &ObservedState) -> Option<&RouterState> {
     }
 }
 
-fn link(manifest: &Manifest, me: &Master, observed: &network::Observed) -> Option<String> {
-    network::plan::carrier(&network::Desired::new(manifest, me), observed).ok().map(|link| link.name.clone())
+fn link(manifest: &Manifest, me: &Master, observed: &link::Observed) -> Option<String> {
+    link::plan::carrier(&link::Desired::new(manifest, me), observed).ok().map(|link| link.name.clone())
 }
 
 /// Returns the master whose address the Active's advertisements come from. Over IPv6 they come from a link-local

@@ -1,8 +1,8 @@
 //! Compatibility with the releases up to 5cdbffd5, which have no codes. The sentences here are theirs and never change.
 
 use super::Warning;
-use crate::code::Code;
-use crate::plan::{Blocked, Part};
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Part};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 const CONFLICT: &str = "address conflict";

@@ -22,9 +22,9 @@ pub use units::fallen;
 
 use super::servers::Servers;
 use super::{Phase, Status, elapsed, storm};
-use crate::code::Code;
-use crate::plan::{Hold, Part};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::plan::{Hold, Part};
 use serde::Serialize;
 use std::fmt;
 

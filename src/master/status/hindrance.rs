@@ -1,12 +1,12 @@
 //! The hindrances that keep this host from asking the other masters. Their silence then says nothing about them. Pure.
 
 use super::compose::Seen;
-use crate::ident::LinkLabel;
-use crate::manifest::Master;
-use crate::network::{Carrier, Link, Observed};
-use crate::pki::Installed;
-use crate::plan::Part;
+use crate::vip::link::{Carrier, Link, Observed};
 use jiff::Timestamp;
+use quorate_base::ident::LinkLabel;
+use quorate_base::plan::Part;
+use quorate_model::manifest::Master;
+use quorate_model::pki::Installed;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -34,7 +34,7 @@ fn certificate(installed: &Installed, at: Timestamp) -> Option<String> {
         Installed::Present(bundle) => bundle,
     };
     // A clock that is behind and a certificate of tomorrow look the same: the others refuse both.
-    let expired = |validity: &crate::pki::bundle::Validity| validity.not_after < at;
+    let expired = |validity: &quorate_model::pki::bundle::Validity| validity.not_after < at;
     let own = bundle.validity().ok().filter(expired).map(|_| "this master's certificate has expired");
     let authority = || bundle.authority_validity().ok().filter(expired).map(|_| "the cluster CA has expired");
     own.or_else(authority).map(str::to_owned)
@@ -60,8 +60,8 @@ mod tests {
     use super::*;
 
     fn seen_on(carrier: Carrier, address: Option<&str>) -> Option<String> {
-        let text = include_bytes!("../../spec/examples/three-masters.yaml");
-        let manifest = crate::manifest::parse::parse("three-masters.yaml", text).unwrap().manifest;
+        let text = include_bytes!("../../../spec/examples/three-masters.yaml");
+        let manifest = quorate_model::manifest::parse::parse("three-masters.yaml", text).unwrap().manifest;
         let eth0 = Link {
             name: "eth0".into(),
             alt_names: Vec::new(),

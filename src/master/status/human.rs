@@ -5,10 +5,10 @@ use super::{
     Certificate, EtcdStatus, Health, MasterStatus, MemberRole, Phase, Status, VipStatus, VrrpCounters, VrrpRole,
     elapsed,
 };
-use crate::code::Code;
-use crate::systemd::UnitState;
-use crate::turn::Turn;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_model::reboot_lock::Turn;
+use quorate_system::systemd::UnitState;
 use std::fmt::{self, Write};
 
 /// Terminal colours; off for pipes and files.

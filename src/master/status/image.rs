@@ -1,11 +1,11 @@
 //! The roll of an image, as the last run on this host saw it.
 
-use crate::ident::Generation;
-use crate::turn::roll::delivery::Delivery;
-use crate::turn::roll::rolled::Rolled;
-use crate::turn::roll::slot::Slot;
-use crate::turn::roll::{Next, Told, Whereabouts};
-use crate::version::ImageVersion;
+use quorate_base::ident::Generation;
+use quorate_base::version::ImageVersion;
+use quorate_model::reboot_lock::rollout::delivery::Delivery;
+use quorate_model::reboot_lock::rollout::rolled::Rolled;
+use quorate_model::reboot_lock::rollout::slot::Slot;
+use quorate_model::reboot_lock::rollout::{Next, Told, Whereabouts};
 use serde::{Deserialize, Serialize};
 
 /// The state of the roll.

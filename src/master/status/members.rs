@@ -2,15 +2,14 @@
 
 use super::compose::{faults, line, shown};
 use super::{Asked, Certificate, EtcdStatus, MasterStatus, Status};
-use crate::etcd::Role;
-use crate::etcd::cluster::condition::Answer;
-use crate::etcd::cluster::sample::Sample;
-use crate::etcd::marker::{Held, Marker};
-use crate::etcd::peer_url;
-use crate::etcd::survey::summary::{MemberSummary, Quorum, Summary};
-use crate::ident::NodeName;
-use crate::quorum;
 use jiff::Timestamp;
+use quorate_base::ident::NodeName;
+use quorate_etcd::cluster::condition::Answer;
+use quorate_etcd::cluster::sample::Sample;
+use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::survey::summary::{MemberSummary, Quorum, Summary};
+use quorate_etcd::{Role, peer_url};
+use quorate_model::quorum;
 use std::net::IpAddr;
 
 /// Returns the name and address of every master.

@@ -8,10 +8,10 @@
 use super::findings::speaks_until;
 use super::room::{Room, room};
 use super::{Certificate, EtcdStatus, Health, Phase, Status, VoteStatus, VrrpCounters, VrrpRole};
-use crate::etcd::cluster::alarm::Kind;
-use crate::etcd::measure::Measured;
-use crate::pki::serving::Seen;
-use crate::plan::{Hold, Part};
+use quorate_base::plan::{Hold, Part};
+use quorate_etcd::cluster::alarm::Kind;
+use quorate_etcd::measure::Measured;
+use quorate_model::pki::serving::Seen;
 use quorate_vrrp::packet::Discard;
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};

@@ -9,6 +9,7 @@
 mod api_server;
 pub mod changes;
 pub mod compose;
+pub mod document;
 pub(crate) mod earlier;
 pub mod elapsed;
 pub mod encryption;
@@ -36,13 +37,13 @@ pub use vip::{Transition, VipStatus, VrrpCounters, VrrpRole};
 pub use volume::{Taken, Usage, Volume};
 pub use vote::{BrokenPath, VoteStatus};
 
-use crate::code::Code;
-use crate::etcd::measure::Measured;
-use crate::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
-use crate::manifest::role::MasterRole;
-use crate::plan::{Blocked, Part};
-use crate::systemd::UnitSeen;
-use crate::turn::{Released, Turn};
+use quorate_base::code::Code;
+use quorate_base::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
+use quorate_base::plan::{Blocked, Part};
+use quorate_etcd::measure::Measured;
+use quorate_model::manifest::role::MasterRole;
+use quorate_model::reboot_lock::{Released, Turn};
+use quorate_system::systemd::UnitSeen;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -129,7 +130,7 @@ pub struct Status {
     pub api: Option<ApiServerStatus>,
     /// kubeadm's control plane on this host; none without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub kubernetes: Option<crate::kubernetes::state::ControlPlane>,
+    pub kubernetes: Option<quorate_model::kubernetes::state::ControlPlane>,
     /// The health probes of this host, as its VRRP daemon last saw them.
     #[serde(default)]
     pub probes: Vec<ProbeStatus>,

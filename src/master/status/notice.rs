@@ -5,10 +5,10 @@
 
 use super::findings::ails;
 use super::{Phase, Status, VrrpRole};
-use crate::code::Code;
-use crate::ident::{Digest, Generation};
-use crate::kubernetes::drift::KeyDigests;
-use crate::turn::roll::Told;
+use quorate_base::code::Code;
+use quorate_base::ident::{Digest, Generation};
+use quorate_model::kubernetes::drift::KeyDigests;
+use quorate_model::reboot_lock::rollout::Told;
 use serde::{Deserialize, Serialize};
 
 /// One master's notice.
@@ -36,7 +36,7 @@ pub struct Notice {
     pub image: Option<Told>,
     /// Its certificates that open etcd, so that they can be revoked after its death.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub certificates: Vec<crate::pki::ledger::Issued>,
+    pub certificates: Vec<quorate_model::pki::ledger::Issued>,
     /// The digests of its API server's shared keys.
     #[serde(default, skip_serializing_if = "KeyDigests::is_empty")]
     pub kubernetes_keys: KeyDigests,

@@ -1,7 +1,7 @@
 //! The API's reserve in a cluster with an arbiter, where it differs from etcd's.
 
 use super::{EtcdStatus, Health, MasterStatus, MemberRole, Status, VrrpRole};
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use serde::Serialize;
 use std::fmt;
 

@@ -1,8 +1,8 @@
 //! Decides when a change in the cluster starts a reconcile run, so that the status file and the metrics follow. Pure.
 
 use super::live::UNITS;
-use crate::ident::NodeName;
-use crate::systemd::{Unit, UnitSeen, UnitState};
+use quorate_base::ident::NodeName;
+use quorate_system::systemd::{Unit, UnitSeen, UnitState};
 use quorate_vrrp::machine::VoteView;
 use quorate_vrrp::state::ObservedState;
 use std::collections::BTreeMap;
@@ -77,7 +77,7 @@ pub fn is_paused(units: &[UnitSeen], in_maintenance: bool) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::systemd::TIMER;
+    use quorate_system::systemd::TIMER;
 
     fn answering(members: &[&str]) -> Signs {
         Signs::new(members.iter().map(|name| (name.parse().unwrap(), Some(1))).collect(), &ObservedState::Absent)

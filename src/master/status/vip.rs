@@ -1,6 +1,6 @@
 //! The VIP in the status document: its holder, and this host's part in its virtual router.
 
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use quorate_vrrp::packet::Discard;
 use quorate_vrrp::state::Lately;
 use serde::{Deserialize, Serialize};

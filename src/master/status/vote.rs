@@ -1,6 +1,6 @@
 //! The pre-vote in the status document: who holds each virtual router, and which paths between masters are broken.
 
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use quorate_vrrp::machine::Fallback;
 use quorate_vrrp::state::{ObservedState, RouterState};
 use serde::{Deserialize, Serialize};

@@ -1,11 +1,11 @@
 //! Reads what the bundle holds from files. Only what stands in these tables is read, and only regular files.
 
 use super::Entry;
-use crate::foreign;
-use crate::journal::chain;
-use crate::kubernetes::master::logs;
-use crate::paths::Paths;
-use crate::untrusted::{self, Place};
+use crate::kubernetes::logs;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::untrusted::Place;
+use quorate_base::{sanitize, untrusted};
 use std::path::Path;
 
 /// Files of the operating system, below the root.
@@ -99,14 +99,14 @@ fn list(place: &Place, path: &Path, depth: usize, lines: &mut Vec<String>) {
             return;
         }
         let (status, path) = (found.status, path.join(&found.name));
-        let target = place.target(&found.name).map(|target| format!(" -> {}", foreign::path(&target)));
+        let target = place.target(&found.name).map(|target| format!(" -> {}", sanitize::path(&target)));
         lines.push(format!(
             "  {:06o} {}:{} {:>10} {}{}",
             status.st_mode,
             status.st_uid,
             status.st_gid,
             status.st_size,
-            foreign::path(&path),
+            sanitize::path(&path),
             target.unwrap_or_default()
         ));
         if found.is_directory() && depth > 1 {

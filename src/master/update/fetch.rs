@@ -4,16 +4,16 @@ use super::source::{Source, SourceError};
 use super::staging::{Staging, StagingError};
 use super::sums::{self, Listed};
 use super::{DeliveryError, here};
-use crate::clock::now;
-use crate::durable::{self, DurableError};
-use crate::foreign;
-use crate::https::FetchError;
-use crate::ident::Digest;
-use crate::journal::chain;
-use crate::manifest::image::Image;
-use crate::paths::Paths;
-use crate::trust;
-use crate::turn::roll::delivery::{Delivery, Errand, Stage, Trouble};
+use crate::intake;
+use quorate_base::clock::now;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::Digest;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, sanitize};
+use quorate_model::manifest::image::Image;
+use quorate_model::reboot_lock::rollout::delivery::{Delivery, Errand, Stage, Trouble};
+use quorate_system::https::FetchError;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -28,7 +28,7 @@ pub(super) const LIST: &str = "SHA256SUMS";
 
 /// Returns the account of the last errand here.
 pub fn account(paths: &Paths) -> Option<Delivery> {
-    foreign::json(&std::fs::read(paths.delivery()).ok()?).ok()
+    sanitize::json(&std::fs::read(paths.delivery()).ok()?).ok()
 }
 
 /// The writer of that account.
@@ -54,7 +54,7 @@ impl<'a> Accountant<'a> {
 
     /// Writes how it ended.
     pub(super) fn end(mut self, stage: Stage, error: Option<&DeliveryError>) -> Result<Delivery, DurableError> {
-        self.kept.trouble = error.map(|error| Trouble { what: foreign::line(&chain(error)), remedy: error.remedy() });
+        self.kept.trouble = error.map(|error| Trouble { what: sanitize::line(&chain(error)), remedy: error.remedy() });
         self.tell(stage)?;
         Ok(self.kept)
     }
@@ -97,8 +97,8 @@ fn pause(error: &DeliveryError) -> Duration {
 
 async fn attempt(paths: &Paths, image: &Image, accountant: &mut Accountant<'_>) -> Result<(), DeliveryError> {
     let Some(offered) = &image.source else { return Ok(()) };
-    let source = Source::open(&offered.place, paths, trust::host::clock(paths).now)?;
-    let id = trust::host::image_id(paths).ok().flatten().ok_or(DeliveryError::Nameless)?;
+    let source = Source::open(&offered.place, paths, intake::trust_files::clock(paths).now)?;
+    let id = intake::trust_files::image_id(paths).ok().flatten().ok_or(DeliveryError::Nameless)?;
     let staging = Staging::open(&paths.deliveries(), &offered.sha256).map_err(StagingError::from)?;
     let files = list(&source, &staging, &id, image, offered.sha256).await?;
     for listed in &files {

@@ -1,11 +1,11 @@
 //! The image that this host runs, and those that it could start.
 
-use crate::durable::{DurableError, failed};
-use crate::paths::Paths;
-use crate::trust::host::{image_version, kernels};
-use crate::turn::roll::Told;
-use crate::turn::roll::slot::{Slot, given_up, on_trial, slot};
-use crate::version::ImageVersion;
+use crate::intake::trust_files::{image_version, kernels};
+use quorate_base::durable::{DurableError, failed};
+use quorate_base::paths::Paths;
+use quorate_base::version::ImageVersion;
+use quorate_model::reboot_lock::rollout::Told;
+use quorate_model::reboot_lock::rollout::slot::{Slot, given_up, on_trial, slot};
 use std::fs;
 
 /// Reads what this host has of `wanted`, for the others to know.

@@ -4,13 +4,13 @@
 use super::fetch::{Accountant, LIST};
 use super::staging::{Staging, StagingError};
 use super::{DeliveryError, here, os_release, services, sums};
-use crate::durable::{DurableError, failed};
-use crate::foreign;
-use crate::manifest::image::Image;
-use crate::paths::Paths;
-use crate::trust;
-use crate::turn::roll::delivery::{Delivery, Stage};
-use crate::turn::roll::slot::Slot;
+use crate::intake;
+use quorate_base::durable::{DurableError, failed};
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
+use quorate_model::manifest::image::Image;
+use quorate_model::reboot_lock::rollout::delivery::{Delivery, Stage};
+use quorate_model::reboot_lock::rollout::slot::Slot;
 use std::process::{Command, Stdio};
 
 /// Installs the version that `image` asks for, if all of it is here; none when there is nothing to install.
@@ -20,7 +20,7 @@ use std::process::{Command, Stdio};
 pub fn install(paths: &Paths, image: &Image, tell: &mut dyn FnMut(&str)) -> Result<Option<Delivery>, DurableError> {
     let Some(errand) = super::errand(image).filter(|_| here::lacks(paths, &image.version)) else { return Ok(None) };
     let Some(staging) = Staging::find(&paths.deliveries(), &errand.sha256) else { return Ok(None) };
-    let Some(id) = trust::host::image_id(paths).ok().flatten() else { return Ok(None) };
+    let Some(id) = intake::trust_files::image_id(paths).ok().flatten() else { return Ok(None) };
     let mut accountant = Accountant::new(paths, errand);
     match is_whole(&staging, &id, image) {
         Ok(true) => {}
@@ -42,7 +42,7 @@ fn is_whole(staging: &Staging, id: &str, image: &Image) -> Result<bool, Delivery
     let Some(source) = &image.source else { return Ok(false) };
     let place = staging.path(LIST);
     let Ok(text) = std::fs::read(&place) else { return Ok(false) };
-    if crate::ident::Digest::of(&text) != source.sha256 {
+    if quorate_base::ident::Digest::of(&text) != source.sha256 {
         staging.drop_file(LIST).map_err(StagingError::from)?;
         return Ok(false);
     }
@@ -83,15 +83,15 @@ fn update(paths: &Paths, staging: &Staging, image: &Image, tell: &mut dyn FnMut(
     let ended = command.output();
     let output = ended.map_err(|source| DeliveryError::NoProgram { program, source })?;
     let said = String::from_utf8_lossy(&output.stderr);
-    said.lines().for_each(|line| tell(&foreign::line(line)));
+    said.lines().for_each(|line| tell(&sanitize::line(line)));
     let last = said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("it said nothing");
     if !output.status.success() {
-        return Err(DeliveryError::NotInstalled { said: foreign::line(last) });
+        return Err(DeliveryError::NotInstalled { said: sanitize::line(last) });
     }
     match here::told(paths, &image.version).slot {
         Slot::Ready => Ok(()),
         Slot::Absent | Slot::Failed | Slot::Unknown { .. } => {
-            let (said, version) = (foreign::line(last), &image.version);
+            let (said, version) = (sanitize::line(last), &image.version);
             let said = format!("it reported success ('{said}'), but no kernel of {version} is on the boot partition");
             Err(DeliveryError::NotInstalled { said })
         }

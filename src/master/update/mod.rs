@@ -1,6 +1,6 @@
 //! The delivery of a version of the image into the other slot of this master (spec/turns.md, "The roll of an image").
 //!
-//! `turn/roll` decides whether one is due. `fetch` brings the files from a directory or an HTTPS server (`source`) to a
+//! `model/reboot_lock/rollout` decides whether one is due. `fetch` brings the files from a directory or an HTTPS server (`source`) to a
 //! place of their own (`staging`) and compares each with the list that the manifest vouches for (`sums`). `install`
 //! compares them once more and has systemd-sysupdate write them; what the boot loader could start before is untouched
 //! until then. `here` reads what this host runs and could start.
@@ -14,9 +14,9 @@ pub mod source;
 pub mod staging;
 pub mod sums;
 
-use crate::ident::Digest;
-use crate::manifest::image::Image;
-use crate::turn::roll::delivery::Errand;
+use quorate_base::ident::Digest;
+use quorate_model::manifest::image::Image;
+use quorate_model::reboot_lock::rollout::delivery::Errand;
 use std::path::PathBuf;
 
 /// Returns what the manifest asks to be brought; none where it names no source.
@@ -76,7 +76,7 @@ pub enum DeliveryError {
     CannotUnlock,
     /// The running services are unknown.
     #[error(transparent)]
-    Systemd(#[from] Box<crate::systemd::bus::BusError>),
+    Systemd(#[from] Box<quorate_system::systemd::bus::BusError>),
     /// There is no program for it.
     #[error("systemd-sysupdate cannot be run ('{}')", program.display())]
     NoProgram {

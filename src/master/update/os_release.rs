@@ -1,10 +1,10 @@
 //! Reads the os-release of an installed version from its unified kernel image, before that version has booted.
 
-use crate::durable::{DurableError, failed};
-use crate::paths::Paths;
-use crate::trust::host::kernels;
-use crate::turn::roll::slot::{Slot, slot};
-use crate::version::ImageVersion;
+use crate::intake::trust_files::kernels;
+use quorate_base::durable::{DurableError, failed};
+use quorate_base::paths::Paths;
+use quorate_base::version::ImageVersion;
+use quorate_model::reboot_lock::rollout::slot::{Slot, slot};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;

@@ -4,8 +4,8 @@
 //! decided. It comes again before the reboot, for an image that was installed by hand.
 
 use super::DeliveryError;
-use crate::paths::Paths;
-use crate::systemd::bus::Bus;
+use quorate_base::paths::Paths;
+use quorate_system::systemd::bus::Bus;
 
 /// The key of os-release that lists an image's services, without their suffix.
 pub const KEY: &str = "BAREOS_SERVICES";

@@ -2,15 +2,14 @@
 //!
 //! Neither is trusted with more than to hold the files: the digests count. A file may change or go at any moment.
 
-use super::DeliveryError;
 use super::staging::{Part, StagingError};
-use super::sums;
-use crate::https::trust::{self, AuthorityError};
-use crate::https::{Client, FetchError, Redirects};
-use crate::manifest::scalar::ImagePlace;
-use crate::paths::Paths;
-use crate::untrusted::{Place, ReadError};
+use super::{DeliveryError, sums};
 use jiff::Timestamp;
+use quorate_base::paths::Paths;
+use quorate_base::untrusted::{Place, ReadError};
+use quorate_model::manifest::scalar::ImagePlace;
+use quorate_system::https::trust::AuthorityError;
+use quorate_system::https::{Client, FetchError, Redirects, trust};
 use reqwest::StatusCode;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};

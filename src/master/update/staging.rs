@@ -2,10 +2,11 @@
 //! comes with `.part`. What is there outlasts a kill and a power cut, and the next attempt goes on from it.
 
 use super::sums::Listed;
-use crate::durable::{self, DurableError, failed};
-use crate::hashing::Hasher;
-use crate::ident::Digest;
 use nix::sys::statvfs::statvfs;
+use quorate_base::durable;
+use quorate_base::durable::{DurableError, failed};
+use quorate_base::hashing::Hasher;
+use quorate_base::ident::Digest;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;

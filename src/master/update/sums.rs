@@ -3,8 +3,8 @@
 //! The manifest vouches for the list, and the list for each file and its name: the names carry the identifiers by which
 //! a root and its hashes find each other at boot.
 
-use crate::ident::Digest;
-use crate::version::ImageVersion;
+use quorate_base::ident::Digest;
+use quorate_base::version::ImageVersion;
 
 /// Many times what a list of a few files takes.
 pub const MOST_BYTES: usize = 64 << 10;

@@ -5,9 +5,10 @@
 //! the addresses, which a master never is. The unhealthy ones lie below all of the healthy ones, in the same order, so
 //! that the VIP stays somewhere when every master is unhealthy.
 
-use crate::manifest::parse::API_PORT;
-use crate::manifest::role::probes_of;
-use crate::manifest::{self, Manifest, Master, ProbeTarget, VrrpChecksum, VrrpVersion};
+use quorate_model::manifest;
+use quorate_model::manifest::parse::API_PORT;
+use quorate_model::manifest::role::probes_of;
+use quorate_model::manifest::{Manifest, Master, ProbeTarget, VrrpChecksum, VrrpVersion};
 use quorate_vrrp::config::{ApiServer, Config, Probe, Router, Target, Transport};
 use quorate_vrrp::firewall::Firewall;
 use quorate_vrrp::health::target::endpoint;

@@ -4,10 +4,11 @@
 //! The daemon itself is the package `quorate-vrrp`.
 
 pub mod derive;
+pub mod link;
 pub mod plan;
 
-use crate::file::{ObservedFile, RenderedFile};
-use crate::systemd::{UnitAction, UnitState};
+use quorate_base::file::{ObservedFile, RenderedFile};
+use quorate_system::systemd::{UnitAction, UnitState};
 use quorate_vrrp::state;
 use serde::{Deserialize, Serialize};
 use std::fmt;

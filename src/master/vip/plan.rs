@@ -5,10 +5,11 @@
 //! part (its link is down) is waited for, since nothing the reconciler does would help.
 
 use super::{Action, Desired, Observed};
-use crate::code::Code;
-use crate::file::ObservedFile;
-use crate::plan::{Blocked, Part, Plan};
-use crate::systemd::{Unit, UnitAction, UnitState, Verb, plan::running};
+use quorate_base::code::Code;
+use quorate_base::file::ObservedFile;
+use quorate_base::plan::{Blocked, Part, Plan};
+use quorate_system::systemd::plan::running;
+use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use quorate_vrrp::machine;
 use quorate_vrrp::state::{ObservedState, RouterState};
 

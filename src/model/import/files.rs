@@ -17,7 +17,7 @@ pub fn keepalived(files: &[PathBuf], host: Option<&str>) -> Result<Draft, String
 }
 
 fn text(file: &Path) -> Result<String, String> {
-    let bytes = crate::limited::read(file, MOST_BYTES as u64);
+    let bytes = quorate_base::limited::read(file, MOST_BYTES as u64);
     let bytes = bytes.map_err(|error| format!("cannot read '{}': {error}", file.display()))?;
     if bytes.contains(&0) {
         return Err(format!("'{}' is binary or UTF-16; save it as UTF-8", file.display()));

@@ -2,7 +2,7 @@
 
 use super::syntax::Entry;
 use super::{Draft, Master, Router};
-use crate::ident::{LinkLabel, Password};
+use quorate_base::ident::{LinkLabel, Password};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -2,30 +2,26 @@
 
 pub mod files;
 pub mod keepalived;
-#[cfg(target_os = "linux")]
-pub mod master;
 pub mod render;
 pub mod syntax;
-#[cfg(target_os = "linux")]
-mod vip;
 
-use crate::ident::Password;
 use crate::manifest::migration::Migration;
+use quorate_base::ident::Password;
 use std::net::IpAddr;
 
 /// The contents of an imported manifest.
 #[derive(Debug, Default)]
 pub struct Draft {
     /// The virtual routers; the first carries the API.
-    routers: Vec<Router>,
+    pub routers: Vec<Router>,
     /// True when quorate cannot take part in the old virtual routers, and so uses its own settings.
-    switched: bool,
-    masters: Vec<Master>,
+    pub switched: bool,
+    pub masters: Vec<Master>,
     /// Further lines of `spec`, and of `spec.etcd`.
-    spec: Vec<String>,
-    etcd: Vec<String>,
+    pub spec: Vec<String>,
+    pub etcd: Vec<String>,
     /// The old software, and the CAs of its etcd.
-    migration: Option<(Migration, Vec<String>)>,
+    pub migration: Option<(Migration, Vec<String>)>,
     /// The manifest that this master has accepted already. Hosts accept only its successors.
     pub follows: Option<crate::manifest::Manifest>,
     /// The settings that were not carried over, each with what replaces it.
@@ -33,36 +29,36 @@ pub struct Draft {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Router {
-    id: Option<u8>,
-    interface: String,
-    addresses: Vec<IpAddr>,
-    unicast: bool,
+pub struct Router {
+    pub id: Option<u8>,
+    pub interface: String,
+    pub addresses: Vec<IpAddr>,
+    pub unicast: bool,
     /// The addresses between which keepalived sends unicast.
-    peers: Vec<IpAddr>,
-    v2: bool,
-    pseudo_header: bool,
-    interval_ms: u128,
-    password: Option<Password>,
+    pub peers: Vec<IpAddr>,
+    pub v2: bool,
+    pub pseudo_header: bool,
+    pub interval_ms: u128,
+    pub password: Option<Password>,
 }
 
 #[derive(Debug)]
-struct Master {
-    name: String,
+pub struct Master {
+    pub name: String,
     address: IpAddr,
     /// A key of `identity`, and its value.
-    identity: (&'static str, String),
+    pub identity: (&'static str, String),
 }
 
 impl Master {
     /// Returns a master that matches no host until it is edited.
-    fn example(number: usize, address: IpAddr) -> Self {
+    pub fn example(number: usize, address: IpAddr) -> Self {
         Self { name: format!("m{number}"), address, identity: ("hostname", format!("replace-me-{number}")) }
     }
 }
 
 impl Draft {
-    fn note(&mut self, text: impl Into<String>) {
+    pub fn note(&mut self, text: impl Into<String>) {
         const MOST_NOTES: usize = 200;
         let text = if self.notes.len() < MOST_NOTES { text.into() } else { "further notes are left out".into() };
         if !self.notes.contains(&text) {
@@ -71,7 +67,7 @@ impl Draft {
     }
 
     /// Decides against sharing the routers, because the keepalived of `place` runs with `what`.
-    fn switch(&mut self, place: &str, what: &str) {
+    pub fn switch(&mut self, place: &str, what: &str) {
         self.switched = true;
         self.note(format!(
             "{place}: quorate cannot run beside keepalived with {what}; 'quorate migrate' switches to VRRPv3 at once"

@@ -1,7 +1,7 @@
 //! Writes a draft as a manifest. All imported text is quoted.
 
 use super::{Draft, Router};
-use crate::ident::ClusterName;
+use quorate_base::ident::ClusterName;
 use serde_json::json;
 
 /// Returns the manifest.

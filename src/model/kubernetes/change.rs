@@ -3,7 +3,7 @@
 use super::pod::{self, Fields, SECTIONS};
 use super::settings::{CLUSTER, INIT, JOIN, PKI, Settings, UPGRADE, merge};
 use super::{Error, Result, items};
-use crate::foreign;
+use quorate_base::sanitize;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -136,7 +136,7 @@ pub fn wanted(stored: &Settings, given: &Settings) -> Settings {
 /// A flag would change that cannot be changed safely.
 pub fn compare(name: &str, running: &Fields, wanted: &Fields, known: &[&Fields], found: &mut Difference) -> Result {
     for path in pod::differing(running, wanted) {
-        let line = foreign::line(&format!("{name}: {}", pod::describe(path, running, wanted)));
+        let line = sanitize::line(&format!("{name}: {}", pod::describe(path, running, wanted)));
         if let Some((_, why)) = FIXED.iter().find(|(flag, _)| *flag == path) {
             return Err(Error::Refused(format!("cannot do this safely, because {why}: {line}; keep the old value")));
         }
@@ -162,7 +162,7 @@ pub fn check_tokens(old: &Value, new: &Value) -> Result {
         // Tokens from before the list was set have only the default.
         let dropped = before.iter().find(|value| default.contains(value) && !after.contains(value));
         if let Some(value) = dropped.or(before.first().filter(|_| before.iter().all(|it| !after.contains(it)))) {
-            let value = foreign::line(value);
+            let value = sanitize::line(value);
             return Err(Error::Refused(format!(
                 "pods' tokens would get 401, because --{flag} loses {value}; list that flag once more, with this value"
             )));
@@ -200,7 +200,7 @@ pub fn check_path(path: &Path) -> Result {
     };
     let is_kubeadms = path.file_stem().is_some_and(|stem| KUBEADMS.iter().any(|it| stem == *it))
         && (is_in("/etc/kubernetes", &["conf"]) || is_in(PKI, &["crt", "key", "pub"]));
-    let shown = foreign::path(path);
+    let shown = sanitize::path(path);
     if !is_plain || !is_below || path.starts_with("/etc/kubernetes/manifests") {
         return Err(Error::Refused(format!("'{shown}' is no place for your files; choose a path in {PKI}")));
     }

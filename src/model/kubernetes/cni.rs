@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn each_plugins_range_is_compared() {
-        let example = include_bytes!("../../spec/examples/servers.yaml");
+        let example = include_bytes!("../../../spec/examples/servers.yaml");
         let manifest = crate::manifest::parse::parse("", example).unwrap().manifest;
         let flannel = r#"data: { net-conf.json: '{ "Network": "NET" }' }"#;
         let cilium = "data: { ipam: cluster-pool, cluster-pool-ipv4-cidr: NET }";

@@ -1,7 +1,7 @@
 //! Decides from an `EncryptionConfiguration` what an API server can read. One that lacks a key still passes its probes.
 
 use super::{Error, Result, document, items};
-use crate::ident::Digest;
+use quorate_base::ident::Digest;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -4,9 +4,9 @@ mod rules;
 
 use super::settings::{CLUSTER, INIT, JOIN, KUBELET, PROXY, Settings, UPGRADE};
 use super::{Error, Result, documents, older};
-use crate::foreign;
 use crate::manifest::Manifest;
 use crate::yaml::{self, Node};
+use quorate_base::sanitize;
 use serde_json::Value;
 
 const KINDS: [&str; 6] = [CLUSTER, INIT, JOIN, UPGRADE, KUBELET, PROXY];
@@ -81,7 +81,7 @@ impl Input {
 
     /// Records a remark on the field at `path`, whose parts are keys, positions or the names of list items.
     pub fn remark(&mut self, weight: Weight, kind: &str, path: &str, what: &str) {
-        let text = foreign::sentence(&format!("'{}' of {kind} {what}", path.replace('/', ".")));
+        let text = sanitize::sentence(&format!("'{}' of {kind} {what}", path.replace('/', ".")));
         self.remarks.push(Remark { line: self.line(kind, path), weight, text });
     }
 

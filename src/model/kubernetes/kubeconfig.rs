@@ -104,7 +104,7 @@ pub fn current_context(text: &str) -> Option<String> {
 
 /// Returns the server in a kubeconfig of kubeadm's.
 pub fn server(text: &str) -> Option<String> {
-    document(text).ok()?["clusters"][0]["cluster"]["server"].as_str().map(crate::foreign::line)
+    document(text).ok()?["clusters"][0]["cluster"]["server"].as_str().map(quorate_base::sanitize::line)
 }
 
 /// Returns the PEM certificate that a kubeconfig of kubeadm's contains.

@@ -9,13 +9,12 @@ pub mod drift;
 pub mod encryption;
 pub mod endpoint;
 pub mod eviction;
+pub mod generated;
 pub mod hardening;
 pub mod input;
 pub mod kubeconfig;
 pub mod marks;
-#[cfg(target_os = "linux")]
-pub mod master;
-mod older;
+pub mod older;
 pub mod plan;
 pub mod pod;
 pub mod presence;
@@ -28,8 +27,8 @@ pub mod state;
 pub mod version;
 pub mod workloads;
 
-use crate::ident::{ClusterId, Digest, NodeName};
 use change::{Change, Files, Reach};
+use quorate_base::ident::{ClusterId, Digest, NodeName};
 use serde::{Deserialize, Serialize};
 use settings::Settings;
 use std::collections::BTreeMap;
@@ -53,9 +52,9 @@ pub enum Error {
     Waiting(String),
 }
 
-impl From<crate::durable::DurableError> for Error {
-    fn from(error: crate::durable::DurableError) -> Self {
-        Self::Failed(crate::journal::chain(&error))
+impl From<quorate_base::durable::DurableError> for Error {
+    fn from(error: quorate_base::durable::DurableError) -> Self {
+        Self::Failed(quorate_base::journal::chain(&error))
     }
 }
 
@@ -232,7 +231,7 @@ pub struct Upgrade {
 }
 
 /// Returns the items of a list, and none of anything else.
-fn items(list: &serde_json::Value) -> impl Iterator<Item = &serde_json::Value> {
+pub fn items(list: &serde_json::Value) -> impl Iterator<Item = &serde_json::Value> {
     list.as_array().into_iter().flatten()
 }
 
@@ -246,7 +245,7 @@ fn documents(text: &str) -> Result<Vec<serde_json::Value>> {
 }
 
 /// Reads a YAML file of one mapping; an empty file is null.
-fn document(text: &str) -> Result<serde_json::Value> {
+pub fn document(text: &str) -> Result<serde_json::Value> {
     let mut all = documents(text)?;
     if all.len() > 1 {
         return Err(Error::Refused("it has several YAML documents; keep one".into()));
@@ -254,7 +253,7 @@ fn document(text: &str) -> Result<serde_json::Value> {
     Ok(all.pop().unwrap_or_default())
 }
 
-fn yaml(value: &serde_json::Value) -> Result<String> {
+pub fn yaml(value: &serde_json::Value) -> Result<String> {
     serde_saphyr::to_string(value).map_err(|error| Error::Failed(format!("cannot write YAML: {error}")))
 }
 

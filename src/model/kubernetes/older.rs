@@ -12,7 +12,7 @@ pub(super) const FLAG_LISTS: [&str; 4] =
     ["apiServer/extraArgs", "controllerManager/extraArgs", "scheduler/extraArgs", "nodeRegistration/kubeletExtraArgs"];
 
 /// Converts each older document.
-pub(super) fn convert(settings: &mut Settings) {
+pub fn convert(settings: &mut Settings) {
     let mut timeout = None;
     for (kind, document) in settings.0.iter_mut().filter(|(_, document)| document["apiVersion"] == OLDER) {
         document["apiVersion"] = API_VERSION.into();

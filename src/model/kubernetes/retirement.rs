@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn a_node_without_the_label_is_the_former_masters_unless_it_may_be_a_workers() {
         let manifest =
-            crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+            crate::manifest::parse::parse("", include_bytes!("../../../spec/examples/servers.yaml")).unwrap().manifest;
         let host = Master { name: "m3".parse().unwrap(), address: [10, 0, 0, 3].into(), ..manifest.voters[0].clone() };
         for (name, address, is_ready, has_control_plane, expected) in [
             ("m3", 3, true, Some(true), true),

@@ -263,7 +263,7 @@ impl Site<'_> {
 }
 
 /// Lays `over` on `base`: mappings merge, lists gain the missing items, and other values are replaced.
-pub(super) fn merge(base: &mut Value, over: &Value) {
+pub fn merge(base: &mut Value, over: &Value) {
     match (base, over) {
         (Value::Object(base), Value::Object(over)) => {
             over.iter().for_each(|(key, value)| merge(base.entry(key).or_insert(Value::Null), value));

@@ -1,7 +1,7 @@
 //! The control plane of this master in the status document, and when its certificates are due.
 
 use crate::pki::profile::RENEW_WITHIN;
-use crate::turn::backoff::Failure;
+use crate::reboot_lock::backoff::Failure;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -112,7 +112,7 @@ fn settings(kind: &str, fields: &str) -> Result<Settings> {
 #[test]
 fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
     let mut manifest =
-        crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        crate::manifest::parse::parse("", include_bytes!("../../../spec/examples/servers.yaml")).unwrap().manifest;
     let network = manifest.host.as_mut().unwrap().networks.get_mut(&manifest.voters[0].name).unwrap();
     network.addresses.push("fd00:20::11/64".parse().unwrap());
     let site = Site { manifest: &manifest, me: manifest.servers().next().unwrap(), generated: Settings::default() };
@@ -129,7 +129,7 @@ fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
 #[test]
 fn the_users_api_flags_replace_the_generated_ones() {
     let manifest =
-        crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        crate::manifest::parse::parse("", include_bytes!("../../../spec/examples/servers.yaml")).unwrap().manifest;
     let flags = |list| settings("Cluster", &format!("apiServer: {{ extraArgs: [{list}] }}")).unwrap();
     let generated = flags("{ name: a, value: ours }, { name: b, value: ours }");
     let given = flags("{ name: a, value: theirs }, { name: bind-address, value: '::' }");
@@ -175,7 +175,7 @@ fn a_kubeconfig_gets_a_new_server_only_if_quorate_wrote_the_old_one_and_the_new_
 #[test]
 fn only_a_hardened_cluster_gets_the_defaults_and_the_users_flags_win() {
     let manifest =
-        crate::manifest::parse::parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        crate::manifest::parse::parse("", include_bytes!("../../../spec/examples/servers.yaml")).unwrap().manifest;
     let site = Site { manifest: &manifest, me: manifest.servers().next().unwrap(), generated: Settings::default() };
     let mut given = settings("Cluster", "apiServer: { extraArgs: [{ name: audit-log-maxage, value: '7' }] }").unwrap();
     assert_eq!(items(&site.cluster(&given, v(34))["apiServer"]["extraArgs"]).count(), 1);
@@ -195,26 +195,9 @@ fn only_a_hardened_cluster_gets_the_defaults_and_the_users_flags_win() {
     );
 }
 
-#[cfg(target_os = "linux")]
-#[test]
-fn resumed_work_restores_the_files_that_a_power_cut_emptied_or_lost() {
-    use std::fs;
-    let root = tempfile::tempdir().unwrap();
-    let paths = crate::paths::Paths::below(root.path());
-    fs::create_dir_all(paths.kubernetes().join("manifests")).unwrap();
-    let files = ["admin.conf", "manifests/kube-scheduler.yaml", "scheduler.conf"].map(|it| paths.kubernetes().join(it));
-    files.iter().for_each(|file| fs::write(file, "old").unwrap());
-    master::work::begin(&paths, Work::Upgrade).unwrap();
-    fs::write(&files[0], "").and(fs::remove_file(&files[1])).and(fs::write(&files[2], "new")).unwrap();
-    master::work::begin(&paths, Work::Upgrade).unwrap();
-    assert_eq!(files.map(|file| fs::read_to_string(file).unwrap()), ["old", "old", "new"]);
-    master::work::end(&paths, Work::Upgrade).unwrap();
-    assert_eq!(master::work::has_begun(&paths, Work::Upgrade), Ok(false));
-}
-
 #[test]
 fn only_a_minor_version_beyond_the_labs_gets_a_warning() {
-    let releases = include_str!("../../tests/kube/cluster/version").split(['(', ' ', ')']);
+    let releases = include_str!("../../../tests/kube/cluster/version").split(['(', ' ', ')']);
     let newest = releases.filter_map(|word| word.parse::<Version>().ok()).max().unwrap();
     assert_eq!(Version { patch: 99, ..newest }.untested(), None);
     let next = Version { minor: newest.minor + 1, patch: 0 };

@@ -1,7 +1,7 @@
 //! Decides what pods need from the masters: memory, Ready nodes, and working Services and DNS.
 
 use super::{Error, Node, documents, items};
-use crate::foreign;
+use quorate_base::sanitize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -82,7 +82,7 @@ pub fn crowded(pods: &Value) -> Option<&str> {
 }
 
 /// Returns whether a node or pod has the condition Ready.
-pub(super) fn is_ready(object: &Value) -> bool {
+pub fn is_ready(object: &Value) -> bool {
     items(&object["status"]["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
@@ -93,7 +93,7 @@ fn failure(pod: &Value) -> Option<String> {
     let reason = reasons.find(|reason| !["ContainerCreating", "PodInitializing"].contains(reason))?;
     let (namespace, name) = (pod["metadata"]["namespace"].as_str()?, pod["metadata"]["name"].as_str()?);
     let verb = if reason == "CrashLoopBackOff" { "logs" } else { "describe pod" };
-    Some(foreign::line(&format!("{reason}, see 'kubectl -n {namespace} {verb} {name}'")))
+    Some(sanitize::line(&format!("{reason}, see 'kubectl -n {namespace} {verb} {name}'")))
 }
 
 /// Returns the namespace and name of a DaemonSet's pod on the host's network.

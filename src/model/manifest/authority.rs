@@ -1,7 +1,7 @@
 //! A CA certificate as `spec.pki.trust` carries it: public, so it may stand in a manifest, and signed with it.
 
-use crate::ident::Digest;
 use crate::yaml::read::Scalar;
+use quorate_base::ident::Digest;
 use serde_json::{Value as Json, json};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;

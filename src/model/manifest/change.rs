@@ -13,8 +13,8 @@ mod router;
 mod settings;
 
 use super::{Identity, Manifest, Master};
-use crate::plan::Part;
 use crate::quorum::membership::Transition;
+use quorate_base::plan::Part;
 use serde::Serialize;
 
 /// One thing that changes.

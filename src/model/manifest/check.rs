@@ -26,10 +26,10 @@ mod settings;
 
 use super::document::{Document, Spec};
 use super::{Environment, parse};
-use crate::ident::Generation;
 use crate::quorum::policy::{self, Ruling};
 use crate::yaml::Place;
 use crate::yaml::finding::{Finding, Weight};
+use quorate_base::ident::Generation;
 
 /// Returns everything that is wrong between the fields of a document, `unread` being what was wrong with the fields
 /// themselves.

@@ -4,7 +4,7 @@ use crate::manifest::{EtcdPhase, Manifest};
 use crate::trust::clock::Clock;
 
 /// Returns why a manifest is not accepted any more, if it is not.
-pub(super) fn expired(offer: &Manifest, clock: &Clock) -> Option<String> {
+pub fn expired(offer: &Manifest, clock: &Clock) -> Option<String> {
     let at = offer.expires_at.filter(|expires| *expires <= clock.now)?;
     Some(format!(
         "generation {} expired at {at}, before it was accepted here; issue a new generation",
@@ -14,7 +14,7 @@ pub(super) fn expired(offer: &Manifest, clock: &Clock) -> Option<String> {
 
 /// Returns why a manifest of the future is not accepted: a clock that nothing vouches for proves nothing about what is
 /// too early.
-pub(super) fn too_early(offer: &Manifest, clock: &Clock) -> Option<String> {
+pub fn too_early(offer: &Manifest, clock: &Clock) -> Option<String> {
     (clock.trusted && offer.issued_at > clock.latest()).then(|| {
         format!(
             "generation {} says that it was issued at {}, and the synchronised clock here says {}; correct \
@@ -48,7 +48,7 @@ mod tests {
     use crate::manifest::parse::parse;
 
     fn objections(change: impl Fn(&str) -> String, now: &str) -> Vec<String> {
-        let text = change(include_str!("../../spec/examples/three-masters.yaml"));
+        let text = change(include_str!("../../../spec/examples/three-masters.yaml"));
         let manifest = parse("manifest.yaml", text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}")).manifest;
         objections_of_time(&manifest, &Clock { now: now.parse().unwrap(), trusted: true })
     }
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn an_order_to_recover_that_has_ended_is_told_before_it_is_carried_to_a_host() {
-        let text = include_str!("../../spec/examples/recovery.yaml");
+        let text = include_str!("../../../spec/examples/recovery.yaml");
         let manifest = parse("manifest.yaml", text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}")).manifest;
         let EtcdPhase::Recovery(order) = &manifest.etcd else { panic!("no recovery") };
         let at = |now| Clock { now, trusted: true };

@@ -19,11 +19,11 @@ use super::scalar::{
 };
 use super::serial::CertificateSerial;
 use super::{ApiService, Environment, Transport, VrrpChecksum, VrrpVersion};
-use crate::ident::{ClusterId, ClusterName, Digest, LinkLabel, Mac, MachineId, NodeName, Password};
 use crate::trust::rollback::GenerationBounds;
-use crate::version::ImageVersion;
 use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Written};
+use quorate_base::ident::{ClusterId, ClusterName, Digest, LinkLabel, Mac, MachineId, NodeName, Password};
+use quorate_base::version::ImageVersion;
 use std::net::IpAddr;
 
 object! {

@@ -6,7 +6,7 @@
 //! cannot know of the first: where no master knows, none begins one.
 
 use super::{EtcdPhase, Manifest, Recovery};
-use crate::ident::{Generation, NodeName};
+use quorate_base::ident::{Generation, NodeName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -85,7 +85,7 @@ mod tests {
     }
 
     fn manifest(generation: u64, etcd: EtcdPhase) -> Manifest {
-        let text = include_str!("../../spec/examples/three-masters.yaml");
+        let text = include_str!("../../../spec/examples/three-masters.yaml");
         let manifest = super::super::parse::parse("manifest.yaml", text.as_bytes()).unwrap().manifest;
         Manifest { generation: Generation(generation), etcd, ..manifest }
     }

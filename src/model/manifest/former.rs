@@ -4,7 +4,7 @@
 //! yet. The members are former masters then, and they serve until others vote in their place.
 
 use super::Manifest;
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -23,7 +23,7 @@ mod tests {
 
     #[test]
     fn former_masters_are_known_by_the_last_address_that_no_master_has_now() {
-        let text = include_str!("../../spec/examples/three-masters.yaml");
+        let text = include_str!("../../../spec/examples/three-masters.yaml");
         let first = super::super::parse::parse("manifest.yaml", text.as_bytes()).unwrap().manifest;
         let with = |masters: &[(&str, &str)]| {
             let named = masters.iter().zip(&first.voters).map(|((name, address), master)| super::super::Master {

@@ -4,14 +4,16 @@ mod network;
 pub mod proxy;
 pub mod scalar;
 pub mod ssh_key;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 
 pub use network::{BondMode, Link, Network, Port, Route};
 
 use self::ssh_key::SshKey;
 use super::document::Spec;
-use crate::ident::NodeName;
 use crate::yaml::read::Written;
 use proxy::Proxy;
+use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -84,4 +86,4 @@ pub fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) 
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

@@ -8,7 +8,7 @@
 //! decided: a former master that took itself for none would leave the cluster.
 
 use super::{Identity, Manifest, Master};
-use crate::ident::{Mac, MachineId, NodeName};
+use quorate_base::ident::{Mac, MachineId, NodeName};
 use std::collections::BTreeMap;
 
 /// Something that a host knows of itself, or does not.

@@ -1,11 +1,11 @@
 //! `spec.image`: the version that the masters run, who goes first, and when. Pure: the time is an argument.
 
 use super::scalar::ImagePlace;
-use crate::ident::{Digest, NodeName};
-use crate::version::ImageVersion;
 use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::{Digest, NodeName};
+use quorate_base::version::ImageVersion;
 use std::time::Duration;
 
 /// The image that the manifest asks for.

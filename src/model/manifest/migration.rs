@@ -1,8 +1,8 @@
 //! `spec.migration`: the software from which `quorate migrate` takes the cluster over.
 
 use super::document;
-use crate::ident::Password;
 use crate::yaml::read::Scalar;
+use quorate_base::ident::Password;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;

@@ -18,8 +18,6 @@ pub mod former;
 pub mod host;
 pub mod identity;
 pub mod image;
-#[cfg(target_os = "linux")]
-pub mod intake;
 pub mod migration;
 pub mod next;
 pub mod parse;
@@ -31,18 +29,18 @@ pub mod scalar;
 pub mod schema;
 pub mod serial;
 pub mod settings;
-#[cfg(target_os = "linux")]
-pub mod source;
 pub mod succession;
 
 pub use crate::quorum::Environment;
 
-use crate::ident::{ClusterId, ClusterName, Digest, Generation, LinkLabel, Mac, MachineId, NodeName, Password, Vrid};
 use crate::quorum::membership::Seat;
 use crate::quorum::policy::Acknowledgements;
 use crate::trust::rollback::HighWater;
-use crate::version::ImageVersion;
 use authority::CaCertificate;
+use quorate_base::ident::{
+    ClusterId, ClusterName, Digest, Generation, LinkLabel, Mac, MachineId, NodeName, Password, Vrid,
+};
+use quorate_base::version::ImageVersion;
 use scalar::Cidr;
 use serde::{Deserialize, Serialize};
 use settings::EtcdSettings;

@@ -4,9 +4,9 @@ use super::authority::CaCertificate;
 use super::parse::parse;
 use super::serial::CertificateSerial;
 use super::{EtcdPhase, Manifest};
-use crate::ident::{Digest, Generation};
 use crate::yaml::{self, Node, Place, Value};
 use jiff::Timestamp;
+use quorate_base::ident::{Digest, Generation};
 
 /// Returns `text` as the successor of `in_force`. `formed` is the id of the running etcd cluster, if it has a quorum;
 /// it replaces `phase: genesis` and a finished `recovery`. None when the result would differ in anything else.
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn only_the_generation_the_date_and_the_phase_change() {
-        let plain = include_str!("../../spec/examples/servers.yaml");
+        let plain = include_str!("../../../spec/examples/servers.yaml");
         let flow = plain.replace("\n    phase: genesis", " { phase: genesis, quota: 2GiB } # größer");
         for text in [plain.to_owned(), plain.replace('\n', "\r\n"), format!("\u{feff}# é\n{flow}")] {
             let raised = text.replace("generation: 1", "generation: 2").replace("2026-11-22T20", "2026-12-01T00");
@@ -230,7 +230,7 @@ mod tests {
             "  pki:\n    revoked:\n    - \"AB\"",
         ] {
             let pki = format!("\nspec:\n{}", pki.replace("CA", &format!("\"sha256:{}\"", "ab".repeat(32))));
-            let text = include_str!("../../spec/examples/servers.yaml").replace("\nspec:", &pki);
+            let text = include_str!("../../../spec/examples/servers.yaml").replace("\nspec:", &pki);
             for text in [format!("\u{feff}{}", text.replace('\n', "\r\n")), text] {
                 let revoked = revoking(&text, &serials).expect(&pki);
                 assert_eq!(parse("", revoked.as_bytes()).unwrap().manifest.settings.revoked[..2], serials);
@@ -241,14 +241,15 @@ mod tests {
 
     #[test]
     fn a_ca_is_replaced_in_every_style_of_yaml() {
-        use crate::pki::{issue::Authority, profile};
+        use crate::pki::issue::Authority;
+        use crate::pki::profile;
         use crate::yaml::read::Scalar;
         let create = |()| Authority::create(&profile::authority("2026-12-01T00:00:00Z".parse().unwrap())).unwrap();
         let both = [(); 2].map(create).map(|ca| CaCertificate::from_text(ca.certificate()).unwrap());
         let [old, new] = both.each_ref().map(CaCertificate::fingerprint);
         for pki in ["", "  pki: { ca: CA } # kept", "  pki:\n    # kept\n    revoked: [AB]\n    ca: CA"] {
             let pki = format!("\nspec:\n{}", pki.replace("CA", &format!("\"sha256:{old}\"")));
-            let text = include_str!("../../spec/examples/servers.yaml").replace("\nspec:", &pki);
+            let text = include_str!("../../../spec/examples/servers.yaml").replace("\nspec:", &pki);
             let stages = [(old, &both[..]), (new, &both), (new, &[])];
             let last =
                 stages.iter().fold(text.clone(), |text, (ca, trust)| with_authorities(&text, *ca, trust).expect(&text));
@@ -260,8 +261,8 @@ mod tests {
     #[test]
     fn a_finished_recovery_becomes_the_cluster_that_follows_the_lost_one() {
         let flow = "recovery: { lostClusterId: \"1a\", from: m1, expiresAt: \"2026-11-22T21:00:00Z\" }";
-        let flow = include_str!("../../spec/examples/servers.yaml").replace("phase: genesis", flow);
-        for text in [include_str!("../../spec/examples/recovery.yaml"), &flow] {
+        let flow = include_str!("../../../spec/examples/servers.yaml").replace("phase: genesis", flow);
+        for text in [include_str!("../../../spec/examples/recovery.yaml"), &flow] {
             assert!(next(text, Some(0xab)).contains("formed: { clusterId: \"00000000000000ab\", follows: \""));
         }
     }

@@ -12,11 +12,11 @@ use super::{
     Api, Backup, Bucket, DroppedBackup, Environment, EtcdPhase, Firewall, Identity, Keep, Manifest, Master, Probe,
     ProbeTarget, Recovery, Renewal, Store, Transport, Vip, Vrrp, VrrpChecksum, VrrpVersion, check,
 };
-use crate::ident::{ClusterId, Digest, Generation, Vrid};
 use crate::quorum::policy::Acknowledgements;
 use crate::yaml::finding::{Finding, Findings, Weight};
 use crate::yaml::read::{Bounded, Read, Reader, Written};
 use crate::yaml::{self, Fault, Place, Rules};
+use quorate_base::ident::{ClusterId, Digest, Generation, Vrid};
 use std::time::Duration;
 
 /// A hundred masters' worth of text; nothing larger is looked at (256 KiB).
@@ -485,7 +485,7 @@ pub(super) fn acknowledgements(written: &document::Acknowledge) -> Acknowledgeme
 /// One second, the default of RFC 9568 §6.1.
 const ADVERTISE_INTERVAL_CS: u16 = 100;
 /// The port that kubeadm and most others use.
-pub(crate) const API_PORT: u16 = 6443;
+pub const API_PORT: u16 = 6443;
 /// A loss that a site can usually afford, and often enough that a full or absent store is noticed within the day.
 const BACKUP_EVERY: Duration = Duration::from_secs(3600);
 /// Servers other than Amazon's take it unless they were set to another one.

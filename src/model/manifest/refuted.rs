@@ -3,8 +3,9 @@
 
 use super::EtcdPhase;
 use super::succession::MARKER;
-use crate::durable::{self, DurableError};
-use crate::paths::Paths;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::paths::Paths;
 use std::path::PathBuf;
 
 /// Returns the name of an order. It is the same in each generation that repeats the order.
@@ -35,8 +36,9 @@ pub fn add(paths: &Paths, order: &EtcdPhase) -> Result<(), DurableError> {
 }
 
 /// Returns the etcd cluster that this master keeps running, because it has refuted the cluster id of `in_force`.
-pub(super) fn kept_cluster(paths: &Paths, in_force: &EtcdPhase) -> Option<u64> {
+pub fn kept_cluster(paths: &Paths, in_force: &EtcdPhase) -> Option<u64> {
     (matches!(in_force, EtcdPhase::Formed { .. }) && has(paths, in_force)).then_some(())?;
-    let marker: serde_json::Value = crate::record::read(&std::fs::read(paths.markers().join(MARKER)).ok()?).ok()?;
+    let marker: serde_json::Value =
+        quorate_base::record::read(&std::fs::read(paths.markers().join(MARKER)).ok()?).ok()?;
     marker["etcd"].as_u64()
 }

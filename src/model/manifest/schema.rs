@@ -24,7 +24,7 @@ mod tests {
 
     #[test]
     fn the_published_schema_is_the_one_the_program_reads_by() {
-        let published: Json = serde_json::from_str(include_str!("../../spec/manifest.schema.json")).unwrap();
+        let published: Json = serde_json::from_str(include_str!("../../../spec/manifest.schema.json")).unwrap();
         assert_eq!(published, schema(), "write it anew: quorate schema > spec/manifest.schema.json");
     }
 

@@ -2,9 +2,9 @@
 //! says at the drop, from one function.
 
 use super::{EtcdPhase, Manifest, Recovery};
-use crate::ident::{Generation, NodeName};
 use crate::quorum::membership::{Succession, judge_transition};
 use crate::trust::rollback::{self, Admission, Least};
+use quorate_base::ident::{Generation, NodeName};
 
 /// The file name of a master's membership marker. Where it exists, [`judge_bootstrapped`] applies.
 pub const MARKER: &str = "member.json";
@@ -239,10 +239,10 @@ pub fn follows(before: &Manifest, after: &Manifest) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ident::Digest;
+    use quorate_base::ident::Digest;
 
     fn manifest(generation: u64, etcd: EtcdPhase) -> Manifest {
-        let text = include_str!("../../spec/examples/three-masters.yaml");
+        let text = include_str!("../../../spec/examples/three-masters.yaml");
         let manifest = crate::manifest::parse::parse("manifest.yaml", text.as_bytes()).unwrap().manifest;
         Manifest { generation: Generation(generation), etcd, ..manifest }
     }

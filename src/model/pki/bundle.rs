@@ -8,11 +8,11 @@
 mod for_api;
 
 use super::profile::{Profile, RENEW_WITHIN};
-use crate::ident::Digest;
 use crate::manifest::serial::CertificateSerial;
 use crate::trust::moment;
 use jiff::Timestamp;
 use pem::Pem;
+use quorate_base::ident::Digest;
 use rcgen::{KeyPair, PublicKeyData};
 use std::fmt;
 use std::net::IpAddr;
@@ -197,7 +197,7 @@ pub struct Validity {
 
 impl Validity {
     /// Returns that of a certificate.
-    pub(crate) fn of(certificate: &X509Certificate<'_>) -> Self {
+    pub fn of(certificate: &X509Certificate<'_>) -> Self {
         let validity = certificate.validity();
         let [not_before, not_after] = [validity.not_before, validity.not_after].map(|at| moment::unix(at.timestamp()));
         Self { not_before, not_after }
@@ -376,7 +376,7 @@ pub fn issuer_of<'a>(certificate: &[u8], authorities: impl Iterator<Item = &'a s
     known.find(issued).map(|ca| Digest::of(&ca))
 }
 
-pub(crate) fn validity(certificate: &str) -> Result<Validity, Fault> {
+pub fn validity(certificate: &str) -> Result<Validity, Fault> {
     let der = der(certificate)?;
     Ok(Validity::of(&parsed(&der)?))
 }
@@ -390,16 +390,16 @@ pub(super) fn lacks(certificate: &str, profile: &Profile) -> Result<Vec<String>,
 }
 
 /// Returns the DER form of a PEM block.
-pub(super) fn der(block: &str) -> Result<Vec<u8>, Fault> {
+pub fn der(block: &str) -> Result<Vec<u8>, Fault> {
     pem::parse(block).map(Pem::into_contents).map_err(|error| Fault::Form(error.to_string()))
 }
 
 /// Reads a certificate in DER form.
-pub(crate) fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, Fault> {
+pub fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, Fault> {
     X509Certificate::from_der(der).map(|(_, certificate)| certificate).map_err(|error| Fault::Form(error.to_string()))
 }
 
-pub(crate) fn common_name(certificate: &X509Certificate<'_>) -> String {
+pub fn common_name(certificate: &X509Certificate<'_>) -> String {
     subject(certificate.subject()).0
 }
 
@@ -429,8 +429,7 @@ pub(super) fn addresses(names: &SubjectAlternativeName<'_>) -> Vec<IpAddr> {
 }
 
 /// Returns the DNS names and addresses of a certificate, in lower case.
-#[cfg(target_os = "linux")]
-pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+pub fn alternative_names(certificate: &X509Certificate<'_>) -> Vec<String> {
     let Some(extension) = certificate.subject_alternative_name().ok().flatten() else { return Vec::new() };
     let names = extension.value.general_names.iter().filter_map(|name| match name {
         GeneralName::DNSName(name) => Some(name.to_ascii_lowercase()),

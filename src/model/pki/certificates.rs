@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn each_master_finds_its_own_by_its_key() {
         let now = "2026-11-22T20:00:00Z".parse().unwrap();
-        let text = include_bytes!("../../spec/examples/three-masters.yaml");
+        let text = include_bytes!("../../../spec/examples/three-masters.yaml");
         let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
         let authority = Authority::create(&profile::authority(now)).unwrap();
         let keys = [(); 2].map(|()| Keys::default().completed(2).unwrap());

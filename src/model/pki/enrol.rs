@@ -9,8 +9,8 @@ use super::bundle::{Bundle, Fault};
 use super::keys::{Fingerprint, Keys};
 use super::request::{Asker, Request};
 use super::{Action, Desired, DroppedKey, Installed, Observed, plan, renewal};
-use crate::code::Code;
-use crate::plan::Plan;
+use quorate_base::code::Code;
+use quorate_base::plan::Plan;
 use std::fmt;
 use std::path::PathBuf;
 
@@ -37,10 +37,10 @@ pub struct Seen {
     pub is_enrolled: bool,
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl Seen {
     /// Returns what a host has that never asked.
-    pub(crate) fn nothing() -> Self {
+    pub fn nothing() -> Self {
         Self {
             place: "/run/quorate/enrol".into(),
             keys_file: "/var/lib/quorate/enrol.key".into(),
@@ -52,7 +52,7 @@ impl Seen {
     }
 
     /// Returns the same after `ask` was carried out.
-    pub(crate) fn after(mut self, ask: &Ask) -> Self {
+    pub fn after(mut self, ask: &Ask) -> Self {
         let keys = ask.keys.clone().completed(ask.count).unwrap_or_default();
         let text = Request::write(&ask.asker, &keys).unwrap_or_default();
         self.shown = vec![(ask.request.clone(), Request::read(text.as_bytes()).ok())];

@@ -6,8 +6,8 @@
 
 use super::keys::PublicKey;
 use super::request::Request;
-use crate::ident::NodeName;
 use crate::manifest::{Manifest, Master};
+use quorate_base::ident::NodeName;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The knowledge of the workstation.
@@ -130,7 +130,7 @@ mod tests {
     use crate::pki::keys::Keys;
 
     fn manifest() -> Manifest {
-        let text = include_bytes!("../../spec/examples/three-masters.yaml");
+        let text = include_bytes!("../../../spec/examples/three-masters.yaml");
         crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest
     }
 

@@ -8,9 +8,9 @@
 
 use super::bundle::{Bundle, Fault, Served};
 use super::{Action, CA, CLIENT_CERTIFICATE, CLIENT_KEY, Installed, SERVER_CA, SERVER_CERTIFICATE, SERVER_KEY};
-use crate::code::Code;
-use crate::file::{ObservedFile, Owner, RenderedFile};
-use crate::plan::Plan;
+use quorate_base::code::Code;
+use quorate_base::file::{ObservedFile, Owner, RenderedFile};
+use quorate_base::plan::Plan;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;

@@ -4,9 +4,9 @@
 //! their own and their peers' certificates; `quorate apply` adds the rest and gives each master what it lacks.
 
 use super::ledger::Issued;
-use crate::ident::{Digest, Generation, NodeName};
 use crate::manifest::Manifest;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::{Digest, Generation, NodeName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@ use super::bundle::{self, Bundle, der, parsed};
 use super::keys::PublicKey;
 use super::profile::{Profile, Purpose};
 use super::site_ca;
-use crate::ident::Digest;
+use quorate_base::ident::Digest;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SubjectPublicKeyInfo,

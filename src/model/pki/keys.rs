@@ -3,8 +3,8 @@
 
 use super::bundle::{Bundle, Fault, der, parsed};
 use super::issue::IssueError;
-use crate::ident::Digest;
 use crate::manifest::{Manifest, Master};
+use quorate_base::ident::Digest;
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PublicKeyData};
 use std::fmt;
 use zeroize::Zeroizing;

@@ -9,26 +9,17 @@
 //! [`enrol`] decides; what comes back are [`certificates`] without a key. Where the site has a service for it, that
 //! does the [`renewal`].
 
-#[cfg(target_os = "linux")]
-mod archive;
-#[cfg(target_os = "linux")]
-mod at_rest;
 pub mod bundle;
-pub mod ca_directory;
 pub mod certificates;
 pub mod enrol;
 pub mod fit;
 pub mod grant;
 pub mod hand_over;
-pub mod handshake;
 pub mod history;
-#[cfg(target_os = "linux")]
-pub mod host;
 pub mod issue;
 pub mod keys;
 pub mod ledger;
 pub mod locked;
-mod owner;
 pub mod plan;
 pub mod profile;
 pub mod renewal;
@@ -40,12 +31,12 @@ mod site_ca;
 pub mod succession;
 pub mod undone;
 
-use crate::file::RenderedFile;
-use crate::ident::{ClusterId, Digest, NodeName};
 use crate::manifest::authority::CaCertificate;
 use crate::manifest::serial::CertificateSerial;
 use crate::manifest::{Manifest, Master};
 use bundle::{Bundle, Expected, Fault};
+use quorate_base::file::RenderedFile;
+use quorate_base::ident::{ClusterId, Digest, NodeName};
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -152,10 +143,10 @@ pub struct Observed {
     pub others: BTreeMap<NodeName, Met>,
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl Observed {
     /// Returns what is found on a host that was given nothing.
-    pub(crate) fn without_keys(at: jiff::Timestamp) -> Self {
+    pub fn without_keys(at: jiff::Timestamp) -> Self {
         Self {
             at,
             dropped: Vec::new(),

@@ -8,11 +8,11 @@ use super::{
     Action, CA, CERTIFICATE, CLIENT_CERTIFICATE, CLIENT_KEY, Desired, Dropped, Installed, KEY, Observed, Pinned,
     SERVER_CA, SERVER_CERTIFICATE, SERVER_KEY, enrol, succession,
 };
-use crate::code::Code;
-use crate::file::{Owner, RenderedFile};
-use crate::ident::Digest;
-use crate::plan::{Blocked, Plan};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_base::ident::Digest;
+use quorate_base::plan::{Blocked, Plan};
 use std::collections::BTreeSet;
 
 /// Installs the newest good bundle when nothing good is installed, or when it is newer than what is.

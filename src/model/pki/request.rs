@@ -5,7 +5,7 @@
 use super::bundle::{Fault, addresses, subject};
 use super::issue::IssueError;
 use super::keys::{Fingerprint, Keys, PublicKey, Role};
-use crate::ident::{ClusterId, NodeName};
+use quorate_base::ident::{ClusterId, NodeName};
 use rcgen::{CertificateParams, DnType, SanType};
 use std::net::IpAddr;
 use x509_parser::certification_request::X509CertificationRequest;

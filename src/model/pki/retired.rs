@@ -2,9 +2,9 @@
 
 use super::history::{History, Reason, Record};
 use super::ledger::Issued;
-use crate::ident::{Digest, NodeName};
 use crate::manifest::Manifest;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::{Digest, NodeName};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A colleague's run leaves the key in a new master's seed valid for this long.

@@ -65,7 +65,7 @@ mod tests {
     #[test]
     fn a_certificate_that_clients_of_the_vip_cannot_verify_is_told_by_what_it_lacks() {
         let now: Timestamp = "2026-11-22T20:00:00Z".parse().unwrap();
-        let text = include_bytes!("../../spec/examples/three-masters.yaml");
+        let text = include_bytes!("../../../spec/examples/three-masters.yaml");
         let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
         let [ours, another] = [(); 2].map(|()| Authority::create(&profile::serving_authority(now)).unwrap());
         let profile = profile::api_server(&manifest, manifest.servers().next().unwrap(), &[], now);

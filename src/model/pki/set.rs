@@ -4,10 +4,10 @@ use super::bundle::{Validity, common_name, covers, der, issuer_of, lacks, parsed
 use super::keys::{PublicKey, Role};
 use super::ledger::{Issued, issuer};
 use super::profile;
-use crate::ident::{Digest, NodeName};
 use crate::manifest::authority::CaCertificate;
 use crate::manifest::{Manifest, Master};
 use jiff::Timestamp;
+use quorate_base::ident::{Digest, NodeName};
 
 /// The certificates of a master's bundle, or of its installed files.
 #[derive(Debug, Clone)]

@@ -7,10 +7,10 @@
 
 use super::bundle::{Bundle, fingerprint};
 use super::{Action, CA, Desired, Installed, Met, Observed};
-use crate::code::Code;
-use crate::file::{Owner, RenderedFile};
-use crate::ident::Digest;
-use crate::plan::{Blocked, Plan};
+use quorate_base::code::Code;
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_base::ident::Digest;
+use quorate_base::plan::{Blocked, Plan};
 use std::path::Path;
 
 /// Returns what this master shows to the others when a step depends on their answer, with every CA that it could meet.

@@ -2,7 +2,7 @@
 
 use super::ledger::Issued;
 use super::retired::{Facts, Fate};
-use crate::ident::NodeName;
+use quorate_base::ident::NodeName;
 use std::fmt;
 
 /// One piece of work.

@@ -7,7 +7,7 @@
 
 use super::policy::Acknowledgements;
 use super::{quorum, tolerance};
-use crate::ident::{Generation, NodeName};
+use quorate_base::ident::{Generation, NodeName};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;

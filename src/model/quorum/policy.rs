@@ -5,7 +5,7 @@
 //! an exception is a signed field of the manifest, [`Acknowledgements`].
 
 use super::{Environment, quorum, tolerance};
-use crate::ident::Generation;
+use quorate_base::ident::Generation;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -10,13 +10,15 @@ pub mod fleetlock;
 pub mod owner;
 pub mod permission;
 pub mod proof;
-pub mod roll;
+pub mod rollout;
 pub mod shutdown;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 
-use crate::ident::NodeName;
-use crate::version::ImageVersion;
 use jiff::Timestamp;
 pub use owner::Owner;
+use quorate_base::ident::NodeName;
+use quorate_base::version::ImageVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -130,7 +132,7 @@ pub enum Held {
 impl Held {
     /// Reads `value`; none stands for a key that is not there.
     pub fn read(value: Option<&[u8]>) -> Self {
-        match value.map(crate::record::read) {
+        match value.map(quorate_base::record::read) {
             None => Held::Free,
             Some(Ok(turn)) => Held::By(turn),
             Some(Err(error)) => Held::Unreadable { why: error.to_string() },

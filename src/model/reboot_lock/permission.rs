@@ -7,10 +7,10 @@
 
 use super::owner::Waiver;
 use super::{BootId, Held, OVERDUE_AFTER_S, Owner, Turn};
-use crate::ident::{Generation, NodeName};
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
 use jiff::Timestamp;
+use quorate_base::ident::{Generation, NodeName};
 use std::collections::BTreeSet;
 
 /// The seat of a member in the list that was read with quorum.
@@ -26,7 +26,7 @@ pub enum Seat {
     Lost,
 }
 
-/// The state that a master reported at the end of its last run (`status/notice`).
+/// The state that a master reported at the end of its last run (`master/status/notice`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Told {
     /// The generation that it runs.

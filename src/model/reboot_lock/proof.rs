@@ -7,8 +7,8 @@
 use super::owner::Waiver;
 use super::permission::Seat;
 use super::{BootId, Held, OVERDUE_AFTER_S, Owner, Turn};
-use crate::ident::NodeName;
 use jiff::Timestamp;
+use quorate_base::ident::NodeName;
 use std::time::Duration;
 
 /// The time that a turn that was taken in the boot that still runs is left alone, in seconds. A reboot that was asked

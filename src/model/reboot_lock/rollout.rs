@@ -10,10 +10,10 @@ pub mod rolled;
 pub mod slot;
 
 use super::{BootId, Turn};
-use crate::ident::{Generation, NodeName};
-use crate::version::ImageVersion;
 use delivery::{Offer, Trouble};
 use jiff::Timestamp;
+use quorate_base::ident::{Generation, NodeName};
+use quorate_base::version::ImageVersion;
 use serde::{Deserialize, Serialize};
 use slot::Slot;
 use std::fmt;
@@ -90,7 +90,7 @@ pub enum Memory {
 impl Memory {
     /// Reads what stands under the key; none stands for a key that is not there.
     pub fn read(value: Option<&[u8]>) -> Self {
-        match value.map(crate::record::read) {
+        match value.map(quorate_base::record::read) {
             None => Memory::Nothing,
             Some(Ok(failure)) => Memory::Failed(failure),
             Some(Err(error)) => Memory::Unreadable { why: error.to_string() },

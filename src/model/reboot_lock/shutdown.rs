@@ -5,9 +5,9 @@
 //! turn.
 
 use super::permission::{Cluster, Facts, List, Peer, Seat, may_change_members, may_go};
-use crate::ident::Digest;
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
+use quorate_base::ident::Digest;
 
 /// The inhibitor of this host against a shutdown that did not come from quorate.
 #[derive(Debug, Clone, PartialEq, Eq)]

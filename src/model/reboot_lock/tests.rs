@@ -6,36 +6,10 @@ use super::permission::{
 };
 use super::proof::{CALLED_OFF_AFTER_S, Here, Over, is_looked_for, is_over};
 use super::{BootId, Held, Owner, Purpose, Turn};
-use crate::ident::{Generation, NodeName};
 use crate::quorum::membership::Safety;
-use jiff::Timestamp;
+use crate::reboot_lock::testing::{at, boot, name, turn};
+use quorate_base::ident::Generation;
 use std::time::Duration;
-
-pub(crate) fn name(number: usize) -> NodeName {
-    format!("m{number}").parse().unwrap()
-}
-
-pub(crate) fn boot(number: u64) -> BootId {
-    BootId::read(&format!("{number:032x}")).unwrap()
-}
-
-pub(crate) fn at(second: i64) -> Timestamp {
-    Timestamp::from_second(1_800_000_000 + second).unwrap()
-}
-
-pub(crate) fn turn(holder: usize, boot_number: u64) -> Turn {
-    let reason = "new kernel".to_owned();
-    Turn {
-        holder: name(holder),
-        boot: boot(boot_number),
-        purpose: Purpose::Reboot,
-        owner: None,
-        reason,
-        since: at(0),
-        image: None,
-        had_fault: false,
-    }
-}
 
 pub(crate) fn fine(number: usize) -> Peer {
     let told = Told { generation: Generation(4), open: None, trying: None, router: true, ails: None };

@@ -22,7 +22,7 @@ pub(super) fn signer(line: &str) -> Result<(Signer, Option<String>), String> {
         return Err("it begins with the key; a name goes before it: 'ops@site ssh-ed25519 …'".into());
     }
     let mut objections: Vec<String> = principals(name).err().into_iter().collect();
-    let name = crate::foreign::line(name.trim_matches('"'));
+    let name = quorate_base::sanitize::line(name.trim_matches('"'));
     // As ssh-keygen does: what is not a key type is options.
     let (first, after_first) = field(rest)?;
     let (options, key) = if is_key_type(first) { (None, rest) } else { (Some(first), after_first) };
@@ -34,7 +34,7 @@ pub(super) fn signer(line: &str) -> Result<(Signer, Option<String>), String> {
         });
     }
     let key = PublicKey::from_openssh(&format!("{key_type} {}", blob.trim().replace('\t', " ")))
-        .map_err(|error| format!("its key cannot be read ({})", crate::foreign::line(&error.to_string())))?
+        .map_err(|error| format!("its key cannot be read ({})", quorate_base::sanitize::line(&error.to_string())))?
         .key_data()
         .clone();
     let mut signer = Signer { name, key, namespaces: None, valid_after: None, valid_before: None };

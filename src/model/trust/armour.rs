@@ -10,7 +10,7 @@ fn skipped(character: char) -> bool {
 }
 
 /// Returns one block of that label around the base64 text of `body`, whatever the width of its lines is.
-pub(super) fn rewrapped(label: &str, body: &str) -> String {
+pub fn rewrapped(label: &str, body: &str) -> String {
     let mut text = format!("-----BEGIN {label}-----\n");
     let mut column = 0;
     for character in body.chars().filter(|character| !skipped(*character)) {
@@ -26,7 +26,7 @@ pub(super) fn rewrapped(label: &str, body: &str) -> String {
 }
 
 /// Returns the base64 text between the two marks of the one block of that label that a text has.
-pub(super) fn body<'a>(label: &str, text: &'a str) -> Option<&'a str> {
+pub fn body<'a>(label: &str, text: &'a str) -> Option<&'a str> {
     let text = text.trim_matches(|character| skipped(character) || character == '\u{feff}');
     let body = text.strip_prefix(&format!("-----BEGIN {label}-----"))?;
     body.strip_suffix(&format!("-----END {label}-----"))

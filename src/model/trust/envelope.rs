@@ -8,8 +8,8 @@
 //! verifies when the key was not touched.
 
 use super::armour;
-use crate::foreign;
 use crate::yaml::Rules;
+use quorate_base::sanitize;
 use ring::signature::{RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_2048_8192_SHA512, RsaPublicKeyComponents};
 use ssh_key::public::RsaPublicKey;
 use ssh_key::{Algorithm, EcdsaCurve, HashAlg, LineEnding, SshSig};
@@ -145,14 +145,14 @@ impl Envelope {
     fn decoded(body: &str, block: usize, rules: Rules) -> Result<Envelope, EnvelopeError> {
         let armoured = armour::rewrapped(LABEL, body);
         let damaged = |why| EnvelopeError::Damaged { block, why };
-        let signature = SshSig::from_pem(&armoured).map_err(|error| damaged(foreign::line(&error.to_string())))?;
+        let signature = SshSig::from_pem(&armoured).map_err(|error| damaged(sanitize::line(&error.to_string())))?;
         let envelope = Envelope { signature };
         if rules == Rules::Stored {
             return Ok(envelope);
         }
         // The decoder takes zeros for what is missing at the end and does not look at every inner length; ssh-keygen
         // does. There is one way to write a signature, and what is written in another is not taken for it.
-        let again = envelope.to_text().map_err(|error| damaged(foreign::line(&error.to_string())))?;
+        let again = envelope.to_text().map_err(|error| damaged(sanitize::line(&error.to_string())))?;
         let bytes = |text: &str| pem::parse(text).ok().map(pem::Pem::into_contents);
         match (bytes(&armoured), bytes(&again)) {
             (Some(read), Some(written)) if read == written && envelope.signature.version() == VERSION => Ok(envelope),

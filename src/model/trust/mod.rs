@@ -8,21 +8,17 @@
 //!
 //! Nothing in this folder parses what was signed: by the time a parser does, the seal is on it.
 
-pub mod agent;
 mod allowed_signers;
-mod armour;
+pub mod armour;
 pub mod clock;
 pub mod envelope;
-#[cfg(target_os = "linux")]
-pub mod host;
 pub mod keyring;
 pub mod moment;
 pub mod policy;
 pub mod rollback;
 pub mod rotation;
-pub mod signing;
-#[cfg(target_os = "linux")]
-pub mod store;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 
 use crate::yaml::Rules;
 use clock::Clock;
@@ -46,8 +42,8 @@ impl<T> Verified<T> {
     }
 
     /// Returns a seal without a signature, for tests of what comes after verification.
-    #[cfg(test)]
-    pub(crate) fn assumed(value: T) -> Self {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn assumed(value: T) -> Self {
         Self(value)
     }
 
@@ -172,4 +168,4 @@ fn reasons(rejected: &[Rejection]) -> String {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

@@ -1,10 +1,10 @@
 //! `policy.yaml` beside the list of allowed signers: how many of them have to sign. Part of the image, like the list.
 
-use crate::ident::Generation;
 use crate::yaml::finding::{Finding, Findings, Weight};
 use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Read, Reader};
 use crate::yaml::{self, Rules, Value};
+use quorate_base::ident::Generation;
 
 object! {
     /// The number of signatures that a manifest needs, and their quality.

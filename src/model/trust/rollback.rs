@@ -9,8 +9,8 @@
 //! §5.3.11). A restart forgets no more than it has to: what a key that is still trusted signed stays the mark, nothing
 //! below the restart is ever accepted again, and the cluster stays pinned. [`restarted`] is that rule.
 
-use crate::ident::{ClusterId, Digest, Generation};
 use crate::yaml::read::Bounds;
+use quorate_base::ident::{ClusterId, Digest, Generation};
 
 /// A single key may raise the generation by this much at once. No team writes a thousand manifests between two that a
 /// host sees; a thief would want to write the last one.

@@ -12,11 +12,11 @@ use super::keyring::Keyring;
 use super::policy::{Policy, ThresholdBounds, is_harmless};
 use super::rollback::{GenerationBounds, Restart};
 use super::{Purpose, TRUST_NAMESPACE, TrustError, seal};
-use crate::ident::{Digest, Generation};
 use crate::yaml::finding::{Finding, Findings, Weight};
 use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Read, Reader, Scalar};
 use crate::yaml::{self, Rules};
+use quorate_base::ident::{Digest, Generation};
 
 /// The signers to trust, with the version of that statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -215,7 +215,7 @@ fn read(rules: Rules, file: &str, bytes: &[u8]) -> Result<Root, RotationError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trust::tests::{at, key, line, sign};
+    use crate::trust::testing::{at, key, line, sign};
 
     fn image() -> Root {
         let keyring = Keyring::parse(&line(&key(1), "old", ""), Policy::default());

@@ -1,29 +1,13 @@
 use super::*;
 use crate::trust::policy::Policy;
+use crate::trust::testing::{at, key, line, sign};
 use jiff::Timestamp;
 use sha2::{Digest as _, Sha256};
-use ssh_key::private::{Ed25519Keypair, KeypairData};
+use ssh_key::private::Ed25519Keypair;
 use ssh_key::public::{KeyData, SkEd25519};
-use ssh_key::{Algorithm, HashAlg, LineEnding, PrivateKey, Signature, SigningKey, SshSig};
+use ssh_key::{Algorithm, HashAlg, LineEnding, Signature, SigningKey, SshSig};
 
 const BYTES: &[u8] = b"what is signed";
-
-/// Returns a key that is the same in every run: tests must not depend on chance.
-pub(crate) fn key(seed: u8) -> PrivateKey {
-    PrivateKey::new(KeypairData::Ed25519(Ed25519Keypair::from_seed(&[seed; 32])), "").unwrap()
-}
-
-pub(crate) fn line(key: &PrivateKey, name: &str, options: &str) -> String {
-    format!("{name} {options} {}\n", key.public_key().to_openssh().unwrap())
-}
-
-pub(crate) fn sign(key: &PrivateKey, namespace: &str, bytes: &[u8]) -> String {
-    key.sign(namespace, HashAlg::Sha512, bytes).unwrap().to_pem(LineEnding::LF).unwrap()
-}
-
-pub(crate) fn at(text: &str) -> Clock {
-    Clock { now: text.parse().unwrap(), trusted: true }
-}
 
 fn outcome(signature: &str, allowed: &str, threshold: usize, clock: Clock) -> Result<Vec<String>, String> {
     let keyring = Keyring::parse(allowed, Policy { threshold, user_verification: false, ..Policy::default() });
@@ -268,14 +252,6 @@ fn the_armour_of_a_signature_may_have_lines_of_any_width() {
             assert_eq!(outcome(&text, &allowed, 1, at(NOW)), Ok(vec!["ops".into()]), "{width} {end:?}");
         }
     }
-    let private = ours.to_openssh(LineEnding::LF).unwrap();
-    let base64: String = private.lines().filter(|line| !line.starts_with('-')).collect();
-    for (width, end) in [(64, "\n"), (76, "\r\n"), (100_000, "\n")] {
-        let lines: Vec<&str> = base64.as_bytes().chunks(width).map(|line| std::str::from_utf8(line).unwrap()).collect();
-        let label = "OPENSSH PRIVATE KEY";
-        let text = format!("-----BEGIN {label}-----{end}{}{end}-----END {label}-----{end}", lines.join(end));
-        assert!(matches!(signing::Key::open("key".as_ref(), &text), Ok(signing::Key::File(_))), "{width}");
-    }
 }
 
 #[test]
@@ -339,7 +315,7 @@ fn no_message_about_a_signature_repeats_control_characters() {
     );
     let labelled = signature.replace("SSH SIGNATURE", "SSH \u{1b}]0;x\u{7}SIGNATURE");
     for text in [hostile, labelled] {
-        let said = outcome(&text, &line(&key(1), "ops", ""), 1, self::at(NOW)).unwrap_err();
+        let said = outcome(&text, &line(&key(1), "ops", ""), 1, crate::trust::testing::at(NOW)).unwrap_err();
         assert!(!said.contains(char::is_control), "{said:?}");
     }
 }
@@ -357,7 +333,7 @@ fn token_signature(seed: u8, flags: u8) -> (KeyData, String) {
     fn raw(key: &impl SigningKey, message: &[u8]) -> Signature {
         key.try_sign(message).unwrap()
     }
-    let plain = raw(&self::key(seed), &message);
+    let plain = raw(&crate::trust::testing::key(seed), &message);
     let signature = Signature::new(Algorithm::SkEd25519, [plain.as_bytes().to_vec(), trailer].concat()).unwrap();
     let envelope = SshSig::new(key.clone(), MANIFEST_NAMESPACE, HashAlg::Sha512, signature).unwrap();
     (key, envelope.to_pem(LineEnding::LF).unwrap())

@@ -8,10 +8,10 @@ pub mod trust;
 
 pub use fault::FetchError;
 
-use crate::paths::Paths;
 use hyper::body::Bytes;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
+use quorate_base::paths::Paths;
 use reqwest::header::{self, HeaderMap};
 use reqwest::redirect::Policy;
 use reqwest::{Method, NoProxy, Proxy, RequestBuilder, Response, StatusCode, Url};

@@ -1,10 +1,11 @@
 //! The CAs that may vouch for an HTTPS server: those of a PEM file, or one known by the digest of its key.
 
-use crate::ident::Digest;
-use crate::paths::Paths;
-use crate::tls::{self, Presented, Rule};
-use crate::untrusted::{self, ReadError};
 use jiff::Timestamp;
+use quorate_base::ident::Digest;
+use quorate_base::paths::Paths;
+use quorate_base::tls::{Presented, Rule};
+use quorate_base::untrusted::ReadError;
+use quorate_base::{tls, untrusted};
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{WantsClientCert, WebPkiServerVerifier};
 use rustls::crypto::ring;

@@ -1,8 +1,8 @@
 //! Talks to systemd over D-Bus: reads unit states, queues jobs, and waits for each with a deadline.
 
 use super::{Unit, UnitAction, UnitSeen, UnitState, Verb};
-use crate::foreign;
 use futures_util::StreamExt;
+use quorate_base::sanitize;
 use std::time::Duration;
 use systemd_zbus::{ActiveState, ManagerProxy, Mode, ServiceProxy, UnitProxy};
 use zbus::Connection;
@@ -121,7 +121,7 @@ impl Bus {
     /// # Errors
     /// When it cannot be asked.
     pub async fn version(&self) -> Result<String, BusError> {
-        self.manager.version().await.map(|version| foreign::line(&version)).map_err(BusError::Connect)
+        self.manager.version().await.map(|version| sanitize::line(&version)).map_err(BusError::Connect)
     }
 
     /// Returns whether a job for one of `units` waits or runs.
@@ -161,7 +161,7 @@ impl Bus {
 
     /// Returns the unit of that name, a service or not, as systemd has it now.
     pub async fn look(&self, name: &str) -> UnitSeen {
-        let unknown = |error: &zbus::Error| UnitState::Unknown { why: foreign::line(&error.to_string()) };
+        let unknown = |error: &zbus::Error| UnitState::Unknown { why: sanitize::line(&error.to_string()) };
         let (state, since) = self.read(name).await.unwrap_or_else(|error| (unknown(&error), None));
         UnitSeen { unit: name.to_owned(), state, since }
     }
@@ -181,7 +181,7 @@ impl Bus {
                 let service = ServiceProxy::builder(&self.connection).path(path)?.build().await?;
                 let exited = service.exec_main_code().await? == libc::CLD_EXITED;
                 let status = if exited { Some(service.exec_main_status().await?) } else { None };
-                UnitState::Failed { result: foreign::line(&service.result().await?), status }
+                UnitState::Failed { result: sanitize::line(&service.result().await?), status }
             }
             ActiveState::Reloading | ActiveState::Activating | ActiveState::Deactivating | ActiveState::Maintenance => {
                 UnitState::Changing
@@ -337,7 +337,7 @@ impl Bus {
 async fn result_of(job: &str, removed: &mut systemd_zbus::JobRemovedStream) -> String {
     while let Some(signal) = removed.next().await {
         if let Some(ended) = signal.args().ok().filter(|ended| ended.job.as_str() == job) {
-            return foreign::line(ended.result);
+            return sanitize::line(ended.result);
         }
     }
     "bus closed".to_owned()

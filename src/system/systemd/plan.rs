@@ -1,8 +1,8 @@
 //! The way of a unit from where it was seen to running: the one place that decides it.
 
 use super::{Unit, UnitAction, UnitState, Verb};
-use crate::code::Code;
-use crate::plan::{Blocked, Hold, Part, Plan};
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Hold, Part, Plan};
 
 /// Returns the plan that ends with `unit` running, for the part that needs it.
 pub fn running(unit: Unit, state: &UnitState, part: Part, why: &str) -> Plan<UnitAction> {

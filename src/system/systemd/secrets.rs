@@ -5,12 +5,11 @@
 //! they came. What lies there tells which of the two it is, and `systemd-creds decrypt` opens it by hand.
 
 use super::credentials::{self, Binding, CredentialError};
-use crate::durable;
-use crate::ident::Digest;
-use crate::journal::chain;
-use crate::paths::Paths;
 use crate::tpm::lockout::{self, LockoutError};
-use quorate_base::warning;
+use quorate_base::ident::Digest;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, warning};
 use std::fs;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;

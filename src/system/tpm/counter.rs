@@ -2,9 +2,9 @@
 
 use super::device::{exchange, open};
 use super::{Command, Count, Refusal};
-use crate::durable::DurableError;
-use crate::ident::Digest;
-use crate::paths::Paths;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::Digest;
+use quorate_base::paths::Paths;
 use std::fs::File;
 use std::io;
 

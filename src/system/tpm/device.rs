@@ -1,7 +1,7 @@
 //! The kernel's TPM device. Each command is written in one piece, and its answer is read back.
 
 use super::Command;
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 

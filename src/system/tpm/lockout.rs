@@ -5,7 +5,7 @@
 
 use super::device::{exchange, open};
 use super::{Command, Refusal, body, can_end_lockout};
-use crate::paths::Paths;
+use quorate_base::paths::Paths;
 use std::io;
 
 /// The reason why a lockout was not checked or not ended.

@@ -8,7 +8,7 @@ pub mod counter;
 mod device;
 pub mod lockout;
 
-use crate::ident::Digest;
+use quorate_base::ident::Digest;
 use serde::{Deserialize, Serialize};
 
 /// The index of the counter. The TCG's registry of handles leaves 0x01800000 to 0x01bfffff to the owner of a machine.

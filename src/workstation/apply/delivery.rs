@@ -1,14 +1,8 @@
 //! Checks a signed manifest on every master, then delivers it and follows each until it has converged.
 
-use super::Change;
-use crate::cli::Exit;
-use crate::cli::cluster::patiently;
-use crate::cli::signed::Signed;
-use crate::code::Code;
-use crate::ident::NodeName;
-use crate::manifest::Manifest;
-use crate::pki::history::History;
-use crate::remote::Delivery;
+use crate::apply::Change;
+use crate::exit::patiently;
+use crate::files::signed::Signed;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
@@ -17,7 +11,13 @@ use crate::remote::ssh::{Connection, together};
 use crate::remote::standstill::{STUCK_FOR, Standstill};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::{sayln, warnln};
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::history::History;
+use quorate_model::protocol::Delivery;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

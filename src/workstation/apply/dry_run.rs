@@ -1,23 +1,26 @@
 //! `quorate apply --dry-run`: has the masters judge the plan, without a signature or a write.
 
+use super::delivery;
 use super::prepare::Prepared;
-use super::{Change, Mode, delivery};
-use crate::cli::signed::signature_of;
-use crate::cli::{Exit, pki, report};
-use crate::manifest::succession;
-use crate::remote::Delivery;
+use crate::apply::{Change, Mode};
+use crate::ca::issuer;
+use crate::exit;
+use crate::files::input;
+use crate::files::signed::signature_of;
 use crate::remote::plan::{Step, drift};
-use crate::trust::envelope::Envelope;
-use crate::trust::signing;
-use crate::{foreign, out};
+use crate::sign::key;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::{out, sanitize, sayln, warnln};
+use quorate_model::manifest::succession;
+use quorate_model::protocol::Delivery;
+use quorate_model::trust::envelope::Envelope;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Runs the checks, and returns whether there is drift. With `is_json`, it also prints a document for a refusal.
-pub(super) fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Result<bool> {
+pub fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Result<bool> {
     if is_json {
         out::reserve_for_json();
     }
@@ -33,7 +36,7 @@ pub(super) fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool
         sayln!("{}nothing was changed", if has_drift { "" } else { "the cluster matches the file; " });
         Ok(has_drift)
     });
-    document["verdict"] = json!(drift.as_ref().map_or_else(Exit::of, |_| Exit::Fine).to_string());
+    document["verdict"] = json!(drift.as_ref().map_or_else(exit::of, |_| Exit::Fine).to_string());
     document["why"] = json!(drift.as_ref().err().map(|error| format!("{error:#}")));
     if is_json {
         out::json(&document);
@@ -61,7 +64,7 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
     if prepared.needs_ca() && (directory.fingerprint(None)?.is_none() || directory.is_locked()?) {
         unchecked.push("the CA's key, which this change needs".into());
     } else if prepared.needs_ca() {
-        pki::unlock(directory.clone(), prepared.manifest())?;
+        issuer::unlock(directory.clone(), prepared.manifest())?;
     }
     match &prepared.signed {
         _ if plan.steps.contains(&Step::Trust) => {
@@ -71,7 +74,7 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
         Some(signed) => drop(delivery::check(cluster, signed)?),
         None => {
             let signers = key.map(|key| signers(prepared, key)).transpose()?.unwrap_or_default();
-            let named = key.map(|key| format!(", because '{}' is no OpenSSH key", foreign::path(key)));
+            let named = key.map(|key| format!(", because '{}' is no OpenSSH key", sanitize::path(key)));
             unchecked.extend(signers.is_empty().then(|| format!("the signing key{}", named.unwrap_or_default())));
             rehearse(prepared, &signers, &mut unchecked)?;
         }
@@ -90,7 +93,7 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
 
 /// Returns the fingerprints of `key` and of those who have signed the file; none if `key` cannot be read.
 fn signers(prepared: &Prepared, key: &Path) -> Result<Vec<String>> {
-    let own = report::read(key).ok().and_then(|bytes| signing::fingerprint(&String::from_utf8_lossy(&bytes)));
+    let own = input::read(key).ok().and_then(|bytes| key::fingerprint(&String::from_utf8_lossy(&bytes)));
     let Some(own) = own else { return Ok(Vec::new()) };
     let others = Envelope::read_all(&signature_of(&prepared.draft.path)?).unwrap_or_default();
     let others = others.iter().filter(|it| it.covers(prepared.draft.text.as_bytes())).map(Envelope::fingerprint);

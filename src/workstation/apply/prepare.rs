@@ -1,23 +1,25 @@
 //! Observes the folder and the masters, and plans a run. It writes nothing, so the dry run and the real one share it.
 
 use super::delivery::guard_ca;
-use super::{Change, Mode};
-use crate::cli::decrypted::Decrypted;
-use crate::cli::draft::{Draft, refuse_outdated};
-use crate::cli::signed::{Signed, Stale, covers, review, signature_of};
-use crate::cli::{Exit, cluster, diff, folder, pki, sign};
-use crate::clock::now;
-use crate::foreign;
-use crate::manifest::change::{self, Effect};
-use crate::manifest::{EtcdPhase, Manifest};
-use crate::pki::ca_directory::CaDirectory;
-use crate::pki::history::{History, Retirement};
-use crate::pki::issue::Authority;
+use crate::apply::{Change, Mode};
+use crate::ca::directory::CaDirectory;
+use crate::ca::observe;
+use crate::files::decrypted::Decrypted;
+use crate::files::draft::{Draft, refuse_outdated};
+use crate::files::effects;
+use crate::files::signed::{Signed, Stale, covers, review, signature_of};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::{Supply, is_unchanged};
 use crate::remote::plan::{Backup, Folder, Obstacle, Plan, Signature, Step, plan};
+use crate::{ca, masters};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, sayln, warnln};
+use quorate_model::manifest::change::Effect;
+use quorate_model::manifest::{EtcdPhase, Manifest, change};
+use quorate_model::pki::history::{History, Retirement};
+use quorate_model::pki::issue::Authority;
 
 /// A run that has not begun.
 pub(super) struct Prepared {
@@ -38,7 +40,7 @@ impl Change {
         let mut signed = (mode == Mode::Deliver).then(|| Signed::read(&self.file)).transpose()?;
         let mut draft = Draft::read(&self.file)?;
         let cluster = self.observe(&draft.manifest)?;
-        let directory = folder::directory(&self.pki, &draft.manifest, &cluster)?;
+        let directory = observe::directory(&self.pki, &draft.manifest, &cluster)?;
         if mode != Mode::Deliver {
             draft.follow(&cluster, self.base.as_deref(), self.accepts.overwriting)?;
         } else if !self.accepts.overwriting {
@@ -55,7 +57,7 @@ impl Change {
             cluster.newest().is_none() && draft.manifest.ca.is_none() && folder.signature == Signature::Missing;
         if is_new && draft.manifest.etcd == EtcdPhase::Genesis && directory.is_used()? && directory.owners()?.is_empty()
         {
-            let place = foreign::path(&self.pki);
+            let place = sanitize::path(&self.pki);
             let why = anyhow!(
                 "'{place}' has issued certificates, perhaps to another cluster; give this manifest a folder of its own, \
                  or if they are for this cluster, run 'quorate pki issue' first"
@@ -68,7 +70,7 @@ impl Change {
         })?;
         self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
         explain_retirements(&plan.history, &cluster);
-        let new_ca = plan.steps.contains(&Step::CreateCa).then(|| pki::create_for(&mut draft)).transpose()?;
+        let new_ca = plan.steps.contains(&Step::CreateCa).then(|| ca::create_for(&mut draft)).transpose()?;
         if mode != Mode::Deliver {
             review(&draft.path, &draft.text)?;
         }
@@ -78,7 +80,7 @@ impl Change {
         if plan.steps.contains(&Step::Keep) {
             signed = Some(Signed::in_force(&cluster)?);
         } else if signed.is_none() {
-            sign::refuse_dates(&draft.path, &draft.manifest)?;
+            crate::sign::refuse_dates(&draft.path, &draft.manifest)?;
         }
         Ok(Prepared { draft, signed, cluster, directory, new_ca, backup, plan })
     }
@@ -93,7 +95,7 @@ impl Change {
         let mut unknown = self.skip.clone();
         unknown.retain(|name| cluster.in_force().all(|(_, found)| found.manifest.master(name).is_none()));
         unknown.retain(|name| history.of(name).next().is_none() && history.retirements().all(|it| it.master != *name));
-        cluster::named(manifest, &unknown).context("--skip")?;
+        masters::named(manifest, &unknown).context("--skip")?;
         cluster.add_former(&self.login, manifest, &self.skip);
         Ok(cluster)
     }
@@ -110,7 +112,7 @@ impl Change {
             text if covers(&text, &draft.text) => Signature::Current,
             _ => Signature::Outdated,
         };
-        let mut pki = folder::observe(directory, &draft.manifest, cluster)?;
+        let mut pki = observe::observe(directory, &draft.manifest, cluster)?;
         if mode == Mode::Unsigned && pki.ca.is_none() {
             (pki.ca, pki.serving_ca) = (cluster.ca(&draft.manifest), cluster.serving_ca());
         }
@@ -128,7 +130,7 @@ impl Change {
         plan: &Plan,
         signed: Option<&Signed>,
     ) -> Result<()> {
-        let place = foreign::path(&self.pki);
+        let place = sanitize::path(&self.pki);
         let lacks_ca = folder.has_key && cluster.ca(folder.manifest).is_some_and(|ca| Some(ca) != folder.pki.ca);
         if lacks_ca && plan.steps.contains(&Step::CreateCa) {
             warnln!(
@@ -213,7 +215,7 @@ impl Prepared {
     pub fn show(&self) {
         let manifest = self.manifest();
         match self.before() {
-            Some(before) => diff::print(before, manifest, &self.effects()),
+            Some(before) => effects::print(before, manifest, &self.effects()),
             None => sayln!("cluster '{}', generation {}", manifest.name, manifest.generation),
         }
         sayln!("\nsteps:");

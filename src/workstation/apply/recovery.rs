@@ -1,24 +1,23 @@
 //! The part of `quorate apply` that checks a destructive order against the masters, and delivers a backup.
 
-use super::{Change, Mode};
-use crate::cli::Exit;
-use crate::cli::decrypted::Decrypted;
-use crate::cli::draft::Draft;
-use crate::foreign;
-use crate::manifest::next::with_phase;
-use crate::manifest::{EtcdPhase, Manifest};
+use crate::apply::{Change, Mode};
+use crate::files::decrypted::Decrypted;
+use crate::files::draft::Draft;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::recovery::guard;
 use crate::remote::recovery::UNREAD_DISK;
-use crate::remote::word;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::shell::word;
+use quorate_base::{sanitize, sayln, warnln};
+use quorate_model::manifest::next::with_phase;
+use quorate_model::manifest::{EtcdPhase, Manifest};
 
 impl Change {
     /// Ends a void or finished recovery, and refuses a file that would give up a working cluster or newer data. Returns the
     /// backup that the file restores, if that is at hand.
     pub(super) fn guard_data(&self, mode: Mode, draft: &mut Draft, cluster: &Cluster) -> Result<Option<Decrypted>> {
-        let path = word(&foreign::path(&self.file));
+        let path = word(&sanitize::path(&self.file));
         if let Some((entry, why)) = guard::settled(&draft.manifest, cluster) {
             if mode == Mode::Deliver {
                 return Err(anyhow!("{why}; run 'quorate apply {path} --key KEY'")).context(Exit::Refused);
@@ -66,7 +65,7 @@ pub(super) fn copy_backup(manifest: &Manifest, cluster: &Cluster, backup: Option
         return Ok(());
     };
     Decrypted::open(path).context("the decrypted backup is damaged; repeat 'quorate recover'").context(Exit::Usage)?;
-    let shown = foreign::path(path);
+    let shown = sanitize::path(path);
     sayln!("{}  copy '{shown}'", order.from);
     let file = std::fs::File::open(path).with_context(|| format!("cannot read '{shown}'"))?;
     host.connection.copy_backup(digest, file).context(Exit::Failed)

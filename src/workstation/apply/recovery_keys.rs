@@ -1,12 +1,12 @@
 //! Stores the recovery keys of encrypted disks beside the manifest.
 
-use crate::cli::Exit;
-use crate::ident::NodeName;
-use crate::manifest::host::joined;
+use crate::files::gitignore;
 use crate::remote::cluster::{Cluster, Host};
-use crate::{clock, durable, foreign, gitignore};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::{clock, durable, sanitize, sayln, warnln};
+use quorate_model::manifest::host::joined;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -14,11 +14,10 @@ use std::path::Path;
 const FOLDER: &str = "recovery-keys";
 
 /// Names the keys that only another folder has. That may have been a pipeline's, which is gone.
-#[cfg(target_os = "linux")]
-pub(super) fn remind(manifest: &Path, cluster: &Cluster) {
+pub fn remind(manifest: &Path, cluster: &Cluster) {
     let files = fs::read_dir(manifest.with_file_name(FOLDER)).into_iter().flatten().flatten();
     let keys = files.filter_map(|file| fs::read(file.path()).ok());
-    let stored: Vec<_> = keys.map(|key| crate::ident::Digest::of(key.trim_ascii())).collect();
+    let stored: Vec<_> = keys.map(|key| quorate_base::ident::Digest::of(key.trim_ascii())).collect();
     for host in
         cluster.hosts.iter().filter(|host| host.recovery_key().flatten().is_some_and(|it| !stored.contains(&it)))
     {
@@ -61,7 +60,7 @@ fn save(folder: &Path, host: &Host) -> Result<()> {
             durable::replace(&archive, &old, 0o600, None)?;
         }
         durable::replace(&file, format!("{key}\n").as_bytes(), 0o600, None)?;
-        sayln!("{name}  its disk's recovery key is in '{}'; back it up outside the cluster", foreign::path(&file));
+        sayln!("{name}  its disk's recovery key is in '{}'; back it up outside the cluster", sanitize::path(&file));
     }
     Ok(host.connection.confirm_recovery_key(&key)?)
 }

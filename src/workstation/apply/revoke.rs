@@ -1,33 +1,33 @@
 //! Adds the certificates that no member uses any longer to a draft's `spec.pki.revoked`.
 
-use super::Exit;
-use super::cluster::patiently;
-use super::draft::Draft;
-use crate::clock::now;
-use crate::manifest::Manifest;
-use crate::manifest::host::joined;
-use crate::manifest::next::revoking;
-use crate::pki::history::History;
-use crate::pki::ledger::Issued;
-use crate::pki::retired::{Facts, Fate};
-use crate::quorum::quorum;
+use crate::exit::patiently;
+use crate::files::draft::Draft;
 use crate::remote::cluster::Cluster;
 use crate::remote::progress::has_only_listed_members;
 use crate::remote::ssh::Connection;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
 use quorate_base::{sayln, warnln};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::next::revoking;
+use quorate_model::pki::history::History;
+use quorate_model::pki::ledger::Issued;
+use quorate_model::pki::retired::{Facts, Fate};
+use quorate_model::quorum::quorum;
 use std::time::Duration;
 
 /// Long enough for two runs of a master's timer.
 const DEPARTURE: Duration = Duration::from_secs(90);
 
 /// Returns the facts about the certificates while `in_force` runs.
-pub(super) fn facts<'a>(history: &'a History, in_force: &'a Manifest, cluster: &Cluster) -> Facts<'a> {
+pub fn facts<'a>(history: &'a History, in_force: &'a Manifest, cluster: &Cluster) -> Facts<'a> {
     Facts { history, manifest: in_force, ca: cluster.ca(in_force), usage: cluster.usage(), now: now() }
 }
 
 /// Returns the certificates that the next generation can revoke. It ends as waiting while the members change.
-pub(super) fn revocable(facts: &Facts<'_>, cluster: &Cluster) -> Result<Vec<Issued>> {
+pub fn revocable(facts: &Facts<'_>, cluster: &Cluster) -> Result<Vec<Issued>> {
     let in_force = facts.manifest;
     let retired: Vec<_> = facts.retired().into_iter().filter(|it| it.1 == Fate::Revoke).map(|it| it.0).collect();
     let members =
@@ -63,7 +63,7 @@ pub(super) fn await_departure(master: &Connection, limit: Duration) {
 }
 
 /// Adds `retired` to the draft's `spec.pki.revoked`.
-pub(super) fn revoke(draft: &mut Draft, retired: &[Issued]) -> Result<()> {
+pub fn revoke(draft: &mut Draft, retired: &[Issued]) -> Result<()> {
     let serials: Vec<_> = retired.iter().map(|it| it.serial.clone()).collect();
     let by_hand =
         || format!("add the retired certificates to 'spec.pki.revoked' by hand: \"{}\"", joined(&serials, "\", \""));

@@ -2,31 +2,35 @@
 
 use super::delivery::{self, Bundles, Claim};
 use super::prepare::Prepared;
-use super::{Change, Mode, recovery};
-use crate::cli::draft::{Draft, refuse_outdated};
-use crate::cli::kubernetes::{self, Masters, retire};
-use crate::cli::sign::Signer;
-use crate::cli::signed::{Signed, covers, signature_of};
-use crate::cli::{Exit, cluster, consent, pki, recovery_keys, report, retired, seed};
-use crate::clock::now;
-use crate::ident::NodeName;
-use crate::manifest::host::joined;
-use crate::manifest::{EtcdPhase, Master, signature_file};
-use crate::pki::history::Record;
-use crate::pki::set::CertificateSet;
-use crate::pki::undone::Undone;
+use super::recovery;
+use crate::apply::{Change, Mode, recovery_keys, revoke};
+use crate::ca::issuer;
+use crate::files::draft::{Draft, refuse_outdated};
+use crate::files::input;
+use crate::files::signed::{Signed, covers, signature_of};
+use crate::kubernetes::masters::Masters;
+use crate::kubernetes::{follow, retire, up};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::Supply;
 use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_generation};
 use crate::remote::ssh::{Connection, Login};
-use crate::{durable, foreign};
+use crate::sign::Signer;
+use crate::{ca, consent, exit};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::{durable, sanitize, sayln, warnln};
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::{EtcdPhase, Master, signature_file};
+use quorate_model::pki::history::Record;
+use quorate_model::pki::set::CertificateSet;
+use quorate_model::pki::undone::Undone;
 use std::path::Path;
 
 impl Change {
     /// Makes the whole change with `key`. Without one, it delivers the signed file.
-    pub(in crate::cli) fn make(&self, key: Option<&Path>) -> Result<()> {
+    pub fn make(&self, key: Option<&Path>) -> Result<()> {
         let mode = if key.is_some() { Mode::Sign } else { Mode::Deliver };
         self.run(mode, &mut Signer::new(key))
     }
@@ -38,7 +42,7 @@ impl Change {
             confirm()?;
         }
         if state.needs_ca() {
-            state.directory = pki::unlock(state.directory.clone(), state.manifest())?;
+            state.directory = issuer::unlock(state.directory.clone(), state.manifest())?;
         }
         let signed = state.signed.take().map_or_else(|| signer.sign(&state.draft), Ok)?;
         let hosts = state.cluster.hosts.iter();
@@ -115,7 +119,7 @@ impl Run<'_, '_> {
         result.and(keys)?;
         let Draft { path, text, .. } = Draft::read(&self.change.file)?;
         if !covers(&signature_of(&path)?, &text) {
-            let file = foreign::path(&path);
+            let file = sanitize::path(&path);
             warnln!("note: no signature covers '{file}' as it is written; 'quorate fetch {file}' gets the signed text");
         }
         if self.awaits_restart { Err(anyhow!("not every master has converged")).context(Exit::Waiting) } else { Ok(()) }
@@ -140,7 +144,7 @@ impl Run<'_, '_> {
             }
             Step::RestoreKubernetes => {
                 let keys = self.state.backup.as_ref().and_then(|backup| backup.kubernetes_keys());
-                keys.iter().try_for_each(|keys| kubernetes::restore(self.masters(), keys))?;
+                keys.iter().try_for_each(|keys| up::restore(self.masters(), keys))?;
             }
             Step::Deliver => self.deliver()?,
             Step::Seal => self.seal()?,
@@ -149,9 +153,9 @@ impl Run<'_, '_> {
                 self.on_former(names, retire::drain)?;
             }
             Step::StopNodes(names) => self.on_former(names, retire::stop)?,
-            Step::Restart(names) => kubernetes::restart_recovered(&self.masters(), names)?,
-            Step::Configure => kubernetes::readdress(self.masters())?,
-            Step::Join(_) => kubernetes::join(&self.masters())?,
+            Step::Restart(names) => follow::restart_recovered(&self.masters(), names)?,
+            Step::Configure => follow::readdress(self.masters())?,
+            Step::Join(_) => follow::join(&self.masters())?,
             Step::RemoveNodes(names) => self.remove_nodes(names)?,
             Step::Revoke(_) => self.revoke()?,
         }
@@ -167,10 +171,10 @@ impl Run<'_, '_> {
         let Prepared { draft, cluster, directory, new_ca, plan, .. } = &mut self.state;
         let manifest = &self.signed.manifest;
         draft.is_unedited()?;
-        new_ca.take().iter().try_for_each(|ca| pki::keep_instead(directory, ca))?;
-        let mut bundles = pki::supply(directory, manifest, cluster, plan, self.change.days)?;
+        new_ca.take().iter().try_for_each(|ca| ca::keep_instead(directory, ca))?;
+        let mut bundles = ca::supply::supply(directory, manifest, cluster, plan, self.change.days)?;
         for (name, _) in plan.supplies.iter().filter(|(_, supply)| matches!(supply, Supply::Bundle | Supply::Spare)) {
-            bundles.insert(name.clone(), String::from_utf8(report::read(&directory.bundle(name))?)?);
+            bundles.insert(name.clone(), String::from_utf8(input::read(&directory.bundle(name))?)?);
         }
         for (name, bundle) in &bundles {
             plan.history.add(CertificateSet::read(bundle, name).map(|set| set.issued()).unwrap_or_default());
@@ -240,13 +244,13 @@ impl Run<'_, '_> {
             .filter_map(|host| host.answer.as_ref().err())
             .for_each(|why| warnln!("no answer yet from {why}"));
         let seeds: Vec<_> = names.iter().map(|name| (name, bundles.remove(name))).collect();
-        seed::write(&self.signed, &seeds, "seeds".as_ref(), false)?;
+        crate::seed::write(&self.signed, &seeds, "seeds".as_ref(), false)?;
         if may_skip_first_generation(&self.signed.manifest, cluster) {
             warnln!(
                 "warning: etcd forms by itself only if a master has had generation 1. If no server has booted with an \
                  earlier seed, set 'generation: 1' in '{}', remove '{}', and repeat this command before you boot one",
-                foreign::path(&draft.path),
-                foreign::path(&signature_file(&draft.path))
+                sanitize::path(&draft.path),
+                sanitize::path(&signature_file(&draft.path))
             );
         }
         let manifest = &self.signed.manifest;
@@ -319,11 +323,11 @@ impl Run<'_, '_> {
     }
 
     fn revoke(&mut self) -> Result<()> {
-        let retired = cluster::patiently(self.change.wait, || {
+        let retired = exit::patiently(self.change.wait, || {
             self.observe()?;
             let Prepared { cluster, plan, .. } = &self.state;
-            let facts = retired::facts(&plan.history, &self.signed.manifest, cluster);
-            Ok((retired::revocable(&facts, cluster)?, Undone::all(&facts)))
+            let facts = revoke::facts(&plan.history, &self.signed.manifest, cluster);
+            Ok((revoke::revocable(&facts, cluster)?, Undone::all(&facts)))
         });
         let (retired, mut left) = retired?;
         left.retain(|it| !matches!(it, Undone::Revocation(_)) && !self.state.plan.undone.contains(it));
@@ -332,11 +336,11 @@ impl Run<'_, '_> {
             return Ok(());
         }
         if !self.leaving.is_empty() {
-            self.leaving.drain(..).for_each(|master| retired::await_departure(&master, self.change.wait));
+            self.leaving.drain(..).for_each(|master| revoke::await_departure(&master, self.change.wait));
             // The members may have changed during the wait.
             return self.revoke();
         }
-        retired::revoke(&mut self.state.draft, &retired)?;
+        revoke::revoke(&mut self.state.draft, &retired)?;
         self.state.draft.raise(&self.state.cluster)?;
         self.sign_and_deliver("revoke them")
     }

@@ -1,13 +1,14 @@
 //! Delivers a trust file, which the masters verify themselves.
 
-use crate::cli::signed::{covers, signature_of};
-use crate::cli::{Exit, cluster, report};
-use crate::foreign;
+use crate::exit;
+use crate::files::input;
+use crate::files::signed::{covers, signature_of};
 use crate::remote::cluster::Cluster;
 use crate::remote::ssh::Connection;
-use crate::trust::rotation;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, sayln};
+use quorate_model::trust::rotation;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,15 +16,15 @@ const DROPPED: &str = "trust.yaml";
 
 /// A valid trust file with its signatures.
 #[derive(Debug, Clone)]
-pub(super) struct TrustFile {
+pub struct TrustFile {
     version: u64,
     text: String,
     signature: String,
 }
 
 impl TrustFile {
-    pub(super) fn read(path: &Path) -> Result<Self> {
-        let (bytes, file) = (report::read(path)?, foreign::path(path));
+    pub fn read(path: &Path) -> Result<Self> {
+        let (bytes, file) = (input::read(path)?, sanitize::path(path));
         let version =
             rotation::parse(&file, &bytes).with_context(|| format!("'{file}'")).context(Exit::Invalid)?.version;
         let (text, signature) = (String::from_utf8(bytes)?, signature_of(path)?);
@@ -56,7 +57,7 @@ impl TrustFile {
         for master in self.lacking(cluster)? {
             let (name, version) = (&master.name, self.version);
             let delivered = master.drop_signed(DROPPED, &self.text, &self.signature)?;
-            cluster::patiently(wait, || {
+            exit::patiently(wait, || {
                 // A run that began before the delivery may have seen half of it.
                 let _or_by_its_timer = master.reconcile();
                 let status = master.status()?.summary;

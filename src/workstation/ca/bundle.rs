@@ -1,14 +1,16 @@
 //! Issues keys and certificates to a master that does not make its own keys.
 
-use super::{Desk, now};
-use crate::manifest::{Manifest, Master};
-use crate::pki::bundle::{Bundle, Expected, Fault, fingerprint};
-use crate::pki::profile::{self, Profile, Purpose};
+use crate::ca::issuer::Desk;
 use anyhow::Result;
+use quorate_base::clock::now;
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::pki::bundle::{Bundle, Expected, Fault, fingerprint};
+use quorate_model::pki::profile;
+use quorate_model::pki::profile::{Profile, Purpose};
 
 /// The part of a bundle that is issued although it is not due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Force {
+pub enum Force {
     Nothing,
     Certificates,
     Keys,

@@ -17,17 +17,18 @@
 //!     └── apiserver-etcd-client.key       0600  the same
 //! ```
 
-use super::bundle::{Bundle, Fault, MOST_BYTES};
-use super::certificates::Certificates;
-use super::issue::{Authority, IssueError};
-use super::keys::{Keys, PublicKey};
-use super::locked::{self, LockError};
-use crate::durable::{self, DurableError};
-use crate::ident::{Digest, NodeName};
-use std::fmt;
-use std::fs;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::{Digest, NodeName};
+use quorate_model::pki::bundle::{Bundle, Fault, MOST_BYTES};
+use quorate_model::pki::certificates::Certificates;
+use quorate_model::pki::issue::{Authority, IssueError};
+use quorate_model::pki::keys::{Keys, PublicKey};
+use quorate_model::pki::locked;
+use quorate_model::pki::locked::LockError;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 use zeroize::Zeroizing;
 
 /// The reason why the directory cannot be used.
@@ -228,7 +229,7 @@ impl CaDirectory {
 
     /// Returns where a master's bundle lies.
     pub fn bundle(&self, master: &NodeName) -> PathBuf {
-        self.place.join("nodes").join(master.as_str()).join(crate::manifest::DROPPED_BUNDLE)
+        self.place.join("nodes").join(master.as_str()).join(quorate_model::manifest::DROPPED_BUNDLE)
     }
 
     /// Keeps a new CA.
@@ -345,7 +346,7 @@ impl CaDirectory {
     /// # Errors
     /// When the directory cannot be written.
     pub fn keep_shared(&self, certificates: &Certificates) -> Result<PathBuf, WorkshopError> {
-        let path = self.place.join(crate::manifest::DROPPED_BUNDLE);
+        let path = self.place.join(quorate_model::manifest::DROPPED_BUNDLE);
         durable::replace(&path, certificates.to_pem().as_bytes(), 0o644, None)?;
         Ok(path)
     }
@@ -384,7 +385,7 @@ impl CaDirectory {
     }
 
     pub(super) fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, WorkshopError> {
-        match crate::limited::read(path, MOST_BYTES as u64).map(Zeroizing::new) {
+        match quorate_base::limited::read(path, MOST_BYTES as u64).map(Zeroizing::new) {
             Ok(bytes) => Ok(Some(Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned()))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(source) => Err(WorkshopError::Read { path: path.to_owned(), source }),

@@ -1,27 +1,29 @@
 //! Opens the CA directory to issue certificates for one manifest.
 
 use super::bundle::{self, Force};
+use super::passphrase;
 use super::serving::Serving;
-use super::{passphrase, sign};
-use crate::cli::Exit;
-use crate::clock::now;
-use crate::foreign;
-use crate::ident::Digest;
-use crate::manifest::{Manifest, Master};
-use crate::pki::bundle::fingerprint;
-use crate::pki::ca_directory::{CaDirectory, Signs, WorkshopError};
-use crate::pki::history::History;
-use crate::pki::issue::Authority;
-use crate::pki::profile::{self, CA_WARNING_DAYS, Lifetime, Profile};
+use crate::ca::directory::{CaDirectory, Signs, WorkshopError};
+use crate::ca::enrolled;
 use anyhow::{Context, Result};
-use quorate_base::warnln;
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::ident::Digest;
+use quorate_base::{sanitize, warnln};
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::pki::bundle::fingerprint;
+use quorate_model::pki::history::History;
+use quorate_model::pki::issue::Authority;
+use quorate_model::pki::profile;
+use quorate_model::pki::profile::{CA_WARNING_DAYS, Lifetime, Profile};
 use std::path::Path;
 
 const OWN_DIRECTORY: &str = "name the cluster's own directory with --dir, or if that is lost, run 'quorate pki replace' \
                              (see 'quorate help trust')";
 
 /// The CA directory, opened for one manifest.
-pub(super) struct Desk {
+#[expect(missing_debug_implementations, reason = "it holds a private key")]
+pub struct Desk {
     pub ca_directory: CaDirectory,
     pub authority: Authority,
     /// Its fingerprint.
@@ -33,7 +35,7 @@ pub(super) struct Desk {
 }
 
 /// Asks for the directory's passphrase, and checks that it can issue for `manifest`. Nothing is written.
-pub(in crate::cli) fn unlock(directory: CaDirectory, manifest: &Manifest) -> Result<CaDirectory> {
+pub fn unlock(directory: CaDirectory, manifest: &Manifest) -> Result<CaDirectory> {
     let directory = passphrase::opened(directory)?;
     let authority = authority(&directory, manifest)?;
     // The CA's name constraints may exclude a master.
@@ -43,7 +45,7 @@ pub(in crate::cli) fn unlock(directory: CaDirectory, manifest: &Manifest) -> Res
 
 fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authority> {
     if manifest.ca.is_some() && !ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
-        let place = foreign::path(ca_directory.path());
+        let place = sanitize::path(ca_directory.path());
         let why = anyhow::anyhow!("the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
         return Err(why).context(Exit::Usage);
     }
@@ -56,7 +58,7 @@ fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authorit
     let ca = fingerprint(authority.certificate())?;
     let ends = authority.validity()?.not_after;
     if ends < now() {
-        let ca = foreign::path(&ca_directory.ca());
+        let ca = sanitize::path(&ca_directory.ca());
         let why = anyhow::anyhow!("the CA '{ca}' expired at {ends}; 'quorate help trust' tells how to replace it");
         return Err(why).context(Exit::Refused);
     }
@@ -104,7 +106,7 @@ impl Desk {
     /// Issues what is due or forced, and says why.
     pub fn issue(&self, manifest: &Manifest, master: &Master, force: Force) -> Result<Option<String>> {
         match self.ca_directory.enrolled(&master.name)? {
-            Some(certificates) => sign::renew(self, manifest, master, certificates, force != Force::Nothing),
+            Some(certificates) => enrolled::renew(self, manifest, master, certificates, force != Force::Nothing),
             None => bundle::issue(self, manifest, master, force),
         }
     }

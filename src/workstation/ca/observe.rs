@@ -1,26 +1,28 @@
 //! Observes the CA directory for a plan. It opens no CA key, so it asks for no passphrase.
 
-use super::{Exit, report};
-use crate::clock::now;
-use crate::manifest::Manifest;
-use crate::pki::ca_directory::{CaDirectory, Signs};
-use crate::pki::certificates::Certificates;
-use crate::pki::fit::{self, Unfit};
-use crate::pki::set::CertificateSet;
+use crate::ca::directory::{CaDirectory, Signs};
+use crate::files::input;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::folder::{Offer, Pki};
 use anyhow::{Context, Result};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::certificates::Certificates;
+use quorate_model::pki::fit;
+use quorate_model::pki::fit::Unfit;
+use quorate_model::pki::set::CertificateSet;
 use std::path::Path;
 
 /// Returns the CA directory at `place`, unless it belongs to another cluster.
-pub(super) fn directory(place: &Path, manifest: &Manifest, cluster: &Cluster) -> Result<CaDirectory> {
+pub fn directory(place: &Path, manifest: &Manifest, cluster: &Cluster) -> Result<CaDirectory> {
     let directory = CaDirectory::at(place);
     directory.check_owner(manifest).context(Exit::Refused)?;
     Ok(directory.knowing(cluster.authorities()))
 }
 
 /// Returns what `directory` has for the masters of `manifest`.
-pub(super) fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cluster) -> Result<Pki> {
+pub fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cluster) -> Result<Pki> {
     let mut pki = Pki {
         ca: directory.fingerprint(cluster.ca(manifest))?,
         serving_ca: directory.fingerprint_of(Signs::ApiServers, cluster.serving_ca())?,
@@ -30,7 +32,7 @@ pub(super) fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cl
     for master in &manifest.voters {
         let file = directory.bundle(&master.name);
         pki.orders.insert(master.name.clone(), directory.orders(&master.name)?);
-        let bytes = if file.try_exists()? { report::read(&file)? } else { continue };
+        let bytes = if file.try_exists()? { input::read(&file)? } else { continue };
         let Some(set) = CertificateSet::read(&String::from_utf8_lossy(&bytes), &master.name) else { continue };
         let is_acceptable = !matches!(fit::judge(&bytes, manifest, master, now()), Err(Unfit::Refused(_)));
         let is_enrolled = Certificates::are_in(&bytes);

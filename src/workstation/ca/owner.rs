@@ -1,9 +1,10 @@
 //! The cluster that a CA directory belongs to.
 
-use super::ca_directory::{CaDirectory, WorkshopError};
-use crate::manifest::parse::{MOST_BYTES, parse_in_force};
-use crate::manifest::{EtcdPhase, Manifest, signature_file};
-use crate::{durable, foreign, gitignore, limited};
+use super::directory::{CaDirectory, WorkshopError};
+use crate::files::gitignore;
+use quorate_base::{durable, limited, sanitize};
+use quorate_model::manifest::parse::{MOST_BYTES, parse_in_force};
+use quorate_model::manifest::{EtcdPhase, Manifest, signature_file};
 use std::path::PathBuf;
 
 const FILE: &str = "cluster";
@@ -16,7 +17,7 @@ impl CaDirectory {
     pub fn owners(&self) -> Result<Vec<(String, String)>, WorkshopError> {
         if let Some(text) = self.read(&self.place.join(FILE))? {
             let owners = text.lines().filter_map(|line| line.split_once(' '));
-            return Ok(owners.map(|(id, name)| (id.into(), foreign::line(name))).collect());
+            return Ok(owners.map(|(id, name)| (id.into(), sanitize::line(name))).collect());
         }
         let user = |file: PathBuf| {
             file.extension().filter(|end| file.is_file() && ["yaml", "yml", "json"].iter().any(|it| end == it))?;

@@ -1,18 +1,18 @@
 //! The passphrase of a CA's key, asked for at the terminal and nowhere else: an argument would stand in the history of
 //! the shell, a variable in the environment of every child.
 
-use crate::cli::Exit;
-use crate::foreign;
-use crate::pki::ca_directory::{CaDirectory, Signs};
+use crate::ca::directory::{CaDirectory, Signs};
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::sanitize;
 use zeroize::Zeroizing;
 
 /// Returns the directory with what opens its keys, where they are locked.
-pub(in crate::cli) fn opened(ca_directory: CaDirectory) -> Result<CaDirectory> {
+pub fn opened(ca_directory: CaDirectory) -> Result<CaDirectory> {
     if !ca_directory.is_locked()? {
         return Ok(ca_directory);
     }
-    let key = foreign::path(&ca_directory.key(Signs::Cluster));
+    let key = sanitize::path(&ca_directory.key(Signs::Cluster));
     let passphrase = ask(&format!("passphrase of {key}: "))?;
     Ok(ca_directory.with_passphrase(passphrase))
 }

@@ -1,15 +1,15 @@
 //! Pinning a CA in a manifest as it was written: one line more, every other byte as it was.
 
-use crate::durable;
-use crate::ident::Digest;
-use crate::manifest::parse::parse;
-use crate::manifest::{Manifest, signature_file};
 use anyhow::Result;
+use quorate_base::durable;
+use quorate_base::ident::Digest;
+use quorate_model::manifest::parse::parse;
+use quorate_model::manifest::{Manifest, signature_file};
 use std::path::Path;
 
 /// The result of pinning.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Pinning {
+pub enum Pinning {
     /// The file pins the CA now.
     Done,
     /// The file is as it was, for this reason.
@@ -18,8 +18,8 @@ pub(super) enum Pinning {
 
 /// Pins `ca` in `file` when that is a manifest that pins none. A file that would not be a manifest with that one
 /// change is left alone.
-pub(super) fn into_file(file: &Path, ca: &Digest) -> Result<Pinning> {
-    let text = match crate::limited::read(file, crate::manifest::parse::MOST_BYTES as u64) {
+pub fn into_file(file: &Path, ca: &Digest) -> Result<Pinning> {
+    let text = match quorate_base::limited::read(file, quorate_model::manifest::parse::MOST_BYTES as u64) {
         Ok(text) => text,
         Err(_) if !file.exists() => return Ok(Pinning::No("it is not there")),
         Err(_) => return Ok(Pinning::No("it cannot be read")),
@@ -40,7 +40,7 @@ pub(super) fn into_file(file: &Path, ca: &Digest) -> Result<Pinning> {
 pub(super) fn in_any_style(text: &[u8], ca: &Digest) -> Result<String, &'static str> {
     let inserted = || {
         let before = parse("", text).ok().map(|parsed| parsed.manifest).filter(|before| before.ca.is_none())?;
-        crate::manifest::next::with_authorities(std::str::from_utf8(text).ok()?, *ca, &before.trust)
+        quorate_model::manifest::next::with_authorities(std::str::from_utf8(text).ok()?, *ca, &before.trust)
     };
     pinned(text, ca).or_else(|why| inserted().ok_or(why))
 }

@@ -1,17 +1,19 @@
 //! The certificates that API servers show to their clients, where the manifest has quorate make them: by a CA of its
 //! own.
 
-use super::{Exit, now};
-use crate::manifest::{Manifest, Master};
-use crate::pki::bundle::{Bundle, fingerprint};
-use crate::pki::ca_directory::{CaDirectory, Signs};
-use crate::pki::issue::Authority;
-use crate::pki::keys::Role;
-use crate::pki::profile;
+use crate::ca::directory::{CaDirectory, Signs};
 use anyhow::{Context, Result};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::pki::bundle::{Bundle, fingerprint};
+use quorate_model::pki::issue::Authority;
+use quorate_model::pki::keys::Role;
+use quorate_model::pki::profile;
 
 /// The certificates that API servers show to their clients, where the manifest has quorate make it.
-pub(super) struct Serving {
+#[expect(missing_debug_implementations, reason = "it holds a private key")]
+pub struct Serving {
     pub(super) authority: Authority,
 }
 

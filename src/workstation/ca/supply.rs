@@ -1,21 +1,22 @@
 //! Issues the keys and certificates of a plan.
 
 use super::bundle::{self, Force};
-use super::{Desk, sign};
-use crate::cli::report;
-use crate::ident::NodeName;
-use crate::manifest::Manifest;
-use crate::pki::ca_directory::CaDirectory;
-use crate::pki::set::CertificateSet;
+use crate::ca::directory::CaDirectory;
+use crate::ca::enrolled;
+use crate::ca::issuer::Desk;
+use crate::files::input;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::Plan;
 use crate::remote::plan::keys::Supply;
 use anyhow::Result;
+use quorate_base::ident::NodeName;
 use quorate_base::sayln;
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::set::CertificateSet;
 use std::collections::BTreeMap;
 
 /// Returns the new `node.pem` of each master to which `plan` issues. `directory` is unlocked.
-pub(in crate::cli) fn supply(
+pub fn supply(
     directory: &CaDirectory,
     manifest: &Manifest,
     cluster: &Cluster,
@@ -33,16 +34,16 @@ pub(in crate::cli) fn supply(
         let Some(supply) = plan.supplies.get(name).filter(|supply| supply.issues()) else { continue };
         let text = if *supply == Supply::Certify {
             let keys = cluster.installed(name).map(CertificateSet::keys).unwrap_or_default();
-            sign::certify(&desk, manifest, master, &keys)?.to_pem()
+            enrolled::certify(&desk, manifest, master, &keys)?.to_pem()
         } else {
             match supply {
                 Supply::NewKeys => bundle::issue(&desk, manifest, master, Force::Keys)?,
                 _ => desk.issue(manifest, master, Force::Certificates)?,
             };
-            String::from_utf8(report::read(&directory.bundle(name))?)?
+            String::from_utf8(input::read(&directory.bundle(name))?)?
         };
         sayln!("issued  {name}  ({})", if *supply == Supply::NewKeys { "new keys" } else { "the same keys" });
         issued.insert(name.clone(), text);
     }
-    sign::share(&desk, manifest).map(|_| issued)
+    enrolled::share(&desk, manifest).map(|_| issued)
 }

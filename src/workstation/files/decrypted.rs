@@ -1,12 +1,12 @@
 //! A decrypted backup on the workstation: backup.db, with backup.json and Kubernetes' keys beside it.
 
-use super::report;
-use crate::foreign;
-use crate::hashing::Hasher;
-use crate::manifest::parse::parse_in_force;
-use crate::manifest::{EtcdPhase, Manifest};
+use super::input;
 use crate::remote::recovery::Label;
 use anyhow::{Context, Result, ensure};
+use quorate_base::hashing::Hasher;
+use quorate_base::sanitize;
+use quorate_model::manifest::parse::parse_in_force;
+use quorate_model::manifest::{EtcdPhase, Manifest};
 use std::path::{Path, PathBuf};
 
 const DATABASE: &str = "backup.db";
@@ -16,7 +16,7 @@ const MOST_LABEL_BYTES: u64 = 64 << 20;
 
 /// A backup.db and its description.
 #[derive(Debug)]
-pub(super) struct Decrypted {
+pub struct Decrypted {
     pub path: PathBuf,
     pub label: Label,
 }
@@ -24,14 +24,14 @@ pub(super) struct Decrypted {
 impl Decrypted {
     fn describe(path: &Path) -> Result<Self> {
         let file = path.with_file_name("backup.json");
-        let unreadable = || format!("cannot read '{}'; {AGAIN}", foreign::path(&file));
-        let label = crate::limited::read(&file, MOST_LABEL_BYTES).with_context(unreadable)?;
+        let unreadable = || format!("cannot read '{}'; {AGAIN}", sanitize::path(&file));
+        let label = quorate_base::limited::read(&file, MOST_LABEL_BYTES).with_context(unreadable)?;
         Ok(Self { path: path.to_owned(), label: serde_json::from_slice(&label).with_context(unreadable)? })
     }
 
     /// Opens a backup.db, and checks it against its description.
     pub fn open(path: &Path) -> Result<Self> {
-        let (backup, shown) = (Self::describe(path)?, foreign::path(path));
+        let (backup, shown) = (Self::describe(path)?, sanitize::path(path));
         let hash = std::fs::File::open(path).and_then(Hasher::of).with_context(|| format!("cannot read '{shown}'"))?;
         ensure!(
             hash.digest() == backup.label.snapshot && path.ends_with(DATABASE),
@@ -55,7 +55,7 @@ impl Decrypted {
         let Some(named) = named else {
             return Ok(Self::near(path, manifest).into_iter().find(|it| it.label.snapshot == wanted));
         };
-        let (backup, shown) = (Self::open(named)?, foreign::path(named));
+        let (backup, shown) = (Self::open(named)?, sanitize::path(named));
         ensure!(backup.label.snapshot == wanted, "'{shown}' is not the backup that the manifest names, {wanted}");
         Ok(Some(backup))
     }
@@ -63,7 +63,7 @@ impl Decrypted {
     /// Returns the manifest that was in force, and its text.
     pub fn manifest(&self) -> Result<Option<(Manifest, &str)>> {
         let Some(text) = &self.label.manifest else { return Ok(None) };
-        let parsed = parse_in_force("the backup's manifest", text.as_bytes()).inspect_err(report::print);
+        let parsed = parse_in_force("the backup's manifest", text.as_bytes()).inspect_err(input::print);
         let parsed =
             parsed.ok().context("cannot read the manifest in the backup; use the version of quorate that took it")?;
         Ok(Some((parsed.manifest, text)))

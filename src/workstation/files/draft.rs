@@ -1,46 +1,47 @@
 //! The operator's manifest file, its comparison with the cluster, and the edits that make it the next generation.
 
 use super::git::Tracked;
-use super::{Exit, cluster, diff, report};
-use crate::clock::now;
-use crate::ident::{Digest, Generation};
-use crate::manifest::next::{inheriting, successor};
-use crate::manifest::parse::parse;
-use crate::manifest::{EtcdPhase, Manifest, change};
-use crate::pki::history::{Commit, History};
+use super::input;
+use crate::files::effects;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::origin::{self, Checkout, Origin};
 use crate::remote::plan::{is_behind, says_the_same};
-use crate::{durable, foreign};
 use anyhow::{Context, Result, anyhow, ensure};
 use jiff::Timestamp;
-use quorate_base::sayln;
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::ident::{Digest, Generation};
+use quorate_base::{durable, sanitize, sayln};
+use quorate_model::manifest::next::{inheriting, successor};
+use quorate_model::manifest::parse::parse;
+use quorate_model::manifest::{EtcdPhase, Manifest, change};
+use quorate_model::pki::history::{Commit, History};
 use std::path::{Path, PathBuf};
 
 /// A manifest file with the edits that are not yet saved.
 #[derive(Debug)]
-pub(super) struct Draft {
-    pub(super) path: PathBuf,
-    pub(super) text: String,
-    pub(super) manifest: Manifest,
+pub struct Draft {
+    pub path: PathBuf,
+    pub text: String,
+    pub manifest: Manifest,
     /// The commit that it comes from, once [`Draft::follow`] has looked.
-    pub(super) source: Option<Commit>,
+    pub source: Option<Commit>,
     saved: String,
 }
 
 impl Draft {
-    pub(super) fn read(path: &Path) -> Result<Self> {
+    pub fn read(path: &Path) -> Result<Self> {
         if path == Path::new("-") || path.metadata().is_ok_and(|found| !found.is_file()) {
-            let why = anyhow!("'{}' is not a regular file; save the manifest in one", foreign::path(path));
+            let why = anyhow!("'{}' is not a regular file; save the manifest in one", sanitize::path(path));
             return Err(why).context(Exit::Usage);
         }
-        let (text, manifest) = cluster::manifest(path)?;
+        let (text, manifest) = input::valid_manifest(path)?;
         Ok(Self { path: path.to_owned(), saved: text.clone(), text, manifest, source: None })
     }
 
     /// Takes over the edits that earlier runs did not commit, if git or the `base` file shows that it lacks no others.
     /// Otherwise it refuses an outdated file, unless that `overwrites`.
-    pub(super) fn follow(&mut self, cluster: &Cluster, base: Option<&Path>, overwrites: bool) -> Result<()> {
+    pub fn follow(&mut self, cluster: &Cluster, base: Option<&Path>, overwrites: bool) -> Result<()> {
         let (history, tracked) = (cluster.history(now()), Tracked::find(&self.path));
         let in_force = cluster.newest().map(|(_, found)| &found.manifest);
         let checkout = tracked.as_ref().map(|tracked| {
@@ -52,7 +53,8 @@ impl Draft {
         let Some(in_force) = in_force else { return Ok(()) };
         let merge =
             |text: &str| inheriting(text, in_force).and_then(|it| Some((parse("", it.as_bytes()).ok()?.manifest, it)));
-        let base = base.map(cluster::manifest).transpose()?.map(|(text, file)| merge(&text).map_or(file, |it| it.0));
+        let base =
+            base.map(input::valid_manifest).transpose()?.map(|(text, file)| merge(&text).map_or(file, |it| it.0));
         let (merged, text) = merge(&self.text).unwrap_or_else(|| (self.manifest.clone(), self.text.clone()));
         let file = origin::File { written: &self.manifest, merged: &merged, base: base.as_ref(), checkout };
         let origin = file.origin(in_force, &history, now());
@@ -75,14 +77,14 @@ impl Draft {
     }
 
     /// Replaces the text by an edited one.
-    pub(super) fn set(&mut self, text: String) -> Result<()> {
+    pub fn set(&mut self, text: String) -> Result<()> {
         self.manifest = parse("", text.as_bytes()).map_err(|findings| anyhow!("{findings}"))?.manifest;
         self.text = text;
         Ok(())
     }
 
     /// Makes it the generation after the cluster's, with the id of the running etcd cluster.
-    pub(super) fn raise(&mut self, cluster: &Cluster) -> Result<()> {
+    pub fn raise(&mut self, cluster: &Cluster) -> Result<()> {
         let ids = cluster.etcd_ids();
         if ids.len() > 1 {
             let split = anyhow!("the masters run different etcd clusters; see 'quorate status --all'");
@@ -102,12 +104,12 @@ impl Draft {
         let resumed =
             recent.find_map(|(digest, date)| dated(date).filter(|text| Digest::of(text.as_bytes()) == digest));
         let next = resumed.or_else(|| dated(now)).with_context(|| {
-            let file = foreign::path(&self.path);
+            let file = sanitize::path(&self.path);
             match &self.manifest.etcd {
                 EtcdPhase::Recovery(order) if order.expires_at <= now => format!(
                     "the recovery drafted in '{file}' has expired; discard it with 'quorate fetch {}', or if you still \
                      need it, repeat 'quorate recover'",
-                    crate::remote::word(&file)
+                    quorate_base::shell::word(&file)
                 ),
                 _ => format!("'{file}' would not be valid with today's date; correct its 'expiresAt'"),
             }
@@ -116,24 +118,24 @@ impl Draft {
     }
 
     /// Prints the lines that the edits have changed.
-    pub(super) fn print_edits(&self) {
+    pub fn print_edits(&self) {
         for line in self.text.lines().filter(|line| !self.saved.lines().any(|old| old == *line)) {
             sayln!("  {}", line.split(" #").next().unwrap_or_default().trim());
         }
     }
 
     /// Fails if the file has changed since it was read.
-    pub(super) fn is_unedited(&self) -> Result<()> {
-        let file = foreign::path(&self.path);
+    pub fn is_unedited(&self) -> Result<()> {
+        let file = sanitize::path(&self.path);
         ensure!(
-            report::read(&self.path)? == self.saved.as_bytes(),
+            input::read(&self.path)? == self.saved.as_bytes(),
             "'{file}' was edited meanwhile; repeat this command"
         );
         Ok(())
     }
 
     /// Writes the edits, and keeps the file's permissions and any symbolic link to it.
-    pub(super) fn save(&mut self) -> Result<()> {
+    pub fn save(&mut self) -> Result<()> {
         self.is_unedited()?;
         let path = self.path.canonicalize()?;
         if self.text != self.saved {
@@ -147,19 +149,19 @@ impl Draft {
 }
 
 /// Refuses a `file` that lacks a change which the cluster has, and shows what it would do.
-pub(super) fn refuse_outdated(file: &Path, manifest: &Manifest, cluster: &Cluster) -> Result<()> {
+pub fn refuse_outdated(file: &Path, manifest: &Manifest, cluster: &Cluster) -> Result<()> {
     let newest = cluster.newest().map(|(_, found)| &found.manifest);
     let Some(newest) = newest.filter(|newest| is_behind(manifest, newest, now())) else { return Ok(()) };
     refuse(file, manifest, newest, &cluster.history(now()))
 }
 
 fn refuse(file: &Path, manifest: &Manifest, newest: &Manifest, history: &History) -> Result<()> {
-    let (file, generation) = (foreign::path(file), newest.generation);
+    let (file, generation) = (sanitize::path(file), newest.generation);
     sayln!("Compared with the manifest in force, '{file}' would do this:");
-    diff::print_effects(&change::effects(newest, manifest));
+    effects::print_effects(&change::effects(newest, manifest));
     sayln!("");
     if let Some(Commit { id, .. }) = origin::source(history, newest) {
-        let id = foreign::line(id);
+        let id = sanitize::line(id);
         sayln!(
             "Generation {generation} comes from commit {id}. Merge that, or in a shallow clone, run 'git fetch --unshallow'."
         );

@@ -1,8 +1,8 @@
 //! Asks git which commit a manifest file comes from. Without git or a repository, there is none.
 
-use crate::manifest::Manifest;
-use crate::manifest::parse::parse;
-use crate::pki::history::Commit;
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::parse::parse;
+use quorate_model::pki::history::Commit;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 

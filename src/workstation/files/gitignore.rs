@@ -1,6 +1,7 @@
 //! Keeps files with private keys out of `git add`.
 
-use crate::durable::{self, DurableError};
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
 use std::io::ErrorKind;
 use std::path::Path;
 

@@ -1,12 +1,12 @@
 //! The common part of verbs that read a manifest: reading the file, and printing findings.
 
-use super::{Exit, colour};
-use crate::foreign;
-use crate::manifest::parse::{MOST_BYTES, Parsed, parse, parse_in_force};
-use crate::out;
-use crate::yaml::finding::{Findings, Look, Weight};
+use crate::files::input;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::warnln;
+use quorate_base::exit::Exit;
+use quorate_base::{colour, out, sanitize, warnln};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::parse::{MOST_BYTES, Parsed, parse, parse_in_force};
+use quorate_model::yaml::finding::{Findings, Look, Weight};
 use serde_json::Value as Json;
 use std::fs::File;
 use std::io::Read;
@@ -35,7 +35,7 @@ pub fn read_at_most(path: &Path, most: u64) -> Result<Vec<u8>> {
 }
 
 /// Reads up to `most` bytes and one more, for a caller that refuses a larger file in its own words.
-pub(super) fn beginning(path: &Path, most: u64) -> Result<Vec<u8>> {
+pub fn beginning(path: &Path, most: u64) -> Result<Vec<u8>> {
     let reader: Box<dyn Read> = if path == Path::new("-") {
         Box::new(std::io::stdin())
     } else {
@@ -62,7 +62,7 @@ pub(super) fn beginning(path: &Path, most: u64) -> Result<Vec<u8>> {
 /// When the file cannot be read. What is wrong with its content is the inner result.
 pub fn manifest(path: &Path) -> Result<(Vec<u8>, Result<Parsed, Findings>)> {
     let bytes = beginning(path, MOST_BYTES as u64)?;
-    let parsed = parse(&foreign::path(path), &bytes);
+    let parsed = parse(&sanitize::path(path), &bytes);
     Ok((bytes, parsed))
 }
 
@@ -71,7 +71,7 @@ pub fn manifest(path: &Path) -> Result<(Vec<u8>, Result<Parsed, Findings>)> {
 /// # Errors
 /// As [`manifest`].
 pub fn in_force(path: &Path) -> Result<Result<Parsed, Findings>> {
-    Ok(parse_in_force(&foreign::path(path), &beginning(path, MOST_BYTES as u64)?))
+    Ok(parse_in_force(&sanitize::path(path), &beginning(path, MOST_BYTES as u64)?))
 }
 
 /// Prints findings to stderr, as a compiler does.
@@ -104,5 +104,16 @@ pub fn exit_of(findings: &Findings) -> Exit {
         Some(Weight::Unsafe) => Exit::Refused,
         Some(Weight::Warning) => Exit::Fine,
         Some(Weight::Invalid) | None => Exit::Invalid,
+    }
+}
+
+/// Reads a valid manifest and its text.
+pub fn valid_manifest(file: &Path) -> Result<(String, Manifest)> {
+    match input::manifest(file)? {
+        (bytes, Ok(parsed)) => Ok((String::from_utf8(bytes)?, parsed.manifest)),
+        (_, Err(findings)) => {
+            input::print(&findings);
+            Err(anyhow!("correct '{}' as shown above", sanitize::path(file))).context(input::exit_of(&findings))
+        }
     }
 }

@@ -1,35 +1,36 @@
 //! Reads the files that `seed` and `apply` deliver, and refuses those that no master would accept.
 
-use super::{Exit, cluster, report};
-use crate::foreign;
-use crate::manifest::parse::{PLACEHOLDER, Parsed, parse};
-use crate::manifest::{Manifest, Master, signature_file};
-use crate::pki::ca_directory::CaDirectory;
-use crate::pki::fit::{self, Unfit};
+use super::input;
+use crate::ca::directory::CaDirectory;
 use crate::remote::cluster::Cluster;
 use crate::remote::requests::InForce;
-use crate::trust::envelope::Envelope;
 use anyhow::{Context, Result, anyhow, ensure};
-use quorate_base::warnln;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, warnln};
+use quorate_model::manifest::parse::{PLACEHOLDER, Parsed, parse};
+use quorate_model::manifest::{Manifest, Master, signature_file};
+use quorate_model::pki::fit;
+use quorate_model::pki::fit::Unfit;
+use quorate_model::trust::envelope::Envelope;
 use std::path::Path;
 
 /// A valid manifest with a signature over its bytes.
 #[derive(Debug)]
-pub(super) struct Signed {
-    pub(super) manifest: Manifest,
-    pub(super) text: String,
-    pub(super) signature: String,
+pub struct Signed {
+    pub manifest: Manifest,
+    pub text: String,
+    pub signature: String,
 }
 
 /// The handling of a bundle that lets etcd run, but lacks something that the manifest asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stale {
+pub enum Stale {
     Refuse,
     Warn,
 }
 
 /// Refuses a draft of `quorate import` that has not been filled in.
-pub(super) fn refuse_placeholders(parsed: &Parsed) -> Result<()> {
+pub fn refuse_placeholders(parsed: &Parsed) -> Result<()> {
     match parsed.advice.list().iter().find(|finding| finding.rule == PLACEHOLDER) {
         Some(found) => Err(anyhow!("{}: {}; {}", found.field, found.what, found.instead)).context(Exit::Invalid),
         None => Ok(()),
@@ -37,34 +38,34 @@ pub(super) fn refuse_placeholders(parsed: &Parsed) -> Result<()> {
 }
 
 /// Prints the warnings about a manifest that is about to be delivered, and refuses placeholders.
-pub(super) fn review(file: &Path, text: &str) -> Result<()> {
-    if let Ok(parsed) = parse(&foreign::path(file), text.as_bytes()) {
+pub fn review(file: &Path, text: &str) -> Result<()> {
+    if let Ok(parsed) = parse(&sanitize::path(file), text.as_bytes()) {
         refuse_placeholders(&parsed)?;
-        report::print(&parsed.remarks());
+        input::print(&parsed.remarks());
     }
     Ok(())
 }
 
 /// Returns the text of the signature file beside `file`; empty if there is none.
-pub(super) fn signature_of(file: &Path) -> Result<String> {
+pub fn signature_of(file: &Path) -> Result<String> {
     let beside = signature_file(file);
-    let signature = if beside.exists() { report::read(&beside)? } else { Vec::new() };
+    let signature = if beside.exists() { input::read(&beside)? } else { Vec::new() };
     Ok(String::from_utf8_lossy(&signature).into_owned())
 }
 
 /// Returns whether one of the signatures is over `text`. Only a master knows whether the signer is trusted.
-pub(super) fn covers(signature: &str, text: &str) -> bool {
+pub fn covers(signature: &str, text: &str) -> bool {
     Envelope::read_all(signature).is_ok_and(|all| all.iter().any(|one| one.covers(text.as_bytes())))
 }
 
 impl Signed {
     /// Reads `file` and the signature beside it.
-    pub(super) fn read(file: &Path) -> Result<Self> {
-        let (text, manifest) = cluster::manifest(file)?;
+    pub fn read(file: &Path) -> Result<Self> {
+        let (text, manifest) = input::valid_manifest(file)?;
         review(file, &text)?;
         let signature = signature_of(file)?;
         if !covers(&signature, &text) {
-            let file = foreign::path(file);
+            let file = sanitize::path(file);
             let unsigned = anyhow!(
                 "'{file}' is not signed as it is now; run 'quorate sign {file} --key KEY', or to check it without a \
                  key, 'quorate apply {file} --dry-run --unsigned'"
@@ -75,7 +76,7 @@ impl Signed {
     }
 
     /// Reads the cluster's manifest and its signatures from a master that has it.
-    pub(super) fn in_force(cluster: &Cluster) -> Result<Self> {
+    pub fn in_force(cluster: &Cluster) -> Result<Self> {
         let (host, InForce { manifest, text }) =
             cluster.newest().context("no master has a manifest of this cluster")?;
         let (name, signature) = (&host.master.name, host.connection.signature()?);
@@ -84,16 +85,16 @@ impl Signed {
     }
 
     /// Returns the node bundle of `master`, if the CA directory has one.
-    pub(super) fn bundle(&self, directory: &Path, master: &Master, stale: Stale) -> Result<Option<String>> {
+    pub fn bundle(&self, directory: &Path, master: &Master, stale: Stale) -> Result<Option<String>> {
         let path = CaDirectory::at(directory).bundle(&master.name);
-        if !path.try_exists().with_context(|| format!("cannot open '{}'", foreign::path(&path)))? {
+        if !path.try_exists().with_context(|| format!("cannot open '{}'", sanitize::path(&path)))? {
             return Ok(None);
         }
-        let bytes = report::read(&path)?;
+        let bytes = input::read(&path)?;
         #[expect(clippy::disallowed_methods, reason = "a face: the bundle has to be valid now")]
         let now = jiff::Timestamp::now();
         if let Err(unfit) = fit::judge(&bytes, &self.manifest, master, now) {
-            let (path, name) = (foreign::path(&path), &master.name);
+            let (path, name) = (sanitize::path(&path), &master.name);
             let remedy = match CaDirectory::at(directory).fingerprint(self.manifest.ca)? == self.manifest.ca {
                 false if self.manifest.ca.is_some() => "name the directory of the pinned CA with --dir",
                 _ => "run 'quorate pki issue'",

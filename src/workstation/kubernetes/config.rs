@@ -1,68 +1,55 @@
 //! The user's file for kubeadm, and the files that its flags name.
 
 use super::masters::{Masters, read};
-use crate::cli::Exit;
-use crate::foreign;
-use crate::kubernetes::Step;
-use crate::kubernetes::change::{self, Files};
-use crate::kubernetes::input::{Input, Remark, Weight};
-use crate::kubernetes::settings::Settings;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::warnln;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, warnln};
+use quorate_model::kubernetes::change::Files;
+use quorate_model::kubernetes::input::{Input, Remark, Weight};
+use quorate_model::kubernetes::settings::Settings;
+use quorate_model::kubernetes::{Step, change, generated};
 use std::path::{Path, PathBuf};
 
-/// The option `--file`.
-#[derive(Debug, Default, clap::Args)]
-pub(super) struct FileArgs {
-    /// Copy this file to each master, to the path that a flag gives for its name, or to PATH; may be repeated
-    #[arg(long, value_name = "FILE[=PATH]")]
-    file: Vec<String>,
-}
-
-impl FileArgs {
-    /// Reads the files, and finds their places in the first of `settings` that names them.
-    pub(super) fn read(&self, settings: &[&Settings]) -> Result<Files> {
-        let mut files = Files::default();
-        for word in &self.file {
-            let (local, path) = match word.split_once("=/") {
-                Some((local, path)) => (Path::new(local), Some(PathBuf::from(format!("/{path}")))),
-                None => (
-                    Path::new(word),
-                    settings.iter().find_map(|it| change::named_path(it, Path::new(word).file_name()?)),
-                ),
-            };
-            let (content, shown) = (text(local)?, foreign::path(local));
-            let unnamed =
-                || format!("no flag names a file called like '{shown}'; write '--file {shown}=/etc/kubernetes/…'");
-            let path = path.with_context(unnamed).context(Exit::Usage)?;
-            change::check_path(&path)?;
-            if files.0.insert(path, content).is_some() {
-                return Err(anyhow!("'{shown}' goes to the same path as another file; remove one"))
-                    .context(Exit::Usage);
+/// Reads the files that `--file` names, and finds their places in the first of `settings` that names them.
+pub(super) fn files(words: &[String], settings: &[&Settings]) -> Result<Files> {
+    let mut files = Files::default();
+    for word in words {
+        let (local, path) = match word.split_once("=/") {
+            Some((local, path)) => (Path::new(local), Some(PathBuf::from(format!("/{path}")))),
+            None => {
+                (Path::new(word), settings.iter().find_map(|it| change::named_path(it, Path::new(word).file_name()?)))
             }
+        };
+        let (content, shown) = (text(local)?, sanitize::path(local));
+        let unnamed =
+            || format!("no flag names a file called like '{shown}'; write '--file {shown}=/etc/kubernetes/…'");
+        let path = path.with_context(unnamed).context(Exit::Usage)?;
+        change::check_path(&path)?;
+        if files.0.insert(path, content).is_some() {
+            return Err(anyhow!("'{shown}' goes to the same path as another file; remove one")).context(Exit::Usage);
         }
-        Ok(files)
     }
+    Ok(files)
 }
 
 fn text(file: &Path) -> Result<String> {
     String::from_utf8(read(file)?)
-        .with_context(|| format!("save '{}' as UTF-8", foreign::path(file)))
+        .with_context(|| format!("save '{}' as UTF-8", sanitize::path(file)))
         .context(Exit::Usage)
 }
 
 /// The last program to check a file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Checker {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Checker {
     /// The installed kubeadm may not know the fields of an upgrade's.
     Quorate,
     Kubeadm,
 }
 
 /// Gives `masters` the settings of `file`, and prints every remark on it.
-pub(super) fn load(masters: &mut Masters, file: Option<&Path>, checker: Checker) -> Result<()> {
+pub fn load(masters: &mut Masters, file: Option<&Path>, checker: Checker) -> Result<()> {
     let Some(file) = file else { return Ok(()) };
-    let (shown, generated) = (foreign::path(file), super::generated(&masters.manifest)?);
+    let (shown, generated) = (sanitize::path(file), generated::settings(&masters.manifest)?);
     let mut input = Input::read(&text(file)?, &masters.manifest, &generated).with_context(|| format!("'{shown}'"))?;
     masters.settings = input.settings.clone();
     let unchecked = if checker == Checker::Kubeadm { validate(masters, &mut input) } else { Ok(()) };

@@ -1,50 +1,18 @@
-//! `quorate kubernetes configure`.
+//! Changes the running control planes, one at a time.
 
-use super::config::{self, Checker, FileArgs};
-use super::masters::{CommonArgs, Masters};
-use crate::cli::Exit;
-use crate::ident::NodeName;
-use crate::kubernetes::change::{self, Change, Difference, Reach};
-use crate::kubernetes::settings::{INIT, KUBELET, PROXY, Settings};
-use crate::kubernetes::{Node, Step, Survey, Work, plan};
-use crate::manifest::host::joined;
+use super::config;
+use super::masters::Masters;
 use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::{sayln, warnln};
-use std::path::PathBuf;
-
-/// Arguments of `quorate kubernetes configure`.
-#[derive(Debug, clap::Args)]
-pub(super) struct ConfigureArgs {
-    /// Your kubeadm settings, with all your flags for the three components [default: the cluster's stored settings]
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    #[command(flatten)]
-    files: FileArgs,
-    /// Go on although edits by hand to the static pods are lost
-    #[arg(long)]
-    overwrite: bool,
-    #[command(flatten)]
-    common: CommonArgs,
-}
-
-pub(super) fn run(args: &ConfigureArgs) -> Result<()> {
-    let mut masters = Masters::open(&args.common)?;
-    config::load(&mut masters, args.config.as_deref(), Checker::Kubeadm)?;
-    for (kind, map) in [(KUBELET, "kubelet-config"), (PROXY, "kube-proxy")] {
-        if masters.settings.0.contains_key(kind) {
-            warnln!(
-                "note: 'configure' does not apply {kind}; to change it, edit the ConfigMap {map} as kubeadm describes"
-            );
-        }
-    }
-    if masters.settings.0.values().any(|document| document.get("nodeRegistration").is_some()) {
-        warnln!("note: 'nodeRegistration' applies only to masters that join later");
-    }
-    configure(&mut masters, Reach::Settings, &args.files, args.overwrite)
-}
+use quorate_model::kubernetes::change::{Change, Difference, Reach};
+use quorate_model::kubernetes::settings::{INIT, Settings};
+use quorate_model::kubernetes::{Node, Step, Survey, Work, change, plan};
+use quorate_model::manifest::host::joined;
 
 /// Compares all masters, and only then changes them, one at a time.
-pub(super) fn configure(masters: &mut Masters, reach: Reach, files: &FileArgs, overwrites: bool) -> Result<()> {
+pub fn configure(masters: &mut Masters, reach: Reach, files: &[String], overwrites: bool) -> Result<()> {
     let surveys = masters.survey()?;
     let members = plan::configure(&surveys)?;
     if reach == Reach::Settings {
@@ -61,7 +29,7 @@ pub(super) fn configure(masters: &mut Masters, reach: Reach, files: &FileArgs, o
     let source = &members[members.len() - 1].name;
     let stored: Settings = masters.ask(source, Step::Settings)?;
     masters.settings = change::wanted(&stored, &given);
-    let change = Change { reach, files: files.read(&[&masters.settings, &stored])?, overwrites };
+    let change = Change { reach, files: config::files(files, &[&masters.settings, &stored])?, overwrites };
     masters.settings.add_files(&change.files);
     let compare = |it: &&'_ Survey| masters.ask::<Difference>(&it.name, Step::Compare(change.clone()));
     let differences = members.iter().map(compare).collect::<Result<Vec<_>>>()?;

@@ -1,23 +1,24 @@
 //! The work on a running Kubernetes that follows from a change of the manifest.
 
-use super::config::FileArgs;
 use super::masters::Masters;
-use super::{classed, configure, retire, up};
-use crate::cli::Exit;
-use crate::ident::NodeName;
-use crate::kubernetes::change::Reach;
-use crate::kubernetes::{Step, Survey, Work, plan};
-use crate::manifest::Manifest;
+use super::{configure, retire, up};
+use crate::exit;
+use crate::kubernetes::classed;
 use crate::remote::ssh::Login;
 use anyhow::Result;
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::sayln;
+use quorate_model::kubernetes::change::Reach;
+use quorate_model::kubernetes::{Step, Survey, Work, plan};
+use quorate_model::manifest::Manifest;
 use std::time::Duration;
 
 /// As long as `quorate kubernetes renew` waits.
 const RESTART_WAIT: Duration = Duration::from_secs(30 * 60);
 
 /// Joins the masters that lack a control plane. It never creates a cluster.
-pub(in crate::cli) fn join(masters: &Masters) -> Result<()> {
+pub fn join(masters: &Masters) -> Result<()> {
     let surveys = masters.survey()?;
     let plan = plan::up(&surveys, false).map_err(|error| classed(error.into()))?;
     if plan.start.is_some() {
@@ -29,15 +30,15 @@ pub(in crate::cli) fn join(masters: &Masters) -> Result<()> {
 }
 
 /// Gives the running control planes the manifest's names and addresses.
-pub(in crate::cli) fn readdress(mut masters: Masters) -> Result<()> {
-    configure::configure(&mut masters, Reach::Addresses, &FileArgs::default(), false).map_err(classed)
+pub fn readdress(mut masters: Masters) -> Result<()> {
+    configure::configure(&mut masters, Reach::Addresses, &[], false).map_err(classed)
 }
 
 /// Restarts these control planes, whose caches describe a lost etcd cluster.
-pub(in crate::cli) fn restart_recovered(masters: &Masters, names: &[NodeName]) -> Result<()> {
+pub fn restart_recovered(masters: &Masters, names: &[NodeName]) -> Result<()> {
     let restart = |name| match masters.ask(name, Step::Restart) {
         // Releases up to 0.5.0 restart only for a renewal.
-        Err(error) if Exit::of(&error) == Exit::Usage => {
+        Err(error) if exit::of(&error) == Exit::Usage => {
             masters.ask(name, Step::Renew).and_then(|()| Ok(masters.to(name)?.settle_restart()?))
         }
         ended => ended.map(|has_restarted: bool| {
@@ -55,7 +56,7 @@ pub(in crate::cli) fn restart_recovered(masters: &Masters, names: &[NodeName]) -
 }
 
 /// Restarts the control planes one at a time, by renewing their certificates.
-pub(in crate::cli) fn restart(manifest: &Manifest, login: &Login) -> Result<()> {
+pub fn restart(manifest: &Manifest, login: &Login) -> Result<()> {
     let masters = Masters::of(manifest, login, RESTART_WAIT, &[]);
     let surveys = masters.survey()?;
     for Survey { name, .. } in plan::order(&surveys, Work::Renew).map_err(|error| classed(error.into()))? {

@@ -1,13 +1,14 @@
 //! Takes former masters out of Kubernetes. A Node is deleted only when its containers have stopped or its host is off.
 
 use super::masters::Masters;
-use crate::cli::Exit;
-use crate::ident::NodeName;
-use crate::kubernetes::{Node, Step, retirement};
-use crate::manifest::{Manifest, Master};
+use crate::exit;
 use crate::remote::{self, progress};
 use anyhow::{Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::{sayln, warnln};
+use quorate_model::kubernetes::{Node, Step, retirement};
+use quorate_model::manifest::{Manifest, Master};
 use std::net::IpAddr;
 
 /// The cluster's Nodes, and the master that has listed them.
@@ -68,7 +69,7 @@ impl<'a> Nodes<'a> {
         };
         sayln!("{name}  remove its node");
         let Err(error) = self.masters.ask::<()>(self.asked, step(node.name.clone())) else { return Ok(true) };
-        match Exit::of(&error) {
+        match exit::of(&error) {
             Exit::Usage => Ok(kept(&format!("the release on {} cannot tell whether it is off", self.asked))),
             Exit::Refused => Ok(kept(&error.root_cause().to_string())),
             exit => {
@@ -109,7 +110,7 @@ impl<'a> Nodes<'a> {
 }
 
 /// Evicts the pods from a master that is about to leave, while its kubelet still has an API server.
-pub(in crate::cli) fn drain(masters: &Masters, host: &Master) -> Result<()> {
+pub fn drain(masters: &Masters, host: &Master) -> Result<()> {
     let name = &host.name;
     let drained = Nodes::list(masters).and_then(|mut nodes| {
         let Some(node) = nodes.find(host, Some(true)) else {
@@ -120,7 +121,7 @@ pub(in crate::cli) fn drain(masters: &Masters, host: &Master) -> Result<()> {
         masters.ask(nodes.asked, Step::Drain(node.name))
     });
     match drained {
-        Err(error) if Exit::of(&error) == Exit::Usage => {
+        Err(error) if exit::of(&error) == Exit::Usage => {
             warnln!("warning: the masters' release cannot drain {name}, so its pods are stopped without eviction");
             Ok(())
         }
@@ -131,7 +132,7 @@ pub(in crate::cli) fn drain(masters: &Masters, host: &Master) -> Result<()> {
 
 /// Stops the containers of a master that has just left, and removes its Node, which a new one of that name would take
 /// over.
-pub(in crate::cli) fn stop(masters: &Masters, host: &Master) -> Result<()> {
+pub fn stop(masters: &Masters, host: &Master) -> Result<()> {
     let mut nodes = Nodes::list(masters)?;
     if let Some(node) = nodes.find(host, Some(true)) {
         return nodes.free(host, &node);
@@ -155,7 +156,7 @@ pub(super) fn free_name(masters: &Masters, name: &NodeName) -> Result<()> {
 }
 
 /// Removes the Nodes of these former masters, and returns those that it leaves because they may run pods.
-pub(in crate::cli) fn remove_nodes(masters: &Masters, former: &[NodeName]) -> Result<Vec<NodeName>> {
+pub fn remove_nodes(masters: &Masters, former: &[NodeName]) -> Result<Vec<NodeName>> {
     let mut nodes = Nodes::list(masters)?;
     let earlier = earlier(masters)?;
     let (mut left, mut outcome) = (Vec::new(), Ok(()));

@@ -1,54 +1,32 @@
-//! `quorate kubernetes up`.
+//! Creates or restores the cluster with kubeadm, and joins the masters that are not part of it.
 
-use super::config::{self, Checker, FileArgs};
-use super::masters::{CommonArgs, Masters, read};
-use crate::cli::Exit;
-use crate::foreign;
-use crate::kubernetes::{Error, Keys, Node, Step, Work, cni, plan};
-use crate::manifest::Manifest;
-use crate::manifest::host::Host;
+use super::config::{self, Checker};
+use super::masters::{Masters, read};
 use anyhow::{Context, Result};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, sayln, warnln};
+use quorate_model::kubernetes::{Error, Keys, Node, Step, Work, cni, generated, plan};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::host::Host;
 use std::path::{Path, PathBuf};
 
-/// Arguments of `quorate kubernetes up`.
-#[derive(Debug, clap::Args)]
-pub(super) struct UpArgs {
-    #[command(flatten)]
-    options: Options,
-    #[command(flatten)]
-    common: CommonArgs,
+/// The options of `quorate kubernetes up`, which has their help.
+#[derive(Debug, Default)]
+pub struct Options<'a> {
+    pub config: Option<&'a Path>,
+    pub files: &'a [String],
+    pub cni: &'a [PathBuf],
+    pub schedulable: Option<bool>,
+    pub keys: Option<&'a Path>,
 }
 
-#[derive(Debug, clap::Args)]
-struct Options {
-    /// Your own kubeadm settings, as for 'kubeadm init --config'; the masters remember them
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    #[command(flatten)]
-    files: FileArgs,
-    /// Your CNI plugin's YAML: apply it, then wait for Ready masters and CoreDNS; may be repeated
-    #[arg(long, value_name = "FILE")]
-    cni: Vec<PathBuf>,
-    /// Let pods run on the masters, with memory reserved for etcd; the masters remember it
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    schedulable: Option<bool>,
-    /// After a restore of etcd: kubernetes-keys.json from 'quorate backup decrypt'
-    #[arg(long, value_name = "FILE")]
-    keys: Option<PathBuf>,
-}
-
-pub(super) fn run(args: &UpArgs) -> Result<()> {
-    set_up(Masters::open(&args.common)?, &args.options)
-}
-
-fn set_up(mut masters: Masters, args: &Options) -> Result<()> {
-    config::load(&mut masters, args.config.as_deref(), Checker::Kubeadm)?;
-    let keys = args.keys.as_deref().map(|file| keys(file, &masters.manifest)).transpose()?;
+pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
+    config::load(&mut masters, args.config, Checker::Kubeadm)?;
+    let keys = args.keys.map(|file| keys(file, &masters.manifest)).transpose()?;
     if let Some(keys) = &keys {
         masters.settings = keys.settings.clone().with(&masters.settings);
     }
-    let files = args.files.read(&[&masters.settings])?;
+    let files = config::files(args.files, &[&masters.settings])?;
     if !files.0.is_empty() {
         masters.settings.add_files(&files);
     }
@@ -96,7 +74,8 @@ fn set_up(mut masters: Masters, args: &Options) -> Result<()> {
         }
     }
     for (file, text) in args.cni.iter().zip(plugin) {
-        masters.change(first, &format!("apply '{}'", foreign::path(file)), || masters.ask(first, Step::Apply(text)))?;
+        masters
+            .change(first, &format!("apply '{}'", sanitize::path(file)), || masters.ask(first, Step::Apply(text)))?;
     }
     if !args.cni.is_empty() {
         masters.change(first, "wait for Ready masters and CoreDNS", || {
@@ -110,21 +89,15 @@ fn set_up(mut masters: Masters, args: &Options) -> Result<()> {
 }
 
 /// Starts Kubernetes on a restored etcd, with the `keys` of its backup.
-pub(in crate::cli) fn restore(masters: Masters, keys: &Path) -> Result<()> {
-    let options = Options {
-        config: None,
-        files: FileArgs::default(),
-        cni: Vec::new(),
-        schedulable: None,
-        keys: Some(keys.into()),
-    };
+pub fn restore(masters: Masters, keys: &Path) -> Result<()> {
+    let options = Options { keys: Some(keys), ..Options::default() };
     let again = || {
         format!(
             "Kubernetes is not restored; run 'quorate kubernetes up --keys {}'",
-            crate::remote::word(&foreign::path(keys))
+            quorate_base::shell::word(&sanitize::path(keys))
         )
     };
-    set_up(masters, &options).map_err(super::classed).with_context(again)
+    set_up(masters, &options).map_err(crate::kubernetes::classed).with_context(again)
 }
 
 pub(super) fn join_all(masters: &Masters, plan: &plan::Up<'_>) -> Result<()> {
@@ -137,14 +110,14 @@ pub(super) fn join_all(masters: &Masters, plan: &plan::Up<'_>) -> Result<()> {
 
 /// Refuses a plugin with another pod range while the cluster's can still be chosen. Later it only warns.
 fn check_ranges(masters: &Masters, plan: &plan::Up<'_>, file: &Path, objects: &str) -> Result<()> {
-    let generated = super::generated(&masters.manifest)?;
+    let generated = generated::settings(&masters.manifest)?;
     let known = match plan.start {
         Some(_) => masters.settings.clone(),
         None => masters.ask(&plan.first.name, Step::Settings)?,
     };
     let pods = known.pod_ranges().or(generated.pod_ranges()).unwrap_or_default();
     let Some(why) = cni::contradiction(objects, pods, &masters.manifest) else { return Ok(()) };
-    let why = format!("pods would have no network with '{}': {why}; correct that file", foreign::path(file));
+    let why = format!("pods would have no network with '{}': {why}; correct that file", sanitize::path(file));
     if plan.start == Some(Work::Init) && !plan.first.etcd_has_cluster {
         return Err(
             Error::Refused(format!("{why}, or set 'spec.networks.pods' and run 'quorate apply --key KEY'")).into()
@@ -156,7 +129,7 @@ fn check_ranges(masters: &Masters, plan: &plan::Up<'_>, file: &Path, objects: &s
 
 /// Reads a file of Kubernetes objects. Only the API server can check them; this catches a failed download early.
 fn objects(file: &Path) -> Result<String> {
-    let (bytes, file) = (read(file)?, foreign::path(file));
+    let (bytes, file) = (read(file)?, sanitize::path(file));
     let text = String::from_utf8(bytes).with_context(|| format!("save '{file}' as UTF-8")).context(Exit::Usage)?;
     let has_objects = text.contains("apiVersion") && !text.trim_start().starts_with('<');
     let advice =
@@ -166,7 +139,7 @@ fn objects(file: &Path) -> Result<String> {
 
 fn keys(file: &Path, manifest: &Manifest) -> Result<Keys> {
     let keys = serde_json::from_slice(&read(file)?).ok().filter(|keys: &Keys| keys.cluster == manifest.cluster_id);
-    let (file, name) = (foreign::path(file), &manifest.name);
+    let (file, name) = (sanitize::path(file), &manifest.name);
     keys.with_context(|| {
         format!("'{file}' does not hold the keys of cluster '{name}'; 'quorate backup decrypt' writes them")
     })

@@ -2,10 +2,10 @@
 //! without waiting for those that hang.
 
 use super::{Deadline, persist};
-use crate::manifest::{Manifest, Master};
 use crate::remote::listing::{self, Listing};
 use crate::remote::ssh::{Connection, Login, together};
 use crate::remote::{HURRIED_LOGIN, Result};
+use quorate_model::manifest::{Manifest, Master};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};

@@ -4,12 +4,12 @@ use super::requests::{InForce, Keys};
 use super::ssh::{Connection, Login};
 use super::status::Summary;
 use super::{Error, Result};
-use crate::ident::{Digest, NodeName};
-use crate::manifest::{Manifest, Master};
-use crate::pki::history::{History, Record};
-use crate::pki::retired::Usage;
-use crate::pki::set::CertificateSet;
 use jiff::Timestamp;
+use quorate_base::ident::{Digest, NodeName};
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::pki::history::{History, Record};
+use quorate_model::pki::retired::Usage;
+use quorate_model::pki::set::CertificateSet;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The masters of a manifest, without those that the user skips.

@@ -84,7 +84,8 @@ impl Connection {
         let _or_at_the_power_off = self.stop_pods();
         let output = self.output_within(Limit::of(LONG * 6), &["sh", "-c", WIPE], &[])?;
         let text = String::from_utf8_lossy(&output);
-        let listed = |key: &str| text.lines().filter_map(|it| it.strip_prefix(key)).map(crate::foreign::line).collect();
+        let listed =
+            |key: &str| text.lines().filter_map(|it| it.strip_prefix(key)).map(quorate_base::sanitize::line).collect();
         let says = |word: &str| text.lines().any(|line| line == word);
         Ok(Wiped {
             is_whole: says("whole"),

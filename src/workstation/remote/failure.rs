@@ -1,6 +1,7 @@
 //! Names the cause and the remedy of a failed login. ssh and sudo tell their causes apart only by text.
 
 use super::ssh::{Connection, Reply, SSH_FAILED, one_line};
+use quorate_base::shell::word;
 
 /// The exit code of a shell that does not find the program.
 const NOT_FOUND: i32 = 127;
@@ -94,12 +95,6 @@ fn ssh(master: &Connection) -> String {
 
 fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
     text.lines().find_map(|line| Some(line.split_once(start)?.1.split_once(end)?.0))
-}
-
-/// Returns `text` as one word of a shell command.
-pub fn word(text: &str) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-".contains(letter);
-    text.chars().flat_map(|letter| (!is_plain(letter)).then_some('\\').into_iter().chain([letter])).collect()
 }
 
 /// Describes a login that ran something else than the command, such as a forced command or `nologin`.

@@ -1,8 +1,8 @@
 //! Finds the cluster's present masters, starting from a manifest file of any age.
 
 use super::ssh::Login;
-use crate::ident::NodeName;
-use crate::manifest::{Manifest, Master};
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::{Manifest, Master};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 

@@ -16,12 +16,9 @@ pub mod ssh;
 pub mod standstill;
 pub mod status;
 
-pub use failure::word;
 pub use shutdown::HURRIED_LOGIN;
 
-use crate::ident::NodeName;
-use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
+use quorate_base::ident::NodeName;
 
 /// The reason why a request has no answer.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -56,26 +53,3 @@ impl Error {
 
 /// A result with this module's error.
 pub type Result<T = ()> = std::result::Result<T, Error>;
-
-/// The input of `quorate receive`. Both sides ignore fields that they do not know.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Delivery {
-    /// The master that the receiving host has to be under this manifest; none for one that the manifest removes.
-    pub master: Option<NodeName>,
-    /// The manifest.
-    pub manifest: String,
-    /// Its signatures.
-    pub signature: String,
-    /// The master's node bundle.
-    pub bundle: Option<String>,
-    /// For a dry run without signatures: the fingerprints of the keys that would sign, as far as they are known.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub signers: Option<Vec<String>>,
-}
-
-/// The output of `quorate receive`.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Receipt {
-    /// The time before the files were dropped, by the master's clock.
-    pub at: Timestamp,
-}

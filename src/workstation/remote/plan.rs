@@ -11,16 +11,16 @@ mod restore;
 pub mod wipe;
 
 use super::cluster::{Cluster, Host};
-use crate::ident::NodeName;
-use crate::manifest::host::joined;
-use crate::manifest::{EtcdPhase, Manifest, Master};
-use crate::pki::history::History;
-use crate::pki::retired::Facts;
-use crate::pki::undone::Undone;
 use folder::Pki;
 use follow::{follow_ups, left_undone};
 use jiff::Timestamp;
 use keys::{Keys, Supplies, Supply, is_unchanged};
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::{EtcdPhase, Manifest, Master};
+use quorate_model::pki::history::History;
+use quorate_model::pki::retired::Facts;
+use quorate_model::pki::undone::Undone;
 use std::fmt;
 
 /// The operator's folder.

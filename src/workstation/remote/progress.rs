@@ -1,8 +1,8 @@
 //! Judges from a master's status document how far it has come with a manifest.
 
 use super::status::Summary;
-use crate::manifest::Manifest;
 use jiff::Timestamp;
+use quorate_model::manifest::Manifest;
 
 /// The progress of one master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,17 +84,17 @@ pub fn runs(status: &Summary, manifest: &Manifest) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::parse::parse;
+    use quorate_model::manifest::parse::parse;
     use serde_json::json;
 
     #[test]
     fn a_failing_probe_does_not_hide_why_a_master_waits() {
-        let manifest = parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        let manifest = parse("", include_bytes!("../../../spec/examples/servers.yaml")).unwrap().manifest;
         let (digest, at) = (manifest.digest, "2026-12-01T00:00:00Z");
         let status = json!({
             "at": at, "phase": "waiting", "manifest": { "digest": digest }, "hostSettings": { "digest": digest },
             "findings": [
-                { "code": crate::code::Code::ProbeFailing, "verdict": "degraded", "what": "the probe fails" },
+                { "code": quorate_base::code::Code::ProbeFailing, "verdict": "degraded", "what": "the probe fails" },
                 { "verdict": "converging", "what": "start etcd", "why": "m1 has not formed a cluster" },
             ],
         });
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_lost_quorum_does_not_hide_why_its_recovery_is_refused() {
-        let manifest = parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        let manifest = parse("", include_bytes!("../../../spec/examples/servers.yaml")).unwrap().manifest;
         let (digest, at) = (manifest.digest, "2026-12-01T00:00:00Z");
         let status = json!({
             "at": at, "phase": "refused", "manifest": { "digest": digest }, "hostSettings": { "digest": digest },
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn only_a_fresh_document_with_this_digest_and_applied_settings_is_converged() {
-        let manifest = parse("", include_bytes!("../../spec/examples/servers.yaml")).unwrap().manifest;
+        let manifest = parse("", include_bytes!("../../../spec/examples/servers.yaml")).unwrap().manifest;
         let (digest, at) = (manifest.digest, "2026-12-01T00:00:00Z");
         for (pointer, value, expected) in [
             ("/phase", "converged", Progress::Converged),

@@ -3,17 +3,18 @@
 
 use super::ssh::{Connection, LONG, Limit, ORDINARY, Reply, SLOW};
 use super::status::Report;
-use super::{Delivery, Error, Receipt, Result};
-use crate::foreign;
-use crate::ident::Digest;
-use crate::kubernetes::{Request, Step, UPLOADED_KUBEADM};
-use crate::manifest::parse::parse_in_force;
-use crate::manifest::{DROPPED_BUNDLE, Manifest};
-use crate::paths::Paths;
-use crate::pki::history::History;
-use crate::pki::ledger::Issued;
-use crate::pki::set::CertificateSet;
+use super::{Error, Result};
 use jiff::Timestamp;
+use quorate_base::ident::Digest;
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
+use quorate_model::kubernetes::{Request, Step, UPLOADED_KUBEADM};
+use quorate_model::manifest::parse::parse_in_force;
+use quorate_model::manifest::{DROPPED_BUNDLE, Manifest};
+use quorate_model::pki::history::History;
+use quorate_model::pki::ledger::Issued;
+use quorate_model::pki::set::CertificateSet;
+use quorate_model::protocol::{Delivery, Receipt};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::io::Read;
@@ -111,7 +112,7 @@ impl Connection {
     /// Returns the status.
     pub fn status(&self) -> Result<Report> {
         let reply = self.run(Limit::of(ORDINARY), &["quorate", "status", "--json"], std::io::empty())?;
-        let Ok(document) = foreign::json::<serde_json::Value>(&reply.output) else {
+        let Ok(document) = sanitize::json::<serde_json::Value>(&reply.output) else {
             return Err(self.failed(1, format!("it has no status: {}", reply.errors)));
         };
         let summary = serde_json::from_value(document.clone()).map_err(|why| self.unreadable(why))?;
@@ -309,21 +310,22 @@ impl Connection {
     }
 
     /// Tests the traffic to the other masters of the manifest `text`.
-    #[cfg(target_os = "linux")]
-    pub fn preflight(&self, text: &str, skip: &[crate::ident::NodeName]) -> Result<Vec<crate::preflight::Problem>> {
+    pub fn preflight(
+        &self,
+        text: &str,
+        skip: &[quorate_base::ident::NodeName],
+    ) -> Result<Vec<quorate_model::protocol::Problem>> {
         let flags: Vec<_> = skip.iter().map(|name| format!("--skip={name}")).collect();
         self.answer_within(Limit::of(SLOW), &command(&["preflight", "--raw", "-"], &flags), text.as_bytes())
     }
 
     /// Returns the progress of the migration.
-    #[cfg(target_os = "linux")]
-    pub fn migration(&self) -> Result<crate::migration::Progress> {
+    pub fn migration(&self) -> Result<quorate_model::protocol::Progress> {
         Ok(self.read_json("/var/lib/quorate-migration/progress.json")?.unwrap_or_default())
     }
 
     /// Migrates as far as the master can without waiting.
-    #[cfg(target_os = "linux")]
-    pub fn migrate(&self, is_back: bool, is_dry_run: bool, consent: &crate::migration::Consent) -> Result {
+    pub fn migrate(&self, is_back: bool, is_dry_run: bool, consent: &quorate_model::protocol::Consent) -> Result {
         let switches = [is_back.then(|| "--back".into()), is_dry_run.then(|| "--dry-run".into())];
         let mut flags: Vec<String> = switches.into_iter().flatten().collect();
         flags.extend(consent.without.iter().map(|name| format!("--without={name}")));
@@ -377,7 +379,7 @@ impl Connection {
         match errors.trim_start_matches("quorate: ") {
             _ if code == 0 => Ok(output),
             cause if cause.contains("unrecognized subcommand") => Err(Error::TooOld(self.name.clone())),
-            "" => Err(self.failed(code, format!("exit code {code} {}", foreign::bytes(&output)))),
+            "" => Err(self.failed(code, format!("exit code {code} {}", sanitize::bytes(&output)))),
             cause => Err(self.failed(code, cause.into())),
         }
     }

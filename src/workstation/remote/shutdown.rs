@@ -2,7 +2,7 @@
 
 use super::ssh::{Connection, Limit};
 use super::{Error, Result};
-use crate::manifest::Manifest;
+use quorate_model::manifest::Manifest;
 use std::time::Duration;
 
 /// The time for a login while the battery drains. It exceeds `ConnectTimeout`, so ssh names a host that is off.

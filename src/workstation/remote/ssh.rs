@@ -4,11 +4,10 @@
 mod exchange;
 
 use super::failure;
-use crate::foreign;
-use crate::ident::NodeName;
-use crate::manifest::Master;
 use exchange::{Aborted, exchange};
-use quorate_base::warnln;
+use quorate_base::ident::NodeName;
+use quorate_base::{sanitize, warnln};
+use quorate_model::manifest::Master;
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Read};
 use std::net::IpAddr;
@@ -208,7 +207,7 @@ fn marked(output: &[u8]) -> Option<&[u8]> {
 }
 
 pub(super) fn one_line(text: &[u8]) -> String {
-    foreign::sentence(&String::from_utf8_lossy(text).split_whitespace().collect::<Vec<_>>().join(" "))
+    sanitize::sentence(&String::from_utf8_lossy(text).split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 #[cfg(test)]

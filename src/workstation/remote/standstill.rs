@@ -4,8 +4,8 @@
 
 use super::progress::runs;
 use super::status::Report;
-use crate::manifest::Manifest;
 use jiff::Timestamp;
+use quorate_model::manifest::Manifest;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ impl Standstill {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::host::tests::edited;
+    use quorate_model::manifest::host::testing::edited;
     use serde_json::json;
 
     #[test]

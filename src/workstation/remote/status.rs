@@ -1,9 +1,9 @@
 //! The part of a master's status document that the workstation decides by. Every field is optional, because the master
 //! may run any release.
 
-use crate::code::Code;
-use crate::ident::Generation;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::ident::Generation;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -109,7 +109,7 @@ pub(super) struct RefusedDrop {
 #[serde(default)]
 pub(super) struct ControlPlane {
     pub unfinished: Vec<String>,
-    pub drift: Option<Vec<crate::kubernetes::state::Drift>>,
+    pub drift: Option<Vec<quorate_model::kubernetes::state::Drift>>,
 }
 
 impl Summary {
@@ -174,7 +174,7 @@ impl Summary {
 
     /// Returns whether all that is left is a pause of its member, which waits for one of these masters, or for an API
     /// server that a later step starts.
-    pub fn restarts_after(&self, masters: &[crate::ident::NodeName], server_follows: bool) -> bool {
+    pub fn restarts_after(&self, masters: &[quorate_base::ident::NodeName], server_follows: bool) -> bool {
         let lacks_server = self.servers.is_some() && (server_follows || !masters.is_empty());
         let is_named = |word: &str| masters.iter().any(|name| name.as_str() == word);
         let waits = |it: &Blocked| match it.code.as_str().and_then(Code::named) {

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Destroys a former master's keys and data, and powers it off. It prints the lines that src/remote/disk.rs reads.
+# Destroys a former master's keys and data, and powers it off. It prints the lines that disk.rs reads.
 # The manifests and the SSH keys go last, so that an interrupted wipe can be repeated.
 set -eu
 state=/var/lib/quorate

@@ -4,9 +4,9 @@
 //! No private key is ever written, shown or kept.
 
 use super::agent::{Agent, AgentError};
-use super::armour;
-use super::envelope::Envelope;
-use crate::foreign;
+use quorate_base::sanitize;
+use quorate_model::trust::armour;
+use quorate_model::trust::envelope::Envelope;
 use ssh_key::public::KeyData;
 use ssh_key::{Algorithm, EcdsaCurve, HashAlg, PrivateKey, PublicKey, SshSig};
 use std::io::{self, Write as _};
@@ -71,7 +71,7 @@ impl Key {
         let text = text.trim_start_matches('\u{feff}').trim();
         let in_agent = |key: &KeyData| held(key).map(|agent| Key::Agent(agent, Box::new(key.clone())));
         if let Ok(public) = PublicKey::from_openssh(text) {
-            if super::keyring::has_second_key(text) {
+            if quorate_model::trust::keyring::has_second_key(text) {
                 return Err(SigningError::Several);
             }
             return in_agent(public.key_data()).map_err(SigningError::Agent);
@@ -140,7 +140,7 @@ fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, Sign
     if !output.status.success() {
         return Err(SigningError::Keygen(output.status.to_string()));
     }
-    written.transpose().map_err(|error| SigningError::Keygen(foreign::line(&error.to_string())))?;
+    written.transpose().map_err(|error| SigningError::Keygen(sanitize::line(&error.to_string())))?;
     let envelopes = Envelope::read_all(&String::from_utf8_lossy(&output.stdout));
     envelopes.ok().and_then(|mut envelopes| envelopes.pop()).ok_or(SigningError::Faulty)
 }
@@ -149,4 +149,24 @@ fn held(key: &KeyData) -> Result<Agent, AgentError> {
     let mut agent = Agent::connect()?;
     agent.holds(key)?;
     Ok(agent)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_model::trust::testing::key;
+    use ssh_key::LineEnding;
+
+    #[test]
+    fn a_private_key_is_read_at_any_line_width() {
+        let private = key(1).to_openssh(LineEnding::LF).unwrap();
+        let base64: String = private.lines().filter(|line| !line.starts_with('-')).collect();
+        for (width, end) in [(64, "\n"), (76, "\r\n"), (100_000, "\n")] {
+            let lines: Vec<&str> =
+                base64.as_bytes().chunks(width).map(|line| std::str::from_utf8(line).unwrap()).collect();
+            let label = "OPENSSH PRIVATE KEY";
+            let text = format!("-----BEGIN {label}-----{end}{}{end}-----END {label}-----{end}", lines.join(end));
+            assert!(matches!(Key::open("key".as_ref(), &text), Ok(Key::File(_))), "{width}");
+        }
+    }
 }

@@ -5,13 +5,13 @@ use crate::harness::master::Master;
 use crate::report::Row;
 use anyhow::{Context as _, ensure};
 use futures_util::future::join_all;
-use quorate::etcd::client::Endpoint;
-use quorate::etcd::marker::round::{Nonce, Round};
-use quorate::etcd::service::material::Material;
-use quorate::etcd::service::{Start, environment, key_files};
-use quorate::etcd::{Places, Role};
-use quorate::ident::NodeName;
-use quorate::pki::bundle::Bundle;
+use quorate_base::ident::NodeName;
+use quorate_etcd::client::Endpoint;
+use quorate_etcd::marker::round::{Nonce, Round};
+use quorate_etcd::service::material::Material;
+use quorate_etcd::service::{Start, environment, key_files};
+use quorate_etcd::{Places, Role};
+use quorate_model::pki::bundle::Bundle;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
@@ -108,7 +108,7 @@ fn by_hand(lab: &Lab, material: &[Material], run: u8) -> anyhow::Result<Vec<Chil
     let mut started = Vec::new();
     for ((master, material), (name, address)) in lab.masters.iter().zip(material).zip(members) {
         let mut files = key_files(&places, material).to_vec();
-        files.push(quorate::etcd::service::revoked::file(&[], &places, material));
+        files.push(quorate_etcd::service::revoked::file(&[], &places, material));
         files.push(environment(&name, address, &places, &Start::New(round.clone()), Vec::new()));
         for file in files {
             put(master, &file.path, &file.content)?;

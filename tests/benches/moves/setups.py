@@ -16,7 +16,7 @@ RELAY = 7443
 
 
 class Quorate:
-    """quorate-vrrpd, configured as src/virtual_router/derive.rs does it for the manifest of `quorate init`."""
+    """quorate-vrrpd, configured as src/master/vip/derive.rs does it for the manifest of `quorate init`."""
 
     address, port, process = VIP, 6443, "vrrpd"
 

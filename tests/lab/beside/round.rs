@@ -2,10 +2,9 @@
 
 use super::fault::Fault;
 use super::keeper::{Keeper, READY_WITHIN, ready};
-use crate::harness::clients;
 use crate::harness::observer::{Observer, Stamp};
-use crate::harness::{Lab, events};
-use quorate::ident::Mac;
+use crate::harness::{Lab, clients, events};
+use quorate_base::ident::Mac;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::thread::sleep;

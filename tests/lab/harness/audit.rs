@@ -1,12 +1,14 @@
 //! At the end of each scenario: what etcd remembers of the masters' deeds, judged, and what the hosts noted of their
 //! decisions, decided again.
 
+use super::Lab;
+use super::master::Master;
 use super::writer::{self, Member};
-use super::{Lab, master::Master};
 use anyhow::{Context as _, ensure};
 use etcd_client::{EventType, WatchOptions};
-use quorate::paths::Paths;
-use quorate::reconcile::recording::{self, Replayed};
+use quorate_base::paths::Paths;
+use quorate_master::reconcile::recording;
+use quorate_master::reconcile::recording::Replayed;
 use quorate_testkit::deeds::{BELOW, Deeds};
 use std::fs;
 use std::io::ErrorKind;

@@ -5,7 +5,7 @@ use super::master::Master;
 use super::network::VIP;
 use super::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::status::Status;
+use quorate_master::status::Status;
 use std::time::Duration;
 
 /// The node's key material, in the words of etcdctl.

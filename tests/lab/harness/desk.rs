@@ -4,9 +4,10 @@
 use super::master::{DropPlace, Master};
 use super::{Lab, must};
 use anyhow::Context as _;
-use quorate::manifest::parse::parse;
-use quorate::pki::ca_directory::{CaDirectory, Signs};
-use quorate::pki::profile::{self, Profile, Purpose};
+use quorate_model::manifest::parse::parse;
+use quorate_model::pki::profile;
+use quorate_model::pki::profile::{Profile, Purpose};
+use quorate_workstation::ca::directory::{CaDirectory, Signs};
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};

@@ -5,7 +5,7 @@
 //! tree carries nothing of quorate; each lab lays an overlay over it and runs `quorate install` on that.
 
 use super::must;
-use quorate::ident::Digest;
+use quorate_base::ident::Digest;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;

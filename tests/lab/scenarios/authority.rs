@@ -4,7 +4,7 @@ use crate::harness::master::DropPlace;
 use crate::harness::writer::Writer;
 use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::pki::bundle::fingerprint;
+use quorate_model::pki::bundle::fingerprint;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

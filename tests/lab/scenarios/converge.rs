@@ -1,11 +1,10 @@
 //! From drop to cluster, and back to it after each loss of power.
 
-use crate::harness::Lab;
 use crate::harness::master::{DropPlace, Master};
 use crate::harness::observer::{Observer, Stamp};
-use crate::harness::wait;
+use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::status::EtcdStatus;
+use quorate_master::status::EtcdStatus;
 use quorate_vrrp::config::Fence;
 use quorate_vrrp::state::State;
 use std::fs::OpenOptions;

@@ -2,11 +2,10 @@
 //!
 //! The timer is set to a day, so only the product can start a run. The times are printed and not asserted.
 
-use crate::harness::Lab;
 use crate::harness::master::Master;
-use crate::harness::wait;
+use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::status::{Asked, EtcdStatus, Health, MemberRole, Status, VrrpRole};
+use quorate_master::status::{Asked, EtcdStatus, Health, MemberRole, Status, VrrpRole};
 use std::fs;
 use std::time::{Duration, Instant};
 

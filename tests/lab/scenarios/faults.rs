@@ -1,11 +1,10 @@
 //! Events that a master at work must withstand, and the ends of a run that is killed.
 
-use crate::harness::Lab;
 use crate::harness::desk::Signer;
 use crate::harness::master::{DropPlace, Master};
-use crate::harness::wait;
+use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::ident::Digest;
+use quorate_base::ident::Digest;
 use std::time::{Duration, Instant};
 
 /// The time that a run lives before it is killed, one after the other: from the first milliseconds (nothing accepted

@@ -6,7 +6,7 @@ use crate::harness::master::Master;
 use crate::harness::network::{Loss, VIP6};
 use crate::harness::{Lab, events, kube, network, wait};
 use anyhow::ensure;
-use quorate::pki::serving::Seen;
+use quorate_model::pki::serving::Seen;
 use std::sync::mpsc;
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
@@ -96,7 +96,8 @@ fn clients_verify_what_it_shows_them(lab: &Lab) -> anyhow::Result<()> {
     for master in &lab.masters {
         // Written by a run that began when it was up.
         master.must("systemctl", &["start", "quorate-reconcile.service"])?;
-        let status: quorate::status::Status = serde_json::from_str(&master.must("quorate", &["status", "--json"])?)?;
+        let status: quorate_master::status::Status =
+            serde_json::from_str(&master.must("quorate", &["status", "--json"])?)?;
         let api = status.api.ok_or_else(|| anyhow::anyhow!("{}: status names no API server", master.name))?;
         let good = matches!(&api.shown, Seen::Certificate { lacks, foreign: false, .. } if lacks.is_empty());
         ensure!(good && api.signed_here, "{}: {api:?}", master.name);

@@ -2,12 +2,11 @@
 //! and it does no harm all the same.
 
 use super::turn::{SOON, everybody_may_go, nothing_holds_back};
-use crate::harness::Lab;
 use crate::harness::observer::{Observer, Stamp};
-use crate::harness::wait;
 use crate::harness::writer::Writer;
+use crate::harness::{Lab, wait};
 use anyhow::ensure;
-use quorate::turn::shutdown::ANSWERS_WITHIN_S;
+use quorate_model::reboot_lock::shutdown::ANSWERS_WITHIN_S;
 use std::thread::sleep;
 use std::time::Duration;
 

@@ -3,13 +3,12 @@
 //!
 //! The test reads nothing but the status, and nothing helps it: what it shows is what the timer's runs wrote.
 
-use crate::harness::Lab;
 use crate::harness::desk::Signer;
 use crate::harness::master::{DropPlace, Master};
 use crate::harness::record::record;
-use crate::harness::wait;
+use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::message::Message;
+use quorate_base::message::Message;
 use std::process::Stdio;
 use std::time::Duration;
 

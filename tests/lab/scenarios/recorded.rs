@@ -1,14 +1,13 @@
 //! The cases of `tests/status` whose names begin with `lab-`: one cluster from well to worst, and each state as a host
 //! of it shows it.
 
-use crate::harness::Lab;
 use crate::harness::desk::Signer;
 use crate::harness::master::{DropPlace, Master};
 use crate::harness::network::Cable;
 use crate::harness::record::record;
-use crate::harness::wait;
+use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::status::{EtcdStatus, Health, Status};
+use quorate_master::status::{EtcdStatus, Health, Status};
 use std::time::Duration;
 
 /// For a run that was started, on a busy machine.

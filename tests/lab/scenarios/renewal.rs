@@ -5,7 +5,7 @@ use crate::harness::network::CLIENT;
 use crate::harness::writer::Writer;
 use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::status::{Certificate, Status};
+use quorate_master::status::{Certificate, Status};
 use std::fs::{self, File};
 use std::net::TcpStream;
 use std::path::Path;

@@ -1,10 +1,9 @@
 //! A master's key that was stolen: the next generation names its certificate.
 
-use crate::harness::Lab;
 use crate::harness::master::DropPlace;
-use crate::harness::wait;
+use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::etcd::service::material::Material;
+use quorate_etcd::service::material::Material;
 use std::process::Output;
 use std::time::Duration;
 

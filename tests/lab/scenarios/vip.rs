@@ -1,13 +1,12 @@
 //! The VIP against its neighbours on the host: a killed daemon, and network services that think they know every
 //! address.
 
-use crate::harness::Lab;
 use crate::harness::master::{Fittings, Master};
 use crate::harness::network::VIP;
 use crate::harness::observer::{Observer, Stamp};
-use crate::harness::wait;
+use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate::ident::Mac;
+use quorate_base::ident::Mac;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -236,7 +235,7 @@ pub fn a_further_router_moves_by_its_own_probe_and_a_taken_address_is_named(lab:
     let router = "  routers:\n    - vip: { addresses: [10.20.0.80, 10.20.0.81], interface: eth0 }\n      \
                   vrrp: { routerId: ID, advertiseInterval: 100ms }\n      health: [{ tcp: \"127.0.0.1:8080\" }]\n  etcd:";
     let text = std::fs::read(lab.desk.manifest())?;
-    let own = quorate::manifest::parse::parse("", &text).map_err(|it| anyhow::anyhow!("{it}"))?;
+    let own = quorate_model::manifest::parse::parse("", &text).map_err(|it| anyhow::anyhow!("{it}"))?;
     let router = router.replace("ID", &(own.manifest.vrrp.router_id.octet() % 255 + 1).to_string());
     lab.desk.revise(&[("generation: 1 ", "generation: 2 "), ("  etcd:", &router)])?;
     bridge("add")?;

@@ -1,7 +1,7 @@
 //! The steps of one master, below a folder and with stand-ins for kubectl and kubeadm.
 
 use crate::site::Site;
-use quorate::manifest::parse::parse;
+use quorate_model::manifest::parse::parse;
 use serde_json::{Value, json};
 use std::fs;
 

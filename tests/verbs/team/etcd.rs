@@ -1,6 +1,6 @@
 //! A model of etcd's membership: who has a quorum, and what a recovery changes.
 
-use quorate::manifest::{EtcdPhase, Manifest};
+use quorate_model::manifest::{EtcdPhase, Manifest};
 use std::collections::BTreeSet;
 
 pub struct Etcd {

@@ -3,15 +3,16 @@
 
 use super::etcd::Etcd;
 use crate::site::Site;
-use quorate::manifest::Manifest;
-use quorate::manifest::intake::{Mode, intake};
-use quorate::manifest::parse::parse;
-use quorate::paths::Paths;
-use quorate::pki::bundle::fingerprint;
-use quorate::pki::ledger::Issued;
-use quorate::pki::set::CertificateSet;
-use quorate::pki::{self, Desired, Met};
-use quorate::trust::clock::Clock;
+use quorate_base::paths::Paths;
+use quorate_master::intake::{Mode, intake};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::parse::parse;
+use quorate_model::pki;
+use quorate_model::pki::bundle::fingerprint;
+use quorate_model::pki::ledger::Issued;
+use quorate_model::pki::set::CertificateSet;
+use quorate_model::pki::{Desired, Met};
+use quorate_model::trust::clock::Clock;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -116,7 +117,7 @@ impl Masters {
         CertificateSet::read(&text, &name.parse().unwrap())
     }
 
-    pub fn trusts(&self, name: &str, ca: Option<quorate::ident::Digest>) -> bool {
+    pub fn trusts(&self, name: &str, ca: Option<quorate_base::ident::Digest>) -> bool {
         let authorities = pem::parse_many(self.read(name, pki::CA)).unwrap();
         authorities.iter().any(|block| fingerprint(&pem::encode(block)).ok() == ca)
     }
@@ -177,7 +178,7 @@ impl Masters {
 
     /// Runs one plan, and returns whether it was empty.
     fn install(&self, name: &str, desired: &Desired) -> bool {
-        let mut seen = pki::host::observe(&self.paths(name), jiff::Timestamp::now());
+        let mut seen = quorate_master::pki::observe(&self.paths(name), jiff::Timestamp::now());
         if let Some(shown) = pki::succession::question(desired, &seen) {
             for other in desired.others.iter().filter(|it| self.trusts(it.as_str(), fingerprint(shown.ca()).ok())) {
                 let shows = self.installed(other.as_str()).unwrap().ca.fingerprint();
@@ -185,7 +186,7 @@ impl Masters {
             }
         }
         let plan = pki::plan::plan(desired, &seen);
-        plan.steps.iter().for_each(|step| pki::host::execute(&self.paths(name), &step.action).unwrap());
+        plan.steps.iter().for_each(|step| quorate_master::pki::execute(&self.paths(name), &step.action).unwrap());
         plan.is_empty()
     }
 }

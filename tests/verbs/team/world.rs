@@ -2,9 +2,9 @@
 
 use super::masters::Masters;
 use crate::site::Site;
-use quorate::ident::Digest;
-use quorate::manifest::{EtcdPhase, Manifest};
-use quorate::pki::ledger::Issued;
+use quorate_base::ident::Digest;
+use quorate_model::manifest::{EtcdPhase, Manifest};
+use quorate_model::pki::ledger::Issued;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const FOLDERS: [&str; 3] = ["a", "b", "c"];

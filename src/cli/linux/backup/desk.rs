@@ -1,22 +1,22 @@
 //! `quorate backup list`, `fetch`, `verify`, `decrypt` and `rehearse`: the workstation's part, which needs no cluster.
 
-use crate::backup::context::{self, Context as BackupContext};
-use crate::backup::scratch::{Scratch, Tools};
-use crate::backup::sealed::{self, Key};
-use crate::backup::store::Store;
-use crate::backup::store::bucket::Access;
-use crate::backup::{Record, kubernetes, newest_proven};
-use crate::cli::status::now;
-use crate::cli::{Exit, report};
-use crate::durable;
-use crate::etcd::recovery::dropped;
-use crate::etcd::recovery::snapshot::{Checked, Written};
-use crate::ident::ClusterId;
-use crate::manifest::{self, Manifest};
-use crate::out;
-use crate::paths::Paths;
 use anyhow::{Context, Result, anyhow, bail};
-use quorate_base::sayln;
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::ident::ClusterId;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, out, sayln};
+use quorate_etcd::recovery::dropped;
+use quorate_etcd::recovery::snapshot::{Checked, Written};
+use quorate_master::backup::context::Context as BackupContext;
+use quorate_master::backup::scratch::{Scratch, Tools};
+use quorate_master::backup::sealed::Key;
+use quorate_master::backup::store::Store;
+use quorate_master::backup::store::bucket::Access;
+use quorate_master::backup::{Record, context, kubernetes, newest_proven, sealed};
+use quorate_model::manifest;
+use quorate_model::manifest::Manifest;
+use quorate_workstation::files::input;
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -95,7 +95,7 @@ fn open(args: &StoreArgs) -> Result<Store> {
     if args.store.is_dir() {
         return in_directory(&args.store, args.cluster.as_deref());
     }
-    let parsed = report::in_force(&args.store)?;
+    let parsed = input::in_force(&args.store)?;
     let Ok(Manifest { cluster_id, backup, .. }) = parsed.map(|parsed| parsed.manifest) else {
         let path = args.store.display();
         bail!(anyhow!("'{path}' is not a valid manifest; 'quorate check {path}' says why").context(Exit::Usage));
@@ -243,10 +243,10 @@ fn whole(file: &Path, record: &Record) -> Result<()> {
 /// Returns the record beside an encrypted file; none where there is none.
 fn record_of(file: &Path) -> Result<Option<Record>> {
     let path = file.with_extension("json");
-    match crate::limited::read(&path, MOST_RECORD_BYTES) {
+    match quorate_base::limited::read(&path, MOST_RECORD_BYTES) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error).with_context(|| format!("cannot read '{}'", path.display())).context(Exit::Failed),
-        Ok(bytes) => crate::record::read(&bytes)
+        Ok(bytes) => quorate_base::record::read(&bytes)
             .with_context(|| format!("'{}' is not a backup record", path.display()))
             .context(Exit::Refused),
     }
@@ -271,7 +271,7 @@ struct Label<'a> {
 fn context_of(file: &Path, record: &Record, key: &Key) -> Option<BackupContext> {
     record.context?;
     let path = file.with_extension(context::EXTENSION);
-    let opened = crate::limited::read(&path, context::MOST_BYTES as u64).and_then(|it| context::open(&it, key));
+    let opened = quorate_base::limited::read(&path, context::MOST_BYTES as u64).and_then(|it| context::open(&it, key));
     let warn = |error: &io::Error| {
         quorate_base::warnln!(
             "warning: cannot read the manifest and the revocations in '{}': {error}; copy that file from the store",
@@ -370,7 +370,8 @@ fn write_decrypted(args: &DecryptArgs, record: Option<&Record>) -> Result<(Writt
         .with_context(|| format!("cannot write '{}'", path.display()))
         .context(Exit::Failed)?;
     if args.into.canonicalize()?.ancestors().any(|folder| folder.join(".git").exists()) {
-        crate::gitignore::add(&args.into, &[dropped::DATABASE, kubernetes::FILE]).context(Exit::Failed)?;
+        quorate_workstation::files::gitignore::add(&args.into, &[dropped::DATABASE, kubernetes::FILE])
+            .context(Exit::Failed)?;
     }
     if let Some(keys) = &keys {
         durable::replace(&args.into.join(kubernetes::FILE), keys, 0o600, None).context(Exit::Failed)?;
@@ -385,7 +386,7 @@ fn write_decrypted(args: &DecryptArgs, record: Option<&Record>) -> Result<(Writt
 pub(in crate::cli) fn unpack(source: &Path, identity: &Path, parent: &Path) -> Result<PathBuf> {
     let folder = parent.join("restore");
     fs::create_dir_all(&folder).map_err(durable::failed("create", &folder)).context(Exit::Failed)?;
-    crate::gitignore::add(&folder, &["*"]).context(Exit::Failed)?;
+    quorate_workstation::files::gitignore::add(&folder, &["*"]).context(Exit::Failed)?;
     let (file, record) = if source.extension().is_some_and(|it| it == "age") {
         let missing = || format!("'{}' is missing; copy it from the store", source.with_extension("json").display());
         (source.to_owned(), record_of(source)?.with_context(missing).context(Exit::Usage)?)
@@ -416,7 +417,7 @@ pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
     }
     sayln!("'{}': {} bytes, sha256 {}", path.display(), written.bytes, written.digest);
     sayln!("it holds every secret of the cluster: remove it when the cluster is back");
-    let file = crate::remote::word(&path.to_string_lossy());
+    let file = quorate_base::shell::word(&path.to_string_lossy());
     match record {
         Some(_) => sayln!("to restore it, run 'quorate recover --backup {file}', which writes this into the manifest:"),
         None => sayln!("to restore it, raise 'generation', set 'issuedAt' to now, and write this into the manifest:"),

@@ -1,17 +1,16 @@
 //! `quorate backup take`: what quorate-backup.service runs.
 
-use crate::backup::CLEANUP_REMEDY;
-use crate::backup::store::Store;
-use crate::backup::take::{Looked, Taker};
-use crate::cli::Exit;
-use crate::cli::on::{On, no_input};
-use crate::manifest::identity;
-use crate::manifest::intake::in_force_or_first;
-use crate::out;
-use crate::paths::Paths;
-use crate::reconcile::observe;
+use crate::cli::linux::on::{On, no_input};
 use anyhow::{Context, Result};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sayln};
+use quorate_master::backup::CLEANUP_REMEDY;
+use quorate_master::backup::store::Store;
+use quorate_master::backup::take::{Looked, Taker};
+use quorate_master::intake::in_force_or_first;
+use quorate_master::reconcile::observe;
+use quorate_model::manifest::identity;
 use serde_json::json;
 use std::path::Path;
 
@@ -62,7 +61,7 @@ pub(super) fn newest(root: &Path) -> Result<Exit> {
     let backup = manifest.backup.as_ref().context("the manifest in force has no 'backup'")?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     let store = Store::on_host(&paths, &backup.to, &manifest.cluster_id).context(Exit::Failed)?;
-    out::json(&runtime.block_on(store.newest(crate::clock::now())).context(Exit::Failed)?);
+    out::json(&runtime.block_on(store.newest(quorate_base::clock::now())).context(Exit::Failed)?);
     Ok(Exit::Fine)
 }
 

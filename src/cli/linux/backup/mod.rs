@@ -4,11 +4,11 @@ mod desk;
 mod host;
 mod tools;
 
-pub(super) use desk::unpack;
+pub(in crate::cli) use desk::unpack;
 
-use super::Exit;
 use anyhow::Result;
 use clap::Subcommand;
+use quorate_base::exit::Exit;
 use std::path::PathBuf;
 
 /// Arguments of `quorate backup`.

@@ -1,9 +1,9 @@
 //! Finds the etcd and etcdutl for a rehearsal on the workstation.
 
-use crate::backup::scratch::Tools;
-use crate::foreign;
-use crate::paths::Paths;
 use anyhow::{Context, Result};
+use quorate_base::paths::Paths;
+use quorate_base::sanitize;
+use quorate_master::backup::scratch::Tools;
 use std::env;
 use std::path::{Path, PathBuf, absolute};
 
@@ -26,7 +26,7 @@ fn find_in(package: &Path, path: &[PathBuf], etcd: Option<&Path>, etcdutl: Optio
             format!(
                 "cannot find '{}'; install a quorate-etcd package, or name the programs of etcd 3.5 or later with --etcd \
                  and --etcdutl",
-                foreign::path(program)
+                sanitize::path(program)
             )
         })
     };

@@ -1,20 +1,19 @@
 //! `quorate etcd archive` and `reset`: the remedies for data that cannot be used and a bootstrap that cannot finish.
 
-use crate::cli::{Exit, status};
-use crate::downtime::member::STOPS_WITHIN;
-use crate::etcd::driver::{Account, Driver};
-use crate::etcd::marker::{Held, store};
-use crate::etcd::plan::reset;
-use crate::etcd::{Desired, Observed};
-use crate::lock;
-use crate::manifest::intake::in_force;
-use crate::paths::Paths;
-use crate::reconcile::observe;
-use crate::systemd::bus::Bus;
-use crate::systemd::{Unit, UnitAction, Verb};
-use crate::{durable, out};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{clock, durable, out, sayln};
+use quorate_etcd::driver::{Account, Driver};
+use quorate_etcd::marker::{Held, store};
+use quorate_etcd::plan::reset;
+use quorate_etcd::{Desired, Observed};
+use quorate_master::downtime::member::STOPS_WITHIN;
+use quorate_master::intake::in_force;
+use quorate_master::reconcile::observe;
+use quorate_system::run_lock;
+use quorate_system::systemd::bus::Bus;
+use quorate_system::systemd::{Unit, UnitAction, Verb};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -40,7 +39,7 @@ pub(super) async fn run(paths: &Paths, args: &ArchiveArgs, scope: Scope, json: b
         return Err(anyhow!("only the running system's data can be archived, with '--yes'")).context(Exit::Usage);
     }
     let bus = Bus::connect().await.context(Exit::Failed)?;
-    let _lock = lock::take_over(paths, Duration::from_secs(60)).await.context(Exit::Waiting)?;
+    let _lock = run_lock::take_over(paths, Duration::from_secs(60)).await.context(Exit::Waiting)?;
     let desired = desired(paths).await.context(Exit::Refused)?;
     let driver = Driver::new(paths.clone(), Account::Own);
     let seen = driver.observe(&desired, bus.state(Unit::Etcd).await).await;
@@ -69,7 +68,7 @@ async fn desired(paths: &Paths) -> Result<Desired> {
 
 /// Moves the data before the marker, so that running the command again finishes an interrupted one.
 fn archive(paths: &Paths, driver: &Driver, desired: &Desired, seen: &Observed, scope: Scope) -> Result<PathBuf> {
-    let name = status::now().strftime("%Y%m%dT%H%M%SZ").to_string();
+    let name = clock::now().strftime("%Y%m%dT%H%M%SZ").to_string();
     if seen.places.data.exists() {
         driver.archive(&name)?;
     }

@@ -1,10 +1,9 @@
 //! `quorate etcd disable-auth`: turns off etcd's own authentication, which shuts quorate out.
 
-use crate::cli::Exit;
-use crate::etcd::survey::inspect::Inspector;
-use crate::out;
 use anyhow::{Context, Result};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::{out, sayln};
+use quorate_etcd::survey::inspect::Inspector;
 use std::io::{self, IsTerminal};
 use zeroize::Zeroizing;
 

@@ -1,11 +1,10 @@
 //! `quorate etcd disarm`: ends the CORRUPT alarm, at which all of etcd refuses everything.
 
-use crate::cli::Exit;
-use crate::etcd::cluster::alarm;
-use crate::etcd::survey::inspect::{Inspector, Look};
-use crate::out;
 use anyhow::{Context, Result};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::{out, sayln};
+use quorate_etcd::cluster::alarm;
+use quorate_etcd::survey::inspect::{Inspector, Look};
 use serde_json::json;
 
 /// Arguments of `quorate etcd disarm`.

@@ -1,8 +1,8 @@
 //! `quorate etcd lock-memory`, the program of quorate-etcd-memory.service.
 
-use crate::cli::Exit;
-use crate::etcd::local::resident::Resident;
 use anyhow::{Context, Result};
+use quorate_base::exit::Exit;
+use quorate_etcd::local::resident::Resident;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;

@@ -9,18 +9,17 @@ mod move_data;
 mod position;
 mod upkeep;
 
-use super::Exit;
-use crate::etcd::care::room::prefixes;
-use crate::etcd::care::space::largest;
-use crate::etcd::cluster::Condition;
-use crate::etcd::cluster::compare::Comparison;
-use crate::etcd::survey::inspect::{Found, Inspector, Look};
-use crate::etcd::{LocalStatus, Role};
-use crate::out;
-use crate::paths::Paths;
 use anyhow::{Context, Result};
 use clap::Subcommand;
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sayln};
+use quorate_etcd::cluster::Condition;
+use quorate_etcd::cluster::compare::Comparison;
+use quorate_etcd::survey::inspect::{Found, Inspector, Look};
+use quorate_etcd::upkeep::room::prefixes;
+use quorate_etcd::upkeep::space::largest;
+use quorate_etcd::{LocalStatus, Role};
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
 

@@ -1,19 +1,19 @@
 //! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`, or back.
 
-use crate::cli::turn::{classed, exit_of, in_words};
-use crate::cli::{Exit, duration};
-use crate::delivery::here;
-use crate::downtime::{Asked, member};
-use crate::etcd::local::location::Move;
-use crate::etcd::local::storage;
-use crate::lock;
-use crate::out;
-use crate::paths::Paths;
-use crate::reconcile::observe;
-use crate::systemd::bus::Bus;
-use crate::turn::Owner;
+use crate::cli::duration;
+use crate::cli::linux::turn::{classed, exit_of, in_words};
 use anyhow::{Context, Result, anyhow};
-use quorate_base::{sayln, warnln};
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sayln, warnln};
+use quorate_etcd::local::location::Move;
+use quorate_etcd::local::storage;
+use quorate_master::downtime::{Asked, member};
+use quorate_master::reconcile::observe;
+use quorate_master::update::here;
+use quorate_model::reboot_lock::Owner;
+use quorate_system::run_lock;
+use quorate_system::systemd::bus::Bus;
 use std::path::Path;
 use std::time::Duration;
 
@@ -60,12 +60,12 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
         ));
     }
     let checked = Move::check(paths, to).map_err(refused)?;
-    if !crate::etcd::marker::store::path(paths).exists() {
-        return Err(refused(format!("quorate did not put this data there; {}", crate::etcd::plan::MIGRATE)));
+    if !quorate_etcd::marker::store::path(paths).exists() {
+        return Err(refused(format!("quorate did not put this data there; {}", quorate_etcd::plan::MIGRATE)));
     }
     let bus = Bus::connect().await.context(Exit::Failed)?;
     let (_lock, absence) = if args.force {
-        (lock::take_over(paths, args.wait).await.context(Exit::Waiting)?, None)
+        (run_lock::take_over(paths, args.wait).await.context(Exit::Waiting)?, None)
     } else {
         let absence = observe::absence(paths).await.map_err(classed)?;
         let mut tell = |what: &str| warnln!("{what}");

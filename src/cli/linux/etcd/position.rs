@@ -1,13 +1,13 @@
 //! `quorate etcd position`: tells `quorate recover` what this master's member has, also without a quorum.
 
-use crate::cli::Exit;
-use crate::etcd::Role;
-use crate::etcd::client::network::Network;
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::observe::read_material;
-use crate::out;
-use crate::paths::Paths;
-use crate::remote::recovery::Position;
+use quorate_base::exit::Exit;
+use quorate_base::out;
+use quorate_base::paths::Paths;
+use quorate_etcd::Role;
+use quorate_etcd::client::network::Network;
+use quorate_etcd::cluster::PeerSeen;
+use quorate_etcd::observe::read_material;
+use quorate_workstation::remote::recovery::Position;
 
 /// Prints the position, or null if no member answers here.
 pub(super) async fn run(paths: &Paths) -> Exit {

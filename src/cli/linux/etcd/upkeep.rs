@@ -1,17 +1,16 @@
 //! `quorate etcd get`, `defrag`, `raise-quota` and `snapshot`.
 
 use super::mib;
-use crate::cli::Exit;
-use crate::cli::turn::classed;
-use crate::etcd::care::defragment;
-use crate::etcd::recovery::snapshot;
-use crate::etcd::survey::inspect::Inspector;
-use crate::out;
-use crate::paths::Paths;
-use crate::reconcile::observe;
-use crate::systemd::bus::Bus;
+use crate::cli::linux::turn::classed;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sayln};
+use quorate_etcd::recovery::snapshot;
+use quorate_etcd::survey::inspect::Inspector;
+use quorate_etcd::upkeep::defragment;
+use quorate_master::reconcile::observe;
+use quorate_system::systemd::bus::Bus;
 use serde_json::json;
 use std::path::PathBuf;
 

@@ -1,15 +1,17 @@
 //! `quorate migrate --finish`: writes, signs and applies the generation that ends a migration.
 
 use super::{MigrateArgs, progress};
-use crate::cli::apply::Change;
-use crate::cli::draft::Draft;
-use crate::cli::{Exit, next, preflight};
-use crate::foreign;
-use crate::manifest::host::joined;
-use crate::manifest::next::without_migration;
-use crate::migration::Stage;
+use crate::cli::linux::preflight;
+use crate::cli::next;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::sayln;
+use quorate_base::exit::Exit;
+use quorate_base::{sanitize, sayln};
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::next::without_migration;
+use quorate_model::protocol::Stage;
+use quorate_workstation::apply::Change;
+use quorate_workstation::exit;
+use quorate_workstation::files::draft::Draft;
 use std::time::Duration;
 
 /// Finishes the migration. Run again after an interruption, it delivers the same generation.
@@ -18,7 +20,7 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
         return Err(anyhow!("{name}: {progress}; run this command without '--finish' and '--key' first"))
             .context(Exit::Refused);
     }
-    let (mut draft, file) = (Draft::read(&args.manifest)?, foreign::path(&args.manifest));
+    let (mut draft, file) = (Draft::read(&args.manifest)?, sanitize::path(&args.manifest));
     if draft.manifest.migration.is_some() {
         // From here on, masters that do not hear each other would both hold the VIP.
         preflight::on_all(&args.manifest, &args.without, &args.login)?;
@@ -36,7 +38,7 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
     // No member restarts beside a lost one, so the masters converge only after its replacement.
     let wait = if args.without.is_empty() { args.wait } else { Duration::ZERO };
     match Change::confirmed(args.manifest.clone(), args.login.login(), args.without.clone(), wait).make(Some(key)) {
-        Err(error) if Exit::of(&error) == Exit::Waiting && !args.without.is_empty() => {
+        Err(error) if exit::of(&error) == Exit::Waiting && !args.without.is_empty() => {
             sayln!(
                 "Now replace {} ('quorate help recovery'). etcd trusts the old CA until then.",
                 joined(&args.without, " and ")

@@ -4,9 +4,10 @@
 #![allow(clippy::disallowed_methods)]
 
 use super::*;
-use crate::network::Carrier;
-use crate::reconcile::apply::converge;
-use crate::reconcile::sim::{self, Death, SimHost};
+use quorate_master::reconcile::apply::converge;
+use quorate_master::reconcile::sim;
+use quorate_master::reconcile::sim::{Death, SimHost};
+use quorate_master::vip::link::Carrier;
 use std::cell::RefCell;
 use std::path::Path;
 use std::rc::Rc;

@@ -1,19 +1,19 @@
 //! The parts of `quorate turn` that units run: handing over at a shutdown, holding one back, and a FleetLock request.
 
-use super::{Exit, classed, status};
-use crate::downtime::fleetlock;
-use crate::downtime::inhibitor::{HoldBackError, hold_back};
-use crate::downtime::system::System as _;
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::reconcile::follow::follow;
-use crate::reconcile::observe;
-use crate::systemd::bus::Bus;
-use crate::turn::fleetlock::Answer;
-use crate::turn::shutdown::Inhibitor;
+use super::{Exit, classed};
 use anyhow::{Context, Result};
 use futures_util::StreamExt as _;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
 use quorate_base::sayln;
+use quorate_master::downtime::fleetlock;
+use quorate_master::downtime::inhibitor::{HoldBackError, hold_back};
+use quorate_master::downtime::system::System as _;
+use quorate_master::reconcile::follow::follow;
+use quorate_master::reconcile::observe;
+use quorate_model::reboot_lock::fleetlock::Answer;
+use quorate_model::reboot_lock::shutdown::Inhibitor;
+use quorate_system::systemd::bus::Bus;
 use std::os::fd::AsFd;
 use tokio::net::TcpStream;
 
@@ -77,7 +77,7 @@ pub(super) async fn serve(paths: &Paths) -> Result<Exit> {
     let served = fleetlock::serve(stream, async |ask, client| {
         let answer = match Bus::connect().await {
             Ok(bus) => {
-                let account = status::read(&paths.status()).ok();
+                let account = quorate_master::status::document::read(&paths.status()).ok();
                 fleetlock::answer(observe::absence(paths).await, &bus, account.as_ref(), ask, &client).await
             }
             Err(error) => Answer::no(503, "not_asked", chain(&error)),

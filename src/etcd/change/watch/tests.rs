@@ -1,6 +1,6 @@
 use super::*;
-use crate::etcd::peer_url;
-use crate::ident::Generation;
+use crate::peer_url;
+use quorate_base::ident::Generation;
 use std::net::{IpAddr, Ipv4Addr};
 
 fn address(number: u8) -> IpAddr {
@@ -17,7 +17,7 @@ fn desired() -> Desired {
         address: address(1),
         members: [1, 2, 3].map(|number| (name(number), address(number))).into(),
         generation: Generation(2),
-        ..crate::etcd::plan::tests::desired()
+        ..crate::plan::tests::desired()
     }
 }
 
@@ -30,7 +30,7 @@ fn listed(number: u8, role: Role) -> Listed {
 fn view() -> View {
     let members = [(1, Role::Voter), (2, Role::Voter), (3, Role::Learner), (9, Role::Voter)];
     let members = members.map(|(number, role)| listed(number, role));
-    View { cluster: 1, ..crate::etcd::plan::tests::view(members).unwrap() }
+    View { cluster: 1, ..crate::plan::tests::view(members).unwrap() }
 }
 
 /// The second of a look, and what the learner m3 has applied, if it answers.

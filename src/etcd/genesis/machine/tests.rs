@@ -1,5 +1,5 @@
 use super::*;
-use crate::etcd::marker::formers::Formers;
+use crate::marker::formers::Formers;
 use proptest::prelude::*;
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -13,7 +13,7 @@ fn desired(me: usize, masters: &[usize]) -> Desired {
         me: name(me),
         address: address(me),
         members: masters.iter().map(|number| (name(*number), address(*number))).collect(),
-        ..crate::etcd::plan::tests::desired()
+        ..crate::plan::tests::desired()
     }
 }
 

@@ -3,18 +3,18 @@
 
 use super::seal::Secret;
 use super::{Mark, Seen};
-use crate::durable::{self, DurableError};
-use crate::etcd::local::boot::boot_s;
-use crate::etcd::local::storage;
-use crate::etcd::local::wal::tail::{Log, read};
-use crate::etcd::local::wal::{MOST_SEGMENT_BYTES, MOST_SEGMENTS, segment};
-use crate::etcd::{EtcdError, LocalStatus};
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::tpm::Count;
-use crate::tpm::counter::{self, CounterError};
-use crate::untrusted::Place;
-use quorate_base::warning;
+use crate::local::boot::boot_s;
+use crate::local::storage;
+use crate::local::wal::tail::{Log, read};
+use crate::local::wal::{MOST_SEGMENT_BYTES, MOST_SEGMENTS, segment};
+use crate::{EtcdError, LocalStatus};
+use quorate_base::durable::DurableError;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::untrusted::Place;
+use quorate_base::{durable, warning};
+use quorate_system::tpm::counter::CounterError;
+use quorate_system::tpm::{Count, counter};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
@@ -54,7 +54,7 @@ pub fn look(paths: &Paths) -> Seen {
 
 fn noted(paths: &Paths) -> Result<Option<Noted>, String> {
     let path = path(paths);
-    match std::fs::read(&path).and_then(|bytes| Ok(crate::record::read(&bytes)?)) {
+    match std::fs::read(&path).and_then(|bytes| Ok(quorate_base::record::read(&bytes)?)) {
         Ok(noted) => Ok(Some(noted)),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("'{}' cannot be read: {error}", path.display())),

@@ -14,8 +14,8 @@ pub mod mark;
 pub mod seal;
 
 use super::wal::tail::Log;
-use crate::etcd::LocalStatus;
-use crate::tpm::Count;
+use crate::LocalStatus;
+use quorate_system::tpm::Count;
 use seal::Sealed;
 use serde::{Deserialize, Serialize};
 
@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn a_disk_is_as_old_as_the_count_of_the_machines_tpm_that_is_noted_on_it() {
-        let count = |counter: &[u8], count| Some(Count { counter: crate::ident::Digest::of(counter), count });
+        let count = |counter: &[u8], count| Some(Count { counter: quorate_base::ident::Digest::of(counter), count });
         let table = [
             ("no TPM", None, None, false),
             ("it has never counted for this disk", None, count(b"ours", 7), false),

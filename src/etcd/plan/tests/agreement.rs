@@ -2,11 +2,11 @@
 //! the workstation accepts, and a refused change works in the ways that its refusal names.
 
 use super::*;
-use crate::etcd::RecoverySeen;
-use crate::etcd::marker::{Begun, Stage};
-use crate::manifest::earlier::Earlier;
-use crate::manifest::{Identity, Manifest, Master, Recovery, succession};
-use crate::quorum::quorum;
+use crate::RecoverySeen;
+use crate::marker::{Begun, Stage};
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::manifest::{Identity, Manifest, Master, Recovery, succession};
+use quorate_model::quorum::quorum;
 use quorate_testkit::chance::Chance;
 
 /// A machine that is switched on.
@@ -38,7 +38,8 @@ fn blank(is: &Master) -> Host {
 
 impl Site {
     fn new(seed: u64, masters: u8) -> Self {
-        let example = crate::manifest::parse::parse("", include_bytes!("../../../../spec/examples/three-masters.yaml"));
+        let example =
+            quorate_model::manifest::parse::parse("", include_bytes!("../../../../spec/examples/three-masters.yaml"));
         let manifest = Manifest {
             voters: (1..=masters).map(master).collect(),
             etcd: sealed(ETCD).phase,
@@ -161,11 +162,8 @@ impl Site {
             }
             Action::Recovery(RecoveryStep::Record { etcd, member, begun }) => {
                 host.held = Held::Marker(Marker::Formed { cluster, etcd, member });
-                self.etcd.recovered = Some(crate::etcd::cluster::Recovered {
-                    nonce: begun.nonce,
-                    by: Some(me),
-                    given_up: vec![begun.lost],
-                });
+                self.etcd.recovered =
+                    Some(crate::cluster::Recovered { nonce: begun.nonce, by: Some(me), given_up: vec![begun.lost] });
             }
             other => panic!("unexpected step: {other}"),
         }

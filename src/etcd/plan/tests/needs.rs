@@ -1,14 +1,14 @@
 //! A fact that [`needs`] does not ask for never changes what is decided: what a row uses, the driver has asked.
 
 use super::*;
-use crate::etcd::RecoverySeen;
-use crate::etcd::cluster::compare::Comparison;
-use crate::etcd::local::wal::damage::Damage;
-use crate::etcd::local::wal::tail::Log;
-use crate::etcd::marker::{Begun, Stage};
-use crate::etcd::plan::needs;
-use crate::etcd::plan::replaced::{NOTE, PANICKED};
-use crate::manifest::Recovery;
+use crate::RecoverySeen;
+use crate::cluster::compare::Comparison;
+use crate::local::wal::damage::Damage;
+use crate::local::wal::tail::Log;
+use crate::marker::{Begun, Stage};
+use crate::plan::needs;
+use crate::plan::replaced::{NOTE, PANICKED};
+use quorate_model::manifest::Recovery;
 
 fn phases() -> Vec<Desired> {
     let recovery = |from| {

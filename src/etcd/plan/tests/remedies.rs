@@ -1,9 +1,9 @@
 //! Refusals whose remedy is a command, and the states in which that command acts.
 
 use super::*;
-use crate::etcd::local::highwater::seal::Secret;
-use crate::etcd::local::wal::tail::Log;
-use crate::etcd::recovery::begin::is_newest;
+use crate::local::highwater::seal::Secret;
+use crate::local::wal::tail::Log;
+use crate::recovery::begin::is_newest;
 
 /// Returns a stopped master with the data of `member` of `cluster`, beside a quorum.
 fn stopped(held: Held, cluster: u64, member: u64) -> Observed {

@@ -1,12 +1,12 @@
 //! Rows of a damaged log, a full disk, a stuck learner, and versions with known faults.
 
 use super::*;
-use crate::etcd::cluster::compare::Comparison;
-use crate::etcd::local::highwater::seal::Secret;
-use crate::etcd::local::wal::damage::Damage;
-use crate::etcd::local::wal::tail::Log;
-use crate::etcd::plan::replaced::{NOTE, PANICKED};
-use crate::etcd::service::step::Programs;
+use crate::cluster::compare::Comparison;
+use crate::local::highwater::seal::Secret;
+use crate::local::wal::damage::Damage;
+use crate::local::wal::tail::Log;
+use crate::plan::replaced::{NOTE, PANICKED};
+use crate::service::step::Programs;
 
 #[test]
 fn fault_19_a_damaged_log_is_replaced_by_its_own_master_with_the_others_quorum_and_kept_otherwise() {
@@ -48,7 +48,7 @@ fn data_from_which_etcd_panics_again_is_given_up_where_the_others_can_do_without
     let first = seen(Some(PANICKED), all());
     assert_eq!(outline(&desired(), &first), "note env start", "another leader may remember less");
     let noted = |seen: Observed, last: u64| {
-        let digest = crate::ident::Digest::of(format!("{last}\n").as_bytes());
+        let digest = quorate_base::ident::Digest::of(format!("{last}\n").as_bytes());
         let note = (seen.places.run.join(NOTE), ObservedFile::Present { digest, mode: 0o644 });
         Observed { files: [note].into(), ..seen }
     };

@@ -1,14 +1,14 @@
 //! Continues or ends a recovery that this master has begun, from the stage in its marker. Pure.
 
 use super::{SUPERSEDED, Turn, one, only, refuted, stop};
-use crate::code::Code;
-use crate::etcd::action::aside::{Ended, put_aside};
-use crate::etcd::cluster::View;
-use crate::etcd::marker::{Begun, Marker, Stage};
-use crate::etcd::recovery::{RECOVER, live};
-use crate::etcd::{Action, DataDirectory, Desired, Local, Observed, RecoveryStep as Step};
-use crate::manifest::{EtcdPhase, Recovery};
-use crate::plan::Plan;
+use crate::action::aside::{Ended, put_aside};
+use crate::cluster::View;
+use crate::marker::{Begun, Marker, Stage};
+use crate::recovery::{RECOVER, live};
+use crate::{Action, DataDirectory, Desired, Local, Observed, RecoveryStep as Step};
+use quorate_base::code::Code;
+use quorate_base::plan::Plan;
+use quorate_model::manifest::{EtcdPhase, Recovery};
 
 const INSTEAD: &str = "the manifest cancels the recovery that began here";
 

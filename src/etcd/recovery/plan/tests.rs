@@ -1,17 +1,17 @@
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::cluster::{PeerSeen, Recovered, View};
-use crate::etcd::marker::round::Nonce;
-use crate::etcd::marker::{Begun, Held, Marker, Stage};
-use crate::etcd::plan::plan;
-use crate::etcd::plan::tests::{
+use crate::cluster::list::Listed;
+use crate::cluster::{PeerSeen, Recovered, View};
+use crate::marker::round::Nonce;
+use crate::marker::{Begun, Held, Marker, Stage};
+use crate::plan::plan;
+use crate::plan::tests::{
     ETCD, answers, committed, desired, executed, formed, fresh, healthy, joining, name, outline, prepared, removed,
     sealed, unstarted, view, voter,
 };
-use crate::etcd::{DataDirectory, Desired, Local, Observed, RecoverySeen, Role};
-use crate::ident::Generation;
-use crate::manifest::earlier::Earlier;
-use crate::manifest::{EtcdPhase, Recovery};
-use crate::systemd::UnitState;
+use crate::{DataDirectory, Desired, Local, Observed, RecoverySeen, Role};
+use quorate_base::ident::Generation;
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::manifest::{EtcdPhase, Recovery};
+use quorate_system::systemd::UnitState;
 use std::collections::BTreeMap;
 
 mod backup;
@@ -27,7 +27,7 @@ fn at(text: &str) -> jiff::Timestamp {
 
 /// Returns what a directive that names `from` asks of m3.
 fn directive(from: u8, snapshot: bool) -> Desired {
-    let snapshot = snapshot.then(|| crate::ident::Digest::of(b"snapshot"));
+    let snapshot = snapshot.then(|| quorate_base::ident::Digest::of(b"snapshot"));
     let expires_at = at("2026-11-23T06:00:00Z");
     let order =
         Recovery { lost: ETCD, from: name(from), snapshot, backup: None, instead_of: None, discards: None, expires_at };
@@ -109,7 +109,7 @@ fn the_named_master_affirms_the_loss_then_sets_aside_restores_starts_and_records
     assert_eq!(outline(&order, &with(&aside, DataDirectory::HasWal, UnitState::Inactive)), "start");
     let Local::Answers(status) = answers(Role::Voter) else { panic!() };
     let runs = |cluster| Observed {
-        local: Local::Answers(crate::etcd::LocalStatus { cluster, ..status.clone() }),
+        local: Local::Answers(crate::LocalStatus { cluster, ..status.clone() }),
         view: view([voter(3)]).map(|view| View { cluster, ..view }),
         ..with(&aside, DataDirectory::HasWal, UnitState::Active)
     };
@@ -271,8 +271,8 @@ fn instead(from: u8, of: u8) -> Desired {
 
 /// Returns a log whose data is the member 3 of `cluster`, etcd stopped.
 fn stopped_with(held: Held, cluster: u64) -> Observed {
-    let log = crate::etcd::local::wal::tail::Log { cluster, member: 3, term: 2, commit: 9, last: 9 };
-    let past = crate::etcd::local::highwater::Seen { log: Some(log), ..Default::default() };
+    let log = crate::local::wal::tail::Log { cluster, member: 3, term: 2, commit: 9, last: 9 };
+    let past = crate::local::highwater::Seen { log: Some(log), ..Default::default() };
     Observed { held, past, unit: UnitState::Inactive, ..no_port(survivor()) }
 }
 
@@ -283,7 +283,7 @@ fn runs_alone(held: Held, cluster: u64, by: u8) -> Observed {
     Observed {
         held,
         unit: UnitState::Active,
-        local: Local::Answers(crate::etcd::LocalStatus { cluster, ..status }),
+        local: Local::Answers(crate::LocalStatus { cluster, ..status }),
         view: view([voter(3)]).map(|view| View { cluster, recovered, ..view }),
         ..survivor()
     }
@@ -294,7 +294,7 @@ fn a_restored_backup_with_the_record_of_an_earlier_recovery_is_kept() {
     let mut seen = runs_alone(begun(Stage::Aside), NEW, 2);
     seen.view.as_mut().unwrap().recovered = other_recovery().unwrap().recovered;
     let steps = plan(&directive(3, false), &seen).steps;
-    assert!(matches!(steps[0].action, crate::etcd::Action::Recovery(crate::etcd::RecoveryStep::Record { .. })));
+    assert!(matches!(steps[0].action, crate::Action::Recovery(crate::RecoveryStep::Record { .. })));
 }
 
 /// The exploration's case: generation 2 recovered from m3, generation 3 recovers the same lost cluster from m2.

@@ -1,6 +1,6 @@
 //! The reasons for which an S3 server refuses a request.
 
-use crate::foreign;
+use quorate_base::sanitize;
 use serde::Deserialize;
 
 #[derive(Debug, Default, Deserialize)]
@@ -32,7 +32,7 @@ pub fn refusal(status: u16, body: &[u8]) -> Refusal {
     let Complaint { code, message } = quick_xml::de::from_reader(body).unwrap_or_default();
     let said = match code.as_str() {
         "" => format!("status {status}"),
-        _ => foreign::line(&format!("{code}: {message}")),
+        _ => sanitize::line(&format!("{code}: {message}")),
     };
     // Servers other than Amazon's have codes of their own for a full disk and a quota.
     let full = ["QuotaExceeded", "StorageFull", "InsufficientStorage", "InsufficientCapacity"];

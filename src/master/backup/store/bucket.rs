@@ -4,16 +4,17 @@ use super::credentials;
 use super::fault::{BucketError, Fault};
 use super::transport::{ANSWERS_WITHIN, Transport};
 use crate::backup::paced::Paced;
-use crate::durable;
-use crate::https::{Client, Redirects, trust};
-use crate::manifest::Bucket as Place;
-use crate::manifest::source::{self, Origin};
-use crate::paths::Paths;
+use crate::intake::source;
+use crate::intake::source::Origin;
 use jiff::Timestamp;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
 use object_store::multipart::MultipartStore as _;
 use object_store::path::Path as Object;
 use object_store::{BackoffConfig, ObjectStore as _, ObjectStoreExt as _, RetryConfig};
+use quorate_base::durable;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::Bucket as Place;
+use quorate_system::https::{Client, Redirects, trust};
 use std::error::Error;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -64,7 +65,7 @@ impl Access {
     /// It cannot be read, or there is no CA.
     pub fn of_file(paths: &Paths, place: &Place, file: &Path) -> Result<Self, BucketError> {
         let failed = |why: String| BucketError { store: place.to_string(), fault: Fault::Key(why) };
-        let text = crate::limited::read(file, credentials::MOST_BYTES)
+        let text = quorate_base::limited::read(file, credentials::MOST_BYTES)
             .map_err(|error| failed(format!("'{}' cannot be read: {error}", file.display())))?;
         let named = |variable| std::env::var(variable).ok().filter(|name| !name.is_empty());
         let profile = named("AWS_PROFILE").or_else(|| named("AWS_DEFAULT_PROFILE"));

@@ -1,10 +1,9 @@
 //! A directory as a store of backups: another file system than those of this host, mounted by whoever runs it.
 
-use crate::durable;
-use crate::ident::NodeName;
-use crate::journal::chain;
-use crate::paths::Paths;
-use crate::untrusted;
+use quorate_base::ident::NodeName;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_base::{durable, untrusted};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};

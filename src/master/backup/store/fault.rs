@@ -1,13 +1,12 @@
 //! The reasons why a bucket does not take or give a backup, and what an administrator does about each.
 
-use crate::foreign;
 use jiff::Timestamp;
+use quorate_base::sanitize;
 use std::error::Error;
-use std::fmt;
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 /// The reason why a bucket does not take or give a backup.
 #[derive(Debug)]
@@ -104,7 +103,7 @@ impl Fault {
     }
 
     pub(super) fn other(error: impl fmt::Display) -> Self {
-        Fault::Other(foreign::line(&error.to_string()))
+        Fault::Other(sanitize::line(&error.to_string()))
     }
 }
 

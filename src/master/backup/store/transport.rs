@@ -1,11 +1,10 @@
-//! Sends the requests of object_store through [`crate::https`], and tells it which failures to retry.
+//! Sends the requests of object_store through [`quorate_system::https`], and tells it which failures to retry.
 //!
 //! Requests are signed here, after `Content-MD5` is added. Object Lock needs a checksum, and several S3 servers refuse
 //! the `x-amz-checksum` headers that object_store would send.
 
 use super::answer::{self, Refusal};
 use super::fault::Fault;
-use crate::https::{self, Client, FetchError};
 use base64ct::{Base64, Encoding as _};
 use http_body_util::BodyExt as _;
 use jiff::Timestamp;
@@ -14,6 +13,8 @@ use object_store::aws::{AwsAuthorizer, AwsCredential};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use quorate_system::https;
+use quorate_system::https::{Client, FetchError};
 use reqwest::header::{self, HeaderMap};
 use reqwest::{Method, RequestBuilder};
 use std::sync::Arc;

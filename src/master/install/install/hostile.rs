@@ -2,7 +2,7 @@
 //! the tree. One test for each act.
 
 use super::*;
-use crate::image::layout;
+use crate::install::layout;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use tempfile::TempDir;

@@ -2,7 +2,7 @@
 //! ones.
 
 use super::*;
-use crate::image::elf::tests::header;
+use crate::install::elf::tests::header;
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 

@@ -2,13 +2,13 @@
 
 use super::held::{self, Held};
 use super::{InstallError, Tree};
-use crate::foreign;
-use crate::image::elf::{self, Machine};
-use crate::image::needs::{self, Needs, Program, Stock};
-use crate::image::{Payload, TreeKind, layout, server};
+use crate::install::elf::Machine;
+use crate::install::needs::{Needs, Program, Stock};
+use crate::install::{Payload, TreeKind, elf, layout, needs, server};
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::sys::stat::{SFlag, fstat};
+use quorate_base::sanitize;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -32,8 +32,8 @@ impl Tree {
         match needs::machine(&stock) {
             Some((told_by, theirs)) if theirs != own.to_string() => Err(InstallError::Architecture {
                 own: own.to_string(),
-                theirs: foreign::line(&theirs),
-                told_by: format!("/{}", foreign::path(&told_by)),
+                theirs: sanitize::line(&theirs),
+                told_by: format!("/{}", sanitize::path(&told_by)),
             }),
             _ => Ok(needs::judge(&stock, own)),
         }

@@ -1,7 +1,7 @@
 //! Trees of a few files in a temporary directory stand for images.
 
 use super::*;
-use crate::image::layout;
+use crate::install::layout;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 

@@ -6,10 +6,10 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
 use std::process::Command;
 
-const SYSUSERS: &str = include_str!("../../../units/sysusers.conf");
-const TMPFILES: &str = include_str!("../../../units/tmpfiles.conf");
-const ETCD_UNIT: &str = include_str!("../../../units/quorate-etcd.service");
-const VRRPD_UNIT: &str = include_str!("../../../units/quorate-vrrpd.service");
+const SYSUSERS: &str = include_str!("../../../../units/sysusers.conf");
+const TMPFILES: &str = include_str!("../../../../units/tmpfiles.conf");
+const ETCD_UNIT: &str = include_str!("../../../../units/quorate-etcd.service");
+const VRRPD_UNIT: &str = include_str!("../../../../units/quorate-vrrpd.service");
 
 /// Returns name and number of every user that the image makes.
 fn users() -> Vec<(String, u32)> {

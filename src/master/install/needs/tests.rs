@@ -1,5 +1,5 @@
 use super::*;
-use crate::image::elf::tests::header;
+use crate::install::elf::tests::header;
 
 fn machine_number(number: u16) -> Machine {
     Machine::of(&header(2, 1, 3, number)).unwrap()

@@ -5,11 +5,11 @@
 //! generations at 3; version 3 brings a new key.
 
 use super::{Host, generation};
-use crate::durable::killed;
-use crate::ident::Digest;
-use crate::manifest::intake::{Mode, intake};
-use crate::trust::tests::{at, key, line, sign};
-use crate::trust::{MANIFEST_NAMESPACE, TRUST_NAMESPACE, host};
+use crate::intake::{Mode, intake, trust_files};
+use quorate_base::durable::killed;
+use quorate_base::ident::Digest;
+use quorate_model::trust::testing::{at, key, line, sign};
+use quorate_model::trust::{MANIFEST_NAMESPACE, TRUST_NAMESPACE};
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -100,7 +100,7 @@ struct Standing {
 fn standing(host: &Host) -> Standing {
     let intake = host.run(Mode::DryRun);
     let manifest = intake.in_force.as_ref().map(|in_force| in_force.manifest.get());
-    let trust = host::roots(&host.paths()).unwrap().current.version;
+    let trust = trust_files::roots(&host.paths()).unwrap().current.version;
     Standing { in_force: manifest.map(|manifest| (manifest.generation.0, manifest.digest)), trust }
 }
 

@@ -1,12 +1,12 @@
 use super::super::Mode;
 use super::super::tests::{Host, generation, in_force};
 use super::*;
-use crate::ident::{Digest, Generation};
-use crate::manifest::parse::parse;
-use crate::trust::rollback::HighWater;
-use crate::trust::store::Stored;
-use crate::trust::tests::{key, line, sign};
-use crate::trust::{MANIFEST_NAMESPACE, TRUST_NAMESPACE};
+use crate::intake::store::Stored;
+use quorate_base::ident::{Digest, Generation};
+use quorate_model::manifest::parse::parse;
+use quorate_model::trust::rollback::HighWater;
+use quorate_model::trust::testing::{key, line, sign};
+use quorate_model::trust::{MANIFEST_NAMESPACE, TRUST_NAMESPACE};
 
 /// Stores a generation without judging it, as a version with other rules would.
 fn store(host: &Host, number: u64, text: &str) {
@@ -41,7 +41,7 @@ fn a_rule_refuses_new_input_and_leaves_a_stored_manifest_in_force() {
         assert!(parse("m", text.as_bytes()).is_err(), "{text}");
         let host = Host::new();
         store(&host, 10, &text);
-        host.write(&host.paths().markers().join(crate::manifest::succession::MARKER), "{}");
+        host.write(&host.paths().markers().join(quorate_model::manifest::succession::MARKER), "{}");
         host.drop(&generation(11).replace("address: 10.20.0.1", "address: 10.20.0.2"));
         let intake = host.run(Mode::Store);
         assert_eq!(in_force(&intake), Some(10), "{:?}", intake.refused);
@@ -61,7 +61,10 @@ fn harmless_forms_are_accepted_as_new_input() {
     ] {
         let (read, meant) = (parse("m", text.as_bytes()).unwrap(), parse("m", clean.as_bytes()).unwrap());
         assert_eq!(read.warnings.list().len(), meant.warnings.list().len(), "{text}");
-        assert_eq!(crate::manifest::Manifest { digest: meant.manifest.digest, ..read.manifest }, meant.manifest);
+        assert_eq!(
+            quorate_model::manifest::Manifest { digest: meant.manifest.digest, ..read.manifest },
+            meant.manifest
+        );
     }
 }
 
@@ -73,12 +76,12 @@ fn a_stored_trust_file_opens_and_the_next_one_replaces_it() {
         let host = Host::new();
         store(&host, 1, &generation(1));
         let (text, signature) = trust(2, head, options);
-        host::keep_root(&host.paths(), 2, text.as_bytes(), &signature).unwrap();
+        crate::intake::trust_files::keep_root(&host.paths(), 2, text.as_bytes(), &signature).unwrap();
         host.drop(&generation(2));
         assert_eq!(in_force(&host.run(Mode::Store)), Some(meanwhile), "{text}");
         drop_trust(&host, 3);
         assert_eq!(in_force(&host.run(Mode::Store)), Some(2), "{text}");
-        assert_eq!(host::roots(&host.paths()).unwrap().current.version, 3);
+        assert_eq!(crate::intake::trust_files::roots(&host.paths()).unwrap().current.version, 3);
     }
 }
 
@@ -117,5 +120,5 @@ fn an_image_on_trial_stores_nothing_until_it_is_blessed() {
     assert_eq!((in_force(&waiting), host.state()), (Some(1), before));
     std::fs::rename(kernel("bareos_2+2-1.efi"), kernel("bareos_2.efi")).unwrap();
     assert_eq!(in_force(&host.run(Mode::Store)), Some(2));
-    assert_eq!(host::roots(&host.paths()).unwrap().current.version, 2);
+    assert_eq!(crate::intake::trust_files::roots(&host.paths()).unwrap().current.version, 2);
 }

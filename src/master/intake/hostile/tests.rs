@@ -1,10 +1,10 @@
 //! Whatever is not signed may lie anywhere and must change nothing; and what kills a run must lose nothing.
 
 use super::*;
-use crate::durable::killed;
-use crate::manifest::source::collected::{Collection, Slot};
-use crate::trust::MANIFEST_NAMESPACE;
-use crate::trust::tests::{at, key, line, sign};
+use crate::intake::source::collected::{Collection, Slot};
+use quorate_base::durable::killed;
+use quorate_model::trust::MANIFEST_NAMESPACE;
+use quorate_model::trust::testing::{at, key, line, sign};
 use std::fs;
 use std::path::PathBuf;
 
@@ -226,10 +226,14 @@ fn a_rotation_that_is_killed_at_any_call_is_finished_by_the_next_run() {
         host.write(&path, &text);
         host.write(&path.with_extension("yaml.sig"), &signature);
         let died = killed::after(calls, || drop(intake(&host.paths(), at("2026-11-22T21:00:00Z"), Mode::Store)));
-        let version = host::roots(&host.paths()).map(|roots| roots.current.version);
+        let version = crate::intake::trust_files::roots(&host.paths()).map(|roots| roots.current.version);
         assert!(matches!(version, Ok(1 | 2)), "killed at call {calls}: {version:?}");
         assert_eq!(in_force(&host.run(Mode::Store)), Some(1));
-        assert_eq!(host::roots(&host.paths()).unwrap().current.version, 2, "killed at call {calls}");
+        assert_eq!(
+            crate::intake::trust_files::roots(&host.paths()).unwrap().current.version,
+            2,
+            "killed at call {calls}"
+        );
         if !died {
             break;
         }

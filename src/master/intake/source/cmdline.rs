@@ -2,7 +2,7 @@
 //!
 //! The command line is as little trusted as any carrier. It names where something lies; the signature counts.
 
-use crate::ident::Digest;
+use quorate_base::ident::Digest;
 use std::path::PathBuf;
 
 /// `quorate.manifest=`

@@ -6,18 +6,18 @@
 
 use super::cmdline::{self, CommandLineError, Location};
 use super::collected::{Collection, Kept, Lack, Slot, look};
-use super::fetch;
 use super::pair::{self, PairError};
 use super::volume::{self, VolumeError, Wanted};
-use super::{DROPPED_MANIFEST, DROPPED_TRUST};
-use crate::durable::DurableError;
-use crate::https::trust::AuthorityError;
-use crate::https::{self, FetchError};
-use crate::journal::chain;
-use crate::manifest::{DROPPED_BUNDLE, MOST_BUNDLE_BYTES, parse};
-use crate::paths::Paths;
-use crate::trust::clock::Clock;
-use crate::trust::envelope;
+use super::{DROPPED_MANIFEST, DROPPED_TRUST, fetch};
+use quorate_base::durable::DurableError;
+use quorate_base::journal::chain;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::{DROPPED_BUNDLE, MOST_BUNDLE_BYTES, parse};
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::envelope;
+use quorate_system::https;
+use quorate_system::https::FetchError;
+use quorate_system::https::trust::AuthorityError;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
@@ -114,7 +114,7 @@ fn note_cloud_init(paths: &Paths, place: &Path) -> Result<(), DurableError> {
         return Ok(());
     }
     let note = format!("ignored unsigned cloud-init files ({}); use spec.host", found.join(", "));
-    crate::durable::replace(&paths.ignored_seed_files(), note.as_bytes(), 0o644, None)
+    quorate_base::durable::replace(&paths.ignored_seed_files(), note.as_bytes(), 0o644, None)
 }
 
 /// Returns the next volume, where it is, and that in words. Those to which udev gives our labels come first: a foreign
@@ -251,7 +251,7 @@ async fn bring(location: &Location, paths: &Paths, clock: Clock) -> Result<Files
             for Wanted { name, most } in WANTED {
                 let place = match name {
                     DROPPED_MANIFEST => manifest.clone(),
-                    SIGNATURE => crate::manifest::signature_file(&manifest),
+                    SIGNATURE => quorate_model::manifest::signature_file(&manifest),
                     _ => manifest.with_file_name(name),
                 };
                 let most = u64::try_from(most).unwrap_or(u64::MAX);

@@ -5,10 +5,11 @@
 //! came with it are never apart. It stays until the next boot, also when the carrier goes away. What could not be
 //! copied leaves a complaint beside it, for reconcile to report.
 
-use crate::durable::{self, DurableError};
-use crate::ident::NodeName;
-use crate::paths::Paths;
 use nix::fcntl::{Flock, FlockArg, RenameFlags, renameat2};
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
+use quorate_base::ident::NodeName;
+use quorate_base::paths::Paths;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};

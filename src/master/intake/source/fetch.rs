@@ -4,12 +4,12 @@
 //! between from reading it or from withholding a newer generation unnoticed.
 
 use super::cmdline::Authority;
-use crate::https::trust::{self, AuthorityError};
-use crate::https::{Client, FetchError, Redirects};
-use crate::manifest::parse;
-use crate::paths::Paths;
-use crate::trust::envelope;
 use jiff::Timestamp;
+use quorate_base::paths::Paths;
+use quorate_model::manifest::parse;
+use quorate_model::trust::envelope;
+use quorate_system::https::trust::AuthorityError;
+use quorate_system::https::{Client, FetchError, Redirects, trust};
 use rustls::ClientConfig;
 use std::io::ErrorKind;
 use std::time::Duration;

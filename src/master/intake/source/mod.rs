@@ -15,9 +15,9 @@ pub mod fetch;
 pub mod pair;
 pub mod volume;
 
-use super::DROPPED_BUNDLE;
-use crate::paths::Paths;
 use collected::{Lack, Slot};
+use quorate_base::paths::Paths;
+use quorate_model::manifest::DROPPED_BUNDLE;
 use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};

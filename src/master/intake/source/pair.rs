@@ -5,9 +5,10 @@
 //! renames files in is never waited for longer than that. A pair that is being replaced is read as it is; the signature
 //! tells whether the two belong together.
 
-use crate::manifest::{parse, signature_file};
-use crate::trust::envelope;
-use crate::untrusted::{self, ReadError};
+use quorate_base::untrusted;
+use quorate_base::untrusted::ReadError;
+use quorate_model::manifest::{parse, signature_file};
+use quorate_model::trust::envelope;
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;

@@ -1,12 +1,12 @@
 //! Finds the software that holds the API's VIP on this master, and drafts its routers.
 
-use super::{Draft, Router, files};
-use crate::manifest::host::joined;
-use crate::manifest::migration::Service;
 use crate::migration::identify::{self, KubeVip, Pods};
 use crate::migration::wire::Advert;
 use crate::migration::{Error, Result, listen};
 use crate::process::{self, Process};
+use quorate_model::import::{Draft, Router, files};
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::migration::Service;
 use quorate_vrrp::packet::Version;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -109,7 +109,7 @@ fn configurations() -> BTreeMap<PathBuf, Process> {
 fn keepalived(file: PathBuf, process: Process, masters: &[IpAddr]) -> Result<Draft> {
     let (hostname, id) = (nix::unistd::gethostname().unwrap_or_default(), option(&process.words(), 'i', "config-id"));
     let draft = files::keepalived(&[file], id.as_deref().or(hostname.to_string_lossy().split('.').next()));
-    let mut draft = draft.map_err(|why| Error::Refused(crate::foreign::sentence(&why)))?;
+    let mut draft = draft.map_err(|why| Error::Refused(quorate_base::sanitize::sentence(&why)))?;
     let longest = draft.routers.iter().filter_map(|router| u64::try_from(router.interval_ms).ok()).max();
     correct(&mut draft, &listen::adverts(Duration::from_millis(longest.unwrap_or_default()))?, masters);
     Ok(draft)

@@ -2,10 +2,10 @@
 
 use super::super::sim::{self, Death, SimHost};
 use super::*;
-use crate::network::Carrier;
-use crate::plan::Step;
-use crate::systemd::UnitState;
-use crate::turn::{BootId, Held, Purpose, Turn};
+use crate::vip::link::Carrier;
+use quorate_base::plan::Step;
+use quorate_model::reboot_lock::{BootId, Held, Purpose, Turn};
+use quorate_system::systemd::UnitState;
 use quorate_vrrp::config::Config;
 
 fn desired() -> Desired {
@@ -129,9 +129,9 @@ async fn rebooted() -> SimHost {
 
 #[tokio::test(start_paused = true)]
 async fn whatever_lies_in_a_drop_a_member_with_a_good_key_starts_after_a_reboot() {
-    use crate::pki::bundle::Fault;
-    use crate::pki::issue::Authority;
-    use crate::pki::profile;
+    use quorate_model::pki::bundle::Fault;
+    use quorate_model::pki::issue::Authority;
+    use quorate_model::pki::profile;
     let manifest = sim::manifest(sim::EXAMPLE, &[]);
     let masters = &manifest.get().voters;
     // A day later than what is installed.

@@ -1,12 +1,12 @@
 //! Checks that etcd starts in an image on trial.
 
-use crate::code::Code;
-use crate::etcd::local::storage;
-use crate::paths::Paths;
 use crate::status::{EtcdStatus, Status};
-use crate::systemd::bus::Bus;
-use crate::systemd::{Unit, UnitSeen, UnitState};
 use anyhow::{Result, ensure};
+use quorate_base::code::Code;
+use quorate_base::paths::Paths;
+use quorate_etcd::local::storage;
+use quorate_system::systemd::bus::Bus;
+use quorate_system::systemd::{Unit, UnitSeen, UnitState};
 use std::time::Duration;
 
 /// A member that is active from one look to the next has started.
@@ -44,7 +44,7 @@ fn passes(looks: &[UnitSeen], excuses: Excuses) -> Option<bool> {
 }
 
 /// Watches the member after the run that ended with `status`. A rollout reboots only a master whose member works.
-pub(in crate::cli) async fn check(paths: &Paths, status: &Status, is_rollout: bool) -> Result<()> {
+pub async fn check(paths: &Paths, status: &Status, is_rollout: bool) -> Result<()> {
     if status.host.is_none() || (status.etcd == EtcdStatus::Unformed && !is_rollout) {
         return Ok(());
     }

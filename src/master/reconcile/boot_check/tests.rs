@@ -1,7 +1,8 @@
 use super::*;
-use crate::code::Code;
-use crate::durable::{self, DurableError};
-use crate::manifest::intake::Class;
+use crate::intake::Class;
+use quorate_base::code::Code;
+use quorate_base::durable;
+use quorate_base::durable::DurableError;
 use std::io;
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 use super::*;
-use crate::manifest::scalar::Cidr;
-use crate::plan::Hold;
+use quorate_base::plan::Hold;
+use quorate_model::manifest::scalar::Cidr;
 use quorate_vrrp::state::FirewallState;
 
 fn at(last: &[u8]) -> BTreeSet<IpAddr> {

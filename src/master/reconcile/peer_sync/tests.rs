@@ -1,7 +1,7 @@
 use super::*;
-use crate::ident::Generation;
-use crate::trust::tests::{at, key, line, sign};
-use crate::trust::{MANIFEST_NAMESPACE, TRUST_NAMESPACE};
+use quorate_base::ident::Generation;
+use quorate_model::trust::testing::{at, key, line, sign};
+use quorate_model::trust::{MANIFEST_NAMESPACE, TRUST_NAMESPACE};
 use std::fs;
 use std::path::Path;
 
@@ -25,7 +25,8 @@ fn lay(path: &Path, text: &str, namespace: &'static str, by: &[u8]) {
 }
 
 fn generation(number: u64) -> String {
-    include_str!("../../../spec/examples/three-masters.yaml").replace("generation: 1", &format!("generation: {number}"))
+    include_str!("../../../../spec/examples/three-masters.yaml")
+        .replace("generation: 1", &format!("generation: {number}"))
 }
 
 fn accepted(paths: &Paths) -> (Option<Generation>, Vec<String>) {
@@ -64,7 +65,7 @@ fn a_reinstalled_master_takes_over_what_the_others_accepted_before_it_accepts_an
         keep(&paths, [("m2".parse().unwrap(), told.clone())].into()).unwrap();
         let (in_force, refused) = accepted(&paths);
         assert_eq!(in_force, Some(Generation(7)), "{refused:?}");
-        assert_eq!(host::roots(&paths).unwrap().current.version, 2);
+        assert_eq!(crate::intake::trust_files::roots(&paths).unwrap().current.version, 2);
         assert_eq!(refused.len(), 1, "{refused:?}");
         // From now on it tells the same.
         assert_eq!(papers(&paths).unwrap(), told);

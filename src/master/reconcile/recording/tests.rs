@@ -3,7 +3,7 @@
 use super::super::apply::converge;
 use super::super::sim::{self, SimHost};
 use super::*;
-use crate::report;
+use crate::support_bundle;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -53,7 +53,7 @@ async fn the_support_bundle_holds_a_recording_that_can_be_decided_again() {
     let paths = Paths::below(root.path());
     fs::create_dir_all(paths.run()).unwrap();
     run(&mut SimHost::new(), &paths).await;
-    let files = report::gather::files(&paths, root.path());
+    let files = support_bundle::gather::files(&paths, root.path());
     let bundled = files.iter().find(|entry| entry.name() == "decisions.jsonl").unwrap();
     let replayed = replay(bundled.content().as_bytes()).unwrap();
     assert_eq!((replayed.decisions, replayed.otherwise), (written(&paths), Vec::new()));

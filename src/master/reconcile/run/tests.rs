@@ -1,15 +1,15 @@
 //! Whole runs on hosts below a directory, none of which gets as far as changing anything outside of it.
 
 use super::*;
-use crate::ident::Generation;
-use crate::trust::MANIFEST_NAMESPACE;
-use crate::trust::tests::{key, line, sign};
+use quorate_base::ident::Generation;
+use quorate_model::trust::MANIFEST_NAMESPACE;
+use quorate_model::trust::testing::{key, line, sign};
 use std::fs;
 use std::path::Path;
 
 /// Signed by whom the host trusts; it names other hosts only.
 fn lay(path: &Path, generation: u64) {
-    let example = include_str!("../../../spec/examples/three-masters.yaml");
+    let example = include_str!("../../../../spec/examples/three-masters.yaml");
     let manifest = example
         .replace("generation: 1", &format!("generation: {generation}"))
         .replace("hostname: m3", "serial: CZ-NONE");

@@ -7,8 +7,8 @@ use super::super::apply::converge;
 use super::super::host::Host;
 use super::super::sim::{self, SimHost};
 use super::*;
-use crate::network::Carrier;
 use crate::reconcile::{Desired, plan, run, trial};
+use crate::vip::link::Carrier;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -105,7 +105,7 @@ async fn each_case_reads_as_its_files() {
     for (name, verdict, story) in cases().await {
         let json = format!("{:#}\n", in_json(&story, verdict));
         for (form, text) in [("txt", render(&story, Paint::Plain)), ("json", json)] {
-            let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/plan/{name}.{form}"));
+            let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../tests/plan/{name}.{form}"));
             if std::env::var_os("UPDATE").is_some() {
                 std::fs::write(&file, &text).unwrap();
             }

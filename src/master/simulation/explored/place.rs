@@ -3,18 +3,17 @@
 use super::super::manifests::{self, Intent, MACHINES};
 use super::super::{Kept, Shared, World, faults, life, unit};
 use super::{Between, Meanwhile, glance, round};
-use crate::etcd::marker::round::Nonce;
-use crate::etcd::marker::{Held, Marker};
-use crate::ident::Digest;
-use crate::manifest::Manifest;
-use crate::paths::Paths;
-use crate::pki::Installed;
-use crate::reconcile::Desired;
 use crate::reconcile::host::Host;
-use crate::reconcile::sim;
+use crate::reconcile::{Desired, sim};
 use crate::simulation::laws::{Law, Laws};
-use crate::trust::Verified;
 use jiff::Timestamp;
+use quorate_base::ident::Digest;
+use quorate_base::paths::Paths;
+use quorate_etcd::marker::round::Nonce;
+use quorate_etcd::marker::{Held, Marker};
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::Installed;
+use quorate_model::trust::Verified;
 use quorate_testkit::chance::Chance;
 use quorate_testkit::etcd::{Etcd, Id, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,7 +61,7 @@ struct Seated {
     files: BTreeMap<PathBuf, (Digest, u32)>,
     environment: Option<String>,
     failed: Option<String>,
-    agent: Option<crate::etcd::Desired>,
+    agent: Option<quorate_etcd::Desired>,
 }
 
 #[derive(Debug, Clone)]

@@ -3,7 +3,7 @@
 use super::super::laws::Law;
 use super::super::workstation::{CLIENT_KEYS, written};
 use super::super::{Shared, State, Watchman};
-use crate::manifest::{EtcdPhase, Manifest, Recovery};
+use quorate_model::manifest::{EtcdPhase, Manifest, Recovery};
 use quorate_testkit::etcd::{Disk, Id, Value};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,15 +1,16 @@
 //! The operator's commands. After a refusal they do the first thing that it quotes, and try again.
 
+use super::super::Shared;
 use super::super::laws::Law;
 use super::super::manifests::{self, Intent};
+use super::super::seat::Seat;
 use super::super::workstation::{Backup, Options, Workstation};
-use super::super::{Shared, seat::Seat};
 use super::SETTLES;
 use super::ledger::Ledger;
-use crate::etcd::marker::Held;
-use crate::ident::NodeName;
-use crate::manifest::next::with_phase;
-use crate::manifest::{EtcdPhase, Recovery};
+use quorate_base::ident::NodeName;
+use quorate_etcd::marker::Held;
+use quorate_model::manifest::next::with_phase;
+use quorate_model::manifest::{EtcdPhase, Recovery};
 use std::time::Duration;
 use tokio::time::sleep;
 

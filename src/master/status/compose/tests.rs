@@ -1,14 +1,15 @@
 use super::*;
-use crate::code::Code;
-use crate::etcd::cluster::Condition;
-use crate::etcd::survey::summary::{Leading, MemberSummary};
-use crate::ident::Generation;
-use crate::manifest::parse::parse;
 use crate::status::findings::{Verdict, findings, verdict};
-use crate::turn::roll::delivery::Trouble;
-use crate::turn::roll::slot::Slot;
-use crate::turn::roll::{self, Next};
-use crate::version::ImageVersion;
+use quorate_base::code::Code;
+use quorate_base::ident::Generation;
+use quorate_base::version::ImageVersion;
+use quorate_etcd::cluster::Condition;
+use quorate_etcd::survey::summary::{Leading, MemberSummary};
+use quorate_model::manifest::parse::parse;
+use quorate_model::reboot_lock::rollout;
+use quorate_model::reboot_lock::rollout::Next;
+use quorate_model::reboot_lock::rollout::delivery::Trouble;
+use quorate_model::reboot_lock::rollout::slot::Slot;
 use quorate_vrrp::config::{Fence, Target};
 use quorate_vrrp::counters::Counted;
 use quorate_vrrp::machine::Reason;
@@ -22,7 +23,7 @@ fn at(second: i64) -> jiff::Timestamp {
 }
 
 fn manifest() -> Manifest {
-    let text = include_bytes!("../../../spec/examples/three-masters.yaml");
+    let text = include_bytes!("../../../../spec/examples/three-masters.yaml");
     parse("three-masters.yaml", text).unwrap().manifest
 }
 
@@ -54,7 +55,7 @@ fn voters() -> Summary {
 fn active() -> State {
     let moved = |second, from, to, why| state::Transition { at: at(second), from, to, why };
     State {
-        config_digest: crate::ident::Digest::of(b""),
+        config_digest: quorate_base::ident::Digest::of(b""),
         updated: at(0),
         fence: Fence::Lease,
         fence_problem: None,
@@ -96,7 +97,7 @@ fn composed(phase: Phase, state: &ObservedState, etcd: &Summary) -> Status {
 
 fn composed_with(phase: Phase, state: &ObservedState, etcd: &Summary, awaited: &[String]) -> Status {
     let manifest = manifest();
-    let links = network::Observed::Unknown { why: "not asked".into() };
+    let links = crate::vip::link::Observed::Unknown { why: "not asked".into() };
     let seen =
         Seen { pki: &pki::Observed::without_keys(at(0)), api: None, network: &links, vrrp: state, etcd, storage: &[] };
     let me = manifest.voters.first();
@@ -213,7 +214,7 @@ fn a_weak_fence_is_a_note_that_changes_no_verdict() {
 #[test]
 fn a_master_that_runs_another_generation_is_named() {
     let mut status = composed(Phase::Converged, &present(active()), &voters());
-    status.masters[1].generation = Some(crate::ident::Generation(2));
+    status.masters[1].generation = Some(quorate_base::ident::Generation(2));
     let found = findings(&status, at(1));
     assert_eq!(
         found.iter().map(|finding| finding.what.as_str()).collect::<Vec<_>>(),
@@ -272,7 +273,7 @@ fn what_was_never_formed_is_not_painted_as_broken_and_a_master_does_not_tell_its
     assert!(status.masters.iter().all(|master| master.health == Health::Unknown), "{:?}", status.masters);
 
     let mut status = composed(Phase::Converged, &present(active()), &voters());
-    status.masters[0].generation = Some(crate::ident::Generation(0));
+    status.masters[0].generation = Some(quorate_base::ident::Generation(0));
     assert_eq!(findings(&status, at(1)), []);
     assert_eq!(verdict(&status, at(1)), Verdict::Fine);
 }
@@ -303,7 +304,7 @@ fn a_roll_that_has_stopped_is_an_alert_and_one_that_waits_is_none() {
         (Next::Stopped { why: words(), instead: words() }, Some(Verdict::Degraded)),
     ];
     for (next, expected) in table {
-        let here = roll::Told { runs: None, slot: Slot::Absent };
+        let here = rollout::Told { runs: None, slot: Slot::Absent };
         let (generation, wanted) = (Generation(4), ImageVersion::parse("2").unwrap());
         let image = ImageStatus {
             generation,

@@ -2,10 +2,10 @@
 
 use super::{Finding, Verdict};
 use crate::backup::{CLEANUP_REMEDY, State};
-use crate::code::Code;
-use crate::plan::Part;
 use crate::status::{Status, elapsed};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::plan::Part;
 
 pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let Some(state) = &status.backup else { return };
@@ -68,8 +68,8 @@ pub fn line(state: &State, now: Timestamp) -> String {
 mod tests {
     use super::*;
     use crate::backup::{Newest, Trouble};
-    use crate::ident::Digest;
     use crate::status::compose::{Known, compose};
+    use quorate_base::ident::Digest;
 
     fn at(minute: i64) -> Timestamp {
         Timestamp::from_second(1_700_000_000 + minute * 60).unwrap()

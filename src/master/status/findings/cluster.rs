@@ -1,13 +1,13 @@
 //! The faults in the cluster, as seen from this host: quorum, VIP, the other masters.
 
 use super::{Finding, Verdict, units};
-use crate::code::Code;
-use crate::etcd::change::MEMBER_LIST;
-use crate::plan::Part;
-use crate::quorum;
 use crate::status::{EtcdStatus, Health, MemberRole, Status, VrrpRole, storm};
-use crate::systemd::Unit;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::plan::Part;
+use quorate_etcd::change::MEMBER_LIST;
+use quorate_model::quorum;
+use quorate_system::systemd::Unit;
 
 pub(super) fn etcd(status: &Status) -> Option<Finding> {
     let finding = |code, verdict, what: &str, why: &str, remedy: String| {
@@ -255,12 +255,12 @@ fn probe_remedy(status: &Status, target: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pki::serving::Seen;
     use crate::status::ApiServerStatus;
+    use quorate_model::pki::serving::Seen;
 
     #[test]
     fn a_sealed_cluster_that_no_master_runs_is_down() {
-        let document = include_str!("../../../tests/status/cases/probe-failing/status.json");
+        let document = include_str!("../../../../tests/status/cases/probe-failing/status.json");
         let mut status = Status { etcd: EtcdStatus::Unformed, ..serde_json::from_str(document).unwrap() };
         assert!(etcd(&status).is_none());
         let blocked = serde_json::json!([
@@ -272,7 +272,7 @@ mod tests {
 
     #[test]
     fn only_the_api_probe_of_a_master_without_a_control_plane_suggests_kubernetes_up() {
-        let document = include_str!("../../../tests/status/cases/probe-failing/status.json");
+        let document = include_str!("../../../../tests/status/cases/probe-failing/status.json");
         let mut status: Status = serde_json::from_str(document).unwrap();
         for (port, has_control_plane, suggests) in [(6443, false, true), (6443, true, false), (443, false, false)] {
             let shown = Seen::Unknown { why: "connection refused".into() };

@@ -1,8 +1,8 @@
 //! The findings on an encrypted disk.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
 use crate::status::Status;
+use quorate_base::code::Code;
 
 pub(super) fn disk(status: &Status, found: &mut Vec<Finding>) {
     let Some(disk) = &status.disk else { return };

@@ -1,12 +1,12 @@
 //! The faults on this host: its document, its drops, its certificates, its plan.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
-use crate::plan::{Hold, Part};
 use crate::status::hindrance::Hindrance;
 use crate::status::room::{Room, out_of_files, room};
 use crate::status::{Asked, Certificate, Phase, Status, Taken, Usage, Volume, elapsed};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::plan::{Hold, Part};
 use std::path::Path;
 
 /// A document older than this was not renewed: three times what the timer and a run may take (a test reads
@@ -210,7 +210,7 @@ pub(super) fn certificates(status: &Status, now: Timestamp, found: &mut Vec<Find
     for seen in status.certificates.iter().filter(|seen| Some(*seen) == ca || !ends_with_ca(seen.not_after)) {
         let days = elapsed::days_until(seen.not_after, now);
         let (soon, at_once) = reserve_days(seen.not_after, seen.renewed_from);
-        let soon = if Some(seen) == ca { crate::pki::profile::CA_WARNING_DAYS } else { soon };
+        let soon = if Some(seen) == ca { quorate_model::pki::profile::CA_WARNING_DAYS } else { soon };
         let (name, remedy) = match seen.certificate {
             Certificate::Node if seen.not_renewed.is_some() => (
                 "this master's certificate",
@@ -338,7 +338,7 @@ mod tests {
 
     #[test]
     fn a_document_is_stale_only_after_the_timer_came_twice_in_vain() {
-        let timer = include_str!("../../../units/quorate-reconcile.timer");
+        let timer = include_str!("../../../../units/quorate-reconcile.timer");
         let seconds = |key: &str| -> i64 {
             let value = timer.lines().find_map(|line| line.strip_prefix(key)).unwrap();
             value.strip_prefix('=').and_then(|value| value.strip_suffix('s')).unwrap().parse().unwrap()

@@ -1,11 +1,11 @@
 //! The findings on the age of an image and on its roll.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
-use crate::plan::Part;
 use crate::status::Status;
-use crate::turn::roll::Next;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::plan::Part;
+use quorate_model::reboot_lock::rollout::Next;
 
 const OLD_AFTER_DAYS: i64 = 90;
 

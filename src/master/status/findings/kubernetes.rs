@@ -1,10 +1,10 @@
 //! The certificates, components and keys of kubeadm's control plane on this master.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
-use crate::kubernetes::state::{Certificate, ClosedBy, Drift, KUBELET, RUNTIME, Renewer};
 use crate::status::{Status, elapsed};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_model::kubernetes::state::{Certificate, ClosedBy, Drift, KUBELET, RUNTIME, Renewer};
 
 pub(super) const RENEW: &str = "run 'quorate kubernetes renew' on the workstation; with 'spec.api.renew', \
                                 'journalctl -u quorate-kubernetes' shows why the master has not done so";
@@ -110,7 +110,7 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         }
     }
     for work in seen.unfinished.iter().filter(|work| *work != "renew" || seen.failed_renewal.is_none()) {
-        if work == crate::kubernetes::RESTART {
+        if work == quorate_model::kubernetes::RESTART {
             let (what, why) = ("the control plane needs a restart", "its caches describe the given-up etcd cluster");
             add(
                 Code::KubernetesWorkUnfinished,

@@ -1,10 +1,10 @@
 //! The finding on `spec.host`.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
 use crate::host::State;
-use crate::plan::Part;
 use crate::status::Status;
+use quorate_base::code::Code;
+use quorate_base::plan::Part;
 
 pub(super) fn settings(status: &Status) -> Option<Finding> {
     let report = status.host_settings.as_ref()?;

@@ -1,10 +1,10 @@
 //! The master that is away on purpose, and for how long already.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
 use crate::status::{Health, Status, elapsed};
-use crate::turn::OVERDUE_AFTER_S;
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_model::reboot_lock::OVERDUE_AFTER_S;
 
 fn is_healthy(status: &Status, name: &str) -> bool {
     status.masters.iter().any(|it| it.name.as_str() == name && it.health == Health::Healthy)

@@ -1,10 +1,10 @@
 //! Units of this host that do not run although they should, as systemd told at the moment of looking.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
-use crate::plan::Part;
 use crate::status::{MemberRole, Status};
-use crate::systemd::{TIMER, Unit, UnitState};
+use quorate_base::code::Code;
+use quorate_base::plan::Part;
+use quorate_system::systemd::{TIMER, Unit, UnitState};
 
 pub(super) fn units(status: &Status, found: &mut Vec<Finding>) {
     found.extend(status.units.iter().filter_map(|seen| {

@@ -1,10 +1,10 @@
 //! Second holders, broken paths between masters, and a pre-vote that is not in force.
 
 use super::{Finding, Verdict};
-use crate::code::Code;
-use crate::manifest::host::joined;
-use crate::plan::Part;
 use crate::status::{BrokenPath, EtcdStatus, Status, VoteStatus};
+use quorate_base::code::Code;
+use quorate_base::plan::Part;
+use quorate_model::manifest::host::joined;
 use quorate_vrrp::machine::Fallback;
 
 const OPEN_THE_PATH: &str =

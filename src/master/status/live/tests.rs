@@ -1,8 +1,8 @@
 use super::*;
-use crate::code::Code;
-use crate::ident::Digest;
-use crate::network::{Carrier, Link};
 use crate::status::findings::{Verdict, findings, verdict};
+use crate::vip::link::{Carrier, Link};
+use quorate_base::code::Code;
+use quorate_base::ident::Digest;
 use quorate_vrrp::config::Fence;
 use quorate_vrrp::counters::Counted;
 use quorate_vrrp::machine::{self, Reason};
@@ -15,7 +15,7 @@ fn at(second: i64) -> Timestamp {
 
 /// Returns the whole cluster as m2 saw it: m1 is active.
 fn document() -> Status {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/status/cases/converged/status.json");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/status/cases/converged/status.json");
     let status: Status = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
     let host = Some("m2".parse().unwrap());
     let mut status = Status { host, at: at(0), ..status };

@@ -1,12 +1,12 @@
 use super::*;
-use crate::etcd::cluster::View;
-use crate::etcd::cluster::condition::Read;
-use crate::etcd::cluster::list::Listed;
-use crate::etcd::{LocalStatus, client_url};
-use crate::network::Observed;
 use crate::status::findings::{Verdict, findings, verdict};
 use crate::status::live::{self, Live};
 use crate::status::{Health, MemberRole, VrrpRole};
+use crate::vip::link::Observed;
+use quorate_etcd::cluster::View;
+use quorate_etcd::cluster::condition::Read;
+use quorate_etcd::cluster::list::Listed;
+use quorate_etcd::{LocalStatus, client_url};
 use quorate_vrrp::state::ObservedState;
 use serde_json::json;
 
@@ -15,7 +15,7 @@ fn now() -> Timestamp {
 }
 
 fn case(name: &str) -> Status {
-    let path = format!("{}/tests/status/cases/{name}/status.json", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../../tests/status/cases/{name}/status.json", env!("CARGO_MANIFEST_DIR"));
     serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
 }
 
@@ -48,7 +48,7 @@ fn sample(answering: &[u64], leader: u64, read: &Read) -> Sample {
         (name(member), if answering.contains(&member) { Ok(answer) } else { Err("no answer".to_owned()) })
     };
     let notice = |id: u64| {
-        let (vrrp, digest) = (if id == 3 { "active" } else { "backup" }, crate::ident::Digest::of(b""));
+        let (vrrp, digest) = (if id == 3 { "active" } else { "backup" }, quorate_base::ident::Digest::of(b""));
         let notice = json!({ "at": now(), "phase": "converged", "generation": 4, "digest": digest, "vrrp": vrrp });
         (name(id), notice.to_string().into_bytes())
     };
@@ -63,7 +63,7 @@ fn sample(answering: &[u64], leader: u64, read: &Read) -> Sample {
         marks: Default::default(),
         unreadable_marks: Default::default(),
         edition: None,
-        turn: crate::turn::Held::Free,
+        turn: quorate_model::reboot_lock::Held::Free,
         claimed: Default::default(),
         from: name(leader),
     };

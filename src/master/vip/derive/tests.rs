@@ -43,7 +43,8 @@ fn a_probe_has_one_name_in_the_manifest_and_in_the_daemon() {
 
 #[test]
 fn the_etcd_member_is_probed_at_the_pace_of_the_api_server_and_only_beside_one() {
-    let example = include_str!("../../../spec/examples/three-masters.yaml").replace("interval: 1s", "interval: 400ms");
+    let example =
+        include_str!("../../../../spec/examples/three-masters.yaml").replace("interval: 1s", "interval: 400ms");
     let added = |text: &str| {
         let manifest = manifest::parse::parse("manifest.yaml", text.as_bytes()).unwrap().manifest;
         etcd_probe(&manifest, "http://127.0.0.1:2381").map(|probe| (probe.target.to_string(), probe.interval_ms))
@@ -106,8 +107,8 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
     Manifest {
         name: "prod-east".parse().unwrap(),
         cluster_id: "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap(),
-        generation: crate::ident::Generation(1),
-        digest: crate::ident::Digest::of(b""),
+        generation: quorate_base::ident::Generation(1),
+        digest: quorate_base::ident::Digest::of(b""),
         issued_at: jiff::Timestamp::UNIX_EPOCH,
         expires_at: None,
         supersedes: None,
@@ -122,7 +123,7 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
         },
         voters: masters.collect(),
         vrrp: manifest::Vrrp {
-            router_id: crate::ident::Vrid::try_from(51).unwrap(),
+            router_id: quorate_base::ident::Vrid::try_from(51).unwrap(),
             advertise_interval_cs: 10,
             transport,
             preempt: false,

@@ -1,12 +1,12 @@
 //! Asks the kernel for links, addresses and routers over rtnetlink. Reads only.
 
 use super::{Carrier, Link, Observed};
-use crate::ident::Mac;
 use futures_util::TryStreamExt;
 use ipnet::IpNet;
 use netlink_packet_route::address::{AddressAttribute, AddressMessage};
 use netlink_packet_route::link::{InfoBondPort, InfoPortData, LinkAttribute, LinkFlags, LinkInfo, LinkMessage, Prop};
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
+use quorate_base::ident::Mac;
 use rtnetlink::RouteMessageBuilder;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -7,9 +7,9 @@
 pub mod kernel;
 pub mod plan;
 
-use crate::ident::{LinkLabel, Mac};
-use crate::manifest::{Manifest, Master};
 use ipnet::IpNet;
+use quorate_base::ident::{LinkLabel, Mac};
+use quorate_model::manifest::{Manifest, Master};
 use std::fmt;
 use std::net::IpAddr;
 

@@ -1,10 +1,10 @@
 //! The choice of the link that carries the VIP, or every reason why none can.
 
 use super::{Carrier, Desired, Link, Observed};
-use crate::code::Code;
-use crate::manifest::host::AUTO_INTERFACE;
-use crate::plan::{Blocked, Hold};
 use ipnet::IpNet;
+use quorate_base::code::Code;
+use quorate_base::plan::{Blocked, Hold};
+use quorate_model::manifest::host::AUTO_INTERFACE;
 use std::net::IpAddr;
 
 /// Returns the one link that `desired` means and that can carry the VIP now.

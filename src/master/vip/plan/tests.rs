@@ -1,6 +1,6 @@
 use super::*;
-use crate::file::{Owner, RenderedFile};
-use crate::ident::{Digest, Vrid};
+use quorate_base::file::{Owner, RenderedFile};
+use quorate_base::ident::{Digest, Vrid};
 use quorate_vrrp::config::Fence;
 use quorate_vrrp::counters::Counted;
 use quorate_vrrp::machine::{Obstacle, State as MachineState};

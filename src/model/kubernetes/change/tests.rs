@@ -4,7 +4,7 @@ use crate::kubernetes::{drift, endpoint};
 use crate::manifest::{Api, Manifest};
 
 fn manifest() -> Manifest {
-    let parsed = crate::manifest::parse::parse("", include_bytes!("../../../spec/examples/three-masters.yaml"));
+    let parsed = crate::manifest::parse::parse("", include_bytes!("../../../../spec/examples/three-masters.yaml"));
     Manifest { api: Some(Api { port: 6443, ..Api::default() }), ..parsed.unwrap().manifest }
 }
 

@@ -4,7 +4,7 @@ use serde_json::json;
 const GENERATED: &str = "{ kind: ClusterConfiguration, controlPlaneEndpoint: '10.20.0.100:6443', etcd: { external: { endpoints: [ours] } } }";
 
 fn read(text: &str) -> Input {
-    let manifest = crate::manifest::parse::parse("", include_bytes!("../../../spec/examples/three-masters.yaml"));
+    let manifest = crate::manifest::parse::parse("", include_bytes!("../../../../spec/examples/three-masters.yaml"));
     let mut manifest = manifest.unwrap().manifest;
     (manifest.pod_ranges, manifest.service_ranges) = Default::default();
     Input::read(text, &manifest, &Settings::read(GENERATED).unwrap()).unwrap()

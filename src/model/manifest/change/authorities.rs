@@ -1,10 +1,10 @@
 //! The effects of a change of the CAs: of which one new certificates have to be, and whose count as well.
 
 use super::Effects;
-use crate::ident::Digest;
 use crate::manifest::Manifest;
 use crate::manifest::authority::CaCertificate;
-use crate::plan::Part;
+use quorate_base::ident::Digest;
+use quorate_base::plan::Part;
 
 /// Adds what follows from other CAs.
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {
@@ -89,7 +89,7 @@ mod tests {
             CaCertificate::from_text(authority.certificate()).unwrap()
         };
         let (old, new) = (make(), make());
-        let example = include_bytes!("../../../spec/examples/three-masters.yaml");
+        let example = include_bytes!("../../../../spec/examples/three-masters.yaml");
         let manifest = |ca: &CaCertificate, trust: &[&CaCertificate]| Manifest {
             ca: Some(ca.fingerprint()),
             trust: trust.iter().map(|ca| (*ca).clone()).collect(),

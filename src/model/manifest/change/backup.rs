@@ -3,7 +3,7 @@
 use super::Effects;
 use crate::manifest::scalar::Period;
 use crate::manifest::{Backup, Manifest};
-use crate::plan::Part;
+use quorate_base::plan::Part;
 
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     let mut add = |what: String, then: &str, risk| effects.add(Part::Etcd, what, then, risk);

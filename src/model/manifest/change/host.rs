@@ -1,12 +1,12 @@
 //! The effects of a change of `spec.host` and `spec.peerSync`.
 
 use super::{Effects, both};
-use crate::ident::Digest;
 use crate::manifest::Manifest;
 use crate::manifest::host::proxy::Proxy;
 use crate::manifest::host::ssh_key::SshKey;
 use crate::manifest::host::{Link, Network, joined};
-use crate::plan::Part;
+use quorate_base::ident::Digest;
+use quorate_base::plan::Part;
 
 const AT_ONCE: &str = "each master applies it when it accepts the manifest";
 const RESTART: &str = "each master restarts containerd; running pods stay";

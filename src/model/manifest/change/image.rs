@@ -3,7 +3,7 @@
 use super::Effects;
 use crate::manifest::Manifest;
 use crate::manifest::image::{Image, Window};
-use crate::plan::Part;
+use quorate_base::plan::Part;
 
 const ROLL: &str = "the masters reboot one at a time, etcd's leader and the VIP's holder last; the first failure stops the update \
      ('quorate plan' shows its progress)";

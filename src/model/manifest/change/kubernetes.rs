@@ -2,7 +2,7 @@
 
 use super::{Effects, both};
 use crate::manifest::{Manifest, api};
-use crate::plan::Part;
+use quorate_base::plan::Part;
 
 const CONFIGURE: &str = "'quorate apply --key' or, after delivery, 'quorate kubernetes configure'";
 const AT_CREATION: &str = "it applies when 'quorate kubernetes up' creates a cluster; a running one stays as it is";

@@ -2,9 +2,9 @@
 
 use super::Effects;
 use crate::manifest::{EtcdPhase, Manifest, Recovery};
-use crate::plan::Part;
 use crate::quorum::membership::{Seat, Transition};
 use crate::quorum::tolerance;
+use quorate_base::plan::Part;
 
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     let change = Transition::between(&before.seats(), &after.seats());
@@ -31,7 +31,7 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
 fn one_at_a_time(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     let (seats_before, seats_after) = (before.seats(), after.seats());
     let Transition { mut added, mut removed, moved } = Transition::between(&seats_before, &seats_after);
-    let at = |seats: &[Seat], name: &crate::ident::NodeName| {
+    let at = |seats: &[Seat], name: &quorate_base::ident::NodeName| {
         seats.iter().find(|seat| seat.name == *name).map_or_else(String::new, |seat| seat.address.to_string())
     };
     // How many have a vote once the step is done: what may be lost then is what it risks.

@@ -1,10 +1,10 @@
 //! The changes for the virtual IP and its holder.
 
 use super::{Effects, both};
-use crate::ident::LinkLabel;
 use crate::manifest::scalar::Milliseconds;
 use crate::manifest::{Manifest, Master, Probe, ProbeTarget, Router, Transport, VrrpChecksum, VrrpVersion};
-use crate::plan::Part;
+use quorate_base::ident::LinkLabel;
+use quorate_base::plan::Part;
 use std::net::IpAddr;
 
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {

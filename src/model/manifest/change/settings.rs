@@ -4,7 +4,7 @@ use super::Effects;
 use crate::manifest::Manifest;
 use crate::manifest::scalar::{Cidr, Keeping, Milliseconds, Size};
 use crate::manifest::serial::CertificateSerial;
-use crate::plan::Part;
+use quorate_base::plan::Part;
 use std::fmt::Display;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 use super::*;
 use crate::manifest::parse::parse;
 
-const EXAMPLE: &str = include_str!("../../../spec/examples/three-masters.yaml");
+const EXAMPLE: &str = include_str!("../../../../spec/examples/three-masters.yaml");
 
 fn told(from: &str, to: &str) -> Vec<String> {
     let manifest =

@@ -2,10 +2,10 @@
 
 use super::address::unusable;
 use super::host::{Fault, fault};
-use crate::ident::NodeName;
 use crate::manifest::document::{Master, Spec, host};
 use crate::manifest::host::{AUTO_INTERFACE, Link, Network, Port, Route, joined, values};
 use ipnet::IpNet;
+use quorate_base::ident::NodeName;
 use std::net::IpAddr;
 
 pub(super) const GATEWAYS: &str = "spec.host.network.gateways";

@@ -1,9 +1,9 @@
 //! Names that mean something else to other programs.
 
 use super::Found;
-use crate::ident::{LinkLabel, Mac};
 use crate::manifest::document::Spec;
 use crate::yaml::read::Written;
+use quorate_base::ident::{LinkLabel, Mac};
 
 /// Returns why no master can have this name, if so.
 pub(super) fn reserved(name: &str) -> Option<&'static str> {

@@ -164,7 +164,7 @@ mod tests {
     fn status_codes_are_for_probes_that_get_some() {
         use crate::manifest::parse::parse;
         let with_probe = |probe: &str| {
-            let example = include_str!("../../../spec/examples/three-masters.yaml");
+            let example = include_str!("../../../../spec/examples/three-masters.yaml");
             let old = "{ https: \"https://127.0.0.1:6443/livez\", interval: 1s, fall: 3, rise: 2 }";
             assert!(example.contains(old));
             parse("manifest.yaml", example.replace(old, probe).as_bytes())

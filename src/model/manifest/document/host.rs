@@ -1,6 +1,5 @@
 //! `spec.host` and `masters[].host` as written.
 
-use crate::ident::NodeName;
 use crate::manifest::authority::CaBundle;
 use crate::manifest::host::proxy::{Bypass, ProxyUrl};
 use crate::manifest::host::scalar::Server;
@@ -9,6 +8,7 @@ use crate::manifest::host::{BondMode, Port};
 use crate::manifest::scalar::{Cidr, HostName};
 use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Written};
+use quorate_base::ident::NodeName;
 use std::net::IpAddr;
 
 object! {

@@ -1,10 +1,10 @@
 //! `spec.host.network`, resolved for one master.
 
 use super::{joined, values};
-use crate::ident::Mac;
 use crate::manifest::document;
 use crate::manifest::scalar::Cidr;
 use ipnet::IpNet;
+use quorate_base::ident::Mac;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::IpAddr;

@@ -1,9 +1,9 @@
 //! The text values of `spec.host`. Each ends up in a configuration file, so none admits a line break or a pattern.
 
 use super::{BondMode, Port};
-use crate::ident::Mac;
 use crate::manifest::scalar::HostName;
 use crate::yaml::read::Scalar;
+use quorate_base::ident::Mac;
 use serde_json::{Value as Json, json};
 use std::net::IpAddr;
 

@@ -83,7 +83,7 @@ fn check_option(option: &str) -> Result<(), String> {
     if is_valid && !option.contains(char::is_control) {
         return Ok(());
     }
-    let option = crate::foreign::line(option);
+    let option = quorate_base::sanitize::line(option);
     Err(format!("sshd does not accept the option '{option}'; write options as in cert-authority,from=\"10.0.0.0/8\""))
 }
 
@@ -91,7 +91,7 @@ fn check_option(option: &str) -> Result<(), String> {
 fn check_source(source: &str) -> Result<(), String> {
     let is_range = source.trim_start_matches('!').parse::<ipnet::IpNet>().is_ok_and(|net| net == net.trunc());
     if source.is_empty() || source.contains(' ') || (source.contains('/') && !is_range) {
-        let source = crate::foreign::line(source);
+        let source = quorate_base::sanitize::line(source);
         return Err(format!(
             "sshd does not accept '{source}' in 'from'; write networks as in from=\"10.1.0.0/16,10.2.3.0/24\""
         ));

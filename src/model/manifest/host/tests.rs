@@ -1,21 +1,7 @@
 use super::*;
-use crate::manifest::parse::parse;
+use crate::manifest::host::testing::{edited, network, with_links};
 use crate::manifest::{Manifest, change};
 use crate::yaml::read::Scalar;
-
-const EXAMPLE: &str = include_str!("../../../spec/examples/servers.yaml");
-
-pub(crate) fn edited(edits: &[(&str, &str)]) -> Result<Manifest, String> {
-    let text = edits.iter().fold(EXAMPLE.to_owned(), |text, (from, to)| {
-        assert!(text.contains(from), "{from}");
-        text.replace(from, to)
-    });
-    parse("m.yaml", text.as_bytes()).map(|parsed| parsed.manifest).map_err(|findings| findings.to_string())
-}
-
-pub(crate) fn network(edits: &[(&str, &str)]) -> Network {
-    edited(edits).unwrap().host.unwrap().networks.pop_first().unwrap().1
-}
 
 #[test]
 fn a_master_gets_its_port_from_its_own_entry_then_the_cluster_then_its_identity() {
@@ -98,23 +84,6 @@ fn an_ssh_key_keeps_the_options_that_sshd_accepts() {
     ] {
         assert!(with(options).is_err(), "{options}");
     }
-}
-
-/// Returns the example with these links, and an address on the link `storage` for each master.
-pub(crate) fn with_links(links: &str) -> Result<Manifest, String> {
-    let own = [1, 2, 3].map(|n| {
-        (
-            format!("name: m{n},"),
-            format!("name: m{n}, host: {{ links: [{{ name: storage, addresses: [10.30.0.1{n}/24] }}] }},"),
-        )
-    });
-    let links = format!("links: {links}");
-    edited(
-        &own.iter()
-            .map(|(from, to)| (from.as_str(), to.as_str()))
-            .chain([("mtu: 1500", links.as_str())])
-            .collect::<Vec<_>>(),
-    )
 }
 
 #[test]

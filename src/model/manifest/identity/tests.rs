@@ -3,7 +3,7 @@ use crate::manifest::parse;
 
 /// Returns three masters, known by machine id, MAC address and host name.
 fn manifest() -> Manifest {
-    let text = include_str!("../../../spec/examples/three-masters.yaml");
+    let text = include_str!("../../../../spec/examples/three-masters.yaml");
     parse::parse("manifest.yaml", text.as_bytes()).unwrap().manifest
 }
 

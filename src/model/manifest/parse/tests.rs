@@ -2,7 +2,7 @@ use super::*;
 use proptest::prelude::*;
 
 /// The manifest of design, from which each test departs in one place.
-pub(crate) const VALID: &str = include_str!("../../../spec/examples/three-masters.yaml");
+pub(crate) const VALID: &str = include_str!("../../../../spec/examples/three-masters.yaml");
 
 fn parsed(text: &str) -> Parsed {
     parse("manifest.yaml", text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}"))
@@ -82,7 +82,7 @@ proptest! {
 /// quadratic from a linear one, not a fast machine from a slow one.
 #[test]
 fn a_manifest_of_the_largest_size_is_judged_in_bounded_work() {
-    let head = include_str!("../../../spec/examples/three-masters.yaml");
+    let head = include_str!("../../../../spec/examples/three-masters.yaml");
     let fill = |line: &dyn Fn(usize) -> String, most: usize| -> String {
         (0..most)
             .map(line)
@@ -136,7 +136,7 @@ fn a_manifest_of_the_largest_size_is_judged_in_bounded_work() {
 
 #[test]
 fn a_rule_that_came_later_takes_down_nothing_that_is_in_force() {
-    let text = include_str!("../../../spec/examples/three-masters.yaml").replace("interface: eth0", "interface: lo");
+    let text = include_str!("../../../../spec/examples/three-masters.yaml").replace("interface: eth0", "interface: lo");
     assert!(parse("manifest.yaml", text.as_bytes()).is_err());
     for loopback in ["\"lo:1\"", "\"00:00:00:00:00:00\""] {
         assert!(
@@ -151,7 +151,7 @@ fn a_rule_that_came_later_takes_down_nothing_that_is_in_force() {
 /// Likely mistakes: warned of at the desk and not repeated by hosts.
 #[test]
 fn what_is_most_likely_a_mistake_is_said_at_the_desk() {
-    let example = include_str!("../../../spec/examples/three-masters.yaml");
+    let example = include_str!("../../../../spec/examples/three-masters.yaml");
     let advised = |from: &str, to: &str| -> Vec<&'static str> {
         assert!(example.contains(from), "{from}");
         let parsed =
@@ -220,7 +220,7 @@ fn what_is_most_likely_a_mistake_is_said_at_the_desk() {
 
 #[test]
 fn an_api_server_that_is_named_is_probed_unless_probes_are_written() {
-    let example = include_str!("../../../spec/examples/three-masters.yaml");
+    let example = include_str!("../../../../spec/examples/three-masters.yaml");
     let probes = "  health:\n    - { https: \"https://127.0.0.1:6443/livez\", interval: 1s, fall: 3, rise: 2 }\n";
     assert!(example.contains(probes));
     let of = |health: &str, api: &str| {

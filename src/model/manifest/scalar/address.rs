@@ -1,7 +1,7 @@
 //! Addresses of hosts, links and networks.
 
-use crate::ident::Mac;
 use crate::yaml::read::{Scalar, number};
+use quorate_base::ident::Mac;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

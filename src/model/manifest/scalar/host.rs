@@ -1,9 +1,9 @@
 //! The properties that a host is known by.
 
-use crate::ident::{ClusterId, NodeName};
 use crate::manifest::document::Serial;
 use crate::manifest::identity::is_placeholder;
 use crate::yaml::read::Scalar;
+use quorate_base::ident::{ClusterId, NodeName};
 use serde_json::{Value as Json, json};
 
 /// A host name as `hostname` prints it.

@@ -1,6 +1,6 @@
 use super::*;
-use crate::ident::Mac;
 use crate::yaml::read::Read;
+use quorate_base::ident::Mac;
 use std::net::IpAddr;
 
 /// Checks reader and schema: `same` are spellings of `clean`, and `refused` are none of any value.

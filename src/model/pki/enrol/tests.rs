@@ -1,24 +1,23 @@
 use super::*;
 use crate::manifest::serial::CertificateSerial;
-use crate::pki::Dropped;
 use crate::pki::issue::Authority;
-use crate::pki::profile;
-use crate::plan::Hold;
+use crate::pki::{Dropped, profile};
 use jiff::Timestamp;
+use quorate_base::plan::Hold;
 
 fn now() -> Timestamp {
     "2026-11-22T20:00:00Z".parse().unwrap()
 }
 
 fn desired(keys: usize) -> Desired {
-    let text = include_bytes!("../../../spec/examples/three-masters.yaml");
+    let text = include_bytes!("../../../../spec/examples/three-masters.yaml");
     let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
     Desired { keys, ..Desired::new(&manifest, &manifest.voters[0]) }
 }
 
 /// Returns a bundle of m1 that was issued at `at`.
 fn bundle(at: &str) -> Bundle {
-    let text = include_bytes!("../../../spec/examples/three-masters.yaml");
+    let text = include_bytes!("../../../../spec/examples/three-masters.yaml");
     let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
     let authority = Authority::create(&profile::authority(now())).unwrap();
     authority.issue(&profile::node(&manifest, &manifest.voters[0], at.parse().unwrap())).unwrap()

@@ -2,7 +2,7 @@ use super::*;
 use crate::pki::bundle::Fault;
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, Profile, Purpose};
-use crate::plan::Hold;
+use quorate_base::plan::Hold;
 
 struct Desk {
     authority: Authority,
@@ -11,7 +11,7 @@ struct Desk {
 
 impl Desk {
     fn new() -> Self {
-        let text = include_bytes!("../../../spec/examples/three-masters.yaml");
+        let text = include_bytes!("../../../../spec/examples/three-masters.yaml");
         let manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
         Self { authority: Authority::create(&profile::authority(now())).unwrap(), manifest }
     }

@@ -2,8 +2,7 @@ use super::*;
 use crate::pki::DroppedKey;
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, Profile, Purpose};
-use crate::plan::Hold;
-use crate::plan::Step;
+use quorate_base::plan::{Hold, Step};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

@@ -5,9 +5,9 @@
 //! answer is judged like any dropped file. While it does not answer, people see the request.
 
 pub mod answer;
-#[cfg(target_os = "linux")]
-pub mod est;
 pub mod request;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 
 use super::bundle::{Bundle, Fault};
 use super::certificates::Certificates;

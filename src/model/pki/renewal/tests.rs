@@ -1,70 +1,13 @@
 use super::answer::certificates;
 use super::*;
-use crate::manifest::Manifest;
 use crate::pki::bundle::der;
 use crate::pki::issue::Authority;
-use crate::pki::profile::{self, Profile};
-use crate::pki::{Action, enrol};
-use crate::plan::Plan;
+use crate::pki::renewal::testing::{Site, days, now};
+use crate::pki::{Action, enrol, profile};
 use base64ct::{Base64, Encoding as _};
+use quorate_base::plan::Plan;
 use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::prelude::FromDer;
-
-fn now() -> Timestamp {
-    "2026-11-22T20:00:00Z".parse().unwrap()
-}
-
-fn days(days: i64) -> SignedDuration {
-    SignedDuration::from_hours(24 * days)
-}
-
-/// A cluster whose certificates a service renews, and its CAs.
-struct Site {
-    manifest: Manifest,
-    authority: Authority,
-    serving: Authority,
-}
-
-impl Site {
-    fn new(serving_url: Option<&str>) -> Self {
-        let text = include_bytes!("../../../spec/examples/three-masters.yaml");
-        let mut manifest = crate::manifest::parse::parse("manifest.yaml", text).unwrap().manifest;
-        manifest.api = Some(crate::manifest::Api {
-            port: 6443,
-            user: "root".into(),
-            serving: Some(Vec::new()),
-            ..Default::default()
-        });
-        manifest.renewal = Some(Service {
-            url: "https://est/.well-known/est".into(),
-            serving_url: serving_url.map(str::to_owned),
-            ca: None,
-        });
-        let authority = Authority::create(&profile::authority(now())).unwrap();
-        Self { manifest, authority, serving: Authority::create(&profile::serving_authority(now())).unwrap() }
-    }
-
-    fn desired(&self) -> Desired {
-        Desired::new(&self.manifest, &self.manifest.voters[0])
-    }
-
-    fn profiles(&self, at: Timestamp) -> [Profile; 3] {
-        let master = &self.manifest.voters[0];
-        let node = profile::node(&self.manifest, master, at);
-        let client = Profile { not_after: node.not_after, ..profile::etcd_client(at) };
-        [node, client, profile::api_server(&self.manifest, master.server().unwrap(), &[], at)]
-    }
-
-    fn issued(&self, at: Timestamp) -> Bundle {
-        let [node, client, server] = self.profiles(at);
-        let bundle = self.authority.issue(&node).unwrap().with_client(&self.authority.issue(&client).unwrap());
-        bundle.with_server(&self.serving.issue(&server).unwrap())
-    }
-
-    fn seen(&self, installed: Bundle) -> Observed {
-        Observed { installed: Installed::Present(installed), ..Observed::without_keys(now()) }
-    }
-}
 
 fn steps(plan: &Plan<Action>) -> Vec<String> {
     plan.steps.iter().map(|step| step.action.to_string().split('\'').next().unwrap().trim_end().to_owned()).collect()
@@ -197,67 +140,4 @@ fn certificates_are_read_from_messages_in_der_and_in_ber() {
     for nothing in ["", "<html>", "AAAA", "MAA="] {
         assert!(matches!(certificates(nothing.as_bytes()), Err(Fault::Answer(_))), "{nothing}");
     }
-}
-
-/// Runs a script in `place` and returns its output.
-#[expect(clippy::disallowed_methods, reason = "openssl is the peer of these tests")]
-fn shell(place: &std::path::Path, script: &str) -> String {
-    let output = std::process::Command::new("sh").args(["-ec", script]).current_dir(place).output().unwrap();
-    assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
-#[test]
-fn a_site_pki_keeps_its_subjects_and_gets_the_whole_chain() {
-    let place = tempfile::tempdir().unwrap();
-    let make = |name: &str, options: &str| {
-        let new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -utf8 -multivalue-rdn";
-        shell(place.path(), &format!("{new} -keyout {name}.key -out {name} {options}; cat {name}"))
-    };
-    let (root, other) = (make("root", "-subj /CN=root"), make("other", "-subj /CN=root"));
-    let cluster = make("cluster", "-subj /CN=cluster -CA root -CAkey root.key");
-    for subject in ["/DC=net/DC=example/CN=m1", "/OU=a/O=Zürich/OU=b/CN=m1", "/OU=a+OU=b/CN=m1+UID=7"] {
-        let node = make("node", &format!("-subj {subject} -CA cluster -CAkey cluster.key"));
-        let request = request::like(&node, &shell(place.path(), "cat node.key")).unwrap();
-        let (_, request) = X509CertificationRequest::from_der(&request).unwrap();
-        request.verify_signature().unwrap();
-        let expected = [&node, &cluster, &root].map(|pem| der(pem).unwrap());
-        let original = crate::pki::bundle::parsed(&expected[0]).unwrap();
-        assert_eq!(request.certification_request_info.subject.as_raw(), original.subject().as_raw());
-        assert_eq!(
-            est::with_issuers(&node, &format!("{other}{root}{cluster}{root}")).unwrap(),
-            expected.map(Into::into)
-        );
-    }
-}
-
-#[tokio::test]
-async fn a_service_that_defers_each_request_gets_it_again_in_a_form_that_openssl_reads() {
-    use quorate_testkit::server::{Answer, Pages, Server};
-    let place = tempfile::tempdir().unwrap();
-    let (site, paths) = (Site::new(None), crate::paths::Paths::below(place.path()));
-    std::fs::create_dir_all(paths.enrolment()).unwrap();
-    let bundle = site.issued(now() - days(21));
-    let granted = |at: usize| {
-        let certificate = site.authority.certify(&site.profiles(now())[at], &Keys::of(&bundle).public().unwrap()[at]);
-        std::fs::write(place.path().join("new"), certificate.unwrap()).unwrap();
-        Answer::file(shell(place.path(), "openssl crl2pkcs7 -nocrl -certfile new -outform der | base64").as_bytes())
-    };
-    let later = |status, seconds| Answer::status(status, &format!("Retry-After: {seconds}\r\n"));
-    let answers = vec![later("202 Accepted", 90), granted(0), later("503 Busy", 7200), granted(1)];
-    let server =
-        Server::start([127, 0, 0, 1].into(), "127.0.0.1", Pages::from([("*".into(), Answer::Series(answers))]));
-    let service = Service { url: server.url("/est"), serving_url: None, ca: Some(server.ca_pem.clone()) };
-    let renewal = Renewal { service, bundle };
-    for pause in [90, 7200] {
-        est::renew(&paths, &renewal, &site.desired(), now()).await.unwrap();
-        let tried: Tried = serde_json::from_slice(&std::fs::read(paths.not_renewed()).unwrap()).unwrap();
-        assert_eq!(tried.retry_after_s, Some(pause), "{tried:?}");
-    }
-    est::renew(&paths, &renewal, &site.desired(), now()).await.unwrap();
-    assert!(paths.renewed().exists());
-    let requests = server.requests.lock().unwrap();
-    assert!(requests.len() == 4 && requests[0] == requests[1] && requests[2] == requests[3]);
-    std::fs::write(place.path().join("body"), &requests[0].1).unwrap();
-    assert!(shell(place.path(), "openssl base64 -d <body | openssl req -inform der -noout -subject").contains("m1"));
 }

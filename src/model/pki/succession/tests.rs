@@ -1,11 +1,11 @@
 use super::*;
-use crate::file::ObservedFile;
 use crate::manifest::authority::CaCertificate;
 use crate::pki::issue::Authority;
 use crate::pki::profile::{self, Profile, Purpose};
 use crate::pki::{Dropped, DroppedKey, Pinned, enrol, plan};
-use crate::plan::Hold;
 use crate::yaml::read::Scalar;
+use quorate_base::file::ObservedFile;
+use quorate_base::plan::Hold;
 use std::collections::BTreeMap;
 
 /// Two CAs, and a bundle of each: that of the new one is a month younger.

@@ -2,16 +2,17 @@
 //! decided by the shipped functions. Masters of the same state are interchangeable, so a state is a sorted list of
 //! them.
 
-use crate::ident::Generation;
 use crate::quorum::membership::Safety;
 use crate::quorum::quorum;
-use crate::turn::permission::{
+use crate::reboot_lock::permission::{
     Cluster, Facts, List, Peer, Seat, Taking, Told, may_change_members, may_go, may_release, may_take,
 };
-use crate::turn::proof::{CALLED_OFF_AFTER_S, Here, Over, is_over};
-use crate::turn::shutdown::may_go_in_passing;
-use crate::turn::tests::{at, back, boot, name, turn};
-use crate::turn::{Held, Turn};
+use crate::reboot_lock::proof::{CALLED_OFF_AFTER_S, Here, Over, is_over};
+use crate::reboot_lock::shutdown::may_go_in_passing;
+use crate::reboot_lock::testing::{at, boot, name, turn};
+use crate::reboot_lock::tests::back;
+use crate::reboot_lock::{Held, Turn};
+use quorate_base::ident::Generation;
 
 /// The place of a master in its life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -204,7 +205,7 @@ impl State {
 
     /// Returns what etcd does with the transaction of `me`: the key is as it was read, and the lock is still its own.
     pub(super) fn written(&self, me: usize) -> Option<Self> {
-        let may = match may_take(&self.held(), &name(me), &boot(2), crate::turn::Owner::Reboot) {
+        let may = match may_take(&self.held(), &name(me), &boot(2), crate::reboot_lock::Owner::Reboot) {
             Taking::Write | Taking::Has => self.masters[me].lock && self.has_quorum(),
             Taking::Not => false,
         };

@@ -1,9 +1,9 @@
 //! The way of a version from its source into the other slot of a master: how far it is, and whether an attempt begins
 //! now. Pure.
 
-use crate::ident::Digest;
-use crate::version::ImageVersion;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::Digest;
+use quorate_base::version::ImageVersion;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -113,7 +113,7 @@ pub fn offer(errand: &Errand, last: Option<&Delivery>, now: Timestamp) -> Offer 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::turn::tests::at;
+    use crate::reboot_lock::testing::at;
 
     fn errand(version: &str, source: &str, list: &[u8]) -> Errand {
         let version = ImageVersion::parse(version).unwrap();

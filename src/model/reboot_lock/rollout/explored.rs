@@ -4,7 +4,7 @@
 
 use super::tests::{failure, told, version};
 use super::*;
-use crate::turn::tests::{boot, name, turn};
+use crate::reboot_lock::testing::{boot, name, turn};
 use std::collections::HashSet;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -2,10 +2,10 @@
 //!
 //! Each master adds itself in the transaction by which it gives its turn back: what is remembered was proved.
 
-use crate::ident::NodeName;
-use crate::turn::Turn;
-use crate::version::ImageVersion;
+use crate::reboot_lock::Turn;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::NodeName;
+use quorate_base::version::ImageVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -51,7 +51,7 @@ impl fmt::Display for Rolled {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::turn::tests::{at, turn};
+    use crate::reboot_lock::testing::{at, turn};
 
     #[test]
     fn a_roll_lasts_from_its_first_restart_to_its_last_proof() {

@@ -3,7 +3,7 @@
 //! A version is bootable once its kernel is there, which systemd-sysupdate puts in place last. Its name counts the
 //! starts of a version that has not proved itself: `ID_VERSION+LEFT-DONE.efi` (UAPI.1, Automatic Boot Assessment).
 
-use crate::version::ImageVersion;
+use quorate_base::version::ImageVersion;
 use serde::{Deserialize, Serialize};
 
 /// The state of a version on the boot partition.

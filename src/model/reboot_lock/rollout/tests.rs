@@ -1,7 +1,7 @@
 //! The decision table of the roll (spec/turns.md), row by row.
 
 use super::*;
-use crate::turn::tests::{at, boot, name, turn};
+use crate::reboot_lock::testing::{at, boot, name, turn};
 
 pub(super) fn version(text: &str) -> ImageVersion {
     ImageVersion::parse(text).unwrap()

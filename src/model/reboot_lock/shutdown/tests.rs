@@ -1,9 +1,10 @@
 //! The tables of "A shutdown from elsewhere" in spec/turns.md, row by row.
 
 use super::super::permission::{Cluster, Facts, List, Seat, may_go};
-use super::super::tests::{turn, well};
+use super::super::tests::well;
 use super::super::{Held, Purpose, Turn};
 use super::*;
+use crate::reboot_lock::testing::turn;
 
 fn facts(masters: usize, change: impl Fn(&mut List)) -> Facts {
     let (facts, mut list) = well(masters);
@@ -146,7 +147,7 @@ fn who_goes_past_an_inhibitor_or_switches_off_does_not_wait() {
 
 #[test]
 fn the_unit_waits_longer_than_the_shutdown_and_less_than_systemd() {
-    let unit = include_str!("../../../units/quorate-handover.service");
+    let unit = include_str!("../../../../units/quorate-handover.service");
     let limit = unit.lines().find_map(|line| line.strip_prefix("TimeoutStopSec=")).unwrap();
     let minutes: u64 = limit.strip_suffix("min").unwrap().parse().unwrap();
     assert!((LINGERS_S + 30..30 * 60).contains(&(minutes * 60)), "{limit}");

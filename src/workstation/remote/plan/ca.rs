@@ -1,10 +1,10 @@
 //! The rules for a change of the cluster CA.
 
-use crate::ident::Digest;
-use crate::manifest::authority::CaCertificate;
-use crate::manifest::{EtcdPhase, Manifest};
-use crate::quorum::tolerance;
 use crate::remote::cluster::{Cluster, Host};
+use quorate_base::ident::Digest;
+use quorate_model::manifest::authority::CaCertificate;
+use quorate_model::manifest::{EtcdPhase, Manifest};
+use quorate_model::quorum::tolerance;
 
 /// Returns the CA of each master's installed certificate.
 pub fn installed(cluster: &Cluster) -> impl Iterator<Item = CaCertificate> {

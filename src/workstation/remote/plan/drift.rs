@@ -1,13 +1,13 @@
 //! Decides whether a cluster has finished becoming what a file describes.
 
 use super::{Plan, Step};
-use crate::code::Code;
-use crate::ident::NodeName;
-use crate::manifest::Manifest;
-use crate::pki::undone::Undone;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::progress::{Progress, progress};
 use jiff::Timestamp;
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::undone::Undone;
 
 impl Plan {
     /// Returns whether the cluster differs from the file, or has unfinished work.

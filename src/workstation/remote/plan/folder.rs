@@ -1,13 +1,13 @@
 //! The operator's folder, and the facts that it adds to the cluster's history.
 
 use super::removed;
-use crate::ident::{Digest, NodeName};
-use crate::manifest::Manifest;
-use crate::pki::history::{History, Reason, Record, Retirement, second_after};
-use crate::pki::ledger::{Issued, Order};
-use crate::pki::set::CertificateSet;
 use crate::remote::cluster::Cluster;
 use jiff::Timestamp;
+use quorate_base::ident::{Digest, NodeName};
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::history::{History, Reason, Record, Retirement, second_after};
+use quorate_model::pki::ledger::{Issued, Order};
+use quorate_model::pki::set::CertificateSet;
 use std::collections::BTreeMap;
 
 /// The content of the CA directory.
@@ -75,7 +75,7 @@ impl Pki {
         }
         for was in removed(before, file) {
             // Any certificate that starts later is that of a new machine under the same name.
-            let start = crate::pki::profile::etcd_client(now).not_before;
+            let start = quorate_model::pki::profile::etcd_client(now).not_before;
             let start = Timestamp::from_second(start.as_second()).unwrap_or(start);
             let end = known.next_start(&was.name).map_or(start, |next| next.max(start));
             retire(&was.name, end, Reason::Removed, None, ca);

@@ -2,15 +2,15 @@
 
 use super::keys::{Supplies, Supply};
 use super::{Folder, Step, supplied};
-use crate::ident::NodeName;
-use crate::kubernetes::RESTART;
-use crate::kubernetes::state::ClosedBy;
-use crate::manifest::{EtcdPhase, Manifest, Master, api};
-use crate::pki::retired::{Facts, Fate};
-use crate::pki::undone::Undone;
-use crate::quorum::quorum;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::status::Summary;
+use quorate_base::ident::NodeName;
+use quorate_model::kubernetes::RESTART;
+use quorate_model::kubernetes::state::ClosedBy;
+use quorate_model::manifest::{EtcdPhase, Manifest, Master, api};
+use quorate_model::pki::retired::{Facts, Fate};
+use quorate_model::pki::undone::Undone;
+use quorate_model::quorum::quorum;
 
 /// Returns the steps that the change needs.
 pub(super) fn follow_ups(cluster: &Cluster, facts: &Facts<'_>) -> Vec<Step> {

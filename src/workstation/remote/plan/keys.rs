@@ -2,15 +2,15 @@
 
 use super::folder::Offer;
 use super::{Folder, Obstacle};
-use crate::ident::{Digest, NodeName};
-use crate::manifest::authority::CaCertificate;
-use crate::manifest::{Manifest, Master};
-use crate::pki::history::{History, Reason};
-use crate::pki::profile::Lifetime;
-use crate::pki::retired::Usage;
-use crate::pki::set::{CertificateSet, Defect};
 use crate::remote::cluster::{Cluster, Host};
 use jiff::Timestamp;
+use quorate_base::ident::{Digest, NodeName};
+use quorate_model::manifest::authority::CaCertificate;
+use quorate_model::manifest::{Manifest, Master};
+use quorate_model::pki::history::{History, Reason};
+use quorate_model::pki::profile::Lifetime;
+use quorate_model::pki::retired::Usage;
+use quorate_model::pki::set::{CertificateSet, Defect};
 use std::collections::BTreeMap;
 
 /// The source of a master's next certificates.
@@ -174,7 +174,7 @@ impl Keys<'_> {
         made_own(host).unwrap_or_else(|| self.cluster.hosts.iter().any(|other| made_own(other) == Some(true)))
     }
 
-    fn api_of(&self, name: &NodeName) -> Option<&crate::manifest::Api> {
+    fn api_of(&self, name: &NodeName) -> Option<&quorate_model::manifest::Api> {
         self.folder.manifest.api_of(self.folder.manifest.master(name)?)
     }
 

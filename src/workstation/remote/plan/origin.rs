@@ -3,9 +3,9 @@
 //! A pipeline does not commit the files that it signs. The cluster records the commit of each generation instead.
 
 use super::{is_behind, says_the_same};
-use crate::manifest::Manifest;
-use crate::pki::history::{Commit, History};
 use jiff::Timestamp;
+use quorate_model::manifest::Manifest;
+use quorate_model::pki::history::{Commit, History};
 
 /// The file in the checked-out commit.
 #[derive(Debug)]
@@ -90,9 +90,9 @@ impl Checkout<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ident::{Digest, Generation};
-    use crate::manifest::host::tests::edited;
-    use crate::pki::history::Record;
+    use quorate_base::ident::{Digest, Generation};
+    use quorate_model::manifest::host::testing::edited;
+    use quorate_model::pki::history::Record;
 
     #[test]
     fn the_commit_in_force_is_found_behind_any_number_of_undelivered_ones() {

@@ -6,12 +6,12 @@ pub mod draft;
 pub mod guard;
 pub mod remains;
 
-use crate::code::Code;
-use crate::ident::{Digest, Generation, NodeName};
-use crate::manifest::earlier::{self, Earlier};
-use crate::manifest::{Discards, EtcdPhase, Manifest, Recovery};
 use crate::remote::cluster::{Cluster, Host};
 use age::Age;
+use quorate_base::code::Code;
+use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::manifest::{Discards, EtcdPhase, Manifest, Recovery, earlier};
 use remains::{Data, Disk, majority, newest, unreached_majority};
 
 const DISCARD: &str = "--discard-newer-data";

@@ -1,11 +1,11 @@
 //! The additions to a plan that restores a backup.
 
 use super::{Folder, Step};
-use crate::manifest::{EtcdPhase, Recovery};
-use crate::pki::history::History;
-use crate::pki::retired::{Facts, Fate};
 use crate::remote::cluster::Cluster;
 use jiff::Timestamp;
+use quorate_model::manifest::{EtcdPhase, Recovery};
+use quorate_model::pki::history::History;
+use quorate_model::pki::retired::{Facts, Fate};
 
 fn order<'a>(folder: &Folder<'a>) -> Option<&'a Recovery> {
     match &folder.manifest.etcd {

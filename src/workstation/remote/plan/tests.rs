@@ -1,15 +1,15 @@
 use super::Step::*;
 use super::ca::{Stage, costs_quorum, stage};
 use super::*;
-use crate::manifest::authority::CaCertificate;
-use crate::manifest::parse::parse;
-use crate::pki::issue::Authority;
-use crate::pki::profile;
-use crate::pki::set::CertificateSet;
 use crate::remote::cluster::Answer;
 use crate::remote::requests::{self, InForce};
 use crate::remote::ssh::Login;
-use crate::yaml::read::Scalar;
+use quorate_model::manifest::authority::CaCertificate;
+use quorate_model::manifest::parse::parse;
+use quorate_model::pki::issue::Authority;
+use quorate_model::pki::profile;
+use quorate_model::pki::set::CertificateSet;
+use quorate_model::yaml::read::Scalar;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
@@ -22,7 +22,7 @@ const REPLACED: [(&str, &str); 4] = [FORMED, ("m3", "m4"), ("10.20.0.13", "10.20
 
 pub(super) fn text(edits: &[(&str, &str)]) -> String {
     let text =
-        include_str!("../../../spec/examples/servers.yaml").replace("\nspec:", "\nspec:\n  api: { renew: true }");
+        include_str!("../../../../spec/examples/servers.yaml").replace("\nspec:", "\nspec:\n  api: { renew: true }");
     edits.iter().fold(text, |text, (from, to)| {
         assert!(text.contains(from), "{from}");
         text.replace(from, to)
@@ -209,8 +209,11 @@ fn the_ca_changes_only_beside_the_one_in_use() {
     ] {
         assert_eq!(stage(&file, &[], own, &using(&file, issuers)).ok(), expected, "{issuers:?}");
     }
-    let reversed =
-        Manifest { trust: vec![new.clone(), old.clone()], generation: crate::ident::Generation(2), ..with(&old, true) };
+    let reversed = Manifest {
+        trust: vec![new.clone(), old.clone()],
+        generation: quorate_base::ident::Generation(2),
+        ..with(&old, true)
+    };
     let in_folder = |ca| stage(&reversed, &[with(&old, false)], ca, &using(&reversed, [0; 3])).ok();
     assert_eq!([own, Some(old.fingerprint())].map(in_folder), [Some(Stage::Pin(new.fingerprint())), None]);
     assert!(stage(&with(&old, true), &[], own, &using(&with(&old, false), [0; 3])).is_err(), "it is not applied yet");
@@ -312,7 +315,8 @@ fn each_folder_gets_the_recovery_keys_but_only_a_missing_one_is_drift() {
 
 #[test]
 fn only_a_host_that_both_the_manifest_and_etcd_lack_may_be_wiped() {
-    use super::wipe::{Refusal::*, Target, permit};
+    use super::wipe::Refusal::*;
+    use super::wipe::{Target, permit};
     let (before, after) = (manifest(&[FORMED]), manifest(&[&REPLACED[..], &[SECOND]].concat()));
     let renumbered = manifest(&[FORMED, SECOND, REPLACED[2]]);
     let target = |in_force: &Manifest, address: &str| Target {

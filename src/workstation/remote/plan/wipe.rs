@@ -2,9 +2,9 @@
 //!
 //! The remaining masters decide. The host's own view proves nothing: it may have been off during its replacement.
 
-use crate::ident::NodeName;
-use crate::manifest::{EtcdPhase, Manifest, Master};
 use crate::remote::disk::Members;
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use std::net::{IpAddr, SocketAddr};
 
 /// The host that is to be wiped.

@@ -112,7 +112,7 @@ fn a_log_that_ends_anywhere_is_read_without_a_panic() {
             let mut examiner = Examiner::default();
             let verdict = examiner.segment(name, &bytes[..end], place);
             assert!(end <= written || verdict.is_ok(), "{name} cut off at {end}: {verdict:?}");
-            let _log = crate::etcd::local::wal::tail::read(&bytes[..end], 1);
+            let _log = crate::local::wal::tail::read(&bytes[..end], 1);
         }
     }
 }

@@ -2,15 +2,15 @@
 
 use super::super::{Turn, turn};
 use super::{at, directive, of_lost, survivor};
-use crate::etcd::cluster::PeerSeen;
-use crate::etcd::marker::Held;
-use crate::etcd::plan::tests::{name, voter};
-use crate::etcd::{DataDirectory, Observed, RecoverySeen};
-use crate::ident::Digest;
-use crate::manifest::earlier::Earlier;
-use crate::manifest::{DroppedBackup, EtcdPhase};
-use crate::plan::Hold;
-use crate::systemd::UnitState;
+use crate::cluster::PeerSeen;
+use crate::marker::Held;
+use crate::plan::tests::{name, voter};
+use crate::{DataDirectory, Observed, RecoverySeen};
+use quorate_base::ident::Digest;
+use quorate_base::plan::Hold;
+use quorate_model::manifest::earlier::Earlier;
+use quorate_model::manifest::{DroppedBackup, EtcdPhase};
+use quorate_system::systemd::UnitState;
 
 #[test]
 fn a_backup_is_not_restored_beside_a_master_that_may_have_done_so() {

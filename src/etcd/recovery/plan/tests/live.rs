@@ -1,10 +1,10 @@
 //! Orders that give up a cluster which works.
 
 use super::*;
-use crate::etcd::Action;
-use crate::etcd::cluster::Edition;
-use crate::etcd::recovery::current::{choose, obstacle};
-use crate::manifest::Discards;
+use crate::Action;
+use crate::cluster::Edition;
+use crate::recovery::current::{choose, obstacle};
+use quorate_model::manifest::Discards;
 
 fn with(seen: Observed, is_refuted: bool, source_port: Option<PeerSeen>) -> Observed {
     Observed { recovery: survivor().recovery.map(|it| RecoverySeen { is_refuted, source_port, ..it }), ..seen }
@@ -19,7 +19,7 @@ fn discarding(from: u8) -> Desired {
 
 /// Returns the marker that the plan writes first.
 fn written(order: &Desired, seen: &Observed) -> Marker {
-    let plan = crate::etcd::plan::plan(order, seen);
+    let plan = crate::plan::plan(order, seen);
     let Action::WriteMarker { marker } = &plan.steps[0].action else { panic!("{plan:?}") };
     marker.clone()
 }
@@ -71,7 +71,7 @@ fn a_source_that_is_down_before_it_has_begun_stops_no_member() {
     assert_eq!(outline(&discarding(2), &seen(false, view.clone())), "refute");
     assert_eq!(outline(&discarding(2), &seen(true, view.clone())), "REFUSE");
     let Local::Answers(status) = answers(Role::Voter) else { panic!() };
-    let local = Local::Answers(crate::etcd::LocalStatus { alarms: vec!["memberID:1 alarm:NOSPACE".into()], ..status });
+    let local = Local::Answers(crate::LocalStatus { alarms: vec!["memberID:1 alarm:NOSPACE".into()], ..status });
     let full = Observed { local, ..seen(false, view) };
     assert_eq!(outline(&discarding(2), &full), "stop WAIT", "a full database cannot have the record");
     assert!(!outline(&discarding(2), &seen(true, None)).contains("stop"));

@@ -1,9 +1,9 @@
 //! Lost masters that return after a recovery and have a quorum of their own.
 
 use super::*;
-use crate::code::Code;
-use crate::etcd::plan::reset::may_archive;
-use crate::etcd::recovery::current::choose;
+use crate::plan::reset::may_archive;
+use crate::recovery::current::choose;
+use quorate_base::code::Code;
 
 fn old() -> View {
     healthy().view.unwrap()

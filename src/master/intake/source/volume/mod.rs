@@ -8,11 +8,10 @@
 mod fat;
 mod iso9660;
 
-use crate::foreign;
-use std::fmt;
+use quorate_base::sanitize;
 use std::fs::File;
-use std::io;
 use std::os::unix::fs::FileExt;
+use std::{fmt, io};
 
 /// A file that is looked for, with the most bytes that are read of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -160,7 +159,7 @@ fn shortened<'a>(mut names: impl Iterator<Item = &'a str>, wanted: &'static str)
         });
         stem.len() >= 4 && whole.starts_with(stem) && last
     };
-    names.find(cut).map(|found| VolumeError::Shortened { found: foreign::line(found), wanted })
+    names.find(cut).map(|found| VolumeError::Shortened { found: sanitize::line(found), wanted })
 }
 
 /// The files found, or nothing when the volume has another format.

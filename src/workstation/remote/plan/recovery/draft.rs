@@ -1,14 +1,14 @@
 //! Writes a chosen recovery into the manifest's text, and lists the operator's next steps.
 
 use super::{Choice, Source};
-use crate::ident::Generation;
-use crate::manifest::host::joined;
-use crate::manifest::next::{revoking, successor, with_authorities, with_phase};
-use crate::manifest::parse::parse;
-use crate::manifest::{Discards, EtcdPhase, Manifest};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::knows_lost_cluster;
 use jiff::{SignedDuration, Timestamp};
+use quorate_base::ident::Generation;
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::next::{revoking, successor, with_authorities, with_phase};
+use quorate_model::manifest::parse::parse;
+use quorate_model::manifest::{Discards, EtcdPhase, Manifest};
 
 /// The longest time that `quorate check` allows an order.
 const VALID_FOR: SignedDuration = SignedDuration::from_hours(24);

@@ -3,12 +3,12 @@
 
 use super::age::Age;
 use super::remains::{Disk, majority, newest, unreached_majority};
-use crate::code::Code;
-use crate::ident::NodeName;
-use crate::manifest::succession::{self, SuccessionError};
-use crate::manifest::{EtcdPhase, Manifest, Recovery};
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::status::Summary;
+use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
+use quorate_model::manifest::succession::SuccessionError;
+use quorate_model::manifest::{EtcdPhase, Manifest, Recovery, succession};
 
 /// The reason why the file is not delivered. `file` is its path as a word of a command.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,11 +1,11 @@
 //! The data that the masters have after a loss, and whether it can still form a quorum.
 
 use super::age::Age;
-use crate::ident::{Digest, NodeName};
-use crate::manifest::Manifest;
-use crate::manifest::host::joined;
-use crate::quorum::quorum;
 use crate::remote::cluster::Cluster;
+use quorate_base::ident::{Digest, NodeName};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::host::joined;
+use quorate_model::quorum::quorum;
 use std::fmt;
 use std::net::IpAddr;
 

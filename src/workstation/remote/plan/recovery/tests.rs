@@ -1,8 +1,8 @@
 use super::guard::{Copies, Refusal, check, settled};
 use super::*;
-use crate::manifest::parse::parse;
 use crate::remote::plan::tests::{FORMED, cluster, healthy, manifest, names, text};
 use jiff::Timestamp;
+use quorate_model::manifest::parse::parse;
 use serde_json::{Value, json};
 
 const LOST: u64 = 0xab;
@@ -178,7 +178,10 @@ fn a_survivor_that_has_missed_generations_accepts_the_draft() {
     for _ in 0..2 {
         drafted = draft::write(&drafted, &cluster, &choice, minute(99)).unwrap();
         let order = parse("", drafted.as_bytes()).unwrap().manifest;
-        assert_eq!((order.generation, crate::manifest::succession::follows(&before, &order)), (Generation(5), Ok(())));
+        assert_eq!(
+            (order.generation, quorate_model::manifest::succession::follows(&before, &order)),
+            (Generation(5), Ok(()))
+        );
     }
 }
 

@@ -1,0 +1,26 @@
+//! Everything that runs on a master, except the VRRP daemon. [`reconcile`] is the loop; most other folders each plan
+//! and apply one subject of it.
+//!
+//! It may use `base`, `model`, `system`, `etcd` and `vrrp`, and builds only on Linux.
+
+#![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
+
+pub mod backup;
+pub mod downtime;
+pub mod host;
+pub mod install;
+pub mod intake;
+pub mod kubernetes;
+pub mod kubernetes_service;
+pub mod migration;
+pub mod pki;
+pub mod preflight;
+pub mod process;
+pub mod reconcile;
+pub mod rollback;
+#[cfg(test)]
+mod simulation;
+pub mod status;
+pub mod support_bundle;
+pub mod update;
+pub mod vip;

@@ -1,0 +1,44 @@
+//! The exit code of an error, and the repetition of requests that end as waiting.
+
+use crate::remote::poll::{Poll, poll};
+use anyhow::Result;
+use quorate_base::exit::Exit;
+use quorate_base::sayln;
+use std::time::Duration;
+
+/// Repeats `attempt` while it ends as waiting, for at most `limit`, and prints each new reason.
+pub fn patiently<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
+    let ask = |_| match attempt() {
+        Err(error) if of(&error) == Exit::Waiting => Poll::Pending(format!("{error:#}"), Err(error)),
+        ended => Poll::Ready(ended),
+    };
+    // Without a wait, the error is printed once, by the caller.
+    let tell = |line: &str| {
+        if !limit.is_zero() {
+            sayln!("{line}");
+        }
+    };
+    poll(limit, Duration::from_secs(1), tell, ask)
+}
+
+/// Returns the exit code of an error: the one in its context, that of a master's own failure, or [`Exit::Unexpected`].
+pub fn of(error: &anyhow::Error) -> Exit {
+    match (error.downcast_ref::<Exit>(), error.downcast_ref()) {
+        (Some(exit), _) => *exit,
+        (None, Some(crate::remote::Error::Failed { code, .. })) => Exit::from_code(*code),
+        (None, _) => Exit::Unexpected,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use anyhow::{Context, anyhow};
+
+    #[test]
+    fn an_error_ends_as_its_class_says_however_deep_it_stands() {
+        let error = Err::<(), _>(anyhow!("cause")).context(Exit::NotTrusted).context("more").unwrap_err();
+        assert_eq!(of(&error), Exit::NotTrusted);
+        assert_eq!(of(&anyhow!("an error without a class")), Exit::Unexpected);
+    }
+}

@@ -1,0 +1,21 @@
+//! Sends the steps of kubeadm's life cycle to the masters, one master at a time. The model plans them.
+
+pub mod config;
+pub mod configure;
+pub mod endpoint;
+pub mod follow;
+pub mod masters;
+pub mod retire;
+pub mod up;
+
+use quorate_base::exit::Exit;
+use quorate_model::kubernetes::Error;
+
+pub fn classed(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref() {
+        Some(Error::Refused(_)) => error.context(Exit::Refused),
+        Some(Error::Failed(_)) => error.context(Exit::Failed),
+        Some(Error::Waiting(_)) => error.context(Exit::Waiting),
+        None => error,
+    }
+}

@@ -1,0 +1,61 @@
+//! Finds the masters that a command is meant for, and refuses hosts of another cluster.
+
+use crate::remote::listing::{Listing, list};
+use crate::remote::ssh::Login;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
+use quorate_base::warnln;
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::{Manifest, Master};
+
+/// Finds the masters that the cluster of `file` has now.
+pub fn listing(file: &Manifest, login: &Login, skip: &[NodeName]) -> Result<Listing> {
+    let listing = list(login, file, skip);
+    compare(file, &listing).map(|()| listing)
+}
+
+/// Refuses a listing with a master of another cluster, and names masters that differ from those of `file`.
+pub fn compare(file: &Manifest, listing: &Listing) -> Result<()> {
+    let Manifest { voters: masters, generation, .. } = &listing.manifest;
+    if let Some(Master { name, address, .. }) = masters.iter().find(|it| listing.foreign.contains(&it.address)) {
+        let why = anyhow!(
+            "the host at {address} is not {name}, but a master of another cluster; check your SSH configuration"
+        );
+        return Err(why).context(Exit::Refused);
+    }
+    let seats = |masters: &[Master]| masters.iter().map(|it| (it.name.clone(), it.address)).collect::<Vec<_>>();
+    if seats(masters) != seats(&file.voters) {
+        let names = joined(masters.iter().map(|master| &master.name), ", ");
+        warnln!("note: your file differs from generation {generation}, which is in force; using its masters {names}");
+    }
+    Ok(())
+}
+
+/// Returns the connection to one master, which may be in the cluster, in `file`, or in both.
+pub fn one(file: &Manifest, login: &Login, name: &NodeName) -> Result<crate::remote::ssh::Connection> {
+    if let Some(listed) = file.master(name) {
+        let is_it = |found: &Manifest| {
+            let is_other = |it: &Master| it.address == listed.address && it.name != *name;
+            found.cluster_id == file.cluster_id && !found.voters.iter().any(is_other)
+        };
+        match login.to(listed).in_force() {
+            Ok(Some(found)) if !is_it(&found.manifest) => {}
+            Err(crate::remote::Error::Unreachable(_)) => {
+                let now = list(login, file, std::slice::from_ref(name)).manifest;
+                return Ok(login.to(now.master(name).unwrap_or(listed)));
+            }
+            _ => return Ok(login.to(listed)),
+        }
+    }
+    Ok(login.to(named(&listing(file, login, &[])?.manifest, std::slice::from_ref(name))?[0]))
+}
+
+/// Returns the masters that `names` lists; all of them for an empty list.
+pub fn named<'a>(manifest: &'a Manifest, names: &[NodeName]) -> Result<Vec<&'a Master>> {
+    if let Some(name) = names.iter().find(|name| manifest.master(name).is_none()) {
+        let known = joined(manifest.voters.iter().map(|master| &master.name), ", ");
+        return Err(anyhow!("the manifest has no master '{name}'; it has {known}")).context(Exit::Usage);
+    }
+    Ok(manifest.voters.iter().filter(|master| names.is_empty() || names.contains(&master.name)).collect())
+}
