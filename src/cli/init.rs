@@ -16,7 +16,7 @@ use quorate_model::manifest::parse::parse;
 use quorate_model::pki::bundle::fingerprint;
 use quorate_model::quorum::policy::{Acknowledgements, Ruling};
 use quorate_model::quorum::{Environment, policy};
-use quorate_workstation::ca::directory::{CaDirectory, Signs};
+use quorate_workstation::ca::directory::{CaDirectory, CaKind};
 use quorate_workstation::files::input;
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -120,7 +120,7 @@ fn pinned(directory: CaDirectory) -> Result<Option<Digest>> {
         return Ok(Some(fingerprint(&text)?));
     }
     let authority =
-        quorate_workstation::ca::passphrase::opened(directory)?.authority(Signs::Cluster).context(Exit::Usage)?;
+        quorate_workstation::ca::passphrase::opened(directory)?.authority(CaKind::Cluster).context(Exit::Usage)?;
     Ok(Some(fingerprint(authority.certificate())?))
 }
 

@@ -5,7 +5,7 @@ use anyhow::{Context, Result};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln, warnln};
-use quorate_model::pki::undone::Undone;
+use quorate_model::pki::undone::PendingWork;
 use quorate_workstation::apply::revoke;
 use quorate_workstation::ca::observe;
 use quorate_workstation::files::draft::Draft;
@@ -66,8 +66,9 @@ pub(super) fn write(mut draft: Draft, pki: &Path, login: &Login, overwrites: boo
     revoked.unwrap_or_else(|error| {
         warnln!("quorate: replaced certificates stay valid until a later generation: {error:#}")
     });
-    let by_hand =
-        Undone::all(&facts).into_iter().filter(|it| matches!(it, Undone::CopiedClient(_) | Undone::Unrecorded(_)));
+    let by_hand = PendingWork::all(&facts)
+        .into_iter()
+        .filter(|it| matches!(it, PendingWork::CopiedClient(_) | PendingWork::Unrecorded(_)));
     by_hand.for_each(|undone| warnln!("warning: {undone}"));
     sayln!("{file} follows generation {}:", newest.manifest.generation);
     draft.print_edits();

@@ -12,8 +12,8 @@ use quorate_base::ident::NodeName;
 use quorate_base::{sanitize, sayln};
 use quorate_model::pki::history::Reason;
 use quorate_workstation::ca::bundle::Force;
-use quorate_workstation::ca::directory::Signs;
-use quorate_workstation::ca::issuer::Desk;
+use quorate_workstation::ca::directory::CaKind;
+use quorate_workstation::ca::issuer::Issuer;
 use quorate_workstation::ca::pin;
 use quorate_workstation::ca::pin::Pinning;
 use quorate_workstation::files::input;
@@ -111,7 +111,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         Ok(parsed) => parsed.manifest,
         Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
-    let desk = Desk::open(&args.dir, &manifest, args.days)?;
+    let desk = Issuer::open(&args.dir, &manifest, args.days)?;
     quorate_workstation::masters::named(&manifest, &args.anew)?;
     for name in &args.anew {
         if desk.ca_directory.enrolled(name)?.is_some() {
@@ -156,7 +156,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
     if args.json {
         let mut told = json!({ "ca": desk.ca, "masters": rows });
         if desk.serving.is_some() {
-            told["apiServerCa"] = json!(desk.ca_directory.certificate(Signs::ApiServers));
+            told["apiServerCa"] = json!(desk.ca_directory.certificate(CaKind::ApiServers));
         }
         if let Some(shared) = shared {
             told["shared"] = json!(shared);
@@ -178,7 +178,7 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
         enrolled::say_where_to(&shared, bundles > 0);
     }
     if desk.serving.is_some() {
-        let trusted = sanitize::path(&desk.ca_directory.certificate(Signs::ApiServers));
+        let trusted = sanitize::path(&desk.ca_directory.certificate(CaKind::ApiServers));
         sayln!("kubeconfigs trust {trusted} (certificate-authority): it signed each API server's serving certificate");
     }
     Ok(Exit::Fine)

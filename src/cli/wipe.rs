@@ -10,7 +10,7 @@ use quorate_workstation::files::input;
 use quorate_workstation::remote::Error;
 use quorate_workstation::remote::disk::Wiped;
 use quorate_workstation::remote::plan::wipe::{Target, permit};
-use quorate_workstation::remote::ssh::{Connection, together};
+use quorate_workstation::remote::ssh::{Connection, in_parallel};
 use quorate_workstation::{consent, masters};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -77,7 +77,7 @@ fn former_name(host: &Connection, file: &Manifest) -> Result<NodeName> {
     let listing = masters::listing(file, &host.login, &[])?;
     let masters: Vec<_> =
         listing.manifest.voters.iter().filter(|it| !listing.silent.contains_key(&it.address)).collect();
-    let lists: Vec<_> = together(&masters, |master| host.login.to(master).members()).into_iter().flatten().collect();
+    let lists: Vec<_> = in_parallel(&masters, |master| host.login.to(master).members()).into_iter().flatten().collect();
     let permitted = permit(&target, &listing.manifest, &lists);
     permitted.with_context(|| format!("{} was not wiped", host.address)).context(Exit::Refused)
 }

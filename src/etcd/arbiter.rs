@@ -1,7 +1,7 @@
 //! The decisions that only the arbiter's member needs: whether its disk may vote, and when it hands leadership back.
 
 use super::change::{Facts, successor};
-use super::cluster::View;
+use super::cluster::MemberList;
 use super::cluster::advice::Advice;
 use super::cluster::claim::Claimed;
 use super::cluster::fit::own;
@@ -13,7 +13,7 @@ use quorate_base::plan::Step;
 use quorate_model::manifest::scalar::Size;
 
 /// Returns whether this master is the arbiter, and leads.
-pub fn leads(desired: &Desired, view: &View) -> bool {
+pub fn leads(desired: &Desired, view: &MemberList) -> bool {
     desired.is_arbiter(desired.me.as_str()) && own(desired, view).is_some_and(|own| own.id == view.leader)
 }
 

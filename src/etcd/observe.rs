@@ -8,7 +8,7 @@ use super::local::boot::boot_s;
 use super::local::{Vanished, highwater, programs, storage};
 use super::marker::{Stamp, store};
 use super::plan::replaced;
-use super::service::material::{CA, CERTIFICATE, KEY, Material};
+use super::service::material::{CA, CERTIFICATE, KEY, TlsCredentials};
 use super::service::revoked;
 use super::service::settings::RECORD;
 use super::service::step::Programs;
@@ -138,13 +138,13 @@ pub fn places(paths: &Paths) -> Places {
 }
 
 /// Returns the node's key material, or why it cannot be used.
-pub fn read_material(paths: &Paths) -> Result<Material, String> {
+pub fn read_material(paths: &Paths) -> Result<TlsCredentials, String> {
     let read = |name: &str| {
         let path = paths.node_pki().join(name);
         std::fs::read(&path).map_err(|error| format!("cannot read '{}': {error}", path.display()))
     };
     let key = secrets::opened(paths, KEY, read(KEY)?.into()).map_err(|error| chain(&error))?;
-    let material = Material::new(key.to_vec(), read(CERTIFICATE)?, read(CA)?);
+    let material = TlsCredentials::new(key.to_vec(), read(CERTIFICATE)?, read(CA)?);
     material.client().map_err(|error| error.to_string())?;
     Ok(material)
 }

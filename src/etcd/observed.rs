@@ -3,13 +3,13 @@
 use super::change::watch;
 use super::cluster::advice::Advice;
 use super::cluster::compare::Comparison;
-use super::cluster::{Condition, PeerSeen, View};
+use super::cluster::{Condition, MemberList, PeerSeen};
 use super::local::highwater::seal::Secret;
 use super::local::{Vanished, highwater, wal};
-use super::marker::formers::Formers;
-use super::marker::{Held, Marker, Stamp};
+use super::marker::formers::InitialMembers;
+use super::marker::{Marker, MarkerState, Stamp};
 use super::measure::Measured;
-use super::service::material::{Material, STAND_IN};
+use super::service::material::{STAND_IN, TlsCredentials};
 use super::service::step::Programs;
 use super::{DataDirectory, Local, Places};
 use quorate_base::code::Code;
@@ -65,13 +65,13 @@ pub struct Observed {
     /// The data directory's stamp, if it exists.
     pub stamp: Option<Stamp>,
     /// The marker.
-    pub held: Held,
+    pub held: MarkerState,
     /// The masters that may form the cluster, as far as this master knows.
-    pub formers: Formers,
+    pub formers: InitialMembers,
     /// `quorate-etcd.service`.
     pub unit: UnitState,
     /// The node's key, certificate and cluster CA.
-    pub material: Result<Material, String>,
+    pub material: Result<TlsCredentials, String>,
     /// The files rendered for the unit, by path.
     pub files: BTreeMap<PathBuf, ObservedFile>,
     /// The member on this host.
@@ -79,7 +79,7 @@ pub struct Observed {
     /// The other masters' peer ports; empty while this host's member reads with quorum.
     pub peers: BTreeMap<NodeName, PeerSeen>,
     /// The current cluster's member list, if a member gave it behind a quorum read.
-    pub view: Option<View>,
+    pub view: Option<MemberList>,
     /// etcd's refusal, if its authentication kept this master from reading the member list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub denied: Option<String>,
@@ -103,7 +103,7 @@ pub struct Observed {
 impl Observed {
     /// Returns the etcd cluster of the data that this master serves as a member, if it has any and the id is known.
     pub fn data_cluster(&self) -> Option<u64> {
-        let (DataDirectory::HasWal, Held::Marker(marker)) = (&self.data, &self.held) else { return None };
+        let (DataDirectory::HasWal, MarkerState::Marker(marker)) = (&self.data, &self.held) else { return None };
         match (marker, &self.local) {
             (Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. }, _) => Some(*etcd),
             (Marker::Executed { .. }, Local::Answers(status)) => Some(status.cluster),
@@ -130,7 +130,7 @@ impl Observed {
         let first = names.first().filter(|_| self.view.is_none())?;
         // A replacement may have the same name and address.
         let member = match &self.held {
-            Held::Marker(Marker::Joining { member, .. } | Marker::Formed { member, .. }) => {
+            MarkerState::Marker(Marker::Joining { member, .. } | Marker::Formed { member, .. }) => {
                 format!("member {member:x}")
             }
             _ => "this host".into(),

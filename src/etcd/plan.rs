@@ -15,12 +15,12 @@ use super::change::{self, Due, Facts, Permit, Ruling, Wanted};
 use super::cluster::alarm::{self, Alarm};
 use super::cluster::fit::{former_own, own};
 use super::cluster::list::Listed;
-use super::cluster::{PeerSeen, View};
+use super::cluster::{MemberList, PeerSeen};
 use super::local::highwater::{self, Fault};
 use super::marker::formers::is_to_be_noted;
-use super::marker::{Held, Marker};
+use super::marker::{Marker, MarkerState};
 use super::recovery::plan::Turn;
-use super::service::material::Material;
+use super::service::material::TlsCredentials;
 use super::service::step::Refusal;
 use super::service::version::{self, Soundness};
 use super::service::{Start, environment, key_files, revoked, settings};
@@ -51,7 +51,8 @@ pub fn plan(desired: &Desired, seen: &Observed) -> Plan<Action> {
         }
     }
     // Before anything else, and also where everything else is blocked: a later generation depends on it.
-    let may_form = seen.held == Held::Nothing && matches!(seen.data, DataDirectory::Absent | DataDirectory::Empty);
+    let may_form =
+        seen.held == MarkerState::Nothing && matches!(seen.data, DataDirectory::Absent | DataDirectory::Empty);
     if may_form && !desired.is_leaving() && is_to_be_noted(&seen.formers, &desired.phase, desired.generation) {
         let action = Action::NoteFormers { masters: desired.members.clone() };
         plan.steps.insert(
@@ -106,15 +107,15 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
         }
     };
     let marker = match &seen.held {
-        Held::Unknown { why } => {
+        MarkerState::Unknown { why } => {
             return refuse(
                 Code::MarkerUnreadable,
                 why.clone(),
                 &or_archive("repair its storage or boot the version that wrote it"),
             );
         }
-        Held::Nothing => None,
-        Held::Marker(marker) => Some(marker),
+        MarkerState::Nothing => None,
+        MarkerState::Marker(marker) => Some(marker),
     };
     if let Some(marker) = marker
         && *marker.cluster() != desired.cluster
@@ -154,7 +155,7 @@ fn decide(desired: &Desired, seen: &Observed) -> Plan<Action> {
 }
 
 /// Decides the rows with a write-ahead log: it is started without waiting for peers, if it is this master's own.
-fn existing(desired: &Desired, seen: &Observed, material: &Material, marker: Option<&Marker>) -> Plan<Action> {
+fn existing(desired: &Desired, seen: &Observed, material: &TlsCredentials, marker: Option<&Marker>) -> Plan<Action> {
     let mut plan = Plan::default();
     if let Some(ended) = ended(desired, seen, marker) {
         return put_aside(seen, &ended, marker, GONE);
@@ -296,7 +297,7 @@ fn listens_elsewhere(desired: &Desired, seen: &Observed) -> bool {
         !plan.is_empty()
     };
     is_closed
-        && matches!((&desired.phase, &seen.held), (EtcdPhase::Recovery(order), Held::Marker(Marker::Formed { etcd, .. })) if order.lost == *etcd)
+        && matches!((&desired.phase, &seen.held), (EtcdPhase::Recovery(order), MarkerState::Marker(Marker::Formed { etcd, .. })) if order.lost == *etcd)
         && seen.view.is_none()
         && matches!(seen.local, Local::Silent { .. })
         && (seen.unit == UnitState::Active || (seen.unit == UnitState::Changing && is_outdated()))
@@ -314,7 +315,7 @@ fn survives_downgrade(seen: &Observed) -> Result<(), Refusal> {
 pub(crate) fn unfit(desired: &Desired, seen: &Observed) -> Option<(Fault, Ended)> {
     let remembers = seen.view.as_ref().and_then(|view| view.marks.get(&desired.me));
     match &seen.held {
-        Held::Marker(Marker::Formed { etcd, member, .. } | Marker::Joining { etcd, member, .. }) => {
+        MarkerState::Marker(Marker::Formed { etcd, member, .. } | Marker::Joining { etcd, member, .. }) => {
             let unreadable = seen.view.as_ref().and_then(|view| view.unreadable_marks.get(&desired.me));
             let fault = highwater::judge(&seen.past, remembers, *etcd, *member)
                 .or_else(|| highwater::unproven(&seen.past, remembers, unreadable));
@@ -361,18 +362,18 @@ fn stuck(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Option<
 }
 
 /// Removes the voter that this master had under its former name or address; it then joins as a new member.
-fn moving(desired: &Desired, seen: &Observed, view: &View) -> Option<Plan<Action>> {
+fn moving(desired: &Desired, seen: &Observed, view: &MemberList) -> Option<Plan<Action>> {
     let wanted = Wanted::RemoveMember { cluster: view.cluster, entry: former_own(desired, view)?.clone() };
     Some(changing(desired, seen, view, wanted, "this master has a new name or address"))
 }
 
 /// Returns the facts of this look that a change of the member list is judged by.
-fn facts<'a>(desired: &'a Desired, seen: &'a Observed, view: &'a View) -> Facts<'a> {
+fn facts<'a>(desired: &'a Desired, seen: &'a Observed, view: &'a MemberList) -> Facts<'a> {
     Facts { desired, view, conditions: &seen.conditions, applied: &seen.watched.applied }
 }
 
 /// Returns one change of the member list, if the rule permits it; otherwise what it says.
-fn changing(desired: &Desired, seen: &Observed, view: &View, wanted: Wanted, why: &str) -> Plan<Action> {
+fn changing(desired: &Desired, seen: &Observed, view: &MemberList, wanted: Wanted, why: &str) -> Plan<Action> {
     let mut plan = Plan::default();
     match change::rule(wanted, facts(desired, seen, view)) {
         Ruling::Permitted(permit) => plan.step(Action::Members(permit), why),
@@ -497,7 +498,7 @@ fn alarms(status: &LocalStatus) -> impl Iterator<Item = Alarm> {
     status.alarms.iter().map(|text| Alarm::read(text))
 }
 
-fn alarmed(alarm: &Alarm, view: Option<&View>) -> Blocked {
+fn alarmed(alarm: &Alarm, view: Option<&MemberList>) -> Blocked {
     let (why, unblock) = alarm.in_words(view);
     alarm.code().refused(HEALTHY, why, unblock)
 }

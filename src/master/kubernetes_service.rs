@@ -2,10 +2,10 @@
 
 use crate::downtime::control_plane::is_renewal_due;
 use crate::downtime::host::Host as _;
-use crate::intake;
 use crate::kubernetes::{Local, nodes, track_nodes, work};
 use crate::reconcile::observe;
 use crate::status::document;
+use crate::{intake, runtime};
 use anyhow::{Context, Result, bail};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
@@ -31,7 +31,7 @@ pub fn step(paths: &Paths) -> Result<()> {
     let Request { cluster, master, settings, step } =
         request.context("cannot read the request").context(Exit::Usage)?;
     let in_force = intake::in_force(paths)?.context("no manifest is in force; run 'quorate apply'")?;
-    runtime()?.block_on(async {
+    runtime::start()?.block_on(async {
         let local = local(paths, in_force.manifest.get(), settings).await?;
         let Site { manifest, me, .. } = local.site;
         if manifest.cluster_id != cluster || me.name != master {
@@ -50,7 +50,7 @@ pub fn tend(paths: &Paths) -> Result<()> {
         warnln!("cannot see which nodes are Ready: {error}");
     }
     let Some(manifest) = Some(in_force.manifest.get()).filter(|it| it.api.is_some()) else { return Ok(()) };
-    runtime()?.block_on(async {
+    runtime::start()?.block_on(async {
         let Some(api) = manifest.api_of(identity::which(manifest, &observe::facts(paths).await)?) else {
             return Ok(());
         };
@@ -223,8 +223,4 @@ async fn alone(paths: &Paths) -> Result<Lock> {
         Err(LockError::Held { .. }) => bail!(Error::Waiting("an earlier step or a renewal still runs".into())),
         taken => Ok(taken?),
     }
-}
-
-fn runtime() -> Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")
 }

@@ -18,6 +18,7 @@ pub mod preflight;
 pub mod process;
 pub mod reconcile;
 pub mod rollback;
+pub mod runtime;
 #[cfg(test)]
 mod simulation;
 pub mod status;

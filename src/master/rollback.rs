@@ -2,11 +2,11 @@
 //!
 //! Only that version knows what it can read. It plans on this host, which changes nothing, and the two plans are compared.
 
-use crate::intake;
 use crate::intake::store;
 use crate::kubernetes::{api_server, work};
 use crate::reconcile::dry_run;
 use crate::status::earlier;
+use crate::{intake, runtime};
 use anyhow::{Context, Result};
 use quorate_base::code::Code;
 use quorate_base::exit::Exit;
@@ -37,7 +37,7 @@ pub fn check(root: &Path, program: &Path) -> Result<Exit> {
         command.arg("--root").arg(root);
     }
     let output = command.output().with_context(|| format!("cannot run '{shown}'")).context(Exit::Usage)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let ours = runtime.block_on(dry_run::as_json(&paths))?;
     let theirs = sanitize::json(&output.stdout).unwrap_or_default();
     let key = paths.node_pki().join(pki::KEY);

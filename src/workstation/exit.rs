@@ -7,7 +7,7 @@ use quorate_base::sayln;
 use std::time::Duration;
 
 /// Repeats `attempt` while it ends as waiting, for at most `limit`, and prints each new reason.
-pub fn patiently<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
+pub fn retry<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let ask = |_| match attempt() {
         Err(error) if of(&error) == Exit::Waiting => Poll::Pending(format!("{error:#}"), Err(error)),
         ended => Poll::Ready(ended),

@@ -5,7 +5,7 @@ mod search;
 use crate::files::input;
 use crate::masters;
 use crate::remote::poll::{Poll, poll};
-use crate::remote::ssh::{Connection, Kind, Login, together};
+use crate::remote::ssh::{Connection, Kind, Login, in_parallel};
 use crate::remote::{self, HURRIED_LOGIN};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
@@ -75,7 +75,7 @@ impl Failures {
         if !hosts.is_empty() {
             sayln!("{}  {what}", joined(hosts.iter().map(|host| &host.name), ", "));
         }
-        let mut errors = together(hosts, |host| persist(|| act(host))).into_iter().map(Result::err);
+        let mut errors = in_parallel(hosts, |host| persist(|| act(host))).into_iter().map(Result::err);
         hosts.retain(|_| {
             let error = errors.next().flatten().inspect(|error| self.add(error));
             error.and_then(|error| error.unreachable()).is_none_or(|kind| kind == Kind::Throttled)
@@ -104,14 +104,14 @@ pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
     };
     if let Some(deadline) = deadline {
         std::thread::scope(|scope| {
-            scope.spawn(|| together(&late, |host| arm_late(host, &file, &found.answers, deadline)));
+            scope.spawn(|| in_parallel(&late, |host| arm_late(host, &file, &found.answers, deadline)));
             let masters = arm(masters, &found, deadline, &mut failures);
             let workers = arm(list(&masters, &mut failures), &found, deadline, &mut failures);
             shut_down(masters, workers, &mut failures);
         });
     } else {
         let all = [list(&masters, &mut failures), masters].concat();
-        for (host, answer) in all.iter().zip(together(&all, |host| persist(|| host.ping()))) {
+        for (host, answer) in all.iter().zip(in_parallel(&all, |host| persist(|| host.ping()))) {
             answer.map_or_else(|error| failures.add(error), |()| sayln!("{}  would power off", host.name));
         }
     }
@@ -179,7 +179,7 @@ fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures)
     if masters.is_empty() {
         failures.add("the workers stay on, because no master can list them");
     }
-    let lists = together(masters, |master| {
+    let lists = in_parallel(masters, |master| {
         let cluster = manifest.cluster_id.clone();
         let request = Request { cluster, master: master.name.clone(), settings: Default::default(), step: Step::Nodes };
         persist(|| master.kubernetes_within::<Vec<Node>>(LISTED_WITHIN_S, &request))
@@ -218,7 +218,7 @@ fn shut_down(mut masters: Vec<Connection>, mut workers: Vec<Connection>, failure
     masters.append(&mut others);
     failures.stage(&mut masters, "power off", power_off);
     let all = [workers, masters].concat();
-    for (host, is_silent) in all.iter().zip(together(&all, falls_silent)) {
+    for (host, is_silent) in all.iter().zip(in_parallel(&all, falls_silent)) {
         match is_silent {
             true => sayln!("{}  no longer answers", host.name),
             false => failures.add(format!("{} may still be on; look at its console", host.name)),

@@ -7,7 +7,7 @@ use crate::writer::{client, while_writing};
 use etcd_client::{AlarmAction, AlarmOptions, AlarmType};
 use quorate_base::plan::Plan;
 use quorate_etcd::client::probe;
-use quorate_etcd::service::material::Material;
+use quorate_etcd::service::material::TlsCredentials;
 use quorate_etcd::{Action, CLIENT_PORT, PEER_PORT, observe};
 use rustls::pki_types::ServerName;
 use std::net::SocketAddr;
@@ -71,7 +71,7 @@ fn the_others_clocks_are_asked_at_their_peer_ports() {
 }
 
 /// Returns the certificate that a master's etcd shows to a new connection.
-async fn shown(master: u8, port: u16, as_whom: &Material) -> Vec<u8> {
+async fn shown(master: u8, port: u16, as_whom: &TlsCredentials) -> Vec<u8> {
     let stream = TcpStream::connect(SocketAddr::new(address(master), port)).await.unwrap();
     let server = ServerName::try_from(name(master).to_string()).unwrap();
     let stream = TlsConnector::from(as_whom.client().unwrap()).connect(server, stream).await.unwrap();

@@ -10,7 +10,7 @@ use etcd_client::{Client, GetOptions};
 use futures_util::future::join;
 use quorate_base::plan::Hold;
 use quorate_etcd::cluster::PeerSeen;
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_etcd::observe::data_directory;
 use quorate_etcd::{DataDirectory, Local};
 use quorate_model::manifest::EtcdPhase;
@@ -244,7 +244,7 @@ fn fault_21_a_certificate_of_another_ca_is_unknown_and_not_the_absence_of_a_clus
         for (host, ended) in hosts.iter().zip(ended) {
             let Ended::Failed(error) = ended else { panic!("{}: {ended:?}", host.desired.me) };
             assert!(error.to_string().contains("no TLS with") || error.to_string().contains("broke off"), "{error}");
-            assert_eq!(store::read(&host.paths), Held::Nothing);
+            assert_eq!(store::read(&host.paths), MarkerState::Nothing);
         }
     });
 }
@@ -316,7 +316,7 @@ fn fault_27_a_survivor_without_quorum_is_evidence_and_no_ground_for_joining() {
         hosts[1].wipe();
         let [first, second, survivor] = &mut hosts[..] else { panic!() };
         join(waits_for(first, "has no quorum"), waits_for(second, "has no quorum")).await;
-        assert!(matches!(store::read(&first.paths), Held::Nothing));
+        assert!(matches!(store::read(&first.paths), MarkerState::Nothing));
         assert_no_write_is_acknowledged(&world, &[1, 2, 3], Duration::from_secs(2)).await;
         assert_eq!(read_locally(&world, 3, "x").await.as_deref(), Some("acknowledged"));
         assert!(matches!(survivor.observe().await.local, Local::Answers(status) if status.cluster == cluster));
@@ -330,7 +330,8 @@ fn an_etcd_that_cannot_begin_is_started_again_and_does_not_count_as_lost() {
         while_writing(&world, &[1, 2, 3], async {
             let blockers: Vec<_> = [1, 2, 3].map(|me| std::net::TcpListener::bind((address(me), 2380)).unwrap()).into();
             let patience = Duration::from_secs(5);
-            let executed = |host: &Host| matches!(store::read(&host.paths), Held::Marker(Marker::Executed { .. }));
+            let executed =
+                |host: &Host| matches!(store::read(&host.paths), MarkerState::Marker(Marker::Executed { .. }));
             // The time until the first start depends on the machine. A whole run follows it.
             let until = Instant::now() + PATIENCE;
             let mut all_started = false;

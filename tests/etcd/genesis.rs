@@ -8,7 +8,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use quorate_base::plan::Plan;
 use quorate_etcd::genesis::peer::Agent;
 use quorate_etcd::marker::round::Round;
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_etcd::{AGENT_PORT, Action, observe};
 use std::net::SocketAddr;
 use std::thread::JoinHandle;
@@ -197,7 +197,7 @@ fn a_prepared_master_that_was_away_starts_late_in_the_same_genesis() {
             let agent = Agent::listen(&third.desired, &third.paths, &material).await.unwrap();
             converge(&mut hosts).await;
             drop(agent);
-            assert!(matches!(store::read(&third.paths), Held::Marker(Marker::Prepared { .. })));
+            assert!(matches!(store::read(&third.paths), MarkerState::Marker(Marker::Prepared { .. })));
             hosts.push(third);
             converge(&mut hosts).await;
             assert_one_cluster(&mut hosts).await;

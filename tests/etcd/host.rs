@@ -8,10 +8,10 @@ use quorate_base::paths::Paths;
 use quorate_base::plan::{Hold, Plan, Step};
 use quorate_etcd as etcd;
 use quorate_etcd::change::Wanted;
-use quorate_etcd::cluster::View;
+use quorate_etcd::cluster::MemberList;
 use quorate_etcd::driver::{Account, Driver};
 use quorate_etcd::survey::summary::Summary;
-use quorate_etcd::task::patience::Patience;
+use quorate_etcd::task::patience::Deadline;
 use quorate_etcd::{Action, Desired, EtcdError, Observed};
 use quorate_master::reconcile::decided::Decided;
 use quorate_master::reconcile::plan::{VipRole, member};
@@ -195,7 +195,7 @@ impl Host {
     }
 
     /// Returns the member list as it is read with quorum; a busy member answers one look later.
-    pub async fn view(&mut self) -> View {
+    pub async fn view(&mut self) -> MemberList {
         let until = Instant::now() + PATIENCE;
         loop {
             if let Some(view) = self.observe().await.view {
@@ -256,7 +256,7 @@ impl Host {
         }
         let born = self.born;
         let progress = |what: &str| println!("[{:.3}] {name}: {what}", born.elapsed().as_secs_f64());
-        self.driver.execute(action, &self.desired, Patience { until, progress: &progress }).await
+        self.driver.execute(action, &self.desired, Deadline { until, progress: &progress }).await
     }
 
     /// Does what the stop job does: SIGTERM, and SIGKILL to what is left.

@@ -6,7 +6,7 @@ use crate::membership::{accept, take_the_leader};
 use crate::world::{NEWEST, World, with_etcd};
 use crate::writer::while_writing;
 use futures_util::future::{join, join_all};
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_etcd::observe::read_material;
 use quorate_etcd::survey::summary::Quorum;
 use std::time::Duration;
@@ -20,7 +20,7 @@ fn assert_left(host: &Host, ended: &Ended) {
     let Ended::Blocked(plan) = ended else { panic!("{}: {ended:?}", host.desired.me) };
     assert!(plan.blocked[0].why.contains("the cluster does not list it"), "{plan:?}");
     assert_eq!(host.etcd_pid(), None, "etcd is stopped");
-    let Held::Marker(Marker::Removed { etcd, member, .. }) = store::read(&host.paths) else { panic!() };
+    let MarkerState::Marker(Marker::Removed { etcd, member, .. }) = store::read(&host.paths) else { panic!() };
     let archive = host.paths.etcd_data().join("archive").join(format!("{etcd:x}-{member:x}"));
     assert!(archive.join("member/wal").exists() && !host.paths.etcd_data().join("member").exists());
 }

@@ -64,7 +64,7 @@ fn fault_02_a_reinstalled_master_removes_its_stale_entry_and_rejoins() {
         assert_one_cluster(&mut hosts).await;
         let after = hosts[0].view().await;
         assert_eq!(before.cluster, after.cluster);
-        let id = |view: &quorate_etcd::cluster::View| {
+        let id = |view: &quorate_etcd::cluster::MemberList| {
             view.members.iter().find(|listed| listed.name == "m3").map(|listed| listed.id)
         };
         assert_ne!(id(&before), id(&after), "a new member, not the old one without its log");

@@ -8,7 +8,7 @@ use etcd_client::GetOptions;
 use quorate_base::ident::{Digest, Generation};
 use quorate_base::plan::{Hold, Plan};
 use quorate_etcd::client::Endpoint;
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_etcd::recovery::snapshot;
 use quorate_etcd::{EtcdError, Role, observe};
 use quorate_model::manifest::{EtcdPhase, Recovery};
@@ -186,7 +186,9 @@ fn a_directive_is_refused_when_it_expired_or_the_cluster_lives() {
         direct(&mut hosts[2], 3, lost ^ 1, NEVER_EXPIRES);
         let ended = hosts[2].reconcile(WHILE).await;
         assert!(matches!(ended, Ended::Blocked(_)), "another cluster's directive: {ended:?}");
-        assert!(matches!(store::read(&hosts[2].paths), Held::Marker(Marker::Formed { etcd, .. }) if etcd == lost));
+        assert!(
+            matches!(store::read(&hosts[2].paths), MarkerState::Marker(Marker::Formed { etcd, .. }) if etcd == lost)
+        );
         assert!(
             !hosts[2].log.iter().any(|line| line.contains("move the old data") || line.contains("affirm")),
             "{:?}",
@@ -220,7 +222,7 @@ fn a_snapshot_that_the_directive_names_by_its_digest_replaces_data_that_nobody_h
         hosts.iter_mut().for_each(|host| take(host, EtcdPhase::Recovery(order(Digest::of(b"another")))));
         let ended = hosts[2].reconcile(WHILE).await;
         assert!(matches!(&ended, Ended::Failed(error) if error.to_string().contains("has the SHA-256")), "{ended:?}");
-        assert_eq!(store::read(&hosts[2].paths), Held::Nothing);
+        assert_eq!(store::read(&hosts[2].paths), MarkerState::Nothing);
         hosts.iter_mut().for_each(|host| take(host, EtcdPhase::Recovery(order(Digest::of(&bytes)))));
         converge(&mut hosts).await;
         assert_recovered(&world, &mut hosts, lost).await;
@@ -248,7 +250,7 @@ fn a_quorum_that_comes_back_while_the_loss_is_affirmed_ends_the_recovery() {
         println!("{ended:?}");
         assert!(matches!(ended, Ended::Blocked(_) | Ended::Failed(EtcdError::Refused { .. })));
         assert!(third.log.iter().any(|line| line.starts_with("affirm")), "{:?}", third.log);
-        assert!(matches!(store::read(&third.paths), Held::Marker(Marker::Formed { etcd, .. }) if etcd == lost));
+        assert!(matches!(store::read(&third.paths), MarkerState::Marker(Marker::Formed { etcd, .. }) if etcd == lost));
         take(third, EtcdPhase::Formed { cluster_id: lost });
         converge(&mut hosts).await;
     });
@@ -269,7 +271,7 @@ fn a_recovery_cut_off_after_any_step_is_finished_by_the_next_run() {
             copy(&kept, &disk);
             host.log.clear();
             let done = host.reconcile_until(Cut::Power, cut, PATIENCE).await;
-            if !matches!(store::read(&host.paths), Held::Marker(Marker::Formed { etcd, .. }) if etcd != lost) {
+            if !matches!(store::read(&host.paths), MarkerState::Marker(Marker::Formed { etcd, .. }) if etcd != lost) {
                 // What a run leaves that was killed in the middle of restoring.
                 let left = host.paths.etcd_data().join("restoring-0123-7");
                 std::fs::create_dir_all(left.join("member/snap")).unwrap();

@@ -82,7 +82,7 @@ fn the_step_that_writes_a_new_key_also_writes_its_certificate() {
         let host = &hosts(&world, &MASTERS)[0];
         let places = quorate_etcd::observe::places(&host.paths);
         let [file, certificate, _] = quorate_etcd::service::key_files(&places, &read_material(&host.paths).unwrap());
-        let patience = quorate_etcd::task::patience::Patience { until: tokio::time::Instant::now(), progress: &|_| {} };
+        let patience = quorate_etcd::task::patience::Deadline { until: tokio::time::Instant::now(), progress: &|_| {} };
         let mut driver = Driver::new(host.paths.clone(), Account::Own);
         driver.execute(&quorate_etcd::Action::Render { file }, &host.desired, patience).await.unwrap();
         assert_eq!(std::fs::read(&certificate.path).unwrap(), certificate.content);

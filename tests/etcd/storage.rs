@@ -9,7 +9,7 @@ use crate::writer::{self, while_writing};
 use nix::mount::{MsFlags, mount};
 use nix::sys::signal::Signal;
 use quorate_etcd::DataDirectory;
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_etcd::observe::data_directory;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -28,7 +28,7 @@ fn tear_log(host: &Host) -> PathBuf {
 
 fn member_id(host: &Host) -> u64 {
     match store::read(&host.paths) {
-        Held::Marker(Marker::Formed { member, .. }) => member,
+        MarkerState::Marker(Marker::Formed { member, .. }) => member,
         other => panic!("{other:?}"),
     }
 }

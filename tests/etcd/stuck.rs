@@ -9,7 +9,7 @@ use crate::world::{NEWEST, World, with_etcd};
 use crate::writer::while_writing;
 use nix::sys::signal::Signal;
 use quorate_etcd::Role;
-use quorate_etcd::cluster::View;
+use quorate_etcd::cluster::MemberList;
 
 /// Five minutes are three seconds, fifteen are nine.
 const HURRY: u32 = 100;
@@ -26,11 +26,11 @@ async fn with_stuck_learner(world: &World) -> Vec<Host> {
     hosts
 }
 
-async fn view(host: &mut Host) -> View {
+async fn view(host: &mut Host) -> MemberList {
     host.view().await
 }
 
-fn learner(view: &View) -> Option<u64> {
+fn learner(view: &MemberList) -> Option<u64> {
     view.members.iter().find(|listed| listed.role == Role::Learner).map(|listed| listed.id)
 }
 

@@ -12,14 +12,14 @@ use quorate_etcd::survey;
 use quorate_master::downtime::facts::facts;
 use quorate_master::downtime::fleetlock::{pre_reboot, steady_state};
 use quorate_master::downtime::host::end_maintenance;
-use quorate_master::downtime::{Absence, AbsenceError, Asked};
+use quorate_master::downtime::{DowntimeError, LockOutcome, PlannedDowntime};
 use quorate_master::status::Status;
 use quorate_master::status::notice::Notice;
 use quorate_model::quorum::membership::Safety;
 use quorate_model::reboot_lock::fleetlock::{Answer, client};
-use quorate_model::reboot_lock::proof::Over;
+use quorate_model::reboot_lock::proof::ReleaseVerdict;
 use quorate_model::reboot_lock::shutdown::{Inhibitor, inhibitor, may_go_in_passing};
-use quorate_model::reboot_lock::{BootId, Held, Owner, Purpose};
+use quorate_model::reboot_lock::{BootId, LockState, Operation, Purpose};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -50,16 +50,16 @@ async fn tell(hosts: &[Host], change: impl Fn(Notice) -> Notice) {
     }
 }
 
-fn absence(host: &Host, boot: u8) -> Absence {
+fn absence(host: &Host, boot: u8) -> PlannedDowntime {
     let boot = BootId::read(&format!("{:032x}", u32::from(boot))).unwrap();
-    Absence::new(host.desired.clone(), &host.paths, boot).unwrap()
+    PlannedDowntime::new(host.desired.clone(), &host.paths, boot).unwrap()
 }
 
-async fn ask(host: &Host, boot: u8) -> Asked {
-    absence(host, boot).ask(Owner::Reboot, "a test", AT_ONCE, &mut |_| {}).await.unwrap()
+async fn ask(host: &Host, boot: u8) -> LockOutcome {
+    absence(host, boot).ask(Operation::Reboot, "a test", AT_ONCE, &mut |_| {}).await.unwrap()
 }
 
-async fn held(host: &Host) -> Held {
+async fn held(host: &Host) -> LockState {
     absence(host, 0).look().await.unwrap().1.view.turn
 }
 
@@ -84,9 +84,9 @@ async fn healthy(host: &Host) {
     }
 }
 
-fn why(asked: Asked) -> String {
+fn why(asked: LockOutcome) -> String {
     match asked {
-        Asked::Ruled(Safety::NotNow { why, until }) => format!("{why}; {until}"),
+        LockOutcome::Ruled(Safety::NotNow { why, until }) => format!("{why}; {until}"),
         other => panic!("not held back: {other:?}"),
     }
 }
@@ -96,7 +96,7 @@ fn three_that_ask_in_the_same_second_go_one_after_the_other_and_each_proves_its_
     with_etcd(NEWEST, |world| async move {
         let mut hosts = formed(&world).await;
         let asked = join_all(hosts.iter().map(|host| ask(host, 1))).await;
-        let granted: Vec<usize> = (0..3).filter(|number| matches!(asked[*number], Asked::Taken(..))).collect();
+        let granted: Vec<usize> = (0..3).filter(|number| matches!(asked[*number], LockOutcome::Taken(..))).collect();
         assert_eq!(granted.len(), 1, "{asked:?}");
         drop(asked);
         let first = granted[0];
@@ -104,9 +104,9 @@ fn three_that_ask_in_the_same_second_go_one_after_the_other_and_each_proves_its_
         assert_eq!(held(&hosts[other]).await.turn().unwrap().holder, hosts[first].desired.me);
         // It is about to go: still there, it proves nothing, and neither is it lost.
         let kept = absence(&hosts[first], 1).prove(Some(&account(&hosts[first])), false).await.unwrap();
-        assert!(matches!(kept, Over::Kept { .. }), "{kept:?}");
+        assert!(matches!(kept, ReleaseVerdict::Kept { .. }), "{kept:?}");
         let lost = absence(&hosts[other], 1).release(&hosts[first].desired.me.clone(), false).await;
-        assert!(matches!(lost, Err(AbsenceError::Refused { .. })), "{lost:?}");
+        assert!(matches!(lost, Err(DowntimeError::Refused { .. })), "{lost:?}");
         // It goes. The others wait for it, whoever asks.
         hosts[first].crash();
         let waits = why(ask(&hosts[other], 1).await);
@@ -122,12 +122,12 @@ fn three_that_ask_in_the_same_second_go_one_after_the_other_and_each_proves_its_
             status
         };
         let kept = absence(&hosts[first], 2).prove(Some(&failing), false).await.unwrap();
-        assert!(matches!(kept, Over::Kept { .. }), "{kept:?}");
+        assert!(matches!(kept, ReleaseVerdict::Kept { .. }), "{kept:?}");
         let over = absence(&hosts[first], 2).prove(Some(&account(&hosts[first])), false).await.unwrap();
-        assert!(matches!(over, Over::GiveBack { .. }), "{over:?}");
-        assert_eq!(held(&hosts[other]).await, Held::Free);
+        assert!(matches!(over, ReleaseVerdict::GiveBack { .. }), "{over:?}");
+        assert_eq!(held(&hosts[other]).await, LockState::Free);
         tell(&hosts, |notice| notice).await;
-        assert!(matches!(ask(&hosts[other], 1).await, Asked::Taken(..)), "the next one goes");
+        assert!(matches!(ask(&hosts[other], 1).await, LockOutcome::Taken(..)), "the next one goes");
     });
 }
 
@@ -143,7 +143,7 @@ fn the_survey_of_a_run_decides_on_the_inhibitor_as_a_separate_look_does() {
         healthy(&hosts[0]).await;
         assert_eq!(both(&mut hosts[0]).await, [Inhibitor::Needless, Inhibitor::Needless]);
         // m3 gives up the leadership with the turn, so its crash causes no election.
-        assert!(matches!(ask(&hosts[2], 1).await, Asked::Taken(..)));
+        assert!(matches!(ask(&hosts[2], 1).await, LockOutcome::Taken(..)));
         let [surveyed, looked] = both(&mut hosts[0]).await;
         assert!(matches!(&surveyed, Inhibitor::Block { why } if why.contains("m3")), "{surveyed:?}");
         assert_eq!(surveyed, looked);
@@ -159,14 +159,14 @@ fn the_survey_of_a_run_decides_on_the_inhibitor_as_a_separate_look_does() {
 fn a_holder_that_does_not_come_back_keeps_the_turn_until_it_is_taken_away_by_name() {
     with_etcd(NEWEST, |world| async move {
         let mut hosts = formed(&world).await;
-        assert!(matches!(ask(&hosts[2], 1).await, Asked::Taken(..)));
+        assert!(matches!(ask(&hosts[2], 1).await, LockOutcome::Taken(..)));
         hosts[2].crash();
         // It is gone for good, and an administrator says so, by its name.
         let wrong = absence(&hosts[0], 1).release(&name(2), false).await;
-        assert!(matches!(&wrong, Err(AbsenceError::Refused { why, .. }) if why.contains("m3")), "{wrong:?}");
+        assert!(matches!(&wrong, Err(DowntimeError::Refused { why, .. }) if why.contains("m3")), "{wrong:?}");
         let turn = absence(&hosts[0], 1).release(&name(3), false).await.unwrap();
         assert_eq!(turn.holder, name(3));
-        assert_eq!(held(&hosts[1]).await, Held::Free);
+        assert_eq!(held(&hosts[1]).await, LockState::Free);
         let told = hosts[1].summary().await.released.expect("every master hears of it");
         assert_eq!((told.turn.holder, told.by), (name(3), name(1)));
         // And no master goes all the same, as long as m3 is down.
@@ -183,8 +183,8 @@ fn a_verb_that_is_killed_at_any_point_leaves_what_the_next_one_understands() {
         for cut_ms in [5, 20, 40, 60, 80, 120] {
             let cut = timeout(Duration::from_millis(cut_ms), ask(&hosts[0], 1)).await;
             match held(&hosts[1]).await {
-                Held::Free => before += 1,
-                Held::By(turn) => {
+                LockState::Free => before += 1,
+                LockState::By(turn) => {
                     assert_eq!(turn.holder, name(1));
                     after += 1;
                 }
@@ -193,11 +193,11 @@ fn a_verb_that_is_killed_at_any_point_leaves_what_the_next_one_understands() {
             drop(cut);
             // The lock of a process that died ends with its lease.
             let patience = Duration::from_secs(60);
-            let again = absence(&hosts[0], 1).ask(Owner::Reboot, "again", patience, &mut |_| {}).await.unwrap();
-            assert!(matches!(again, Asked::Taken(..)), "{again:?}");
+            let again = absence(&hosts[0], 1).ask(Operation::Reboot, "again", patience, &mut |_| {}).await.unwrap();
+            assert!(matches!(again, LockOutcome::Taken(..)), "{again:?}");
             tell(&hosts, |notice| notice).await;
             absence(&hosts[0], 1).call_off().await.unwrap();
-            assert_eq!(held(&hosts[1]).await, Held::Free);
+            assert_eq!(held(&hosts[1]).await, LockState::Free);
         }
         println!("killed {before} times before the transaction, {after} times after it");
     });
@@ -220,7 +220,7 @@ fn what_the_others_tell_decides_too() {
             assert!(held_back.contains(words), "{words}: {held_back}");
         }
         tell(&hosts, |notice| notice).await;
-        assert!(matches!(ask(&hosts[0], 1).await, Asked::Taken(..)));
+        assert!(matches!(ask(&hosts[0], 1).await, LockOutcome::Taken(..)));
     });
 }
 
@@ -229,8 +229,8 @@ fn maintenance_that_is_killed_before_its_note_is_over_and_after_it_is_not() {
     with_etcd(NEWEST, |world| async move {
         let hosts = formed(&world).await;
         let begin = async |host: &Host| {
-            let asked = absence(host, 1).ask(Owner::Maintenance, "new disk", AT_ONCE, &mut |_| {}).await.unwrap();
-            let Asked::Taken(turn, _lock) = asked else { panic!("{asked:?}") };
+            let asked = absence(host, 1).ask(Operation::Maintenance, "new disk", AT_ONCE, &mut |_| {}).await.unwrap();
+            let LockOutcome::Taken(turn, _lock) = asked else { panic!("{asked:?}") };
             turn
         };
         // The verb dies right after its transaction: there is no note, so nothing is kept away, and the next run ends
@@ -238,20 +238,23 @@ fn maintenance_that_is_killed_before_its_note_is_over_and_after_it_is_not() {
         let turn = begin(&hosts[0]).await;
         assert_eq!(turn.purpose, Purpose::Maintenance);
         let over = absence(&hosts[0], 1).prove(Some(&account(&hosts[0])), false).await.unwrap();
-        assert!(matches!(over, Over::GiveBack { .. }), "{over:?}");
-        assert_eq!(held(&hosts[1]).await, Held::Free);
+        assert!(matches!(over, ReleaseVerdict::GiveBack { .. }), "{over:?}");
+        assert_eq!(held(&hosts[1]).await, LockState::Free);
         // It dies right after its note: the leadership may still be here, and the run keeps the turn and hands it on.
         tell(&hosts, |notice| notice).await;
         let turn = begin(&hosts[0]).await;
         absence(&hosts[0], 1).leave(&turn).await.unwrap();
         for boot in [1, 2] {
             let over = absence(&hosts[0], boot).prove(Some(&account(&hosts[0])), false).await.unwrap();
-            assert!(matches!(&over, Over::Kept { until } if until.contains("quorate maintenance end")), "{over:?}");
+            assert!(
+                matches!(&over, ReleaseVerdict::Kept { until } if until.contains("quorate maintenance end")),
+                "{over:?}"
+            );
         }
-        assert_eq!(held(&hosts[1]).await, Held::By(turn));
+        assert_eq!(held(&hosts[1]).await, LockState::By(turn));
         assert!(end_maintenance(&hosts[0].paths).unwrap());
         let over = absence(&hosts[0], 2).prove(Some(&account(&hosts[0])), false).await.unwrap();
-        assert!(matches!(over, Over::GiveBack { .. }), "{over:?}");
+        assert!(matches!(over, ReleaseVerdict::GiveBack { .. }), "{over:?}");
     });
 }
 
@@ -289,17 +292,17 @@ fn who_speaks_fleetlock_takes_the_same_turn_and_gives_it_back_by_the_same_proof(
         let (status, why) = no(steady_state(&back, Some(&waiting), false).await);
         assert!(status == 409 && why.contains("it waits for"), "{status}: {why}");
         assert_eq!(steady_state(&back, Some(&account(&hosts[goes])), false).await, Answer::YES);
-        assert_eq!(held(&hosts[other]).await, Held::Free);
+        assert_eq!(held(&hosts[other]).await, LockState::Free);
         // One that does not go after all says so, and need not wait for two minutes. It ends no other one's turn.
         tell(&hosts, |notice| notice).await;
         assert_eq!(pre_reboot(&absence(&hosts[other], 1), &zincati).await, Answer::YES);
         assert_eq!(steady_state(&back, Some(&account(&hosts[goes])), false).await, Answer::YES, "not its turn");
         assert!(held(&hosts[goes]).await.turn().is_some());
         assert_eq!(steady_state(&absence(&hosts[other], 1), Some(&account(&hosts[other])), false).await, Answer::YES);
-        assert_eq!(held(&hosts[goes]).await, Held::Free);
+        assert_eq!(held(&hosts[goes]).await, LockState::Free);
         // What an administrator took with 'quorate reboot' is not for a client to end.
         tell(&hosts, |notice| notice).await;
-        assert!(matches!(ask(&hosts[other], 1).await, Asked::Taken(..)));
+        assert!(matches!(ask(&hosts[other], 1).await, LockOutcome::Taken(..)));
         let kept = steady_state(&absence(&hosts[other], 1), Some(&account(&hosts[other])), false).await;
         assert_eq!(kept.status, 409, "{kept:?}");
     });

@@ -8,9 +8,9 @@
 use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_etcd::genesis::Attestation;
 use quorate_etcd::genesis::machine::{Answer, Heard, Move, Prepare, next, prepare};
-use quorate_etcd::marker::formers::{Formers, is_to_be_noted};
+use quorate_etcd::marker::formers::{InitialMembers, is_to_be_noted};
 use quorate_etcd::marker::round::{Nonce, Round};
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_etcd::{DataDirectory, Desired};
 use quorate_model::manifest::EtcdPhase;
 use stateright::{Checker, Model, Property};
@@ -134,7 +134,7 @@ impl Formation {
 
     fn attestation(&self, who: Who, disk: Disk) -> Attestation {
         let desired = self.desired(who, disk.generation);
-        let marker = |marker| Held::Marker(marker);
+        let marker = |marker| MarkerState::Marker(marker);
         Attestation {
             node: desired.me.clone(),
             cluster: desired.cluster.clone(),
@@ -142,14 +142,16 @@ impl Formation {
             digest: desired.digest,
             data: if disk.data { DataDirectory::HasWal } else { DataDirectory::Empty },
             held: match disk.held {
-                Kept::Nothing => Held::Nothing,
+                Kept::Nothing => MarkerState::Nothing,
                 Kept::Prepared(drawn, of) => marker(Marker::Prepared { round: self.round((drawn, of)) }),
                 Kept::Committed(drawn, of) => marker(Marker::Committed { round: self.round((drawn, of)) }),
                 Kept::Executed(drawn, of) => {
                     marker(Marker::Executed { round: self.round((drawn, of)), untouched: None })
                 }
             },
-            formers: disk.formers.map_or(Formers::NotSeen, |of| Formers::Of { masters: self.members(of) }),
+            formers: disk
+                .formers
+                .map_or(InitialMembers::NotSeen, |of| InitialMembers::Of { masters: self.members(of) }),
             clock_s: 0,
         }
     }

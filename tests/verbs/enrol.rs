@@ -5,7 +5,7 @@ use super::desk::desk;
 use super::quorate;
 use quorate_model::pki::profile;
 use quorate_model::pki::profile::Profile;
-use quorate_workstation::ca::directory::{CaDirectory, Signs};
+use quorate_workstation::ca::directory::{CaDirectory, CaKind};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -295,7 +295,7 @@ fn a_certificate_that_ends_soon_is_renewed_without_a_key_that_travels() {
     let day = |number: i64| now.checked_add(jiff::Span::new().hours(24 * number)).unwrap();
     let profile = Profile { not_before: day(-355), not_after: day(10), ..profile::node(&manifest, m3, now) };
     let ca_directory = CaDirectory::at(&site.at("pki"));
-    let bundle = ca_directory.authority(Signs::Cluster).unwrap().issue(&profile).unwrap();
+    let bundle = ca_directory.authority(CaKind::Cluster).unwrap().issue(&profile).unwrap();
     let path = ca_directory.keep_bundle(&m3.name, &bundle).unwrap();
     site.put("m3", &path, "node.pem");
     let said = site.run("m3");

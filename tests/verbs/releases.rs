@@ -5,7 +5,7 @@ mod surface;
 use quorate_base::paths::Paths;
 use quorate_etcd::client::record::{GENESIS_KEY, GenesisRecord};
 use quorate_etcd::local::highwater::mark;
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_master::intake::{Change, Mode, intake};
 use quorate_master::status::{Status, metrics};
 use quorate_model::pki;
@@ -13,7 +13,7 @@ use quorate_model::pki::bundle::Expected;
 use quorate_model::pki::profile;
 use quorate_model::trust::clock::Clock;
 use quorate_system::systemd::secrets;
-use quorate_workstation::ca::directory::{CaDirectory, Signs};
+use quorate_workstation::ca::directory::{CaDirectory, CaKind};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -45,7 +45,7 @@ fn the_state_and_the_ca_directory_of_every_release_open() {
         let taken = intake(&paths, Clock { now: jiff::Timestamp::now(), trusted: true }, Mode::Store).unwrap();
         assert_eq!((taken.change, taken.refused), (Change::Nothing, vec![]));
         let manifest = taken.in_force.unwrap().manifest.get().clone();
-        let Held::Marker(Marker::Formed { etcd, member, .. }) = store::read(&paths) else { panic!("no marker") };
+        let MarkerState::Marker(Marker::Formed { etcd, member, .. }) = store::read(&paths) else { panic!("no marker") };
         assert_eq!(mark::look(&paths).mark.map(|mark| (mark.cluster, mark.member)), Some((etcd, member)));
 
         let records = fs::read_to_string(place.path().join("etcd.txt")).unwrap();
@@ -54,7 +54,7 @@ fn the_state_and_the_ca_directory_of_every_release_open() {
         assert_eq!(u64::from_str_radix(&genesis.etcd, 16), Ok(etcd));
 
         let (directory, then) = (CaDirectory::at(&place.path().join("pki")), manifest.issued_at);
-        let (authority, master) = (directory.authority(Signs::Cluster).unwrap(), &manifest.voters[0]);
+        let (authority, master) = (directory.authority(CaKind::Cluster).unwrap(), &manifest.voters[0]);
         let issued = directory.issued(&master.name).unwrap().unwrap().unwrap();
         // Only the systemd of its own machine opens a sealed key; the upgrade suite covers that.
         let key = paths.node_pki().join(pki::KEY);

@@ -10,7 +10,7 @@ mod upgrade;
 use super::linux;
 use anyhow::Result;
 use quorate_base::exit::Exit;
-use quorate_workstation::kubernetes::classed;
+use quorate_workstation::kubernetes::with_exit_code;
 
 /// Arguments of `quorate kubernetes`.
 #[derive(Debug, clap::Args)]
@@ -52,5 +52,5 @@ pub fn run(args: &KubernetesArgs) -> Result<Exit> {
         Verb::Upgrade(args) => upgrade::run(args),
         Verb::Linux(verb) => verb.run(),
     };
-    done.map(|()| Exit::Fine).map_err(classed)
+    done.map(|()| Exit::Fine).map_err(with_exit_code)
 }

@@ -6,6 +6,7 @@ use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sanitize, sayln, warnln};
+use quorate_master::runtime;
 use quorate_master::support_bundle::{Entry, gather, journal, units};
 use std::fs::{File, OpenOptions};
 use std::io::{IsTerminal, Write};
@@ -47,7 +48,7 @@ pub fn run(args: &ReportArgs) -> Result<Exit> {
         if std::io::stderr().is_terminal() {
             warnln!("collecting unit states and the plan; this takes up to {} s", PATIENCE.as_secs());
         }
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+        let runtime = runtime::start()?;
         entries.extend(runtime.block_on(async { [units::units().await, plan(&paths).await] }));
     }
     let output = args.output.clone().unwrap_or_else(|| name(now));

@@ -6,10 +6,10 @@ use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::message::Message;
 use quorate_base::paths::Paths;
-use quorate_master::intake;
 use quorate_master::intake::source::collect;
 use quorate_master::intake::source::collect::{Collected, Outcome};
 use quorate_master::status::human::Tone;
+use quorate_master::{intake, runtime};
 use quorate_system::https;
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ pub fn run(args: &CollectArgs) -> Result<Exit> {
         collected.iter().for_each(|collected| tell(&mut narrator, collected));
     }
     if wanted(Carrier::CommandLine) {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+        let runtime = runtime::start()?;
         let clock = || intake::trust_files::clock(&paths);
         let mut hear = |collected: &Collected| tell(&mut narrator, collected);
         let named = runtime.block_on(collect::command_line(&paths, clock, args.wait, &mut hear));

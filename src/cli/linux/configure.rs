@@ -6,13 +6,14 @@ use quorate_base::paths::Paths;
 use quorate_base::{notify, sayln};
 use quorate_master::host::{Report, State};
 use quorate_master::reconcile::configure;
+use quorate_master::runtime;
 
 /// Applies `spec.host` to this host.
 ///
 /// # Errors
 /// As [`configure::run`].
 pub fn run() -> Result<Exit> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     // The boot goes on once the confirmed network is in place; it does not wait for a trial.
     let ready = || drop(notify::send(&[notify::State::Ready]));
     let mut told = None;

@@ -7,13 +7,13 @@ use quorate_base::ident::NodeName;
 use quorate_base::{out, sanitize, say, sayln, warnln};
 use quorate_master::status::encryption::Encryption;
 use quorate_master::status::{Status, human};
-use quorate_model::pki::undone::Undone;
+use quorate_model::pki::undone::PendingWork;
 use quorate_workstation::ca::observe;
 use quorate_workstation::files::input;
 use quorate_workstation::remote::cluster::Cluster;
 use quorate_workstation::remote::listing::Listing;
 use quorate_workstation::remote::poll::{Poll, poll};
-use quorate_workstation::remote::ssh::{Connection, together};
+use quorate_workstation::remote::ssh::{Connection, in_parallel};
 use quorate_workstation::remote::status::Report;
 use quorate_workstation::{masters, remote};
 use serde_json::{Map, json};
@@ -56,8 +56,9 @@ impl Targets {
         let directory = observe::directory(&self.manifest.with_file_name("pki"), manifest, &cluster)?;
         let history =
             observe::observe(&directory, manifest, &cluster)?.history(manifest, &cluster, quorate_base::clock::now());
-        let undone = Undone::all(&quorate_workstation::apply::revoke::facts(&history, manifest, &cluster));
-        let is_shown = |undone: &Undone| cluster.statuses().next().is_some_and(|status| status.says(&undone.what()));
+        let undone = PendingWork::all(&quorate_workstation::apply::revoke::facts(&history, manifest, &cluster));
+        let is_shown =
+            |undone: &PendingWork| cluster.statuses().next().is_some_and(|status| status.says(&undone.what()));
         undone.iter().filter(|it| !is_shown(it)).for_each(|undone| warnln!("warning: {undone}"));
         Ok(())
     }
@@ -158,7 +159,7 @@ pub(super) fn watch(masters: &[Connection]) -> Exit {
     masters.iter().for_each(|master| drop(master.log_in()));
     let (is_drawn, is_read) = (quorate_base::colour::drawable(&io::stdout()), Cell::new(true));
     let ask = |_| {
-        let Overview { lines, errors, page, .. } = overview(masters, &together(masters, Connection::status));
+        let Overview { lines, errors, page, .. } = overview(masters, &in_parallel(masters, Connection::status));
         let screen = [lines, errors].concat().join("\n") + "\n\n" + if is_drawn { page.as_str() } else { "" };
         if is_read.get() { Poll::Pending(screen, Exit::Fine) } else { Poll::Ready(Exit::Fine) }
     };

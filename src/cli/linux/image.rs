@@ -8,9 +8,9 @@ use quorate_base::message::Message;
 use quorate_base::paths::Paths;
 use quorate_base::sayln;
 use quorate_master::intake::in_force;
-use quorate_master::rollback;
 use quorate_master::status::human::Tone;
 use quorate_master::update::{fetch, install};
+use quorate_master::{rollback, runtime};
 use quorate_model::reboot_lock::rollout::delivery::{Delivery, Stage};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -70,7 +70,7 @@ pub fn run(args: &ImageArgs) -> Result<Exit> {
     let mut hear = |text: &str| narrator.note(Message::Note, Tone::Faint, text);
     let delivery = match fetch_within {
         Some(wait) => {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+            let runtime = runtime::start()?;
             let delivery = runtime.block_on(fetch::fetch(&paths, image, wait, &mut hear));
             // The thread that resolves a name cannot be interrupted.
             runtime.shutdown_background();

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 #[tokio::main(flavor = "current_thread")]
 pub async fn this_master(vip: Option<IpAddr>) -> Result<Draft> {
-    let mut draft = quorate_master::migration::discover::read(vip).await.map_err(super::migrate::classed)?;
+    let mut draft = quorate_master::migration::discover::read(vip).await.map_err(super::migrate::with_exit_code)?;
     let paths = quorate_base::paths::Paths::default();
     if paths.ratchet().exists() {
         draft.follows = quorate_master::intake::in_force(&paths)?.map(|found| found.manifest.get().clone());

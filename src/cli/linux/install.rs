@@ -6,8 +6,8 @@ use anyhow::Context as _;
 use clap_complete::Shell;
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln};
-use quorate_master::install::install::{InstallError, RunningSystem, Tree};
 use quorate_master::install::needs::Lack;
+use quorate_master::install::tree::{InstallError, RunningSystem, Tree};
 use quorate_master::install::{Content, Entry, EntryState, Payload, TreeKind, layout};
 use std::path::{Path, PathBuf};
 
@@ -62,12 +62,12 @@ pub fn run(args: &InstallArgs) -> anyhow::Result<Exit> {
     let program = args.quorate.clone().unwrap_or(this);
     let vrrpd = args.vrrpd.clone().unwrap_or_else(|| daemon_of(&program));
     let running = if args.yes { RunningSystem::Allowed } else { RunningSystem::Refused };
-    let tree = Tree::open(&args.root, running).map_err(classed)?;
-    let payload = Payload::read(&program, &vrrpd, args.trust.as_deref()).map_err(classed)?;
+    let tree = Tree::open(&args.root, running).map_err(with_exit_code)?;
+    let payload = Payload::read(&program, &vrrpd, args.trust.as_deref()).map_err(with_exit_code)?;
     if args.quorate.is_some() {
-        payload.of_this_version(&program).map_err(classed)?;
+        payload.of_this_version(&program).map_err(with_exit_code)?;
     }
-    let needs = tree.needs(&payload).map_err(classed)?;
+    let needs = tree.needs(&payload).map_err(with_exit_code)?;
     let mut reports = Vec::new();
     let manuals = manuals()?;
     let manuals = manuals
@@ -132,7 +132,7 @@ fn manuals() -> anyhow::Result<Vec<(PathBuf, Vec<u8>)>> {
 }
 
 /// Classes an error: what was named on the command line cannot be used, or is refused for its kind.
-fn classed(error: InstallError) -> anyhow::Error {
+fn with_exit_code(error: InstallError) -> anyhow::Error {
     let exit = match error {
         InstallError::RunningSystem { .. }
         | InstallError::Trust { .. }

@@ -1,15 +1,16 @@
 //! `quorate maintenance begin|end`: this master stays away from VIP and leadership, over any number of boots.
 
-use super::turn::{classed, exit_of, in_words};
+use super::turn::{exit_of, in_words, with_exit_code};
 use crate::cli::duration;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{sayln, warnln};
-use quorate_master::downtime::Asked;
+use quorate_master::downtime::LockOutcome;
 use quorate_master::downtime::host::end_maintenance;
 use quorate_master::reconcile::observe;
-use quorate_model::reboot_lock::Owner;
+use quorate_master::runtime;
+use quorate_model::reboot_lock::Operation;
 use quorate_system::systemd::bus::Bus;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -53,7 +54,7 @@ pub fn run(args: &MaintenanceArgs) -> Result<Exit> {
     if let Some(exit) = args.on.forward(super::on::no_input)? {
         return Ok(exit);
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let paths = Paths::below(&args.root);
     runtime.block_on(async {
         match &args.act {
@@ -64,19 +65,19 @@ pub fn run(args: &MaintenanceArgs) -> Result<Exit> {
 }
 
 async fn begin(paths: &Paths, wait: Duration, reason: &str) -> Result<Exit> {
-    let absence = observe::absence(paths).await.map_err(classed)?;
+    let absence = observe::absence(paths).await.map_err(with_exit_code)?;
     let mut tell = |what: &str| sayln!("{what}");
-    match absence.ask(Owner::Maintenance, reason, wait, &mut tell).await.map_err(classed)? {
-        Asked::Ruled(ruling) => {
+    match absence.ask(Operation::Maintenance, reason, wait, &mut tell).await.map_err(with_exit_code)? {
+        LockOutcome::Ruled(ruling) => {
             sayln!("{}", in_words(&ruling));
             Ok(exit_of(&ruling))
         }
-        Asked::Taken(turn, lock) => {
+        LockOutcome::Taken(turn, lock) => {
             // The administrator may pull a cable as soon as this command succeeds.
             let left = absence.leave(&turn).await;
             drop(lock);
             queue_a_run().await;
-            left.map_err(classed).inspect_err(|_| {
+            left.map_err(with_exit_code).inspect_err(|_| {
                 warnln!("quorate: do not take this master down; repeat this command, or run 'quorate maintenance end'");
             })?;
             sayln!("{turn}; the VIP stays away until 'quorate maintenance end'");
@@ -86,7 +87,7 @@ async fn begin(paths: &Paths, wait: Duration, reason: &str) -> Result<Exit> {
 }
 
 async fn end(paths: &Paths) -> Result<Exit> {
-    if end_maintenance(paths).map_err(classed)? {
+    if end_maintenance(paths).map_err(with_exit_code)? {
         queue_a_run().await;
         sayln!("maintenance is over; this master releases the reboot lock once it is healthy ('quorate turn')");
     } else {

@@ -57,7 +57,7 @@ pub struct MigrateArgs {
     login: LoginArgs,
 }
 
-pub(super) fn classed(error: Error) -> anyhow::Error {
+pub(super) fn with_exit_code(error: Error) -> anyhow::Error {
     let exit = match error {
         Error::Refused(_) => Exit::Refused,
         Error::Waiting(_) => Exit::Waiting,
@@ -115,7 +115,7 @@ fn consent(args: &MigrateArgs) -> Consent {
 }
 
 fn migrate(args: &MigrateArgs) -> Result<Exit> {
-    exit::patiently(args.wait, || if args.all { on_all(args) } else { here(args) })?;
+    exit::retry(args.wait, || if args.all { on_all(args) } else { here(args) })?;
     let without: String = args.without.iter().map(|name| format!(" --without {name}")).collect();
     match (args.all && !args.dry_run, args.back) {
         (true, false) => {
@@ -153,17 +153,17 @@ async fn here(args: &MigrateArgs) -> Result<()> {
     let _lock = lock.context(Exit::Failed)?;
     let direction = if args.back { Direction::Back } else { Direction::Forward };
     let consent = consent(args);
-    let run = Run::open(&paths, desired.manifest(), &member, direction, &consent).await.map_err(classed)?;
+    let run = Run::open(&paths, desired.manifest(), &member, direction, &consent).await.map_err(with_exit_code)?;
     let mut tell = |line: &str| sayln!("{name}  {line}");
     run.check()
         .await
-        .map_err(classed)?
+        .map_err(with_exit_code)?
         .iter()
         .for_each(|note| tell(&format!("note      {}", quorate_base::sanitize::sentence(note))));
     if args.dry_run {
-        return run.outline().map(|lines| lines.iter().for_each(|line| tell(line))).map_err(classed);
+        return run.outline().map(|lines| lines.iter().for_each(|line| tell(line))).map_err(with_exit_code);
     }
-    run.advance(&mut tell).await.map_err(classed)?;
+    run.advance(&mut tell).await.map_err(with_exit_code)?;
     // Brings status up to date.
     Ok(Bus::connect().await?.queue("quorate-reconcile.service").await?)
 }

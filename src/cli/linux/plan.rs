@@ -10,6 +10,7 @@ use quorate_master::intake::source::Where;
 use quorate_master::reconcile::dry_run::{exit_of, story};
 use quorate_master::reconcile::recording::Replayed;
 use quorate_master::reconcile::{recording, story};
+use quorate_master::runtime;
 use quorate_workstation::files::input;
 use std::fs::File;
 use std::io::BufReader;
@@ -46,7 +47,7 @@ pub fn run(args: &PlanArgs) -> Result<Exit> {
     if let Some(recording) = &args.replay {
         return replay(recording);
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let place = match &args.candidate {
         Some(file) => {
             std::fs::metadata(file)

@@ -12,7 +12,7 @@ use quorate_model::manifest::Manifest;
 use quorate_model::protocol::Problem;
 use quorate_workstation::files::input;
 use quorate_workstation::masters;
-use quorate_workstation::remote::ssh::{Connection, together};
+use quorate_workstation::remote::ssh::{Connection, in_parallel};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate preflight`.
@@ -62,7 +62,7 @@ pub(super) fn on_all(file: &Path, skip: &[NodeName], login: &LoginArgs) -> Resul
         manifest.voters.iter().filter(|it| !skip.contains(&it.name)).map(|it| login.login().to(it)).collect();
     // One after the other first, because ssh may ask questions.
     masters.iter().try_for_each(Connection::log_in)?;
-    let problems = together(&masters, |master| master.preflight(&text, skip));
+    let problems = in_parallel(&masters, |master| master.preflight(&text, skip));
     let problems = problems.into_iter().collect::<Result<Vec<_>, _>>()?;
     verdict(&manifest, &problems.concat())
 }

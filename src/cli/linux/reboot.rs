@@ -1,14 +1,15 @@
 //! `quorate reboot`: waits until this master may be away, takes the turn, and reboots.
 
-use super::turn::{classed, exit_of, in_words};
+use super::turn::{exit_of, in_words, with_exit_code};
 use crate::cli::duration;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::sayln;
-use quorate_master::downtime::Asked;
+use quorate_master::downtime::LockOutcome;
 use quorate_master::reconcile::observe;
-use quorate_model::reboot_lock::Owner;
+use quorate_master::runtime;
+use quorate_model::reboot_lock::Operation;
 use quorate_system::systemd::bus::Bus;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -44,24 +45,24 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
     if let Some(masters) = args.targets.masters()? {
         return super::forward::reboot(&masters, (!args.force).then_some((args.wait, args.reason.as_str())));
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     runtime.block_on(async {
         if args.force {
             return force(args).await;
         }
-        let absence = observe::absence(&Paths::below(&args.root)).await.map_err(classed)?;
+        let absence = observe::absence(&Paths::below(&args.root)).await.map_err(with_exit_code)?;
         is_running(args)?;
         // Before the turn is taken: a host that cannot be rebooted does not keep the others.
         let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
         let mut tell = |what: &str| sayln!("{what}");
-        match absence.ask(Owner::Reboot, &args.reason, args.wait, &mut tell).await.map_err(classed)? {
-            Asked::Ruled(ruling) => {
+        match absence.ask(Operation::Reboot, &args.reason, args.wait, &mut tell).await.map_err(with_exit_code)? {
+            LockOutcome::Ruled(ruling) => {
                 sayln!("{}", in_words(&ruling));
                 Ok(exit_of(&ruling))
             }
-            Asked::Taken(turn, _lock) => {
+            LockOutcome::Taken(turn, _lock) => {
                 sayln!("{turn}; rebooting");
-                absence.reboot(&turn, &bus).await.map(|()| Exit::Fine).map_err(classed)
+                absence.reboot(&turn, &bus).await.map(|()| Exit::Fine).map_err(with_exit_code)
             }
         }
     })

@@ -6,12 +6,12 @@ use quorate_base::ident::Digest;
 use quorate_base::paths::Paths;
 use quorate_base::{durable, out};
 use quorate_etcd::local::storage;
-use quorate_master::intake;
 use quorate_master::intake::source::{DROPPED_MANIFEST, Origin, Where};
 use quorate_master::intake::{Class, Mode, Verdict, in_force, intake_from, rehearse};
 use quorate_master::reconcile::exit::exit_of_refused;
 use quorate_master::reconcile::{admission, observe};
 use quorate_master::vip::link;
+use quorate_master::{intake, runtime};
 use quorate_model::manifest::identity::HostFacts;
 use quorate_model::manifest::{DROPPED_BUNDLE, Manifest, Master, identity, signature_file};
 use quorate_model::protocol::{Delivery, Receipt};
@@ -59,7 +59,7 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
         anyhow!("it refuses the manifest: {why}").context(exit_of_refused([class].into_iter()).unwrap_or(Exit::Refused))
     })?;
     if let Some(expected) = &delivery.master {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+        let runtime = runtime::start()?;
         let facts = runtime.block_on(observe::facts(&paths));
         let me = identity::which(&manifest, &facts).context(Exit::Refused)?;
         let found = &me.name;

@@ -11,9 +11,10 @@ use quorate_base::paths::Paths;
 use quorate_master::intake::{Class, Intake};
 use quorate_master::reconcile::attempt::{Ended, News, Try};
 use quorate_master::reconcile::exit::{classes, exit_of_phase, exit_of_refused};
-use quorate_master::reconcile::run::{Finished, Options, RunError, Told};
+use quorate_master::reconcile::run::{Finished, Options, RunError, RunEvent};
 use quorate_master::reconcile::trial::Asked;
 use quorate_master::reconcile::{boot_check, run};
+use quorate_master::runtime;
 use quorate_master::status::human::Tone;
 use quorate_master::status::{Phase, Status};
 use quorate_system::run_lock::LockError;
@@ -61,7 +62,7 @@ fn limit(text: &str) -> Result<Duration, String> {
 /// # Errors
 /// When another run keeps the lock, or status cannot be written.
 pub fn run(args: &ReconcileArgs) -> Result<Exit> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let mut wanted_image = None;
     let finished = runtime.block_on(async {
         let (paths, patience) = (Paths::below(&args.root), args.wait);
@@ -79,8 +80,8 @@ pub fn run(args: &ReconcileArgs) -> Result<Exit> {
         }
         let before = quorate_master::status::document::read(&options.paths.status()).ok();
 let mut narrator = Narrator::new(options.patience);
-        let mut hear = |told: Told<'_>| {
-            if let Told::Intake(Intake { in_force: Some(in_force), .. }) = &told {
+        let mut hear = |told: RunEvent<'_>| {
+            if let RunEvent::Intake(Intake { in_force: Some(in_force), .. }) = &told {
                 wanted_image = in_force.manifest.get().image.as_ref().map(|image| image.version.clone());
             }
             tell(&mut narrator, &told);
@@ -126,23 +127,23 @@ conclude(&mut narrator, finished);
     Ok(exit)
 }
 
-fn tell(narrator: &mut Narrator, told: &Told<'_>) {
+fn tell(narrator: &mut Narrator, told: &RunEvent<'_>) {
     match told {
-        Told::LockedBy(holder) => {
+        RunEvent::LockedBy(holder) => {
             let limit = narrator.limit();
             narrator.awaits(&format!("waiting for another reconcile (process {holder}); {limit}"));
         }
-        Told::Intake(intake) => tell_intake(narrator, intake),
-        Told::NotTakenIn(failed) => {
+        RunEvent::Intake(intake) => tell_intake(narrator, intake),
+        RunEvent::NotTakenIn(failed) => {
             let text = format!("{}: {}", failed.step, failed.error);
             narrator.coded(Some(Code::StepFailed), Message::Failed, Tone::Bad, &text);
         }
-        Told::Blocked(blocked) => narrator.blocked(blocked),
-        Told::Ignored(what) => narrator.coded(Some(Code::SideTaskFailed), Message::Note, Tone::Watch, what),
-        Told::Turn(what) => narrator.note(Message::Turn, Tone::Strong, what),
-        Told::Event(event) => narrator.tell(event),
-        Told::Trial(news) => tell_trial(narrator, news),
-        Told::Tried(ended) => tell_tried(narrator, ended),
+        RunEvent::Blocked(blocked) => narrator.blocked(blocked),
+        RunEvent::Ignored(what) => narrator.coded(Some(Code::SideTaskFailed), Message::Note, Tone::Watch, what),
+        RunEvent::Turn(what) => narrator.note(Message::Turn, Tone::Strong, what),
+        RunEvent::Event(event) => narrator.tell(event),
+        RunEvent::Trial(news) => tell_trial(narrator, news),
+        RunEvent::Tried(ended) => tell_tried(narrator, ended),
     }
 }
 

@@ -12,6 +12,7 @@ use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{colour, out, say};
 use quorate_master::reconcile::live_status::{Reader, seen};
+use quorate_master::runtime;
 use quorate_master::status::findings::{Account, Verdict, verdict};
 use quorate_master::status::human::Paint;
 use quorate_master::status::{human, page};
@@ -61,7 +62,7 @@ pub fn run(args: &StatusArgs) -> Result<Exit> {
         return Ok(exit);
     }
     let paths = Paths::below(&args.root);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     if args.watch {
         return runtime.block_on(watch::run(&paths, args.console));
     }

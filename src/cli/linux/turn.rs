@@ -3,17 +3,18 @@
 
 mod unit;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln};
-use quorate_master::downtime::{AbsenceError, TurnAccount};
+use quorate_master::downtime::{DowntimeError, TurnAccount};
 use quorate_master::reconcile::observe;
+use quorate_master::runtime;
 use quorate_master::status::document;
 use quorate_model::quorum::membership::Safety;
-use quorate_model::reboot_lock::Held;
+use quorate_model::reboot_lock::LockState;
 use quorate_system::systemd::bus::Bus;
 use std::path::PathBuf;
 
@@ -67,7 +68,7 @@ pub fn run(args: &TurnArgs) -> Result<Exit> {
     if let Some(exit) = args.on.forward(super::on::no_input)? {
         return Ok(exit);
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let paths = Paths::below(&args.root);
     runtime.block_on(async {
         match &args.act {
@@ -82,9 +83,11 @@ pub fn run(args: &TurnArgs) -> Result<Exit> {
 }
 
 /// Returns the exit code of an error, beside its words.
-pub(super) fn classed(error: AbsenceError) -> anyhow::Error {
+pub(super) fn with_exit_code(error: DowntimeError) -> anyhow::Error {
     let exit = match &error {
-        AbsenceError::NotAMaster { .. } | AbsenceError::Unknown { .. } | AbsenceError::Refused { .. } => Exit::Refused,
+        DowntimeError::NotAMaster { .. } | DowntimeError::Unknown { .. } | DowntimeError::Refused { .. } => {
+            Exit::Refused
+        }
         _ if error.is_transient() => Exit::Waiting,
         _ => Exit::Failed,
     };
@@ -126,9 +129,9 @@ pub(super) async fn as_json(paths: &Paths) -> Result<serde_json::Value> {
 }
 
 async fn account(paths: &Paths) -> Result<TurnAccount> {
-    let absence = observe::absence(paths).await.map_err(classed)?;
+    let absence = observe::absence(paths).await.map_err(with_exit_code)?;
     let status = document::read(&paths.status()).ok();
-    absence.account(status.as_ref(), is_stopping().await).await.map_err(classed)
+    absence.account(status.as_ref(), is_stopping().await).await.map_err(with_exit_code)
 }
 
 async fn show(paths: &Paths, json: bool) -> Result<Exit> {
@@ -152,9 +155,9 @@ async fn show(paths: &Paths, json: bool) -> Result<Exit> {
 
 fn tell(account: &TurnAccount) {
     match &account.held {
-        Held::Free => sayln!("no master holds the reboot lock"),
-        Held::By(turn) => sayln!("{turn}"),
-        Held::Unreadable { why } => sayln!("this version of quorate cannot read the reboot lock in etcd: {why}"),
+        LockState::Free => sayln!("no master holds the reboot lock"),
+        LockState::By(turn) => sayln!("{turn}"),
+        LockState::Unreadable { why } => sayln!("this version of quorate cannot read the reboot lock in etcd: {why}"),
     }
     if let Some(maintenance) = &account.maintenance {
         sayln!("{maintenance}");
@@ -166,8 +169,8 @@ fn tell(account: &TurnAccount) {
 }
 
 async fn release(paths: &Paths, name: &NodeName) -> Result<Exit> {
-    let absence = observe::absence(paths).await.map_err(classed)?;
-    let turn = absence.release(name, is_stopping().await).await.map_err(classed)?;
+    let absence = observe::absence(paths).await.map_err(with_exit_code)?;
+    let turn = absence.release(name, is_stopping().await).await.map_err(with_exit_code)?;
     sayln!("released the reboot lock of {} ({})", turn.holder, turn.purpose);
     Ok(Exit::Fine)
 }

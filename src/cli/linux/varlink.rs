@@ -14,6 +14,7 @@ use quorate_base::exit::Exit;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_master::reconcile::{dry_run, live_status};
+use quorate_master::runtime;
 use serde::Serialize;
 use serde_json::Value;
 use std::future::Future;
@@ -38,7 +39,7 @@ pub struct VarlinkArgs {
 pub fn run(args: &VarlinkArgs) -> Result<Exit> {
     let socket = std::io::stdin().as_fd().try_clone_to_owned().context("cannot use standard input")?;
     let client = getsockopt(&socket, PeerCredentials).context("standard input is not a socket").context(Exit::Usage)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     runtime.block_on(async {
         let stream = Stream::try_from(UnixStream::from(socket)).context("standard input is not a socket")?;
         let host = Host { paths: Paths::below(&args.root), is_root: client.uid() == 0 };

@@ -8,7 +8,7 @@ use quorate_base::{sanitize, sayln};
 use quorate_model::manifest::authority::CaCertificate;
 use quorate_model::manifest::next::with_authorities;
 use quorate_model::yaml::read::Scalar;
-use quorate_workstation::ca::directory::{CaDirectory, Signs};
+use quorate_workstation::ca::directory::{CaDirectory, CaKind};
 use quorate_workstation::ca::observe;
 use quorate_workstation::consent;
 use quorate_workstation::files::draft::Draft;
@@ -105,7 +105,7 @@ pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
 /// Returns the CA that the operator has put into the directory.
 fn kept_authority(directory: &CaDirectory) -> Result<CaCertificate> {
     let authority = quorate_workstation::ca::passphrase::opened(directory.clone())?
-        .authority(Signs::Cluster)
+        .authority(CaKind::Cluster)
         .context(Exit::Usage)?;
     CaCertificate::from_text(authority.certificate()).map_err(anyhow::Error::msg)
 }

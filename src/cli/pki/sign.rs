@@ -7,7 +7,7 @@ use quorate_base::{sayln, warnln};
 use quorate_model::pki::grant::{Known, Refusal, grant};
 use quorate_model::pki::request::Request;
 use quorate_workstation::ca::enrolled::{certify, say_where_to, share};
-use quorate_workstation::ca::issuer::Desk;
+use quorate_workstation::ca::issuer::Issuer;
 use quorate_workstation::files::input;
 use serde_json::json;
 use std::io::{BufRead, IsTerminal};
@@ -50,7 +50,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
         Ok(parsed) => parsed.manifest,
         Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
-    let desk = Desk::open(&args.dir, &manifest, args.days)?;
+    let desk = Issuer::open(&args.dir, &manifest, args.days)?;
     let mut requests = Vec::new();
     for file in &args.requests {
         let text = input::read(file)?;

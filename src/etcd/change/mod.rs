@@ -12,7 +12,7 @@ pub use permit::{Facts, First, Permit, Ruling, Wanted, first, rule, successor};
 
 use super::cluster::fit::{Fit, fit, moved};
 use super::cluster::list::Listed;
-use super::cluster::{Condition, View};
+use super::cluster::{Condition, MemberList};
 use super::{Desired, Role};
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
@@ -116,7 +116,7 @@ pub fn in_the_way<'a>(facts: Facts<'a>) -> Option<&'a Listed> {
 }
 
 /// Returns the master that acts for all: the lowest-named one that is healthy.
-fn turn<'a>(desired: &'a Desired, view: &View, conditions: &BTreeMap<u64, Condition>) -> Option<&'a NodeName> {
+fn turn<'a>(desired: &'a Desired, view: &MemberList, conditions: &BTreeMap<u64, Condition>) -> Option<&'a NodeName> {
     desired.members.keys().find(|name| {
         view.members.iter().any(|listed| {
             fit(desired, listed) == Fit::Master((*name).clone())

@@ -9,7 +9,7 @@ use super::watch::LAG_ENTRIES;
 use super::{Fit, HEALTHY, MEMBERS, condition, fit};
 use crate::cluster::fit::moved;
 use crate::cluster::list::Listed;
-use crate::cluster::{Condition, View};
+use crate::cluster::{Condition, MemberList};
 use crate::{Desired, Role};
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
@@ -27,7 +27,7 @@ pub struct Facts<'a> {
     /// The etcd part of the manifest for this master.
     pub desired: &'a Desired,
     /// The list.
-    pub view: &'a View,
+    pub view: &'a MemberList,
     /// The condition of each listed member, by member id. One that is missing is not known to be healthy.
     pub conditions: &'a BTreeMap<u64, Condition>,
     /// The index of the last log entry that each member which answered has applied.
@@ -138,7 +138,7 @@ pub fn rule(wanted: Wanted, facts: Facts<'_>) -> Ruling {
     }
 }
 
-fn is_done(wanted: &Wanted, view: &View) -> bool {
+fn is_done(wanted: &Wanted, view: &MemberList) -> bool {
     match wanted {
         Wanted::AddLearner { peer_url, .. } => view.members.iter().any(|listed| listed.peer_urls.contains(peer_url)),
         Wanted::RemoveMember { entry, .. } | Wanted::EvictLearner { entry, .. } => view.member(entry.id).is_none(),

@@ -34,8 +34,8 @@ fn voter(number: u8) -> Listed {
     }
 }
 
-fn view(members: impl IntoIterator<Item = Listed>) -> View {
-    View { cluster: 1, ..crate::plan::tests::view(members).unwrap() }
+fn view(members: impl IntoIterator<Item = Listed>) -> MemberList {
+    MemberList { cluster: 1, ..crate::plan::tests::view(members).unwrap() }
 }
 
 fn healthy(numbers: &[u8]) -> BTreeMap<u64, Condition> {
@@ -49,20 +49,20 @@ fn long() -> Watched {
 
 fn facts<'a>(
     desired: &'a Desired,
-    view: &'a View,
+    view: &'a MemberList,
     conditions: &'a BTreeMap<u64, Condition>,
     applied: &'a BTreeMap<u64, u64>,
 ) -> Facts<'a> {
     Facts { desired, view, conditions, applied }
 }
 
-fn due(desired: &Desired, view: &View, conditions: &BTreeMap<u64, Condition>, watched: &Watched) -> Due {
+fn due(desired: &Desired, view: &MemberList, conditions: &BTreeMap<u64, Condition>, watched: &Watched) -> Due {
     super::due(facts(desired, view, conditions, &watched.applied), watched)
 }
 
 fn ruled(
     desired: &Desired,
-    view: &View,
+    view: &MemberList,
     conditions: &BTreeMap<u64, Condition>,
     wanted: Wanted,
 ) -> Result<Option<Permit>, Blocked> {
@@ -75,19 +75,27 @@ fn ruled(
 
 fn removal(
     desired: &Desired,
-    view: &View,
+    view: &MemberList,
     conditions: &BTreeMap<u64, Condition>,
     entry: &Listed,
 ) -> Result<Option<Permit>, Blocked> {
     ruled(desired, view, conditions, Wanted::RemoveMember { cluster: 1, entry: entry.clone() })
 }
 
-fn addition(desired: &Desired, view: &View, conditions: &BTreeMap<u64, Condition>) -> Result<Option<Permit>, Blocked> {
+fn addition(
+    desired: &Desired,
+    view: &MemberList,
+    conditions: &BTreeMap<u64, Condition>,
+) -> Result<Option<Permit>, Blocked> {
     let peer_url = peer_url(desired.address);
     ruled(desired, view, conditions, Wanted::AddLearner { cluster: 1, peer_url })
 }
 
-fn promotion(desired: &Desired, view: &View, conditions: &BTreeMap<u64, Condition>) -> Result<Option<Permit>, Blocked> {
+fn promotion(
+    desired: &Desired,
+    view: &MemberList,
+    conditions: &BTreeMap<u64, Condition>,
+) -> Result<Option<Permit>, Blocked> {
     let member = own(desired, view).map_or(9, |own| own.id);
     ruled(desired, view, conditions, Wanted::Promote { cluster: 1, member })
 }
@@ -282,27 +290,28 @@ fn a_promotion_is_judged_like_every_change() {
     let learner = |number| Listed { role: Role::Learner, ..voter(number) };
     let members = view([voter(1), voter(2), learner(3)]);
     assert!(promotion(&desired(3, &[1, 2, 3]), &members, &healthy(&[1, 2])).unwrap().is_some());
-    let refused =
-        |members: &View, alive: &[u8]| promotion(&desired(3, &[1, 2, 3]), members, &healthy(alive)).unwrap_err().hold;
+    let refused = |members: &MemberList, alive: &[u8]| {
+        promotion(&desired(3, &[1, 2, 3]), members, &healthy(alive)).unwrap_err().hold
+    };
     assert_eq!(refused(&members, &[1]), Hold::Waiting, "no majority to carry it");
-    let newer = View { generation: Some(Generation(9)), ..members.clone() };
+    let newer = MemberList { generation: Some(Generation(9)), ..members.clone() };
     assert_eq!(refused(&newer, &[1, 2]), Hold::Waiting, "a newer manifest has changed the list");
-    let turn = quorate_model::reboot_lock::Held::By(quorate_model::reboot_lock::testing::turn(2, 1));
-    let away = View { turn, ..members.clone() };
+    let turn = quorate_model::reboot_lock::LockState::By(quorate_model::reboot_lock::testing::turn(2, 1));
+    let away = MemberList { turn, ..members.clone() };
     let held = promotion(&desired(3, &[1, 2, 3]), &away, &healthy(&[1, 2])).unwrap_err();
     assert!(held.why.contains("m2 holds the reboot lock"), "another master is away on purpose: {held:?}");
     assert!(
         promotion(&desired(3, &[1, 3, 4]), &away, &healthy(&[1, 2])).is_ok(),
         "one that is replaced holds no other one back"
     );
-    let lost = View { turn: away.turn.clone(), ..view([voter(1), voter(4), learner(3)]) };
+    let lost = MemberList { turn: away.turn.clone(), ..view([voter(1), voter(4), learner(3)]) };
     let promoted = promotion(&desired(3, &[1, 2, 3]), &lost, &healthy(&[1, 4]));
     assert!(promoted.is_ok(), "one without an entry waits for the list itself: {promoted:?}");
     let single = view([voter(1), learner(3)]);
     assert_eq!(refused(&single, &[1]), Hold::Refused, "from one voter to two");
     let recovered =
         crate::cluster::Recovered { nonce: crate::marker::round::Nonce::of([1; 16]), by: None, given_up: vec![7] };
-    let back = View { recovered: Some(recovered), ..single };
+    let back = MemberList { recovered: Some(recovered), ..single };
     assert!(promotion(&desired(3, &[1, 2, 3]), &back, &healthy(&[1])).unwrap().is_some(), "back after a recovery");
     assert_eq!(
         promotion(&desired(4, &[1, 2, 4]), &members, &healthy(&[1, 2])).unwrap_err().hold,
@@ -345,8 +354,8 @@ fn what_comes_before_a_permitted_change_is_decided_here() {
         Some(First::HandOn { leader: voter(1), to: 3 }),
         "m2 is of no manifest"
     );
-    let away = View {
-        turn: quorate_model::reboot_lock::Held::By(quorate_model::reboot_lock::testing::turn(2, 1)),
+    let away = MemberList {
+        turn: quorate_model::reboot_lock::LockState::By(quorate_model::reboot_lock::testing::turn(2, 1)),
         ..four.clone()
     };
     let (wanted, well, none) = (desired(1, &[1, 2, 3, 4]), healthy(&[1, 2, 3, 4]), BTreeMap::new());
@@ -358,7 +367,7 @@ fn what_comes_before_a_permitted_change_is_decided_here() {
 fn an_eviction_is_asked_again_with_what_is_true_by_then() {
     let learner = Listed { role: Role::Learner, ..voter(3) };
     let (wanted, well) = (desired(1, &[1, 2, 3]), healthy(&[1, 2]));
-    let evict = |members: &View, now: Option<u64>| {
+    let evict = |members: &MemberList, now: Option<u64>| {
         let applied = now.map(|now| (3, now)).into_iter().collect();
         let evict = Wanted::EvictLearner { cluster: 1, entry: learner.clone(), applied: Some(7) };
         rule(evict, facts(&wanted, members, &well, &applied))
@@ -446,7 +455,7 @@ fn no_removal_and_no_addition_without_the_quorum_to_carry_it() {
 
 #[test]
 fn an_older_manifest_changes_nothing() {
-    let members = View { generation: Some(Generation(3)), ..view([voter(1), voter(2), voter(3)]) };
+    let members = MemberList { generation: Some(Generation(3)), ..view([voter(1), voter(2), voter(3)]) };
     assert_eq!(hold(&due(&desired(1, &[1, 2, 4]), &members, &healthy(&[1, 2, 3]), &long())), Some(Hold::Waiting));
     assert!(addition(&desired(4, &[1, 2, 4]), &members, &healthy(&[1, 2, 3])).is_err());
 }

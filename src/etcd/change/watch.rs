@@ -4,7 +4,7 @@
 //! that never heard of it. So what was seen is remembered from look to look, under /run: a reboot forgets it, which
 //! only makes quorate more patient. Pure: the time is an argument, the record goes in and comes out.
 
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::cluster::fit::{Fit, fit};
 use crate::cluster::list::Listed;
 use crate::{Desired, Role};
@@ -55,7 +55,7 @@ impl Watched {
     }
 
     /// Returns whether a learner makes no headway although there is some to make, for at least `limit`.
-    pub fn stuck_for(&self, view: &View, member: u64, limit: Duration) -> bool {
+    pub fn stuck_for(&self, view: &MemberList, member: u64, limit: Duration) -> bool {
         let behind = match (self.applied.get(&view.leader), self.applied.get(&member)) {
             (Some(leader), Some(own)) => leader.saturating_sub(*own) > LAG_ENTRIES,
             // One that does not answer is not known to have caught up.
@@ -70,7 +70,7 @@ impl Record {
     /// Returns the record after another look `now_s` seconds into this boot. Without a list behind a quorum read
     /// nothing is known, and no learner could have made headway: it begins anew.
     #[must_use]
-    pub fn after(self, desired: &Desired, view: Option<&View>, applied: &BTreeMap<u64, u64>, now_s: u64) -> Self {
+    pub fn after(self, desired: &Desired, view: Option<&MemberList>, applied: &BTreeMap<u64, u64>, now_s: u64) -> Self {
         let Some(view) = view else { return Self::default() };
         let watched =
             |listed: &&Listed| listed.role == Role::Learner || !matches!(fit(desired, listed), Fit::Master(_));

@@ -8,7 +8,7 @@ use super::messages::{Compare, RangeRequest, RequestOp};
 use super::rolled::remember;
 use super::{ClientError, Endpoint, READ_DEADLINE};
 use quorate_model::reboot_lock::rollout::rolled::Rolled;
-use quorate_model::reboot_lock::{Held, Released, Turn};
+use quorate_model::reboot_lock::{LockState, RebootLock, Released};
 
 /// The key.
 pub const TURN_KEY: &str = "/quorate/away";
@@ -19,7 +19,7 @@ pub const RELEASED_KEY: &str = "/quorate/released";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TurnRead {
     /// The state of the turn.
-    pub held: Held,
+    pub held: LockState,
     /// The time when the key was last written; 0 while there is none.
     revision: i64,
 }
@@ -32,7 +32,7 @@ impl Endpoint {
     pub async fn turn(&self) -> Result<TurnRead, ClientError> {
         let found = self.ask("reading the reboot lock", READ_DEADLINE, RangeRequest::key(TURN_KEY)).await?;
         let pair = found.kvs.first();
-        let held = Held::read(pair.map(|pair| pair.value.as_slice()));
+        let held = LockState::read(pair.map(|pair| pair.value.as_slice()));
         Ok(TurnRead { held, revision: pair.map_or(0, |pair| pair.mod_revision) })
     }
 
@@ -41,7 +41,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// There is no quorum or no answer; a time-out is ambiguous.
-    pub async fn take_turn(&self, turn: &Turn, read: &TurnRead, lock: &MembersLock) -> Result<bool, ClientError> {
+    pub async fn take_turn(&self, turn: &RebootLock, read: &TurnRead, lock: &MembersLock) -> Result<bool, ClientError> {
         let value = serde_json::to_vec(turn).unwrap_or_default();
         let when = [unchanged(read), Compare::present(&lock.key)];
         self.write_if("taking the reboot lock", when, [RequestOp::put(TURN_KEY, value)]).await

@@ -4,7 +4,7 @@
 //! time, most of a run with nothing to do would be handshakes (spec/scale.md).
 
 use super::rpc::Connection;
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use quorate_base::ident::NodeName;
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ struct Kept {
     since: Instant,
     name: NodeName,
     address: SocketAddr,
-    material: Material,
+    material: TlsCredentials,
     connection: Connection,
 }
 
@@ -33,7 +33,7 @@ thread_local! {
 pub(super) async fn or_open<E>(
     name: &NodeName,
     address: SocketAddr,
-    material: &Material,
+    material: &TlsCredentials,
     open: impl Future<Output = Result<Connection, E>>,
 ) -> Result<Connection, E> {
     let kept = KEPT_HERE.with_borrow_mut(|all| {

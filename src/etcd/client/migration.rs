@@ -5,7 +5,7 @@ use super::network::{Network, Reply};
 use super::rpc::Connection;
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
 use crate::cluster::PeerSeen;
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use async_trait::async_trait;
 use hyper::Request;
 use hyper::body::Bytes;
@@ -19,7 +19,7 @@ const PROGRESS_KEY: &str = "/quorate/migration/";
 #[derive(Debug, Clone)]
 pub struct Mixed {
     /// The client's identity, and the CAs of both kinds of members.
-    pub material: Material,
+    pub material: TlsCredentials,
     /// The TLS client port of the old members.
     pub old_port: u16,
 }

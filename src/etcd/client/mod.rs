@@ -28,7 +28,7 @@ mod signed;
 pub mod upkeep;
 
 use super::change::{Permit, Wanted};
-use super::cluster::View;
+use super::cluster::MemberList;
 use super::cluster::list::Listed;
 use super::{LocalStatus, Role};
 use messages::{
@@ -163,7 +163,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// There is no quorum, or the endpoint is a learner, or it does not answer.
-    pub async fn view(&self) -> Result<View, ClientError> {
+    pub async fn view(&self) -> Result<MemberList, ClientError> {
         let genesis = self.recorded_genesis().await?;
         // All at once: each is at least as fresh as the read before.
         let list = self.ask("member list", READ_DEADLINE, MemberListRequest {});
@@ -181,7 +181,7 @@ impl Endpoint {
         if cluster == 0 || status.cluster != cluster {
             return Err(ClientError::Incomplete { call: "member list", address: self.address });
         }
-        Ok(View {
+        Ok(MemberList {
             cluster,
             members: list.members.iter().map(listed).collect(),
             leader: status.leader.unwrap_or_default(),

@@ -4,7 +4,7 @@
 use super::rpc::Connection;
 use super::{ClientError, Endpoint, kept, probe};
 use crate::cluster::PeerSeen;
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use crate::{AGENT_PORT, CLIENT_PORT};
 use async_trait::async_trait;
 use http_body_util::Full;
@@ -45,7 +45,7 @@ impl Endpoint {
 }
 
 #[async_trait(?Send)]
-impl Network for Material {
+impl Network for TlsCredentials {
     async fn connect(&self, name: &NodeName, address: SocketAddr) -> Result<Endpoint, String> {
         let open = Connection::to_member(address, name.as_str(), self);
         let connection = kept::or_open(name, address, self, open).await?;

@@ -4,7 +4,7 @@ use super::{ClientError, Endpoint};
 use crate::client::network::Network;
 use crate::cluster::condition::{Answer, Read, judge, unhealthy};
 use crate::cluster::list::Listed;
-use crate::cluster::{Condition, Outlook, View};
+use crate::cluster::{ClusterHealth, Condition, MemberList};
 use crate::{LocalStatus, Role};
 use futures_util::future::join_all;
 use quorate_base::ident::NodeName;
@@ -24,7 +24,7 @@ pub struct Poll {
 
 impl Poll {
     /// Judges the `answers` of members of `view`, each given with its member id.
-    pub fn of(view: &View, answers: impl IntoIterator<Item = (u64, Result<Answer, String>)>) -> Self {
+    pub fn of(view: &MemberList, answers: impl IntoIterator<Item = (u64, Result<Answer, String>)>) -> Self {
         let mut poll = Self::default();
         for (member, answer) in answers {
             let listed = view.member(member);
@@ -39,9 +39,9 @@ impl Poll {
     }
 
     /// Joins the answers with the member list and the masters' notices.
-    pub fn outlook(self, view: View, notices: BTreeMap<NodeName, Vec<u8>>) -> Outlook {
+    pub fn outlook(self, view: MemberList, notices: BTreeMap<NodeName, Vec<u8>>) -> ClusterHealth {
         let alarms: BTreeSet<String> = self.answers.values().flat_map(|answer| answer.alarms.clone()).collect();
-        Outlook {
+        ClusterHealth {
             applied: self.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect(),
             conditions: self.conditions,
             alarms: alarms.into_iter().collect(),
@@ -52,7 +52,7 @@ impl Poll {
 }
 
 /// Asks every listed member at its own endpoint, all at once.
-pub async fn poll(view: &View, network: &dyn Network) -> Poll {
+pub async fn poll(view: &MemberList, network: &dyn Network) -> Poll {
     let asked = view.members.iter().map(|listed| async move { (listed.id, ask(listed, network).await) });
     Poll::of(view, join_all(asked).await)
 }

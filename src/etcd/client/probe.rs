@@ -13,6 +13,7 @@ use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::{Request, Response, StatusCode};
 use jiff::Timestamp;
+use quorate_base::clock::now;
 use quorate_base::ident::NodeName;
 use quorate_base::sanitize;
 use rustls::ClientConfig;
@@ -247,11 +248,6 @@ fn between(asked: Timestamp, told: Timestamp, heard: Timestamp) -> i64 {
     } else {
         0
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "a driver: it compares clocks")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }
 
 #[derive(Deserialize)]

@@ -3,7 +3,7 @@
 //! [`tonic`] does all that gRPC asks for; the messages are in [`messages`](super::messages).
 
 use super::messages::{self, AuthDisableRequest, Done, SnapshotRequest, SnapshotResponse};
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use async_trait::async_trait;
 use hyper_util::rt::TokioIo;
 use prost::Message;
@@ -123,7 +123,7 @@ pub(super) struct Connection {
 impl Connection {
     /// Opens a TCP connection to `address`, which finds a dead member at once. The TLS handshake comes with the first
     /// request, and the member has to prove `name` in it.
-    pub async fn to_member(address: SocketAddr, name: &str, material: &Material) -> Result<Self, String> {
+    pub async fn to_member(address: SocketAddr, name: &str, material: &TlsCredentials) -> Result<Self, String> {
         // The channel starts with this connection, and dials only after it broke.
         let mut first = Some(dial(address).await.map_err(|error| error.to_string())?);
         let connector = service_fn(move |_| {

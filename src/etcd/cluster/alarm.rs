@@ -2,7 +2,7 @@
 //!
 //! Each member shows the alarms of all; only the member that an alarm names is at fault.
 
-use super::View;
+use super::MemberList;
 use quorate_base::code::Code;
 
 /// One alarm, as a member shows it: `memberID:13803658152347727308 alarm:NOSPACE`.
@@ -55,7 +55,7 @@ impl Alarm {
     }
 
     /// Returns the fact and its remedy. A member is named by the list, where there is one.
-    pub fn in_words(&self, view: Option<&View>) -> (String, &'static str) {
+    pub fn in_words(&self, view: Option<&MemberList>) -> (String, &'static str) {
         let listed = view.and_then(|view| view.member(self.member));
         let who =
             listed.map_or_else(|| format!("member {:x}", self.member), |listed| format!("member {}", listed.label()));

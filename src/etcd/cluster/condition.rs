@@ -5,7 +5,7 @@
 
 use super::alarm::Alarm;
 use super::list::Listed;
-use super::{Condition, View};
+use super::{Condition, MemberList};
 use crate::LocalStatus;
 use std::collections::BTreeSet;
 
@@ -62,7 +62,7 @@ pub(crate) fn unhealthy(why: &str) -> Condition {
 
 /// Returns how a member is, from what it said or why it said nothing. `place` is its entry in the list that was read
 /// with quorum; without one, a member that knows a leader and raised no alarm is healthy.
-pub(crate) fn judge(place: Option<(&View, &Listed)>, answer: &Result<Answer, String>) -> Condition {
+pub(crate) fn judge(place: Option<(&MemberList, &Listed)>, answer: &Result<Answer, String>) -> Condition {
     let Some((view, listed)) = place else { return judge_alone(answer) };
     let seat = |listed: &Listed| (listed.id, listed.role, listed.peer_urls.clone());
     let seats = |members: &[Listed]| members.iter().map(seat).collect::<BTreeSet<_>>();
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn fault_18_a_member_whose_list_has_a_zombie_or_a_reverted_learner_is_not_healthy() {
         let members = vec![listed(1, Role::Voter), listed(2, Role::Voter)];
-        let view = View { cluster: 1, ..crate::plan::tests::view(members.clone()).unwrap() };
+        let view = MemberList { cluster: 1, ..crate::plan::tests::view(members.clone()).unwrap() };
         let status = LocalStatus {
             cluster: 1,
             member: 2,

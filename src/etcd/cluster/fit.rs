@@ -1,6 +1,6 @@
 //! The owner of an entry of the member list (M5 of spec/etcd.md).
 
-use super::View;
+use super::MemberList;
 use super::list::Listed;
 use crate::{Desired, Role, peer_url};
 use quorate_base::ident::NodeName;
@@ -26,7 +26,7 @@ pub fn fit(desired: &Desired, listed: &Listed) -> Fit {
 }
 
 /// Returns this master's entry.
-pub fn own<'a>(desired: &Desired, view: &'a View) -> Option<&'a Listed> {
+pub fn own<'a>(desired: &Desired, view: &'a MemberList) -> Option<&'a Listed> {
     view.members.iter().find(|listed| fit(desired, listed) == Fit::Master(desired.me.clone()))
 }
 
@@ -39,6 +39,6 @@ pub fn moved<'a>(desired: &'a Desired, listed: &Listed) -> Option<(&'a NodeName,
 }
 
 /// Returns the voter that this master had at its former address or under its former name.
-pub fn former_own<'a>(desired: &Desired, view: &'a View) -> Option<&'a Listed> {
+pub fn former_own<'a>(desired: &Desired, view: &'a MemberList) -> Option<&'a Listed> {
     view.members.iter().find(|listed| moved(desired, listed) == Some((&desired.me, &desired.address)))
 }

@@ -1,7 +1,7 @@
 //! The cluster beyond this host, in words: a member list, how it was read, and what peers showed.
 //!
 //! A list that a peer port shows ([`PeerSeen::Members`]) is evidence that a cluster exists and may be stale;
-//! only a [`View`], read behind a linearizable read on the same endpoint, is a ground for changing anything (M2).
+//! only a [`MemberList`], read behind a linearizable read on the same endpoint, is a ground for changing anything (M2).
 
 pub mod advice;
 pub mod alarm;
@@ -18,7 +18,7 @@ use super::marker::round::Nonce;
 use claim::Claimed;
 use list::Listed;
 use quorate_base::ident::{Generation, NodeName};
-use quorate_model::reboot_lock::Held;
+use quorate_model::reboot_lock::LockState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -67,7 +67,7 @@ pub enum PeerSeen {
 
 /// A member list behind a quorum read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct View {
+pub struct MemberList {
     /// The etcd cluster id.
     pub cluster: u64,
     /// All members, voters and learners.
@@ -92,7 +92,7 @@ pub struct View {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unreadable_marks: BTreeMap<NodeName, String>,
     /// The master that is away on purpose, as recorded in it.
-    pub turn: Held,
+    pub turn: LockState,
     /// The claim of the master that is at work on its own member, as recorded in it.
     #[serde(default)]
     pub claimed: Claimed,
@@ -100,7 +100,7 @@ pub struct View {
     pub from: NodeName,
 }
 
-impl View {
+impl MemberList {
     /// Returns the entry of that member id.
     pub fn member(&self, id: u64) -> Option<&Listed> {
         self.members.iter().find(|listed| listed.id == id)
@@ -124,9 +124,9 @@ pub struct Edition {
 
 /// The whole cluster in one look with quorum: what the turn is judged by.
 #[derive(Debug, Clone)]
-pub struct Outlook {
+pub struct ClusterHealth {
     /// The member list.
-    pub view: View,
+    pub view: MemberList,
     /// The condition of each listed member, by member id.
     pub conditions: BTreeMap<u64, Condition>,
     /// The log index that each member had applied, of those that answered.
@@ -154,7 +154,7 @@ pub struct Recovered {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Evidence<'a> {
     /// It exists and its member list was read with quorum.
-    Quorum(&'a View),
+    Quorum(&'a MemberList),
     /// A peer shows a cluster that has run, and no quorum read succeeded.
     NoQuorum {
         /// The etcd cluster id shown.
@@ -169,7 +169,7 @@ pub enum Evidence<'a> {
 }
 
 /// Reads the evidence.
-pub fn evidence<'a>(view: Option<&'a View>, peers: &BTreeMap<NodeName, PeerSeen>) -> Evidence<'a> {
+pub fn evidence<'a>(view: Option<&'a MemberList>, peers: &BTreeMap<NodeName, PeerSeen>) -> Evidence<'a> {
     if let Some(view) = view {
         return Evidence::Quorum(view);
     }

@@ -1,6 +1,6 @@
 //! The answers of all members to one quick round of questions, outside a reconcile run.
 
-use super::View;
+use super::MemberList;
 use super::condition::Answer;
 use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ pub struct Sample {
     /// The answer of each member, or the reason why there is none.
     pub answers: BTreeMap<NodeName, Result<Answer, String>>,
     /// The member list, if a member read with quorum in time.
-    pub view: Option<View>,
+    pub view: Option<MemberList>,
     /// The notices that the same member has.
     pub notices: BTreeMap<NodeName, Vec<u8>>,
 }

@@ -2,14 +2,14 @@
 
 use super::fit::{Fit, fit, own};
 use super::list::Listed;
-use super::{Condition, View};
+use super::{Condition, MemberList};
 use crate::{Desired, Role};
 use quorate_base::ident::NodeName;
-use quorate_model::reboot_lock::permission::{List, Peer, Seat};
+use quorate_model::reboot_lock::permission::{List, Membership, Peer};
 use std::collections::BTreeMap;
 
 /// Returns the list, without alarms and the masters' reports.
-pub fn list(desired: &Desired, view: &View, conditions: &BTreeMap<u64, Condition>) -> List {
+pub fn list(desired: &Desired, view: &MemberList, conditions: &BTreeMap<u64, Condition>) -> List {
     let strangers = view.members.iter().filter(|listed| fit(desired, listed) == Fit::Foreign);
     let peer = |name: &NodeName| {
         let listed = entry(desired, view, name);
@@ -27,11 +27,14 @@ pub fn list(desired: &Desired, view: &View, conditions: &BTreeMap<u64, Condition
     }
 }
 
-pub fn seat(listed: Option<&Listed>) -> Seat {
-    listed.map_or(Seat::Absent, |listed| if listed.role == Role::Voter { Seat::Voter } else { Seat::Learner })
+pub fn seat(listed: Option<&Listed>) -> Membership {
+    listed.map_or(
+        Membership::Absent,
+        |listed| if listed.role == Role::Voter { Membership::Voter } else { Membership::Learner },
+    )
 }
 
-pub fn entry<'a>(desired: &Desired, view: &'a View, name: &NodeName) -> Option<&'a Listed> {
+pub fn entry<'a>(desired: &Desired, view: &'a MemberList, name: &NodeName) -> Option<&'a Listed> {
     view.members.iter().find(|listed| fit(desired, listed) == Fit::Master(name.clone()))
 }
 

@@ -9,7 +9,7 @@
 use crate::change::{Facts, Next, Permit};
 use crate::client::record::{ChangeRecord, Stage};
 use crate::client::{ClientError, Endpoint, poll};
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::cluster::list::Listed;
 use crate::task::Task;
 use crate::{EtcdError, change};
@@ -93,7 +93,7 @@ impl Task<'_> {
     async fn until_done(
         &self,
         cluster: u64,
-        attempt: impl AsyncFn(&Endpoint, &View) -> Result<Attempt, Attempt>,
+        attempt: impl AsyncFn(&Endpoint, &MemberList) -> Result<Attempt, Attempt>,
     ) -> Result<(), EtcdError> {
         let mut said = String::new();
         loop {

@@ -13,9 +13,9 @@ use super::genesis::peer::Agent;
 use super::local::storage;
 use super::marker::{Marker, store};
 use super::recovery::restore::Restore;
-use super::service::material::Material;
+use super::service::material::TlsCredentials;
 use super::task::Task;
-use super::task::patience::Patience;
+use super::task::patience::Deadline;
 use super::{Action, Desired, EtcdError, Observed, observe};
 use quorate_base::durable;
 use quorate_base::file::{Owner, RenderedFile};
@@ -59,7 +59,7 @@ impl Driver {
         &mut self,
         action: &Action,
         desired: &Desired,
-        patience: Patience<'_>,
+        patience: Deadline<'_>,
     ) -> Result<(), EtcdError> {
         let paths = &self.paths.clone();
         // These need no key.
@@ -124,7 +124,7 @@ impl Driver {
         Ok(durable::replace(&file.path, &file.content, file.mode, owner)?)
     }
 
-    fn material(&self) -> Result<Material, EtcdError> {
+    fn material(&self) -> Result<TlsCredentials, EtcdError> {
         observe::read_material(&self.paths).map_err(|why| EtcdError::Refused { what: "speaking to etcd".into(), why })
     }
 }

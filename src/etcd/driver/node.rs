@@ -1,9 +1,9 @@
 //! The real host behind [`Node`].
 
 use crate::client::Endpoint;
-use crate::marker::formers::Formers;
+use crate::marker::formers::InitialMembers;
 use crate::marker::round::Nonce;
-use crate::marker::{Held, Marker, store};
+use crate::marker::{Marker, MarkerState, store};
 use crate::recovery::snapshot;
 use crate::task::node::Node;
 use crate::{DataDirectory, EtcdError, observe};
@@ -27,7 +27,7 @@ impl Node for Paths {
         Ok(Nonce::of(bytes))
     }
 
-    fn marker(&self) -> Held {
+    fn marker(&self) -> MarkerState {
         store::read(self)
     }
 
@@ -43,7 +43,7 @@ impl Node for Paths {
         Ok(refuted::add(self, order)?)
     }
 
-    fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, Formers) {
+    fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, InitialMembers) {
         (observe::data_directory(self), store::read_formers(self, cluster))
     }
 

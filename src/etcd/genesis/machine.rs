@@ -13,9 +13,9 @@
 //! same ([`crate::marker::formers`]): otherwise none of this would hold from one generation to the next.
 
 use super::Attestation;
-use crate::marker::formers::{Formers, Vouch, vouch};
+use crate::marker::formers::{InitialMembers, Vouch, vouch};
 use crate::marker::round::{Nonce, Round};
-use crate::marker::{Held, Marker, formers};
+use crate::marker::{Marker, MarkerState, formers};
 use crate::{DataDirectory, Desired};
 use quorate_base::ident::{Digest, Generation, NodeName};
 use serde::{Deserialize, Serialize};
@@ -90,16 +90,18 @@ pub fn leader(desired: &Desired) -> &NodeName {
 /// Returns what this master does next, given what it holds, what it heard, and a nonce that was never used.
 pub fn next(desired: &Desired, own: &Attestation, heard: &BTreeMap<NodeName, Heard>, fresh: Nonce) -> Move {
     let mine = match &own.held {
-        Held::Unknown { why } => {
+        MarkerState::Unknown { why } => {
             return Move::Refuse { why: format!("the marker of this master is unreadable: {why}") };
         }
-        Held::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => Some(round),
+        MarkerState::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => {
+            Some(round)
+        }
         // The others may have committed it, and may run by now.
-        Held::Marker(Marker::Prepared { round }) => {
+        MarkerState::Marker(Marker::Prepared { round }) => {
             return Move::Refuse { why: format!("this master {}", other_round(round)) };
         }
-        Held::Nothing => None,
-        Held::Marker(_) => return Move::Done,
+        MarkerState::Nothing => None,
+        MarkerState::Marker(_) => return Move::Done,
     };
     if let Some(obstacle) = data_obstacle(&own.data) {
         return Move::Refuse { why: format!("the data directory of this master {obstacle}") };
@@ -174,7 +176,7 @@ pub fn next(desired: &Desired, own: &Attestation, heard: &BTreeMap<NodeName, Hea
         return Move::Persist(Marker::Prepared { round });
     }
     let to: Vec<_> = attested()
-        .filter(|peer| peer.held != Held::Marker(Marker::Prepared { round: round.clone() }))
+        .filter(|peer| peer.held != MarkerState::Marker(Marker::Prepared { round: round.clone() }))
         .map(|peer| peer.node.clone())
         .collect();
     match to.as_slice() {
@@ -191,7 +193,7 @@ fn no_correction<'a>(
 ) -> Option<Move> {
     let all: Vec<_> = std::iter::once(own).chain(peers).collect();
     all.iter().find_map(|witness| {
-        let Formers::Of { masters: first } = &witness.formers else { return None };
+        let InitialMembers::Of { masters: first } = &witness.formers else { return None };
         let has_note = |name: &NodeName| all.iter().any(|it| it.node == *name && it.formers == witness.formers);
         if formers::is_correction(first, desired.generation, &desired.members, has_note) {
             return None;
@@ -224,14 +226,16 @@ pub fn prepare(desired: &Desired, own: &Attestation, from: &NodeName, request: &
         return Answer::Refuse(format!("this master {why}"));
     }
     match &own.held {
-        Held::Marker(Marker::Prepared { round }) if *round == request.round => Answer::Held,
-        Held::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => {
+        MarkerState::Marker(Marker::Prepared { round }) if *round == request.round => Answer::Held,
+        MarkerState::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => {
             refuse("this master is prepared for another bootstrap round")
         }
-        Held::Marker(Marker::Prepared { round }) => Answer::Refuse(format!("this master {}", other_round(round))),
-        Held::Nothing => Answer::Persist(Marker::Prepared { round: request.round.clone() }),
-        Held::Marker(marker) => Answer::Refuse(format!("this master is {marker}")),
-        Held::Unknown { why } => Answer::Refuse(format!("the marker of this master is unreadable: {why}")),
+        MarkerState::Marker(Marker::Prepared { round }) => {
+            Answer::Refuse(format!("this master {}", other_round(round)))
+        }
+        MarkerState::Nothing => Answer::Persist(Marker::Prepared { round: request.round.clone() }),
+        MarkerState::Marker(marker) => Answer::Refuse(format!("this master is {marker}")),
+        MarkerState::Unknown { why } => Answer::Refuse(format!("the marker of this master is unreadable: {why}")),
     }
 }
 
@@ -266,12 +270,14 @@ fn consents<'a>(
         return Err(format!("its clock and this master's differ by {skew_s} s"));
     }
     match &peer.held {
-        Held::Nothing => Ok(None),
-        Held::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => Ok(Some(round)),
-        Held::Marker(Marker::Prepared { round }) => Err(format!("it {}", other_round(round))),
+        MarkerState::Nothing => Ok(None),
+        MarkerState::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => {
+            Ok(Some(round))
+        }
+        MarkerState::Marker(Marker::Prepared { round }) => Err(format!("it {}", other_round(round))),
         // Without this master's consent no master commits, so its own marker was lost: it joins, it never forms.
-        Held::Marker(marker) => Err(format!("it is {marker}; this master joins once that cluster answers")),
-        Held::Unknown { why } => Err(format!("its marker is unreadable: {why}")),
+        MarkerState::Marker(marker) => Err(format!("it is {marker}; this master joins once that cluster answers")),
+        MarkerState::Unknown { why } => Err(format!("its marker is unreadable: {why}")),
     }
 }
 
@@ -295,9 +301,9 @@ fn not_in(
 }
 
 /// Returns the round that a master agreed to, whether or not it was committed.
-fn round_of(held: &Held) -> Option<&Round> {
+fn round_of(held: &MarkerState) -> Option<&Round> {
     match held {
-        Held::Marker(Marker::Prepared { round }) => Some(round),
+        MarkerState::Marker(Marker::Prepared { round }) => Some(round),
         held => committed_round(held),
     }
 }
@@ -307,9 +313,9 @@ fn other_round(round: &Round) -> String {
     format!("agreed to form the cluster as {masters}, which may have happened; {}", formers::WAY_OUT)
 }
 
-fn committed_round(held: &Held) -> Option<&Round> {
+fn committed_round(held: &MarkerState) -> Option<&Round> {
     match held {
-        Held::Marker(Marker::Committed { round } | Marker::Executed { round, .. }) => Some(round),
+        MarkerState::Marker(Marker::Committed { round } | Marker::Executed { round, .. }) => Some(round),
         _ => None,
     }
 }

@@ -23,8 +23,8 @@ pub mod peer;
 pub mod protocol;
 
 use super::DataDirectory;
-use super::marker::Held;
-use super::marker::formers::Formers;
+use super::marker::MarkerState;
+use super::marker::formers::InitialMembers;
 use quorate_base::ident::{ClusterId, Digest, Generation, NodeName};
 use serde::{Deserialize, Serialize};
 
@@ -43,10 +43,10 @@ pub struct Attestation {
     /// The content of its etcd data directory.
     pub data: DataDirectory,
     /// Its marker.
-    pub held: Held,
+    pub held: MarkerState,
     /// Its knowledge of the masters of the first generation.
-    #[serde(default, skip_serializing_if = "Formers::is_not_seen")]
-    pub formers: Formers,
+    #[serde(default, skip_serializing_if = "InitialMembers::is_not_seen")]
+    pub formers: InitialMembers,
     /// Its clock, in seconds since 1970.
     pub clock_s: i64,
 }

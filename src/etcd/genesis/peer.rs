@@ -8,7 +8,7 @@ use super::admission::{Admission, Admitted};
 use super::protocol::{CALM_PAUSE, answer, reply};
 use crate::client::probe;
 use crate::service::material;
-use crate::service::material::{Material, MaterialError};
+use crate::service::material::{MaterialError, TlsCredentials};
 use crate::{AGENT_PORT, Desired, EtcdError};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
@@ -54,7 +54,7 @@ impl Agent {
     ///
     /// # Errors
     /// The key material is not usable, or the port cannot be opened (yet: the address may still be missing).
-    pub async fn listen(desired: &Desired, paths: &Paths, material: &Material) -> Result<Self, EtcdError> {
+    pub async fn listen(desired: &Desired, paths: &Paths, material: &TlsCredentials) -> Result<Self, EtcdError> {
         let unusable = |source: MaterialError| EtcdError::Material { place: paths.node_pki(), source };
         let server = material.server().map_err(unusable)?;
         let address = SocketAddr::new(desired.address, AGENT_PORT);

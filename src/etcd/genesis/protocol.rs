@@ -9,7 +9,7 @@ use crate::cluster::{Evidence, PeerSeen, evidence};
 use crate::marker::round::Round;
 use crate::task::Task;
 use crate::task::node::Node;
-use crate::task::patience::Patience;
+use crate::task::patience::Deadline;
 use crate::{AGENT_PORT, Desired, EtcdError};
 use futures_util::future::join_all;
 use hyper::body::Bytes;
@@ -39,7 +39,7 @@ impl Task<'_> {
     /// # Errors
     /// The deadline, a refusal with its fact, or a marker that could not be written.
     pub async fn converse(&self) -> Result<(), EtcdError> {
-        let Patience { until, progress } = self.patience;
+        let Deadline { until, progress } = self.patience;
         let what = || "the bootstrap of the etcd cluster".to_owned();
         let mut said = String::new();
         let mut calm_polls = 0;

@@ -20,7 +20,7 @@ pub type Masters = BTreeMap<NodeName, IpAddr>;
 /// A master's knowledge of the first generation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "camelCase")]
-pub enum Formers {
+pub enum InitialMembers {
     /// It took no part in it, or was wiped since.
     #[default]
     NotSeen,
@@ -36,18 +36,18 @@ pub enum Formers {
     },
 }
 
-impl Formers {
+impl InitialMembers {
     /// Returns whether there is no note.
     pub fn is_not_seen(&self) -> bool {
-        *self == Formers::NotSeen
+        *self == InitialMembers::NotSeen
     }
 
     /// Returns what to attest. A note that does not change the verdict is left out, because the first release refuses
     /// an attestation that has one.
     #[must_use]
     pub fn attested(self, generation: Generation, masters: &Masters) -> Self {
-        let matters = vouch(&self, generation, masters) != vouch(&Formers::NotSeen, generation, masters);
-        if matters { self } else { Formers::NotSeen }
+        let matters = vouch(&self, generation, masters) != vouch(&InitialMembers::NotSeen, generation, masters);
+        if matters { self } else { InitialMembers::NotSeen }
     }
 }
 
@@ -68,16 +68,16 @@ pub enum Vouch {
 }
 
 /// Returns what `formers` say about `masters` forming the cluster in `generation`.
-pub fn vouch(formers: &Formers, generation: Generation, masters: &Masters) -> Vouch {
+pub fn vouch(formers: &InitialMembers, generation: Generation, masters: &Masters) -> Vouch {
     match formers {
-        Formers::Unknown { why } => Vouch::Against { why: why.clone() },
-        Formers::Of { masters: first } if first == masters => Vouch::Same,
-        Formers::Of { masters: first } if generation > FIRST && first.len() == masters.len() => Vouch::Changed,
-        Formers::Of { masters: first } => {
+        InitialMembers::Unknown { why } => Vouch::Against { why: why.clone() },
+        InitialMembers::Of { masters: first } if first == masters => Vouch::Same,
+        InitialMembers::Of { masters: first } if generation > FIRST && first.len() == masters.len() => Vouch::Changed,
+        InitialMembers::Of { masters: first } => {
             Vouch::Against { why: format!("has recorded {} as the bootstrap masters", in_words(first)) }
         }
-        Formers::NotSeen if generation == FIRST => Vouch::Same,
-        Formers::NotSeen => Vouch::Unknown,
+        InitialMembers::NotSeen if generation == FIRST => Vouch::Same,
+        InitialMembers::NotSeen => Vouch::Unknown,
     }
 }
 
@@ -99,8 +99,8 @@ pub fn is_correction(
 }
 
 /// Returns whether a master with this manifest has yet to note who forms its cluster.
-pub fn is_to_be_noted(formers: &Formers, phase: &EtcdPhase, generation: Generation) -> bool {
-    *formers == Formers::NotSeen && *phase == EtcdPhase::Genesis && generation == FIRST
+pub fn is_to_be_noted(formers: &InitialMembers, phase: &EtcdPhase, generation: Generation) -> bool {
+    *formers == InitialMembers::NotSeen && *phase == EtcdPhase::Genesis && generation == FIRST
 }
 
 /// Returns the masters in words, for example `m1 (10.0.0.1) and m2 (10.0.0.2)`.
@@ -129,17 +129,18 @@ mod tests {
 
     #[test]
     fn only_the_masters_of_the_first_generation_are_vouched_for() {
-        let of = |numbers| Formers::Of { masters: masters(numbers) };
-        let word = |formers: &Formers, generation| match vouch(formers, Generation(generation), &masters(&[1, 2, 3])) {
-            Vouch::Same => "same",
-            Vouch::Changed => "changed",
-            Vouch::Unknown => "unknown",
-            Vouch::Against { .. } => "against",
-        };
-        let unreadable = Formers::Unknown { why: "torn".into() };
+        let of = |numbers| InitialMembers::Of { masters: masters(numbers) };
+        let word =
+            |formers: &InitialMembers, generation| match vouch(formers, Generation(generation), &masters(&[1, 2, 3])) {
+                Vouch::Same => "same",
+                Vouch::Changed => "changed",
+                Vouch::Unknown => "unknown",
+                Vouch::Against { .. } => "against",
+            };
+        let unreadable = InitialMembers::Unknown { why: "torn".into() };
         let table = [
-            (Formers::NotSeen, 1, "same"),
-            (Formers::NotSeen, 2, "unknown"),
+            (InitialMembers::NotSeen, 1, "same"),
+            (InitialMembers::NotSeen, 2, "unknown"),
             (of(&[1, 2, 3]), 1, "same"),
             (of(&[1, 2, 3]), 9, "same"),
             (of(&[1, 2, 4]), 2, "changed"),
@@ -150,10 +151,10 @@ mod tests {
         for (formers, generation, expected) in table {
             assert_eq!(word(&formers, generation), expected, "{formers:?} {generation}");
         }
-        assert!(is_to_be_noted(&Formers::NotSeen, &EtcdPhase::Genesis, Generation(1)));
+        assert!(is_to_be_noted(&InitialMembers::NotSeen, &EtcdPhase::Genesis, Generation(1)));
         for (formers, phase, generation) in [
-            (Formers::NotSeen, EtcdPhase::Genesis, 2),
-            (Formers::NotSeen, EtcdPhase::Formed { cluster_id: 1 }, 1),
+            (InitialMembers::NotSeen, EtcdPhase::Genesis, 2),
+            (InitialMembers::NotSeen, EtcdPhase::Formed { cluster_id: 1 }, 1),
             (of(&[1, 2, 4]), EtcdPhase::Genesis, 1),
             (unreadable, EtcdPhase::Genesis, 1),
         ] {

@@ -119,7 +119,7 @@ impl fmt::Display for Marker {
 /// The content that was found where the marker belongs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Held {
+pub enum MarkerState {
     /// No marker: this master never took part in anything, or was wiped together with its marker.
     Nothing,
     /// This one.

@@ -4,8 +4,8 @@
 //! They lie under `Paths::markers`, outside the etcd data directory, so that wiping the data does not wipe the
 //! memory of it.
 
-use super::formers::{Formers, Masters};
-use super::{Held, Marker};
+use super::formers::{InitialMembers, Masters};
+use super::{Marker, MarkerState};
 use quorate_base::durable;
 use quorate_base::durable::DurableError;
 use quorate_base::ident::ClusterId;
@@ -19,16 +19,16 @@ pub fn path(paths: &Paths) -> PathBuf {
 }
 
 /// Reads the marker. A file that cannot be read or understood is unknown, not nothing.
-pub fn read(paths: &Paths) -> Held {
+pub fn read(paths: &Paths) -> MarkerState {
     let path = path(paths);
     let bytes = match std::fs::read(&path) {
         Ok(bytes) => bytes,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Held::Nothing,
-        Err(error) => return Held::Unknown { why: format!("cannot read '{}': {error}", path.display()) },
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return MarkerState::Nothing,
+        Err(error) => return MarkerState::Unknown { why: format!("cannot read '{}': {error}", path.display()) },
     };
     match quorate_base::record::read(&bytes) {
-        Ok(marker) => Held::Marker(marker),
-        Err(error) => Held::Unknown { why: format!("'{}' is not a marker: {error}", path.display()) },
+        Ok(marker) => MarkerState::Marker(marker),
+        Err(error) => MarkerState::Unknown { why: format!("'{}' is not a marker: {error}", path.display()) },
     }
 }
 
@@ -58,16 +58,16 @@ fn formers_path(paths: &Paths) -> PathBuf {
 }
 
 /// Reads the note about `cluster`. One that cannot be read, or is about another cluster, is unknown and not absent.
-pub fn read_formers(paths: &Paths, cluster: &ClusterId) -> Formers {
+pub fn read_formers(paths: &Paths, cluster: &ClusterId) -> InitialMembers {
     let path = formers_path(paths);
-    let unknown = |error: String| Formers::Unknown { why: format!("'{}': {error}", path.display()) };
+    let unknown = |error: String| InitialMembers::Unknown { why: format!("'{}': {error}", path.display()) };
     let bytes = match std::fs::read(&path) {
         Ok(bytes) => bytes,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Formers::NotSeen,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return InitialMembers::NotSeen,
         Err(error) => return unknown(format!("it cannot be read: {error}")),
     };
     match quorate_base::record::read::<Note>(&bytes) {
-        Ok(note) if note.cluster == *cluster => Formers::Of { masters: note.masters },
+        Ok(note) if note.cluster == *cluster => InitialMembers::Of { masters: note.masters },
         Ok(note) => unknown(format!("it is about cluster {}", note.cluster)),
         Err(error) => unknown(format!("it is damaged: {error}")),
     }
@@ -93,20 +93,20 @@ mod tests {
     fn a_marker_reads_back_and_a_damaged_one_is_unknown() {
         let place = tempfile::tempdir().unwrap();
         let paths = Paths::below(place.path());
-        assert_eq!(read(&paths), Held::Nothing);
+        assert_eq!(read(&paths), MarkerState::Nothing);
         let cluster = "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap();
         let marker = Marker::Formed { cluster, etcd: u64::MAX, member: 3 };
         write(&paths, &marker).unwrap();
-        assert_eq!(read(&paths), Held::Marker(marker));
+        assert_eq!(read(&paths), MarkerState::Marker(marker));
         let written = std::fs::read_to_string(path(&paths)).unwrap();
         std::fs::write(path(&paths), written.replace('{', r#"{"later": 1,"#)).unwrap();
-        assert!(matches!(read(&paths), Held::Marker(_)), "an unknown field is ignored");
+        assert!(matches!(read(&paths), MarkerState::Marker(_)), "an unknown field is ignored");
         std::fs::write(path(&paths), written.replace('{', r#"{"formatVersion": 2,"#)).unwrap();
-        assert!(matches!(read(&paths), Held::Unknown { why } if why.contains("newer version")));
+        assert!(matches!(read(&paths), MarkerState::Unknown { why } if why.contains("newer version")));
         std::fs::write(path(&paths), "{").unwrap();
-        assert!(matches!(read(&paths), Held::Unknown { .. }));
+        assert!(matches!(read(&paths), MarkerState::Unknown { .. }));
         std::fs::write(path(&paths), "").unwrap();
-        assert!(matches!(read(&paths), Held::Unknown { .. }), "a torn write is not an absent marker");
+        assert!(matches!(read(&paths), MarkerState::Unknown { .. }), "a torn write is not an absent marker");
     }
 
     #[test]
@@ -115,12 +115,12 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         let paths = Paths::below(place.path());
         let cluster: ClusterId = "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap();
-        assert_eq!(read_formers(&paths, &cluster), Formers::NotSeen);
+        assert_eq!(read_formers(&paths, &cluster), InitialMembers::NotSeen);
         note_formers(&paths, &cluster, &masters()).unwrap();
-        assert_eq!(read_formers(&paths, &cluster), Formers::Of { masters: masters() });
+        assert_eq!(read_formers(&paths, &cluster), InitialMembers::Of { masters: masters() });
         let other = "00000000-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap();
-        assert!(matches!(read_formers(&paths, &other), Formers::Unknown { .. }));
+        assert!(matches!(read_formers(&paths, &other), InitialMembers::Unknown { .. }));
         std::fs::write(formers_path(&paths), "{").unwrap();
-        assert!(matches!(read_formers(&paths, &cluster), Formers::Unknown { .. }));
+        assert!(matches!(read_formers(&paths, &cluster), InitialMembers::Unknown { .. }));
     }
 }

@@ -9,7 +9,7 @@ use crate::client::{ClientError, Endpoint, poll};
 use crate::cluster::compare::Comparison;
 use crate::cluster::fit::{Fit, fit};
 use crate::cluster::list::Listed;
-use crate::cluster::{PeerSeen, View};
+use crate::cluster::{MemberList, PeerSeen};
 use crate::plan::needs;
 use crate::recovery::current;
 use crate::task::node::Node;
@@ -74,7 +74,7 @@ pub async fn look(
 }
 
 /// Returns the serving voters that have room below a larger quota than this member's.
-async fn with_room(seen: &Observed, view: &View, asked: &poll::Poll, network: &dyn Network) -> BTreeSet<u64> {
+async fn with_room(seen: &Observed, view: &MemberList, asked: &poll::Poll, network: &dyn Network) -> BTreeSet<u64> {
     let roomy = space::order(view, &asked.serving).into_iter().map(|listed| async move {
         let (name, address) = poll::endpoint_of(listed)?;
         let quota = network.quota(&name, address).await?;
@@ -84,7 +84,7 @@ async fn with_room(seen: &Observed, view: &View, asked: &poll::Poll, network: &d
 }
 
 /// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.
-async fn answering(desired: &Desired, view: &View, network: &dyn Network) -> BTreeSet<NodeName> {
+async fn answering(desired: &Desired, view: &MemberList, network: &dyn Network) -> BTreeSet<NodeName> {
     let learners = view.members.iter().filter(|listed| listed.role == Role::Learner);
     let owners = learners.filter_map(|listed| match fit(desired, listed) {
         Fit::Master(name) if name != desired.me => desired.members.get(&name).map(|address| (name, *address)),
@@ -111,7 +111,7 @@ impl Denial {
     }
 }
 
-async fn local(desired: &Desired, network: &dyn Network, denial: &Denial) -> (Local, Option<View>) {
+async fn local(desired: &Desired, network: &dyn Network, denial: &Denial) -> (Local, Option<MemberList>) {
     let endpoint = match Endpoint::open(&desired.me, desired.address, network).await {
         Ok(endpoint) => endpoint,
         Err(error) => return (Local::Silent { why: error.to_string() }, None),
@@ -131,7 +131,7 @@ async fn others(
     network: &dyn Network,
     denial: &Denial,
     except: Option<u64>,
-) -> (BTreeMap<NodeName, PeerSeen>, Vec<View>) {
+) -> (BTreeMap<NodeName, PeerSeen>, Vec<MemberList>) {
     let asked = desired.peers().map(|(name, address)| async {
         let port = network.members(name, *address).await;
         // Only a cluster that has run can read with quorum; one that is forming would cost the whole deadline.
@@ -150,7 +150,7 @@ async fn others(
 }
 
 /// Asks the masters of earlier generations: they serve as members until others vote in their place.
-async fn former(desired: &Desired, network: &dyn Network) -> Option<View> {
+async fn former(desired: &Desired, network: &dyn Network) -> Option<MemberList> {
     let asked = desired
         .former
         .iter()

@@ -4,11 +4,11 @@ use super::{START, changing, facts, moving, render, render_start};
 use crate::change::Wanted;
 use crate::cluster::fit::own;
 use crate::cluster::list::Listed;
-use crate::cluster::{Condition, Evidence, PeerSeen, View, evidence};
+use crate::cluster::{Condition, Evidence, MemberList, PeerSeen, evidence};
 use crate::marker::Marker;
 use crate::marker::formers::WAY_OUT;
 use crate::marker::round::Round;
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use crate::service::{Start, key_files, revoked};
 use crate::{Action, Desired, Observed, Recent, Role, change, client_url, measure, peer_url};
 use quorate_base::code::Code;
@@ -19,7 +19,12 @@ use quorate_system::systemd;
 use quorate_system::systemd::{Unit, UnitState};
 
 /// Decides the rows without data: genesis, a start that was committed, joining, or waiting. Never `new` on a guess.
-pub(super) fn empty(desired: &Desired, seen: &Observed, material: &Material, marker: Option<&Marker>) -> Plan<Action> {
+pub(super) fn empty(
+    desired: &Desired,
+    seen: &Observed,
+    material: &TlsCredentials,
+    marker: Option<&Marker>,
+) -> Plan<Action> {
     let mut plan = Plan::default();
     let mut wait = |code: Code, why: String, unblock: &str| {
         plan.block(Blocked { part: Part::Etcd, ..code.waiting(START, why, unblock) });
@@ -120,9 +125,9 @@ fn as_committed(seen: &Observed, marker: Option<&Marker>) -> Option<Marker> {
 fn beside(
     desired: &Desired,
     seen: &Observed,
-    material: &Material,
+    material: &TlsCredentials,
     marker: Option<&Marker>,
-    view: &View,
+    view: &MemberList,
 ) -> Plan<Action> {
     let mut plan = Plan::default();
     if let EtcdPhase::Formed { cluster_id } = desired.phase
@@ -238,7 +243,7 @@ fn unmeasured(desired: &Desired, seen: &Observed) -> Option<Plan<Action>> {
 }
 
 /// Returns a peer whose own list does not show `entry` yet (fault 6).
-fn unaware<'a>(seen: &'a Observed, view: &View, entry: &Listed) -> Option<&'a NodeName> {
+fn unaware<'a>(seen: &'a Observed, view: &MemberList, entry: &Listed) -> Option<&'a NodeName> {
     seen.peers.iter().find_map(|(name, shown)| match shown {
         // A member of a given-up cluster never lists it, and etcd asks only listed members.
         PeerSeen::Members { cluster, .. }
@@ -251,13 +256,19 @@ fn unaware<'a>(seen: &'a Observed, view: &View, entry: &Listed) -> Option<&'a No
     })
 }
 
-fn start_new(desired: &Desired, seen: &Observed, material: &Material, round: &Round) -> Plan<Action> {
+fn start_new(desired: &Desired, seen: &Observed, material: &TlsCredentials, round: &Round) -> Plan<Action> {
     let start = Start::New(round.clone());
     let marker = Marker::Executed { round: round.clone(), untouched: seen.stamp };
     starting(desired, seen, material, &start, marker, "all masters agreed to it")
 }
 
-fn start_joining(desired: &Desired, seen: &Observed, material: &Material, view: &View, entry: &Listed) -> Plan<Action> {
+fn start_joining(
+    desired: &Desired,
+    seen: &Observed,
+    material: &TlsCredentials,
+    view: &MemberList,
+    entry: &Listed,
+) -> Plan<Action> {
     let name = |listed: &Listed| if listed.id == entry.id { desired.me.to_string() } else { listed.name.clone() };
     let members = view.members.iter().flat_map(|listed| listed.peer_urls.iter().map(|url| (name(listed), url.clone())));
     let marker = Marker::Joining { cluster: desired.cluster.clone(), etcd: view.cluster, member: entry.id };
@@ -268,7 +279,7 @@ fn start_joining(desired: &Desired, seen: &Observed, material: &Material, view: 
 fn starting(
     desired: &Desired,
     seen: &Observed,
-    material: &Material,
+    material: &TlsCredentials,
     start: &Start,
     marker: Marker,
     why: &str,
@@ -286,7 +297,7 @@ fn starting(
 }
 
 /// Returns the round this master agreed to, if the cluster records that it came from it.
-fn round_of<'a>(marker: Option<&'a Marker>, view: &View) -> Option<&'a Round> {
+fn round_of<'a>(marker: Option<&'a Marker>, view: &MemberList) -> Option<&'a Round> {
     match marker {
         Some(Marker::Prepared { round } | Marker::Committed { round }) if view.genesis == Some(round.nonce) => {
             Some(round)

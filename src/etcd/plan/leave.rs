@@ -6,17 +6,22 @@
 use super::{GONE, changing, existing};
 use crate::action::aside::{Ended, put_aside};
 use crate::change::Wanted;
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::cluster::list::Listed;
 use crate::marker::Marker;
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use crate::{Action, DataDirectory, Desired, Observed, peer_url};
 use quorate_base::code::Code;
 use quorate_base::plan::Plan;
 use quorate_system::systemd::UnitState;
 
 /// Returns what a leaving master does next. First match wins.
-pub(super) fn leave(desired: &Desired, seen: &Observed, material: &Material, marker: Option<&Marker>) -> Plan<Action> {
+pub(super) fn leave(
+    desired: &Desired,
+    seen: &Observed,
+    material: &TlsCredentials,
+    marker: Option<&Marker>,
+) -> Plan<Action> {
     let mut plan = Plan::default();
     let (cluster, member) = match marker {
         Some(Marker::Joining { etcd, member, .. } | Marker::Formed { etcd, member, .. }) => {
@@ -61,7 +66,7 @@ pub(super) fn leave(desired: &Desired, seen: &Observed, material: &Material, mar
     plan
 }
 
-fn entry<'a>(desired: &Desired, view: &'a View, member: Option<u64>) -> Option<&'a Listed> {
+fn entry<'a>(desired: &Desired, view: &'a MemberList, member: Option<u64>) -> Option<&'a Listed> {
     let at = |listed: &&Listed| {
         listed.peer_urls == [peer_url(desired.address)]
             && (listed.name == desired.me.as_str() || listed.name.is_empty())

@@ -4,10 +4,10 @@
 //! `tests/needs.rs` holds it against the rows: a fact that is not asked for never changes what is decided.
 
 use super::{replaced, unfit};
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::cluster::compare::Comparison;
 use crate::cluster::fit::{Fit, fit, own};
-use crate::marker::{Held, Marker};
+use crate::marker::{Marker, MarkerState};
 use crate::recovery::plan::superseded;
 use crate::upkeep::{defragment, restart};
 use crate::{DataDirectory, Desired, Local, Observed, Role, arbiter};
@@ -24,12 +24,12 @@ pub fn others(desired: &Desired, seen: &Observed) -> bool {
         return true;
     }
     match (&seen.data, &seen.held, &seen.unit) {
-        (DataDirectory::HasWal, Held::Nothing | Held::Unknown { .. }, _) => true,
+        (DataDirectory::HasWal, MarkerState::Nothing | MarkerState::Unknown { .. }, _) => true,
         (DataDirectory::HasWal, _, UnitState::Inactive) => false,
         // A member that was removed while it was away may hang in its start for ever (E16); one that is being formed
         // is waited for.
-        (DataDirectory::HasWal, Held::Marker(Marker::Executed { .. }), UnitState::Changing) => false,
-        (DataDirectory::Absent | DataDirectory::Empty, Held::Marker(Marker::Committed { round }), _) => {
+        (DataDirectory::HasWal, MarkerState::Marker(Marker::Executed { .. }), UnitState::Changing) => false,
+        (DataDirectory::Absent | DataDirectory::Empty, MarkerState::Marker(Marker::Committed { round }), _) => {
             !(desired.phase == EtcdPhase::Genesis && round.fits(&desired.cluster, &desired.members))
         }
         _ => true,
@@ -39,20 +39,20 @@ pub fn others(desired: &Desired, seen: &Observed) -> bool {
 /// Returns the cluster of this master's data, if a peer that runs its successor would change the plan. That is so
 /// even with a quorum, unless the own member's view already ends the membership.
 pub fn successor_of(desired: &Desired, seen: &Observed) -> Option<u64> {
-    let Held::Marker(marker) = &seen.held else { return None };
+    let MarkerState::Marker(marker) = &seen.held else { return None };
     seen.data_cluster().filter(|_| superseded(desired, seen, Some(marker)).is_none())
 }
 
 /// Returns whether the manifest asks for a recovery or one is under way, or this master's data may be that of a cluster
 /// which was given up: then the time and this host's own peer port are needed.
-pub fn given_up(desired: &Desired, held: &Held) -> bool {
+pub fn given_up(desired: &Desired, held: &MarkerState) -> bool {
     match (&desired.phase, held) {
-        (EtcdPhase::Recovery(_), _) | (_, Held::Marker(Marker::Recovering { .. })) => true,
+        (EtcdPhase::Recovery(_), _) | (_, MarkerState::Marker(Marker::Recovering { .. })) => true,
         // Which cluster it is of, only its own port tells.
-        (EtcdPhase::Formed { .. }, Held::Marker(Marker::Executed { .. })) => true,
+        (EtcdPhase::Formed { .. }, MarkerState::Marker(Marker::Executed { .. })) => true,
         (
             EtcdPhase::Formed { cluster_id },
-            Held::Marker(Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. }),
+            MarkerState::Marker(Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. }),
         ) => cluster_id != etcd,
         _ => false,
     }
@@ -62,13 +62,13 @@ pub fn given_up(desired: &Desired, held: &Held) -> bool {
 /// differ.
 pub fn hashes(desired: &Desired, seen: &Observed, noted: Option<&Comparison>) -> bool {
     seen.unit == UnitState::Active
-        && matches!(seen.held, Held::Marker(Marker::Formed { .. }))
+        && matches!(seen.held, MarkerState::Marker(Marker::Formed { .. }))
         && noted.is_some_and(|noted| replaced::is_odd(noted, desired))
 }
 
 /// Returns whether a change of the member list is at stake: it differs from the manifest, or this master may have to
 /// change it to get in. Then every listed member says how it is, how far, and of which version.
-pub fn members(desired: &Desired, seen: &Observed, view: &View) -> bool {
+pub fn members(desired: &Desired, seen: &Observed, view: &MemberList) -> bool {
     seen.data != DataDirectory::HasWal
         || arbiter::leads(desired, view)
         || restart::is_due(desired, seen)
@@ -77,7 +77,7 @@ pub fn members(desired: &Desired, seen: &Observed, view: &View) -> bool {
         || view.claimed.of(&desired.me).is_some()
         || seen.vanished.is_some()
         || seen.damage.is_some()
-        || matches!(&seen.held, Held::Marker(marker) if replaced::panics(seen, Some(marker)).is_some())
+        || matches!(&seen.held, MarkerState::Marker(marker) if replaced::panics(seen, Some(marker)).is_some())
         || seen.hashes.is_some()
         || own(desired, view).is_none()
         || view

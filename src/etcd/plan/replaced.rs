@@ -101,7 +101,12 @@ pub(super) fn panicked(desired: &Desired, seen: &Observed, marker: Option<&Marke
 
 /// Data that differs from what the others agree on: a daily comparison found it, and the one of this look finds it
 /// again. Members of different versions may hash the same data differently (etcd#18274), so these are only named.
-pub(super) fn odd(desired: &Desired, seen: &Observed, view: &View, marker: Option<&Marker>) -> Option<Plan<Action>> {
+pub(super) fn odd(
+    desired: &Desired,
+    seen: &Observed,
+    view: &MemberList,
+    marker: Option<&Marker>,
+) -> Option<Plan<Action>> {
     let Some(Marker::Formed { etcd, member, .. }) = marker else { return None };
     if !seen.hashes.as_ref().is_some_and(|hashes| is_odd(hashes, desired)) {
         return None;
@@ -141,7 +146,7 @@ enum Replaceable {
     Unknown,
 }
 
-fn replaceable(desired: &Desired, seen: &Observed, view: &View, ended: &Ended) -> Replaceable {
+fn replaceable(desired: &Desired, seen: &Observed, view: &MemberList, ended: &Ended) -> Replaceable {
     let Some(own) = view.member(ended.member).filter(|_| view.cluster == ended.etcd) else {
         return Replaceable::Unknown;
     };

@@ -3,7 +3,7 @@
 use super::plan;
 use crate::cluster::alarm::{Alarm, Kind};
 use crate::cluster::{Evidence, evidence};
-use crate::marker::{Held, Marker};
+use crate::marker::{Marker, MarkerState};
 use crate::{DataDirectory, Desired, Local, Observed};
 use quorate_base::code::Code;
 use quorate_model::manifest::EtcdPhase;
@@ -18,7 +18,7 @@ const ENDED_BY_ARCHIVING: [Code; 4] =
 /// # Errors
 /// The reason for the refusal.
 pub fn may_archive(desired: &Desired, seen: &Observed) -> Result<(), String> {
-    if matches!(seen.held, Held::Unknown { .. }) && (seen.view.is_none() || seen.unit == UnitState::Active) {
+    if matches!(seen.held, MarkerState::Unknown { .. }) && (seen.view.is_none() || seen.unit == UnitState::Active) {
         return Err("the data may still be needed; when all other masters are healthy, run 'systemctl stop \
                     quorate-etcd' here and repeat this command"
             .into());
@@ -41,7 +41,7 @@ pub fn may_reset(desired: &Desired, seen: &Observed) -> Result<(), String> {
     }
     let cluster = match (&seen.data, &seen.held, evidence(seen.view.as_ref(), &seen.peers)) {
         (DataDirectory::Unknown { why }, ..) => return Err(why.clone()),
-        (DataDirectory::HasWal, Held::Marker(Marker::Formed { etcd, .. }), _) => *etcd,
+        (DataDirectory::HasWal, MarkerState::Marker(Marker::Formed { etcd, .. }), _) => *etcd,
         (.., Evidence::Quorum(view)) => view.cluster,
         (.., Evidence::NoQuorum { cluster }) => cluster,
         _ => return Ok(()),

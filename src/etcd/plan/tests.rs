@@ -11,7 +11,7 @@ use crate::change::watch::Watched;
 use crate::cluster::list::Listed;
 use crate::cluster::{Condition, PeerSeen};
 use crate::marker::Stamp;
-use crate::marker::formers::Formers;
+use crate::marker::formers::InitialMembers;
 use crate::marker::round::{Nonce, Round};
 use crate::measure::{Measured, SyncTime};
 use crate::{Places, Recent, client_url, peer_url};
@@ -61,32 +61,32 @@ fn round() -> Round {
     Round { cluster: desired().cluster, members: desired().members, nonce: Nonce::of([7; 16]) }
 }
 
-pub(crate) fn prepared() -> Held {
-    Held::Marker(Marker::Prepared { round: round() })
+pub(crate) fn prepared() -> MarkerState {
+    MarkerState::Marker(Marker::Prepared { round: round() })
 }
 
-pub(crate) fn committed() -> Held {
-    Held::Marker(Marker::Committed { round: round() })
+pub(crate) fn committed() -> MarkerState {
+    MarkerState::Marker(Marker::Committed { round: round() })
 }
 
-pub(crate) fn executed() -> Held {
-    Held::Marker(Marker::Executed { round: round(), untouched: Some(stamp(1)) })
+pub(crate) fn executed() -> MarkerState {
+    MarkerState::Marker(Marker::Executed { round: round(), untouched: Some(stamp(1)) })
 }
 
 fn stamp(modified_ns: i64) -> Stamp {
     Stamp { device: 1, inode: 2, modified_s: 3, modified_ns }
 }
 
-pub(crate) fn joining() -> Held {
-    Held::Marker(Marker::Joining { cluster: desired().cluster, etcd: ETCD, member: 3 })
+pub(crate) fn joining() -> MarkerState {
+    MarkerState::Marker(Marker::Joining { cluster: desired().cluster, etcd: ETCD, member: 3 })
 }
 
-pub(crate) fn formed() -> Held {
-    Held::Marker(Marker::Formed { cluster: desired().cluster, etcd: ETCD, member: 3 })
+pub(crate) fn formed() -> MarkerState {
+    MarkerState::Marker(Marker::Formed { cluster: desired().cluster, etcd: ETCD, member: 3 })
 }
 
-pub(crate) fn removed() -> Held {
-    Held::Marker(Marker::Removed { cluster: desired().cluster, etcd: ETCD, member: 3 })
+pub(crate) fn removed() -> MarkerState {
+    MarkerState::Marker(Marker::Removed { cluster: desired().cluster, etcd: ETCD, member: 3 })
 }
 
 pub(crate) fn voter(number: u8) -> Listed {
@@ -104,9 +104,9 @@ pub(crate) fn unstarted(number: u8) -> Listed {
     Listed { name: String::new(), client_urls: Vec::new(), role: Role::Learner, ..voter(number) }
 }
 
-pub(crate) fn view(members: impl IntoIterator<Item = Listed>) -> Option<View> {
+pub(crate) fn view(members: impl IntoIterator<Item = Listed>) -> Option<MemberList> {
     let members = members.into_iter().collect();
-    Some(View {
+    Some(MemberList {
         unreadable: None,
         unreadable_marks: BTreeMap::new(),
         edition: None,
@@ -117,7 +117,7 @@ pub(crate) fn view(members: impl IntoIterator<Item = Listed>) -> Option<View> {
         generation: None,
         recovered: None,
         marks: BTreeMap::new(),
-        turn: quorate_model::reboot_lock::Held::Free,
+        turn: quorate_model::reboot_lock::LockState::Free,
         claimed: Default::default(),
         from: name(1),
     })
@@ -138,8 +138,8 @@ pub(crate) fn answers(role: Role) -> Local {
     })
 }
 
-fn material() -> Material {
-    Material::new(b"key".to_vec(), b"certificate".to_vec(), b"ca".to_vec())
+fn material() -> TlsCredentials {
+    TlsCredentials::new(b"key".to_vec(), b"certificate".to_vec(), b"ca".to_vec())
 }
 
 /// Returns figures of a disk and of paths that carry a member.
@@ -170,8 +170,8 @@ pub(crate) fn fresh() -> Observed {
         disk_bytes: Some(1 << 40),
         database_bytes: None,
         damage: None,
-        held: Held::Nothing,
-        formers: Formers::Of { masters: desired().members },
+        held: MarkerState::Nothing,
+        formers: InitialMembers::Of { masters: desired().members },
         unit: UnitState::Inactive,
         material: Ok(material()),
         files: BTreeMap::new(),
@@ -295,7 +295,7 @@ fn an_existing_data_directory_is_started_without_asking_anybody() {
 
 #[test]
 fn data_that_quorate_did_not_put_there_is_refused() {
-    for held in [Held::Nothing, prepared(), committed(), Held::Unknown { why: "torn".into() }] {
+    for held in [MarkerState::Nothing, prepared(), committed(), MarkerState::Unknown { why: "torn".into() }] {
         let seen = Observed { data: DataDirectory::HasWal, held: held.clone(), ..fresh() };
         assert_eq!(outline(&desired(), &seen), "REFUSE", "{held:?}");
     }
@@ -308,7 +308,7 @@ fn data_that_quorate_did_not_put_there_is_refused() {
 #[test]
 fn unknown_storage_keys_or_leftovers_change_nothing() {
     let unknown = DataDirectory::Unknown { why: "read-only".into() };
-    for held in [Held::Nothing, prepared(), committed(), formed()] {
+    for held in [MarkerState::Nothing, prepared(), committed(), formed()] {
         let seen = Observed { data: unknown.clone(), held, view: view([voter(1), voter(2)]), ..fresh() };
         assert_eq!(outline(&desired(), &seen), "REFUSE");
     }
@@ -323,13 +323,13 @@ fn an_empty_directory_without_any_cluster_forms_only_in_genesis() {
     let forming = PeerSeen::Members { cluster: ETCD, members: vec![Listed { client_urls: vec![], ..voter(1) }] };
     for peers in [fresh().peers, not_listening(), BTreeMap::from([(name(1), forming)])] {
         let seen = |held| Observed { held, peers: peers.clone(), ..fresh() };
-        assert_eq!(outline(&desired(), &seen(Held::Nothing)), "form");
+        assert_eq!(outline(&desired(), &seen(MarkerState::Nothing)), "form");
         assert_eq!(outline(&desired(), &seen(prepared())), "form");
         assert_eq!(outline(&desired(), &seen(committed())), "env:new executed start");
         for held in [executed(), joining(), formed(), removed()] {
             assert_eq!(outline(&desired(), &seen(held)), "WAIT", "data was lost: never new");
         }
-        for held in [Held::Nothing, prepared(), committed(), executed(), joining(), formed(), removed()] {
+        for held in [MarkerState::Nothing, prepared(), committed(), executed(), joining(), formed(), removed()] {
             assert_eq!(outline(&sealed(ETCD), &seen(held)), "WAIT", "a sealed manifest never forms");
         }
     }
@@ -341,14 +341,14 @@ fn an_etcd_that_never_touched_its_directory_is_started_again() {
     assert_eq!(outline(&desired(), &seen(Some(stamp(1)))), "env:new executed start");
     assert_eq!(outline(&desired(), &seen(Some(stamp(2)))), "WAIT", "something was there and is gone");
     assert_eq!(outline(&desired(), &seen(None)), "WAIT");
-    let unknown = Held::Marker(Marker::Executed { round: round(), untouched: None });
+    let unknown = MarkerState::Marker(Marker::Executed { round: round(), untouched: None });
     assert_eq!(outline(&desired(), &Observed { held: unknown, stamp: None, ..fresh() }), "WAIT");
 }
 
 #[test]
 fn a_commitment_for_other_masters_is_refused() {
     let former = Round { members: [(name(3), address(3))].into(), ..round() };
-    let seen = Observed { held: Held::Marker(Marker::Committed { round: former }), ..fresh() };
+    let seen = Observed { held: MarkerState::Marker(Marker::Committed { round: former }), ..fresh() };
     assert_eq!(outline(&desired(), &seen), "REFUSE");
 }
 
@@ -356,7 +356,7 @@ fn a_commitment_for_other_masters_is_refused() {
 fn a_cluster_without_quorum_is_waited_for() {
     let shows = PeerSeen::Members { cluster: ETCD, members: vec![voter(1), voter(2), voter(3)] };
     let peers: BTreeMap<_, _> = [(name(1), shows), (name(2), PeerSeen::NotListening)].into();
-    for held in [Held::Nothing, prepared(), executed(), joining(), formed(), removed()] {
+    for held in [MarkerState::Nothing, prepared(), executed(), joining(), formed(), removed()] {
         let seen = Observed { held: held.clone(), peers: peers.clone(), ..fresh() };
         assert_eq!(outline(&desired(), &seen), "WAIT", "{held:?}");
     }
@@ -368,7 +368,7 @@ fn a_cluster_without_quorum_is_waited_for() {
 fn a_late_master_of_the_recorded_genesis_starts_new_unless_its_entry_has_run() {
     let late = Listed { client_urls: Vec::new(), ..voter(3) };
     let recorded = |third, nonce| {
-        let view = view([voter(1), voter(2), third]).map(|view| View { genesis: Some(nonce), ..view });
+        let view = view([voter(1), voter(2), third]).map(|view| MemberList { genesis: Some(nonce), ..view });
         Observed { held: prepared(), view, ..fresh() }
     };
     assert_eq!(outline(&desired(), &recorded(late.clone(), round().nonce)), "committed env:new executed start");
@@ -385,7 +385,7 @@ fn a_late_master_of_the_recorded_genesis_starts_new_unless_its_entry_has_run() {
 
 #[test]
 fn an_empty_directory_beside_a_cluster_with_quorum_joins_as_a_learner() {
-    for held in [Held::Nothing, prepared(), executed(), formed(), removed()] {
+    for held in [MarkerState::Nothing, prepared(), executed(), formed(), removed()] {
         let seen = |view| Observed { held: held.clone(), view, ..fresh() };
         assert_eq!(outline(&desired(), &seen(view([voter(1), voter(2)]))), "add");
         assert_eq!(
@@ -409,7 +409,7 @@ fn an_empty_directory_beside_a_cluster_with_quorum_joins_as_a_learner() {
 
 #[test]
 fn a_reinstalled_master_removes_its_own_stale_entry_first() {
-    for held in [Held::Nothing, prepared(), executed(), joining(), formed(), removed()] {
+    for held in [MarkerState::Nothing, prepared(), executed(), joining(), formed(), removed()] {
         let stale = |third| Observed { held: held.clone(), view: view([voter(1), voter(2), third]), ..fresh() };
         assert_eq!(outline(&desired(), &stale(voter(3))), "remove", "{held:?}");
         let started_learner = Listed { role: Role::Learner, ..voter(3) };
@@ -436,7 +436,7 @@ fn a_stale_entry_is_kept_while_its_removal_could_cost_the_quorum_or_its_owner_is
 fn a_master_with_an_older_manifest_changes_nothing() {
     let newer = |members: &[u8]| {
         let view = view(members.iter().map(|number| voter(*number)));
-        view.map(|view| View { generation: Some(Generation(2)), ..view })
+        view.map(|view| MemberList { generation: Some(Generation(2)), ..view })
     };
     assert_eq!(outline(&desired(), &Observed { view: newer(&[1, 2]), ..fresh() }), "WAIT");
     assert_eq!(outline(&desired(), &Observed { view: newer(&[1, 2, 3]), ..fresh() }), "WAIT");
@@ -473,12 +473,12 @@ fn the_data_of_a_membership_that_ended_is_put_aside() {
     }
     let seen = Observed { data: DataDirectory::HasWal, held: removed(), ..fresh() };
     assert_eq!(outline(&desired(), &seen), "archive", "killed between the marker and the rename");
-    let of_genesis = gone.clone().map(|view| View { genesis: Some(round().nonce), ..view });
+    let of_genesis = gone.clone().map(|view| MemberList { genesis: Some(round().nonce), ..view });
     let failed = UnitState::Failed { result: "protocol".into(), status: None };
     let seen =
         Observed { data: DataDirectory::HasWal, held: executed(), unit: failed.clone(), view: of_genesis, ..fresh() };
     assert_eq!(outline(&desired(), &seen), "removed archive", "removed before it had noted its id");
-    let other = gone.map(|view| View { cluster: 0xbad, ..view });
+    let other = gone.map(|view| MemberList { cluster: 0xbad, ..view });
     let seen = Observed { data: DataDirectory::HasWal, held: formed(), unit: failed, view: other, ..fresh() };
     assert!(!outline(&desired(), &seen).contains("archive"), "another cluster says nothing about this data");
 }

@@ -1,7 +1,7 @@
 //! Decides which etcd cluster is the current one. Lost masters that return together have a quorum of their own, so a
 //! quorum read alone does not tell. Pure.
 
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::{Desired, Observed};
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
@@ -12,18 +12,18 @@ use quorate_system::systemd::UnitState;
 const STOPPED: &str = "etcd stays stopped";
 
 /// Returns the view of the current cluster, if `views` has one. Of equally good views, the first wins.
-pub fn choose(desired: &Desired, own: Option<u64>, views: &[View]) -> Option<View> {
-    let replaces = |other: &View, view: &View| {
+pub fn choose(desired: &Desired, own: Option<u64>, views: &[MemberList]) -> Option<MemberList> {
+    let replaces = |other: &MemberList, view: &MemberList| {
         // This master's manifest may be older than those of both clusters.
         let is_outdated = other.edition.is_some() && other.edition < view.edition;
         is_successor(desired, other, view.cluster) && !is_outdated
     };
-    let is_given_up = |view: &View| {
+    let is_given_up = |view: &MemberList| {
         // A member has to see the quorum of its own cluster, to refute an order that gives it up.
         (desired.gives_up(view.cluster) && own != Some(view.cluster)) || views.iter().any(|other| replaces(other, view))
     };
     // 'follows' names only the last of several lost clusters.
-    let is_unrelated = |view: &View| {
+    let is_unrelated = |view: &MemberList| {
         desired.phase != EtcdPhase::Genesis
             && !is_named(desired, view)
             && own.is_some_and(|own| own != view.cluster && desired.may_be(own) && !is_successor(desired, view, own))
@@ -69,8 +69,8 @@ pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
 }
 
 /// Returns the refusal of a master that has missed the recovery of `lost`.
-pub fn outdated_manifest(view: &View, lost: u64) -> Blocked {
-    let View { cluster, from, .. } = view;
+pub fn outdated_manifest(view: &MemberList, lost: u64) -> Blocked {
+    let MemberList { cluster, from, .. } = view;
     Code::ClusterReplaced.refused(
         STOPPED,
         match view.replaces(lost) {
@@ -83,7 +83,7 @@ pub fn outdated_manifest(view: &View, lost: u64) -> Blocked {
 
 /// Returns whether the cluster of `view` has replaced `cluster`. Of two clusters that meet, the one with the later
 /// manifest goes on. So a recovery beats the masters that missed it, and a manifest that keeps `cluster` cancels it.
-pub fn is_successor(desired: &Desired, view: &View, cluster: u64) -> bool {
+pub fn is_successor(desired: &Desired, view: &MemberList, cluster: u64) -> bool {
     let is_later = match view.edition {
         Some(edition) => view.cluster != cluster && edition > desired.edition(),
         None => view.replaces(cluster) && view.generation > Some(desired.generation),
@@ -91,12 +91,12 @@ pub fn is_successor(desired: &Desired, view: &View, cluster: u64) -> bool {
     is_later || (view.replaces(cluster) && is_named(desired, view))
 }
 
-fn is_made_by(view: &View, master: &NodeName) -> bool {
+fn is_made_by(view: &MemberList, master: &NodeName) -> bool {
     view.recovered.as_ref().is_some_and(|recovered| recovered.by.as_ref() == Some(master))
 }
 
 /// Returns whether the manifest names this cluster, or the recovery that made it.
-fn is_named(desired: &Desired, view: &View) -> bool {
+fn is_named(desired: &Desired, view: &MemberList) -> bool {
     match &desired.phase {
         EtcdPhase::Formed { cluster_id } => *cluster_id == view.cluster,
         EtcdPhase::Recovery(order) => view.replaces(order.lost),

@@ -7,7 +7,7 @@ mod begun;
 
 use super::{RECOVER, begin, current, live};
 use crate::action::aside::{Ended, put_aside};
-use crate::cluster::{PeerSeen, View};
+use crate::cluster::{MemberList, PeerSeen};
 use crate::marker::Marker;
 use crate::{Action, DataDirectory, Desired, Observed, RecoveryStep as Step, peer_url};
 use quorate_base::code::Code;
@@ -220,7 +220,7 @@ fn not_lost(Recovery { lost, from, .. }: &Recovery) -> Blocked {
     )
 }
 
-fn unrecorded(view: &View, order: &Recovery) -> Blocked {
+fn unrecorded(view: &MemberList, order: &Recovery) -> Blocked {
     let why = format!("etcd cluster {:x} has no record that it was recovered from {:x}", view.cluster, order.lost);
     Code::RecoveryPending.waiting(
         RECOVER,

@@ -20,7 +20,7 @@ pub use quorate_model::pki::{CA, CERTIFICATE, KEY};
 
 /// Key material in PEM, as it lies on the host.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Material {
+pub struct TlsCredentials {
     /// Never written down: what is read back has [`STAND_IN`].
     #[serde(skip, default = "stand_in")]
     key: Zeroizing<Vec<u8>>,
@@ -50,7 +50,7 @@ mod text {
     }
 }
 
-impl fmt::Debug for Material {
+impl fmt::Debug for TlsCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Material").finish_non_exhaustive()
     }
@@ -74,7 +74,7 @@ pub enum MaterialError {
     Unfit(String),
 }
 
-impl Material {
+impl TlsCredentials {
     /// Returns the material of these PEM bytes.
     pub fn new(key: Vec<u8>, certificate: Vec<u8>, ca: Vec<u8>) -> Self {
         Self { key: Zeroizing::new(key), certificate, ca }
@@ -228,12 +228,12 @@ mod tests {
             let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
             let key = KeyPair::generate().unwrap();
             let certificate = CertificateParams::new(names).unwrap().self_signed(&key).unwrap();
-            Material::new(Vec::new(), certificate.pem().into_bytes(), Vec::new()).issued_to()
+            TlsCredentials::new(Vec::new(), certificate.pem().into_bytes(), Vec::new()).issued_to()
         };
         let m3 = |address: &str| Some(("m3".parse().unwrap(), address.parse().unwrap()));
         assert_eq!(issued(&["m3", "localhost", "10.0.0.3", "127.0.0.1", "::1", "10.0.0.100"]), m3("10.0.0.3"));
         assert_eq!(issued(&["m3", "fd00::3"]), m3("fd00::3"));
         assert_eq!(issued(&["m3"]), None);
-        assert_eq!(Material::new(Vec::new(), Vec::new(), Vec::new()).issued_to(), None);
+        assert_eq!(TlsCredentials::new(Vec::new(), Vec::new(), Vec::new()).issued_to(), None);
     }
 }

@@ -14,7 +14,7 @@ pub mod version;
 
 use super::marker::round::Round;
 use super::{Places, client_url, metrics_url, peer_url};
-use material::Material;
+use material::TlsCredentials;
 use quorate_base::file::{Owner, RenderedFile};
 use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
@@ -94,7 +94,7 @@ pub fn environment(
 }
 
 /// Returns the key material as the unit reads it: its user is not root, so it gets copies of its own.
-pub fn key_files(places: &Places, material: &Material) -> [RenderedFile; 3] {
+pub fn key_files(places: &Places, material: &TlsCredentials) -> [RenderedFile; 3] {
     let file = |name: &str, content: &[u8]| RenderedFile {
         path: places.run.join(name),
         mode: 0o600,

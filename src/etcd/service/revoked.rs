@@ -4,7 +4,7 @@
 //! its signature. What vouches for the numbers is the signed manifest, and the file never leaves this host; so it says
 //! who made it, and its signature is empty.
 
-use super::material::Material;
+use super::material::TlsCredentials;
 use crate::Places;
 use quorate_base::file::{Owner, RenderedFile};
 use quorate_model::manifest::serial::CertificateSerial;
@@ -34,7 +34,7 @@ pub const WHY: &str = "etcd refuses the certificates of spec.pki.revoked";
 /// Returns the file for the unit, even an empty one: etcd learns of it only when it starts.
 /// This master's own one is not in it: quorate
 /// itself asks its member with that, until it has another.
-pub fn file(revoked: &[CertificateSerial], places: &Places, material: &Material) -> RenderedFile {
+pub fn file(revoked: &[CertificateSerial], places: &Places, material: &TlsCredentials) -> RenderedFile {
     let own = material.serial();
     let others: Vec<CertificateSerial> =
         revoked.iter().filter(|serial| Some(*serial) != own.as_ref()).cloned().collect();

@@ -5,7 +5,7 @@
 //! it lies beside the environment, under /run, and is written before a start and at no other time. The disk's share in
 //! the quota is left out of it: a file system that grows is no reason to restart a member.
 
-use super::material::Material;
+use super::material::TlsCredentials;
 use crate::{METRICS_PORT, Places, metrics_url};
 use quorate_base::file::{Owner, RenderedFile};
 use quorate_model::manifest::scalar::{Keeping, Size};
@@ -75,12 +75,12 @@ pub fn metrics(settings: &EtcdSettings, address: IpAddr) -> Option<(&'static str
 ///
 /// Of the CAs there is a line while more than one counts: etcd reads them at its start only. Members of before that
 /// line was written go on as they are.
-pub fn record(settings: &EtcdSettings, places: &Places, material: Option<&Material>) -> RenderedFile {
+pub fn record(settings: &EtcdSettings, places: &Places, material: Option<&TlsCredentials>) -> RenderedFile {
     let EtcdSettings { quota, heartbeat, election, snapshot_count, auto_compaction, max_request, revoked, .. } =
         settings;
     let quota = quota.map_or_else(|| "by the disk".to_owned(), |size| size.to_string());
     let (heartbeat, election) = (heartbeat.as_millis(), election.as_millis());
-    let authorities = material.map(Material::authorities).unwrap_or_default();
+    let authorities = material.map(TlsCredentials::authorities).unwrap_or_default();
     let trust = if authorities.len() > 1 { format!("trust: {}\n", authorities.join(", ")) } else { String::new() };
     // A restart ends the connections of whoever has the key.
     let revoked: Vec<String> = revoked.iter().map(ToString::to_string).collect();

@@ -9,11 +9,11 @@ use crate::cluster::condition::{Answer, judge, unhealthy};
 use crate::cluster::list::Listed;
 use crate::cluster::{Condition, compare};
 use crate::observe::read_material;
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use futures_util::future::join_all;
 use quorate_base::ident::NodeName;
 use quorate_base::paths::Paths;
-use quorate_model::reboot_lock::Held;
+use quorate_model::reboot_lock::LockState;
 use std::net::IpAddr;
 
 /// The reason why nothing can be asked.
@@ -59,7 +59,7 @@ pub struct Look {
     /// The master at work on its own member; free when no member reads with quorum.
     pub claimed: Claimed,
     /// The reboot lock; free likewise.
-    pub turn: Held,
+    pub turn: LockState,
     /// The members.
     pub members: Vec<Found>,
 }
@@ -71,7 +71,7 @@ pub struct Inspector {
     pub me: NodeName,
     /// Its member's endpoint.
     pub own: Endpoint,
-    material: Material,
+    material: TlsCredentials,
 }
 
 impl Inspector {
@@ -125,7 +125,7 @@ impl Inspector {
         });
         let members = join_all(asked).await;
         let leader = view.as_ref().map(|view| view.leader).map_err(ToString::to_string);
-        let (claimed, turn) = view.map_or((Claimed::Free, Held::Free), |view| (view.claimed, view.turn));
+        let (claimed, turn) = view.map_or((Claimed::Free, LockState::Free), |view| (view.claimed, view.turn));
         Ok(Look { cluster, leader, claimed, turn, members })
     }
 

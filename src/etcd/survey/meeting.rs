@@ -2,7 +2,7 @@
 
 use crate::Desired;
 use crate::client::probe;
-use crate::service::material::Material;
+use crate::service::material::TlsCredentials;
 use futures_util::future::join_all;
 use quorate_base::ident::NodeName;
 use quorate_base::sanitize;
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 pub async fn meet(desired: &Desired, shown: &Bundle) -> BTreeMap<NodeName, Met> {
     let bytes = |text: &str| text.as_bytes().to_vec();
     let authorities: String = shown.authorities().collect();
-    let tls = Material::new(bytes(shown.key()), bytes(shown.certificate()), authorities.into_bytes()).client();
+    let tls = TlsCredentials::new(bytes(shown.key()), bytes(shown.certificate()), authorities.into_bytes()).client();
     let met = desired.peers().map(|(name, address)| {
         let tls = tls.as_ref().map_err(ToString::to_string).cloned();
         async move {

@@ -8,10 +8,10 @@ pub use summary::unasked;
 
 use super::client::{Endpoint, poll, probe};
 use super::cluster::list::Listed;
-use super::cluster::{Outlook, View};
+use super::cluster::{ClusterHealth, MemberList};
 use super::local::highwater::Mark;
 use super::local::highwater::seal::Secret;
-use super::service::material::Material;
+use super::service::material::TlsCredentials;
 use super::{Desired, LocalStatus, Observed};
 use crate::client::network::Network;
 use crate::upkeep::daily;
@@ -28,7 +28,7 @@ const MOST_API_SERVERS: u32 = 16;
 
 /// Asks all members at once, each with the client's deadlines, and joins that with what was observed. Also returns the
 /// same answers as an outlook, if the member list was read with quorum and every member on it was asked.
-pub async fn survey(desired: &Desired, seen: &Observed) -> (Summary, Option<Outlook>) {
+pub async fn survey(desired: &Desired, seen: &Observed) -> (Summary, Option<ClusterHealth>) {
     if let Some(summary) = summary::from_outside(desired, seen) {
         return (summary, None);
     }
@@ -42,13 +42,13 @@ pub async fn survey(desired: &Desired, seen: &Observed) -> (Summary, Option<Outl
     (summarise(desired, seen, &answers), seen.view.as_ref().and_then(|view| outlook(view, answers)))
 }
 
-fn outlook(view: &View, mut answers: Answers) -> Option<Outlook> {
+fn outlook(view: &MemberList, mut answers: Answers) -> Option<ClusterHealth> {
     let answer = |listed: &Listed| Some((listed.id, answers.members.remove(&poll::endpoint_of(listed)?.0)?));
     let given: Vec<_> = view.members.iter().map(answer).collect::<Option<_>>()?;
     Some(poll::Poll::of(view, given).outlook(view.clone(), answers.notices))
 }
 
-async fn ask_all(desired: &Desired, seen: &Observed, material: &Material) -> Answers {
+async fn ask_all(desired: &Desired, seen: &Observed, material: &TlsCredentials) -> Answers {
     let cluster = seen.view.as_ref().map(|view| view.cluster).or(seen.data_cluster());
     let asked = desired.members.iter().map(|(name, address)| async move {
         let answer = poll::ask_at(name, *address, material).await.and_then(|(endpoint, answer)| {
@@ -82,7 +82,7 @@ async fn ask_all(desired: &Desired, seen: &Observed, material: &Material) -> Ans
 }
 
 /// Returns how far the clock of each other master is ahead of this one's, in milliseconds, by its member's word.
-async fn skew_ms(desired: &Desired, material: &Material) -> BTreeMap<NodeName, i64> {
+async fn skew_ms(desired: &Desired, material: &TlsCredentials) -> BTreeMap<NodeName, i64> {
     let Ok(tls) = material.client() else { return BTreeMap::new() };
     let clocks = desired.peers().map(|(name, address)| {
         let tls = tls.clone();
@@ -124,7 +124,11 @@ pub async fn publish(
 ///
 /// # Errors
 /// Its member does not answer, or has no quorum.
-pub async fn tell(desired: &Desired, material: &Material, text: Vec<u8>) -> Result<(), super::client::ClientError> {
+pub async fn tell(
+    desired: &Desired,
+    material: &TlsCredentials,
+    text: Vec<u8>,
+) -> Result<(), super::client::ClientError> {
     Endpoint::open(&desired.me, desired.address, material).await?.put_notice(&desired.me, text).await
 }
 
@@ -134,7 +138,7 @@ pub async fn tell(desired: &Desired, material: &Material, text: Vec<u8>) -> Resu
 /// Its member does not answer, or has no quorum.
 pub async fn publish_signed(
     desired: &Desired,
-    material: &Material,
+    material: &TlsCredentials,
     text: Vec<u8>,
 ) -> Result<(), super::client::ClientError> {
     Endpoint::open(&desired.me, desired.address, material).await?.put_signed(&desired.me, text).await
@@ -144,7 +148,7 @@ pub async fn publish_signed(
 /// once.
 pub async fn signed(
     desired: &Desired,
-    material: &Material,
+    material: &TlsCredentials,
     patience: std::time::Duration,
 ) -> BTreeMap<NodeName, Vec<u8>> {
     let asked = desired

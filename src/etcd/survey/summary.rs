@@ -5,15 +5,15 @@ use crate::cluster::alarm::Alarm;
 use crate::cluster::compare::Comparison;
 use crate::cluster::condition::{Answer, judge};
 use crate::cluster::list::Listed;
-use crate::cluster::{Condition, Evidence, View, evidence};
-use crate::marker::{Held, Marker};
+use crate::cluster::{Condition, Evidence, MemberList, evidence};
+use crate::marker::{Marker, MarkerState};
 use crate::measure::Measured;
 use crate::service::version;
 use crate::{DataDirectory, Desired, LocalStatus, Observed, Role, measure, peer_url};
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::EtcdPhase;
-use quorate_model::reboot_lock::{Held as TurnHeld, Released};
+use quorate_model::reboot_lock::{LockState as TurnHeld, Released};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -52,7 +52,12 @@ pub struct MemberSummary {
 
 impl MemberSummary {
     /// Returns the line of a member that was asked. `entry` is its place in `view`.
-    pub fn judged(name: String, view: Option<&View>, entry: Option<&Listed>, answer: &Result<Answer, String>) -> Self {
+    pub fn judged(
+        name: String,
+        view: Option<&MemberList>,
+        entry: Option<&Listed>,
+        answer: &Result<Answer, String>,
+    ) -> Self {
         let said = answer.as_ref().ok().map(|answer| &answer.status);
         let leads = view.zip(entry).is_some_and(|(view, entry)| entry.id == view.leader);
         Self {
@@ -275,7 +280,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
 /// Returns the etcd cluster whose data this master has, as its marker says.
 fn own_cluster(seen: &Observed) -> Option<u64> {
     match (&seen.data, &seen.held) {
-        (DataDirectory::HasWal, Held::Marker(Marker::Formed { etcd, .. })) => Some(*etcd),
+        (DataDirectory::HasWal, MarkerState::Marker(Marker::Formed { etcd, .. })) => Some(*etcd),
         _ => None,
     }
 }

@@ -11,7 +11,7 @@ use super::client::network::Network;
 use super::client::{ClientError, Endpoint};
 use super::{Desired, EtcdError};
 use node::Node;
-use patience::Patience;
+use patience::Deadline;
 use quorate_base::paths::Paths;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -33,7 +33,7 @@ pub struct Task<'a> {
     /// The step, in words.
     pub what: &'a str,
     /// Until when, and who hears of it.
-    pub patience: Patience<'a>,
+    pub patience: Deadline<'a>,
 }
 
 impl Task<'_> {

@@ -1,9 +1,9 @@
 //! The part of this host that drivers use between two calls to etcd: marker, clock and random numbers.
 
 use crate::client::Endpoint;
-use crate::marker::formers::Formers;
+use crate::marker::formers::InitialMembers;
 use crate::marker::round::Nonce;
-use crate::marker::{Held, Marker};
+use crate::marker::{Marker, MarkerState};
 use crate::{DataDirectory, EtcdError};
 use async_trait::async_trait;
 use quorate_base::ident::ClusterId;
@@ -19,7 +19,7 @@ pub trait Node: std::fmt::Debug {
     /// Draws a nonce.
     fn nonce(&self) -> Result<Nonce, EtcdError>;
     /// Reads the membership marker.
-    fn marker(&self) -> Held;
+    fn marker(&self) -> MarkerState;
     /// Makes `marker` durable.
     fn write_marker(&self, marker: &Marker) -> Result<(), EtcdError>;
     /// Returns whether this master has refuted `order`.
@@ -27,7 +27,7 @@ pub trait Node: std::fmt::Debug {
     /// Makes it durable that `order` is refuted.
     fn refute(&self, order: &EtcdPhase) -> Result<(), EtcdError>;
     /// Returns the state of the data directory, and the masters that may form `cluster`.
-    fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, Formers);
+    fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, InitialMembers);
     /// Saves a snapshot from `endpoint`, and returns its path.
     async fn save_snapshot(&self, endpoint: &Endpoint, cluster: u64) -> Result<PathBuf, EtcdError>;
     /// Waits at least `pause` before another attempt.

@@ -4,14 +4,14 @@ use tokio::time::Instant;
 
 /// Until when an action may go on, and who hears what it waits for.
 #[derive(Clone, Copy)]
-pub struct Patience<'a> {
+pub struct Deadline<'a> {
     /// The action ends with `EtcdError::Waiting` by then.
     pub until: Instant,
     /// Hears a sentence whenever what is awaited changes.
     pub progress: &'a dyn Fn(&str),
 }
 
-impl std::fmt::Debug for Patience<'_> {
+impl std::fmt::Debug for Deadline<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Patience").field("until", &self.until).finish_non_exhaustive()
     }

@@ -5,7 +5,7 @@ use crate::change::{Facts, successor};
 use crate::client::{ClientError, Endpoint, poll};
 use crate::cluster::claim::Claim;
 use crate::task::Task;
-use crate::task::patience::Patience;
+use crate::task::patience::Deadline;
 use crate::{CareStep, EtcdError};
 use quorate_base::ident::NodeName;
 use std::time::Duration;
@@ -22,7 +22,7 @@ impl Task<'_> {
     /// What it waits for, or that etcd did not answer in time.
     pub async fn attend(&self, action: &CareStep) -> Result<(), EtcdError> {
         let until = self.patience.until.min(Instant::now() + CLAIM_PATIENCE);
-        let briefly = Self { patience: Patience { until, ..self.patience }, ..*self };
+        let briefly = Self { patience: Deadline { until, ..self.patience }, ..*self };
         match action {
             CareStep::Take { claim } => match briefly.retry(async |own| self.take(own, claim).await).await? {
                 None => Ok(()),

@@ -4,7 +4,7 @@
 
 use crate::client::network::Network;
 use crate::client::{Endpoint, poll};
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::cluster::compare::{Comparison, Hash, MOST_HASHED_BYTES, compare, is_due};
 use crate::local::boot::boot_s;
 use crate::{Desired, Observed, Places};
@@ -52,7 +52,7 @@ pub(crate) fn noted(places: &Places) -> Option<Comparison> {
 
 /// Returns the members of the list, compared now, which counts as the comparison of the day. Those that cannot be asked
 /// count as members without a hash.
-pub(crate) async fn again(places: &Places, view: &View, network: &dyn Network) -> Comparison {
+pub(crate) async fn again(places: &Places, view: &MemberList, network: &dyn Network) -> Comparison {
     let opened = join_all(view.members.iter().filter_map(poll::endpoint_of).map(|(name, address)| async move {
         let endpoint = Endpoint::open(&name, address, network).await.ok()?;
         Some((name, endpoint))

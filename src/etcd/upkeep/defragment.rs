@@ -5,14 +5,14 @@ use super::{may_begin, space};
 use crate::change::Facts;
 use crate::cluster::claim::{Claim, Claimed, Work};
 use crate::cluster::fit::own;
-use crate::cluster::{Condition, View};
+use crate::cluster::{Condition, MemberList};
 use crate::service::version;
 use crate::{CareStep, Desired, LocalStatus, Observed, Role};
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
 use quorate_base::plan::Plan;
 use quorate_model::manifest::settings::Defragment;
-use quorate_model::reboot_lock::Held;
+use quorate_model::reboot_lock::LockState;
 use quorate_model::reboot_lock::permission::may_change_members;
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub fn is_due(desired: &Desired, seen: &Observed) -> bool {
 }
 
 /// Returns what is next for a member that runs and votes. Nothing when there is little to gain and it holds no claim.
-pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &View) -> Plan<crate::Action> {
+pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &MemberList) -> Plan<crate::Action> {
     let mut plan = Plan::default();
     let claim = Claim { holder: desired.me.clone(), work: Work::Defragment };
     let mine = view.claimed.of(&desired.me) == Some(&claim);
@@ -87,7 +87,7 @@ pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &Vie
 /// What is in the way, and what to do first.
 pub fn by_hand(
     me: &NodeName,
-    held: &Held,
+    held: &LockState,
     claimed: &Claimed,
     leader: Option<u64>,
     members: &[(&str, Role, Option<&LocalStatus>)],

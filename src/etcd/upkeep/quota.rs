@@ -2,7 +2,7 @@
 //! operator orders these restarts, one at a time, until a quorum has room. The remaining members restart by themselves.
 
 use super::{restart, space};
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::cluster::fit::{Fit, fit};
 use crate::service::settings::quota_bytes;
 use crate::{Action, CareStep, Desired, Local, LocalStatus, Observed, Role};
@@ -28,17 +28,17 @@ fn is_nearly_full(seen: &Observed, status: &LocalStatus) -> bool {
     seen.running_quota.is_some_and(|quota| space::is_nearly_full(status.database_bytes, quota))
 }
 
-fn voters(view: &View) -> usize {
+fn voters(view: &MemberList) -> usize {
     view.members.iter().filter(|listed| listed.role == Role::Voter).count()
 }
 
-fn check_locks(desired: &Desired, view: &View) -> Result<(), String> {
+fn check_locks(desired: &Desired, view: &MemberList) -> Result<(), String> {
     may_change_members(&view.turn.among(desired.members.keys()), &desired.me).map_err(|(why, _)| why)?;
     view.claimed.in_the_way(desired).map_or(Ok(()), Err)
 }
 
 /// Returns the plan of a member that runs with its old quota and cannot write the claim for a restart.
-pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &View) -> Option<Plan<Action>> {
+pub fn plan(desired: &Desired, seen: &Observed, status: &LocalStatus, view: &MemberList) -> Option<Plan<Action>> {
     // If another master has cleared the alarm, the write of a claim would raise it again.
     let refuses_writes = !space::full(status).is_empty() || seen.running_quota <= Some(status.database_bytes);
     if !is_raised(desired, seen) || !refuses_writes {

@@ -5,7 +5,7 @@ use super::may_begin;
 use crate::change::{Facts, successor};
 use crate::cluster::claim::{Claim, Work};
 use crate::cluster::fit::own;
-use crate::cluster::{Condition, View};
+use crate::cluster::{Condition, MemberList};
 use crate::service::settings::{quota_bytes, record};
 use crate::{CareStep, Desired, Observed};
 use quorate_base::code::Code;
@@ -22,7 +22,7 @@ pub fn is_due(desired: &Desired, seen: &Observed) -> bool {
 }
 
 /// Returns what is next for a member that runs and votes. Nothing when its settings are right and it holds no claim.
-pub fn plan(desired: &Desired, seen: &Observed, view: &View) -> Plan<crate::Action> {
+pub fn plan(desired: &Desired, seen: &Observed, view: &MemberList) -> Plan<crate::Action> {
     let mut plan = Plan::default();
     let claim = Claim { holder: desired.me.clone(), work: Work::Restart };
     let mine = view.claimed.of(&desired.me) == Some(&claim);

@@ -3,7 +3,7 @@
 use super::space::{self, behind, compacted_up_to, has_room, largest, order, prefix_of};
 use crate::EtcdError;
 use crate::client::{ClientError, Endpoint, poll};
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::local::storage;
 use crate::service::settings::quota_bytes;
 use crate::task::{PAUSE, Task};
@@ -76,7 +76,7 @@ impl Task<'_> {
     }
 
     /// Returns each serving voter's endpoint, the leader's last.
-    async fn open_all(&self, view: &View) -> Result<Vec<(String, u64, Endpoint)>, ClientError> {
+    async fn open_all(&self, view: &MemberList) -> Result<Vec<(String, u64, Endpoint)>, ClientError> {
         let mut opened = Vec::new();
         for listed in order(view, &poll::poll(view, self.network).await.serving) {
             if let Some((name, address)) = poll::endpoint_of(listed) {

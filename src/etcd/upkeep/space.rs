@@ -2,7 +2,7 @@
 //! does it for all. Nothing can be claimed meanwhile, for a claim is a write; the lowest-named master that serves is
 //! known to all. Pure.
 
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::cluster::alarm::{Alarm, Kind};
 use crate::cluster::fit::{Fit, fit};
 use crate::cluster::list::Listed;
@@ -26,7 +26,7 @@ pub fn full(status: &LocalStatus) -> Vec<Alarm> {
 }
 
 /// Returns what is next while the database of some member is full.
-pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &View) -> Plan<crate::Action> {
+pub fn plan(desired: &Desired, seen: &Observed, alarm: &Alarm, view: &MemberList) -> Plan<crate::Action> {
     let mut plan = Plan::default();
     let (what, _) = alarm.in_words(Some(view));
     // A member keeps voting while it is defragmented, and writes are refused anyway, so a dead master is no obstacle.
@@ -77,7 +77,7 @@ pub fn has_room(quota_bytes: u64, in_use: &[(String, u64)]) -> Result<(), String
 }
 
 /// Returns the voters that are `serving`, in the order of their defragmentation: the leader last.
-pub fn order<'a>(view: &'a View, serving: &BTreeSet<u64>) -> Vec<&'a Listed> {
+pub fn order<'a>(view: &'a MemberList, serving: &BTreeSet<u64>) -> Vec<&'a Listed> {
     let mut order: Vec<_> =
         view.members.iter().filter(|it| it.role == Role::Voter && serving.contains(&it.id)).collect();
     order.sort_by_key(|listed| (listed.id == view.leader, listed.name.clone()));
@@ -128,7 +128,7 @@ mod tests {
         let Local::Answers(status) = answers(Role::Voter) else { panic!() };
         let alarms = vec!["memberID:2 alarm:NOSPACE".to_owned()];
         let local = Local::Answers(LocalStatus { member: me.into(), alarms, ..status });
-        let held = crate::marker::Held::Marker(crate::marker::Marker::Formed {
+        let held = crate::marker::MarkerState::Marker(crate::marker::Marker::Formed {
             cluster: desired().cluster,
             etcd: crate::plan::tests::ETCD,
             member: me.into(),
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn the_leader_is_last_and_a_margin_of_the_history_stays() {
-        let view = View { leader: 2, ..view([voter(1), voter(2), voter(3)]).unwrap() };
+        let view = MemberList { leader: 2, ..view([voter(1), voter(2), voter(3)]).unwrap() };
         assert_eq!(order(&view, &[1, 2, 3].into()).iter().map(|listed| listed.id).collect::<Vec<_>>(), [1, 3, 2]);
         for (newest, up_to) in [
             (1, None),

@@ -1,7 +1,7 @@
 use super::*;
 use crate::cluster::claim::{Claim, Claimed, Work};
 use crate::cluster::list::Listed;
-use crate::cluster::{Condition, View};
+use crate::cluster::{Condition, MemberList};
 use crate::plan::tests::{address, answers, desired, healthy, name, outline, unstarted, view, voter};
 use crate::{Desired, Local, LocalStatus, Observed, Role};
 use quorate_base::ident::Generation;
@@ -14,8 +14,8 @@ fn claimed(number: u8) -> Claimed {
     Claimed::By(Claim { holder: name(number), work: Work::Restart })
 }
 
-fn of(claimed: Claimed) -> Option<View> {
-    view([voter(1), voter(2), voter(3)]).map(|view| View { claimed, ..view })
+fn of(claimed: Claimed) -> Option<MemberList> {
+    view([voter(1), voter(2), voter(3)]).map(|view| MemberList { claimed, ..view })
 }
 
 /// Returns what a manifest with another heartbeat asks of m3.
@@ -53,10 +53,10 @@ fn other_settings_restart_the_member_with_the_claim_and_only_while_everybody_is_
             assert_eq!(outline(&changed(), &seen), "env WAIT", "{member}: {condition:?}");
         }
     }
-    let newer = of(Claimed::Free).map(|view| View { generation: Some(Generation(9)), ..view });
+    let newer = of(Claimed::Free).map(|view| MemberList { generation: Some(Generation(9)), ..view });
     assert_eq!(outline(&changed(), &Observed { view: newer, ..behind() }), "env WAIT");
     // The simulated world found two members that did not reach each other, and followed the one that went.
-    let leads = of(Claimed::Free).map(|view| View { leader: 3, ..view });
+    let leads = of(Claimed::Free).map(|view| MemberList { leader: 3, ..view });
     assert_eq!(outline(&changed(), &Observed { view: leads, ..behind() }), "env take", "another one leads first");
     let others: [(&str, Vec<Listed>); 3] = [
         ("a learner", vec![voter(1), voter(3), unstarted(2)]),
@@ -72,11 +72,11 @@ fn other_settings_restart_the_member_with_the_claim_and_only_while_everybody_is_
 
 #[test]
 fn no_work_on_a_member_begins_while_another_master_is_away_on_purpose() {
-    use quorate_model::reboot_lock::{BootId, Held, Purpose, Turn};
+    use quorate_model::reboot_lock::{BootId, LockState, Purpose, RebootLock};
     let of = |holder: u8| {
         let boot = BootId::read(&"0".repeat(32)).unwrap();
         let (reason, since) = (String::new(), "2026-01-01T00:00:00Z".parse().unwrap());
-        Held::By(Turn {
+        LockState::By(RebootLock {
             holder: name(holder),
             boot,
             purpose: Purpose::Maintenance,
@@ -87,11 +87,11 @@ fn no_work_on_a_member_begins_while_another_master_is_away_on_purpose() {
             had_fault: false,
         })
     };
-    let with = |turn: Held, seen: Observed| {
-        let view = seen.view.clone().map(|view| View { turn, ..view });
+    let with = |turn: LockState, seen: Observed| {
+        let view = seen.view.clone().map(|view| MemberList { turn, ..view });
         Observed { view, ..seen }
     };
-    let rows = [(of(1), false), (of(2), false), (of(3), true), (of(4), true), (Held::Free, true)];
+    let rows = [(of(1), false), (of(2), false), (of(3), true), (of(4), true), (LockState::Free, true)];
     for (turn, begins) in rows {
         let restart = outline(&changed(), &with(turn.clone(), behind()));
         assert_eq!(restart, if begins { "env take stop settings start" } else { "env WAIT" }, "{turn:?}");
@@ -158,7 +158,7 @@ fn a_member_above_its_old_quota_restarts_without_a_claim_only_if_a_quorum_has_ro
     assert_eq!(beside(&[1, 2], claimed(3)), "env stop disarm settings start");
     assert_eq!(beside(&[1, 2], claimed(1)), "env WAIT");
     assert_eq!(beside(&[1, 3], Claimed::Free), "env WAIT");
-    let view = of(Claimed::Free).map(|view| View { leader: 3, ..view });
+    let view = of(Claimed::Free).map(|view| MemberList { leader: 3, ..view });
     assert_eq!(outline(&raised, &Observed { roomy: [1, 2].into(), view, ..seen(1 << 30) }), "env lead");
     let is_roomy = |(database_bytes, bytes)| {
         quota::is_roomy(&seen(1 << 30), &LocalStatus { database_bytes, ..status.clone() }, bytes)
@@ -199,7 +199,7 @@ fn fragmented(also: &[u64]) -> Observed {
     Observed { local, fragmented: also.iter().copied().chain([3]).collect(), ..behind() }
 }
 
-fn claimed_for(number: u8, work: Work) -> Option<View> {
+fn claimed_for(number: u8, work: Work) -> Option<MemberList> {
     of(Claimed::By(Claim { holder: name(number), work }))
 }
 
@@ -240,13 +240,13 @@ fn members_are_defragmented_with_the_claim_one_at_a_time_and_the_leader_last() {
     assert_eq!(told(&|seen| drop(seen.conditions.remove(&2))), "WAIT", "m2 is not known to be healthy");
     let leads = |also: &[u64]| {
         let seen = fragmented(also);
-        let view = seen.view.clone().map(|view| View { leader: 3, ..view });
+        let view = seen.view.clone().map(|view| MemberList { leader: 3, ..view });
         outline(&desired(), &Observed { view, ..seen })
     };
     assert_eq!(leads(&[]), go, "the others are done; taking the claim hands leadership on");
     assert_eq!(leads(&[2]), "WAIT", "the leader is last");
     let beside_old = Observed { versions: [(2, "3.4.23".to_owned())].into(), ..fragmented(&[2]) };
-    let view = beside_old.view.clone().map(|view| View { leader: 3, ..view });
+    let view = beside_old.view.clone().map(|view| MemberList { leader: 3, ..view });
     assert_eq!(outline(&desired(), &Observed { view, ..beside_old }), go, "m2 is never done with that version");
     let ago = |seconds| move |seen: &mut Observed| seen.defragmented_ago = Some(Duration::from_secs(seconds));
     assert_eq!(told(&ago(60)), "", "it was tried a minute ago, whatever came of it");
@@ -266,10 +266,10 @@ fn by_hand_a_member_is_defragmented_only_while_the_others_serve() {
     let lost = LocalStatus { leader: None, ..status };
     let ask = |claimed: &Claimed, leader, second: Option<&LocalStatus>| {
         let members = [("m1", Role::Voter, Some(&serves)), ("m2", Role::Voter, second), ("m4", Role::Learner, None)];
-        defragment::by_hand(&name(1), &quorate_model::reboot_lock::Held::Free, claimed, leader, &members)
+        defragment::by_hand(&name(1), &quorate_model::reboot_lock::LockState::Free, claimed, leader, &members)
     };
     let beside_a_reboot = |status: &LocalStatus| {
-        let held = quorate_model::reboot_lock::Held::By(quorate_model::reboot_lock::testing::turn(2, 1));
+        let held = quorate_model::reboot_lock::LockState::By(quorate_model::reboot_lock::testing::turn(2, 1));
         defragment::by_hand(&name(1), &held, &Claimed::Free, Some(1), &[("m2", Role::Voter, Some(status))])
     };
     assert!(beside_a_reboot(&serves).unwrap_err().contains("reboot lock"));
@@ -283,7 +283,7 @@ fn by_hand_a_member_is_defragmented_only_while_the_others_serve() {
     let full = LocalStatus { alarms: vec!["alarm:NOSPACE".into()], ..serves.clone() };
     let beside_dead = [("m1", Role::Voter, Some(&full)), ("m2", Role::Voter, None)];
     assert_eq!(
-        defragment::by_hand(&name(1), &quorate_model::reboot_lock::Held::Free, &claimed(2), Some(1), &beside_dead),
+        defragment::by_hand(&name(1), &quorate_model::reboot_lock::LockState::Free, &claimed(2), Some(1), &beside_dead),
         Ok(())
     );
     for silent in [None, Some(&lost)] {

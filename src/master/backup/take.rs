@@ -10,6 +10,7 @@ use super::{Newest, Proven, Record, SCHEMA, State, Trouble, keep};
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::statvfs::statvfs;
+use quorate_base::clock::now;
 use quorate_base::durable::DurableError;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
@@ -432,9 +433,4 @@ fn newest(record: &Record) -> Option<Newest> {
         keys: proven.keys,
         kubernetes_keys: record.kubernetes_keys.is_some(),
     })
-}
-
-#[expect(clippy::disallowed_methods, reason = "a shell: it dates what it takes")]
-fn now() -> Timestamp {
-    Timestamp::now()
 }

@@ -1,6 +1,6 @@
 //! The calls to etcd that planned downtime needs: a look at the cluster, taking the reboot lock, moving the leader.
 
-use super::Absence;
+use super::PlannedDowntime;
 use super::host::Host;
 use quorate_base::ident::NodeName;
 use quorate_etcd::change;
@@ -8,14 +8,14 @@ use quorate_etcd::client::away::TurnRead;
 use quorate_etcd::client::{ClientError, Endpoint, poll};
 use quorate_etcd::cluster::claim::{Claim, Work};
 use quorate_etcd::cluster::fit::own;
-use quorate_etcd::cluster::{Outlook, View};
+use quorate_etcd::cluster::{ClusterHealth, MemberList};
 use quorate_model::quorum::membership::Safety;
 use quorate_model::reboot_lock::permission::{Cluster, Facts, Taking, may_take, passes};
-use quorate_model::reboot_lock::{Held, Purpose, Turn};
+use quorate_model::reboot_lock::{LockState, Purpose, RebootLock};
 
 /// A request for the reboot lock.
 pub(super) struct Request<'a> {
-    pub(super) turn: Turn,
+    pub(super) turn: RebootLock,
     pub(super) rule: &'a dyn Fn(&Facts) -> Safety,
     /// The claim that stands in for a lock which may be held for long; none for work that waits.
     pub(super) beside: Option<Work>,
@@ -25,14 +25,14 @@ pub(super) struct Request<'a> {
 #[derive(Debug)]
 pub struct Grant {
     /// The lock; or the request, if a claim stands in.
-    pub turn: Turn,
+    pub turn: RebootLock,
     /// That claim.
     pub claim: Option<Claim>,
     /// The facts by which it was granted.
     pub(super) facts: Facts,
 }
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Finds a member that reads with quorum: this master's own, or another's if that one is broken.
     pub(crate) async fn endpoint(&self) -> Result<Endpoint, ClientError> {
         let open = async |name, address| {
@@ -59,32 +59,36 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// There is no quorum.
-    pub async fn look(&self) -> Result<(Endpoint, Outlook, TurnRead), ClientError> {
+    pub async fn look(&self) -> Result<(Endpoint, ClusterHealth, TurnRead), ClientError> {
         let endpoint = self.endpoint().await?;
         let (outlook, read) = self.look_at(&endpoint).await?;
         Ok((endpoint, outlook, read))
     }
 
-    async fn view(&self, endpoint: &Endpoint) -> Result<View, ClientError> {
+    async fn view(&self, endpoint: &Endpoint) -> Result<MemberList, ClientError> {
         let view = endpoint.view().await?;
         Ok(if self.migrates { super::facts::renamed(&self.desired, view) } else { view })
     }
 
-    async fn look_at(&self, endpoint: &Endpoint) -> Result<(Outlook, TurnRead), ClientError> {
+    async fn look_at(&self, endpoint: &Endpoint) -> Result<(ClusterHealth, TurnRead), ClientError> {
         let turn = endpoint.turn().await?;
         // One word on who has it: what a transaction will compare.
-        let view = View { turn: turn.held.clone(), ..self.view(endpoint).await? };
+        let view = MemberList { turn: turn.held.clone(), ..self.view(endpoint).await? };
         let asked = poll::poll(&view, &*self.network).await;
         Ok((asked.outlook(view, endpoint.notices().await?), turn))
     }
 
     /// Judges `request` on one look.
-    pub(super) fn judge(&self, request: &Request<'_>, outlook: Result<&Outlook, String>) -> Result<Grant, Safety> {
+    pub(super) fn judge(
+        &self,
+        request: &Request<'_>,
+        outlook: Result<&ClusterHealth, String>,
+    ) -> Result<Grant, Safety> {
         let (mut facts, mut claim, turn) = (self.made_of(outlook), None, request.turn.clone());
         if let (Cluster::Read(list), Some(work)) = (&mut facts.cluster, request.beside)
             && list.held.turn().is_some_and(|held| passes(held, &turn.holder, turn.owner(), self.host.now()))
         {
-            (list.held, claim) = (Held::Free, Some(Claim { holder: turn.holder.clone(), work }));
+            (list.held, claim) = (LockState::Free, Some(Claim { holder: turn.holder.clone(), work }));
         }
         match (request.rule)(&facts) {
             Safety::Safe => Ok(Grant { turn, claim, facts }),
@@ -93,7 +97,7 @@ impl<H: Host> Absence<H> {
     }
 
     /// Judges `request` without locking or writing anything.
-    pub(super) async fn foresee(&self, request: &Request<'_>) -> Safety {
+    pub(super) async fn precheck(&self, request: &Request<'_>) -> Safety {
         let look = self.look().await;
         let outlook = look.as_ref().map(|(_, outlook, _)| outlook).map_err(ToString::to_string);
         self.judge(request, outlook).err().unwrap_or(Safety::Safe)

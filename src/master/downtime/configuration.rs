@@ -1,6 +1,6 @@
 //! A change of the control plane's settings, as planned downtime. A change that fails or is interrupted is undone.
 
-use super::Absence;
+use super::PlannedDowntime;
 use super::control_plane::TIMER_PATIENCE;
 use super::host::Host;
 use super::relief::{Job, Locking};
@@ -9,13 +9,13 @@ use quorate_model::kubernetes::change::Edit;
 use quorate_model::kubernetes::relief::{Server, Stop};
 use quorate_model::kubernetes::state::Urgency;
 use quorate_model::kubernetes::{Error, Result, Work};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use std::time::Duration;
 
-const OWNER: Owner = Owner::KubernetesConfiguration;
+const OWNER: Operation = Operation::KubernetesConfiguration;
 const REASON: &str = "change of the control plane's settings";
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Installs `edit` under the reboot lock, or leaves the master as it was. Either way it returns to service.
     pub(crate) async fn configure(&self, kubeadm: &impl Kubeadm, edit: &Edit, patience: Duration) -> Result {
         let work = async || {

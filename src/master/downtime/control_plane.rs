@@ -1,13 +1,13 @@
 //! The renewal, restart or upgrade of Kubernetes' control plane, as planned downtime. etcd keeps running.
 
-use super::Absence;
+use super::PlannedDowntime;
 use super::host::Host;
 use super::relief::{Job, Locking};
 use crate::kubernetes::Kubeadm;
 use quorate_model::kubernetes::relief::Stop;
 use quorate_model::kubernetes::state::Urgency;
 use quorate_model::kubernetes::{Error, Result, Upgrade, Work};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use std::time::Duration;
 
 const RENEWAL: &str = "certificate renewal";
@@ -20,11 +20,11 @@ const SERVICE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns whether the timer renews now. It finishes an interrupted renewal even if renewal is not automatic.
 pub(crate) fn is_renewal_due(host: &impl Host, kubeadm: &impl Kubeadm, is_automatic: bool) -> Result<bool> {
-    let is_paused = host.failure(Owner::KubernetesRenewal).is_some_and(|it| it.paused_until(host.now()).is_some());
+    let is_paused = host.failure(Operation::KubernetesRenewal).is_some_and(|it| it.paused_until(host.now()).is_some());
     Ok(!is_paused && (kubeadm.has_begun(Work::Renew)? || (is_automatic && kubeadm.urgency() >= Urgency::Due)))
 }
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Renews for the timer. Shortly before expiry it does without a lock that it cannot get, as when etcd is full.
     pub(crate) async fn renew_unattended(&self, kubeadm: &impl Kubeadm) -> Result {
         match self.renew(kubeadm, TIMER_PATIENCE).await {
@@ -51,12 +51,12 @@ impl<H: Host> Absence<H> {
             // Another renewal would not mend a component that stays down.
             kubeadm.await_components(&required).await.and(kubeadm.end(Work::Renew))
         };
-        self.relieved(Job { owner: Owner::KubernetesRenewal, reason: RENEWAL, stop, locking }, work).await
+        self.relieved(Job { owner: Operation::KubernetesRenewal, reason: RENEWAL, stop, locking }, work).await
     }
 
     /// Switches the API server for `spec.api.service` under the reboot lock, which stays until this master is healthy.
     pub(crate) async fn switch_service(&self, kubeadm: &impl Kubeadm) -> Result {
-        let owner = Owner::KubernetesService;
+        let owner = Operation::KubernetesService;
         if let Some(failure) = self.host.failure(owner)
             && let Some(end) = failure.paused_until(self.host.now())
         {
@@ -81,14 +81,14 @@ impl<H: Host> Absence<H> {
             kubeadm.begin(Work::Upgrade)?;
             kubeadm.upgrade(upgrade).await?;
             // Without the record, no repeated command would end the drain.
-            self.undrain(Owner::KubernetesUpgrade)?;
+            self.undrain(Operation::KubernetesUpgrade)?;
             kubeadm.end(Work::Upgrade)
         };
-        self.relieved(Job { owner: Owner::KubernetesUpgrade, reason: UPGRADE, stop, locking }, work).await
+        self.relieved(Job { owner: Operation::KubernetesUpgrade, reason: UPGRADE, stop, locking }, work).await
     }
 
     /// Returns whether an upgrade has held the lock and kept this master drained since it began.
     pub(crate) async fn is_upgrading(&self) -> Result<bool> {
-        Ok(self.is_drained(Owner::KubernetesUpgrade) && self.holds(Owner::KubernetesUpgrade).await?)
+        Ok(self.is_drained(Operation::KubernetesUpgrade) && self.holds(Operation::KubernetesUpgrade).await?)
     }
 }

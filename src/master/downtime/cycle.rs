@@ -2,26 +2,26 @@
 //!
 //! | state | transition | next state |
 //! |---|---|---|
-//! | in service | [`Absence::ask`] | locked |
-//! | locked | [`drain`]; [`Absence::leave`] also sends pods away | drained |
-//! | | [`Absence::call_off`] | in service |
-//! | drained | [`Absence::confirm`], before each step that stops the member | at work |
+//! | in service | [`PlannedDowntime::ask`] | locked |
+//! | locked | [`drain`]; [`PlannedDowntime::leave`] also sends pods away | drained |
+//! | | [`PlannedDowntime::call_off`] | in service |
+//! | drained | [`PlannedDowntime::confirm`], before each step that stops the member | at work |
 //! | at work | the reboot, or the removal of the maintenance note | returning |
-//! | returning | [`Absence::after_run`] or [`Absence::finish`], once the master is healthy | in service |
-//! | interrupted | [`Absence::holds`], or else [`Absence::ask`] | locked |
-//! | any | [`Absence::release`] by an operator | unlocked: `confirm` fails |
+//! | returning | [`PlannedDowntime::after_run`] or [`PlannedDowntime::finish`], once the master is healthy | in service |
+//! | interrupted | [`PlannedDowntime::holds`], or else [`PlannedDowntime::ask`] | locked |
+//! | any | [`PlannedDowntime::release`] by an operator | unlocked: `confirm` fails |
 //!
-//! A caller supplies an [`Owner`], which names its waivers, and does its work after `confirm`.
+//! A caller supplies an [`Operation`], which names its waivers, and does its work after `confirm`.
 
 use super::cluster::{Grant, Request};
 use super::host::Host;
-use super::{Absence, AbsenceError, Asked};
+use super::{DowntimeError, LockOutcome, PlannedDowntime};
 use quorate_etcd::client::ClientError;
 use quorate_etcd::cluster::claim::Work;
 use quorate_model::quorum::membership::Safety;
 use quorate_model::reboot_lock::owner::Waiver;
 use quorate_model::reboot_lock::permission::{Facts, hands_on, last_server, may_ask, may_stop, unattended};
-use quorate_model::reboot_lock::{Held, Maintenance, Owner, Turn};
+use quorate_model::reboot_lock::{LockState, Maintenance, Operation, RebootLock};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -33,42 +33,42 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(3);
 /// The time for one look at all members.
 pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
-pub(super) type Result<T = ()> = std::result::Result<T, AbsenceError>;
+pub(super) type Result<T = ()> = std::result::Result<T, DowntimeError>;
 
 /// Moves the VIP away. Unless the work is a reboot, a note keeps it away until the work removes that.
 ///
 /// # Errors
 /// The note cannot be written, or the VRRP daemon does not stop.
-pub async fn drain(host: &impl Host, owner: Owner, reason: &str) -> Result {
+pub async fn drain(host: &impl Host, owner: Operation, reason: &str) -> Result {
     if !owner.reboots() && host.in_maintenance().is_none_or(|note| note.owner() != owner || note.since.is_none()) {
         host.note_maintenance(&Maintenance { since: Some(host.now()), owner: Some(owner), reason: reason.into() })?;
     }
-    host.stop_vrrp().await.map_err(|why| AbsenceError::VipStays { why })
+    host.stop_vrrp().await.map_err(|why| DowntimeError::VipStays { why })
 }
 
-fn beside(owner: Owner) -> Option<Work> {
-    (owner == Owner::KubernetesRenewal).then_some(Work::Renewal)
+fn beside(owner: Operation) -> Option<Work> {
+    (owner == Operation::KubernetesRenewal).then_some(Work::Renewal)
 }
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Asks for the reboot lock and the run lock until `patience` ends. `tell` hears each new obstacle.
     ///
     /// # Errors
     /// A run of reconcile does not end.
     pub async fn ask(
         &self,
-        owner: Owner,
+        owner: Operation,
         reason: &str,
         patience: Duration,
         tell: &mut dyn FnMut(&str),
-    ) -> Result<Asked<H::Lock>> {
+    ) -> Result<LockOutcome<H::Lock>> {
         let (until, mut said) = (Instant::now() + patience, String::new());
         loop {
             let note = self.host.in_maintenance().filter(|_| beside(owner).is_none());
             let rule = &|facts: &Facts| may_ask(facts, owner);
             let mut ruling = match note.as_ref().filter(|note| owner.waits_for(note.owner())) {
                 Some(note) => Safety::NotNow { why: note.to_string(), until: "the end of that maintenance".into() },
-                None => self.foresee(&Request { turn: self.turn(owner, reason), rule, beside: beside(owner) }).await,
+                None => self.precheck(&Request { turn: self.turn(owner, reason), rule, beside: beside(owner) }).await,
             };
             if ruling == Safety::Safe {
                 let runs = self.host.lock_runs(until.saturating_duration_since(Instant::now())).await?;
@@ -76,7 +76,7 @@ impl<H: Host> Absence<H> {
                 let note = self.host.in_maintenance().filter(|note| note.since.is_some() && owner.reboots());
                 let turn = note.map_or_else(|| self.turn(owner, reason), |note| self.turn(note.owner(), &note.reason));
                 ruling = match self.take(turn).await {
-                    Ok(Ok(turn)) => return Ok(Asked::Taken(turn, runs)),
+                    Ok(Ok(turn)) => return Ok(LockOutcome::Taken(turn, runs)),
                     Ok(Err(ruled)) => ruled,
                     // The lock may have been written; the next round reads it.
                     Err(error) => Safety::NotNow { why: error.to_string(), until: "etcd answering".into() },
@@ -86,7 +86,7 @@ impl<H: Host> Absence<H> {
                 Safety::NotNow { why, until: event } if Instant::now() < until => {
                     format!("waiting for {event} ({why})")
                 }
-                _ => return Ok(Asked::Ruled(ruling)),
+                _ => return Ok(LockOutcome::Ruled(ruling)),
             };
             if said != waits {
                 tell(&waits);
@@ -98,7 +98,7 @@ impl<H: Host> Absence<H> {
 
     /// Asks once, for a caller that has the run lock. Only the holder moves etcd's leadership: each new leader restarts
     /// all leases, so waiters that did would keep an orphaned lock on the member list alive.
-    pub(crate) async fn take(&self, turn: Turn) -> Result<std::result::Result<Turn, Safety>> {
+    pub(crate) async fn take(&self, turn: RebootLock) -> Result<std::result::Result<RebootLock, Safety>> {
         let owner = turn.owner();
         if let Some(ruling) = unattended(owner, self.host.boot_needs_key()) {
             return Ok(Err(ruling));
@@ -114,7 +114,7 @@ impl<H: Host> Absence<H> {
         if let Some(list) = facts.list().filter(|list| list.leads && !owner.waivers().contains(&Waiver::LateHandover))
             && let Err(ruling) = self.settle(owner).await
         {
-            if list.held == Held::Free {
+            if list.held == LockState::Free {
                 self.call_off().await?;
             }
             return Ok(Err(ruling));
@@ -132,13 +132,13 @@ impl<H: Host> Absence<H> {
         reason: &str,
         rule: fn(&Facts) -> Safety,
     ) -> Result<std::result::Result<Grant, Safety>> {
-        let request = Request { turn: self.turn(Owner::Reboot, reason), rule: &rule, beside: Some(Work::Shutdown) };
-        let late = |_| AbsenceError::NotAsked { why: "the members do not answer in time".into() };
+        let request = Request { turn: self.turn(Operation::Reboot, reason), rule: &rule, beside: Some(Work::Shutdown) };
+        let late = |_| DowntimeError::NotAsked { why: "the members do not answer in time".into() };
         let (_, outlook, _) = timeout(ANSWERED_WITHIN, self.look()).await.map_err(late)??;
         if let refused @ Err(_) = self.judge(&request, Ok(&outlook)) {
             return Ok(refused);
         }
-        if let Err(ruling) = self.spare_api(Owner::Reboot).await {
+        if let Err(ruling) = self.spare_api(Operation::Reboot).await {
             return Ok(Err(ruling));
         }
         match self.take_turn(&request).await {
@@ -151,7 +151,7 @@ impl<H: Host> Absence<H> {
     }
 
     /// Holds `owner` back on the last server. Work on Kubernetes decides that by its own urgency.
-    async fn spare_api(&self, owner: Owner) -> std::result::Result<(), Safety> {
+    async fn spare_api(&self, owner: Operation) -> std::result::Result<(), Safety> {
         let is_needed = !owner.is_kubernetes() && super::relief::is_last_server(&self.host, &self.desired).await;
         is_needed.then(last_server).map_or(Ok(()), |(why, until)| Err(Safety::NotNow { why, until }))
     }
@@ -160,7 +160,7 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// etcd does not answer.
-    pub async fn holds(&self, owner: Owner) -> Result<bool> {
+    pub async fn holds(&self, owner: Operation) -> Result<bool> {
         Ok(self.own(&self.endpoint().await?.turn().await?.held).is_some_and(|turn| turn.owner() == owner))
     }
 
@@ -168,15 +168,15 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// As [`drain`] and [`Self::confirm`]. The lock and the note stay.
-    pub async fn leave(&self, turn: &Turn) -> Result {
+    pub async fn leave(&self, turn: &RebootLock) -> Result {
         self.leave_for(turn, turn.owner().reboots()).await
     }
 
     /// Does the same under any owner's lock. Work that `reboots` evicts pods first, and ends the API server during the
     /// shutdown.
-    pub(super) async fn leave_for(&self, turn: &Turn, reboots: bool) -> Result {
+    pub(super) async fn leave_for(&self, turn: &RebootLock, reboots: bool) -> Result {
         let owner = turn.owner();
-        if reboots || owner == Owner::Maintenance {
+        if reboots || owner == Operation::Maintenance {
             self.host.leave_node(reboots).await;
             // The evicted pods may have overloaded the other server.
             self.spare_api(owner).await?;
@@ -192,11 +192,11 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// One of these is false or unknown, so the member must keep running.
-    pub async fn confirm(&self, owner: Owner) -> Result {
+    pub async fn confirm(&self, owner: Operation) -> Result {
         Ok(self.settle(owner).await?)
     }
 
-    async fn settle(&self, owner: Owner) -> std::result::Result<(), Safety> {
+    async fn settle(&self, owner: Operation) -> std::result::Result<(), Safety> {
         let until = Instant::now() + SETTLES_WITHIN;
         loop {
             let mut facts = self.facts().await;

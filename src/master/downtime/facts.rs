@@ -1,7 +1,7 @@
 //! The facts that the turn is judged by, made of what was read: the words of `etcd` and `status` in those of `turn`.
 //! Pure.
 
-use crate::status::findings::ails;
+use crate::status::findings::local_fault;
 use crate::status::notice::Notice;
 use crate::status::{Phase, Status, VrrpRole};
 use jiff::Timestamp;
@@ -12,15 +12,15 @@ use quorate_etcd::change::MEMBER_LIST;
 use quorate_etcd::change::watch::LAG_ENTRIES;
 use quorate_etcd::cluster::fit::own;
 use quorate_etcd::cluster::seats::{entry, seat, unhealthy};
-use quorate_etcd::cluster::{Outlook, View, seats};
+use quorate_etcd::cluster::{ClusterHealth, MemberList, seats};
 use quorate_model::manifest::EtcdPhase;
-use quorate_model::reboot_lock::permission::{Cluster, Facts, List, Told};
-use quorate_model::reboot_lock::proof::Here;
+use quorate_model::reboot_lock::permission::{Cluster, Facts, List, PeerReport};
+use quorate_model::reboot_lock::proof::ReleaseFacts;
 use quorate_model::reboot_lock::rollout::Place;
-use quorate_model::reboot_lock::{BootId, Held, rollout};
+use quorate_model::reboot_lock::{BootId, LockState, rollout};
 
 /// Returns what `may_go` decides by: `outlook`, or why there is none; `formed` is what this host's own marker says.
-pub fn facts(desired: &etcd::Desired, outlook: Result<&Outlook, String>, formed: bool) -> Facts {
+pub fn facts(desired: &etcd::Desired, outlook: Result<&ClusterHealth, String>, formed: bool) -> Facts {
     let cluster = match outlook {
         Err(_) if !formed => Cluster::Unformed,
         Err(why) => Cluster::NotRead { why },
@@ -30,12 +30,12 @@ pub fn facts(desired: &etcd::Desired, outlook: Result<&Outlook, String>, formed:
     Facts { me: desired.me.clone(), generation: desired.generation, cluster }
 }
 
-fn is_recovering(desired: &etcd::Desired, outlook: &Outlook) -> bool {
+fn is_recovering(desired: &etcd::Desired, outlook: &ClusterHealth) -> bool {
     let EtcdPhase::Recovery(order) = &desired.phase else { return false };
     !outlook.view.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&order.lost))
 }
 
-fn list(desired: &etcd::Desired, outlook: &Outlook) -> List {
+fn list(desired: &etcd::Desired, outlook: &ClusterHealth) -> List {
     let mut list = List { alarms: outlook.alarms.clone(), ..seats::list(desired, &outlook.view, &outlook.conditions) };
     for peer in &mut list.peers {
         peer.told = told(outlook, &peer.name);
@@ -44,17 +44,17 @@ fn list(desired: &etcd::Desired, outlook: &Outlook) -> List {
 }
 
 /// Returns the last report of a master.
-pub(super) fn told(outlook: &Outlook, name: &NodeName) -> Option<Told> {
+pub(super) fn told(outlook: &ClusterHealth, name: &NodeName) -> Option<PeerReport> {
     let Notice { generation, phase, trying, vrrp, ails, .. } = notice(outlook, name)?;
-    Some(Told { generation, open: open(phase).map(str::to_owned), trying, router: plays(vrrp), ails })
+    Some(PeerReport { generation, open: open(phase).map(str::to_owned), trying, router: plays(vrrp), ails })
 }
 
-fn notice(outlook: &Outlook, name: &NodeName) -> Option<Notice> {
+fn notice(outlook: &ClusterHealth, name: &NodeName) -> Option<Notice> {
     serde_json::from_slice(outlook.notices.get(name)?).ok()
 }
 
 /// Returns `view` with the name and client URL that quorate would give each member that other software runs.
-pub fn renamed(desired: &etcd::Desired, mut view: View) -> View {
+pub fn renamed(desired: &etcd::Desired, mut view: MemberList) -> MemberList {
     for (name, at) in &desired.members {
         for listed in view.members.iter_mut().filter(|listed| listed.peer_urls == [etcd::peer_url(*at)]) {
             (listed.name, listed.client_urls) = (name.to_string(), vec![etcd::client_url(*at)]);
@@ -80,7 +80,7 @@ fn plays(role: VrrpRole) -> bool {
 }
 
 /// Returns whether the member of `name` answers at all.
-pub fn answers(desired: &etcd::Desired, outlook: &Outlook, name: &NodeName) -> bool {
+pub fn answers(desired: &etcd::Desired, outlook: &ClusterHealth, name: &NodeName) -> bool {
     entry(desired, &outlook.view, name).is_some_and(|listed| outlook.applied.contains_key(&listed.id))
 }
 
@@ -94,7 +94,7 @@ pub struct Places {
 }
 
 /// Returns what the roll of an image decides by; `status` is the account of the last run here.
-pub fn places(desired: &etcd::Desired, outlook: &Outlook, status: &Status) -> Places {
+pub fn places(desired: &etcd::Desired, outlook: &ClusterHealth, status: &Status) -> Places {
     let place = |name: &NodeName, role: Option<VrrpRole>| {
         let leads = entry(desired, &outlook.view, name).is_some_and(|listed| listed.id == outlook.view.leader);
         match role {
@@ -135,13 +135,13 @@ fn is_for_others(blocked: &Blocked) -> bool {
 
 /// Returns whether a run of `me` that waits for what is `left` would wait for masters that wait for it: they change no
 /// member list while it has the turn, and it gives that back after the run.
-pub fn waits_for_who_waits(me: &NodeName, held: Option<&Held>, left: &[Blocked]) -> bool {
-    let has_turn = held.and_then(Held::turn).is_some_and(|turn| turn.holder == *me);
+pub fn waits_for_who_waits(me: &NodeName, held: Option<&LockState>, left: &[Blocked]) -> bool {
+    let has_turn = held.and_then(LockState::turn).is_some_and(|turn| turn.holder == *me);
     has_turn && left.iter().all(is_for_others)
 }
 
 /// Returns what `is_over` decides by.
-pub fn here(desired: &etcd::Desired, outlook: &Outlook, known: &Own<'_>) -> Here {
+pub fn here(desired: &etcd::Desired, outlook: &ClusterHealth, known: &Own<'_>) -> ReleaseFacts {
     let listed = own(desired, &outlook.view);
     let applied = |member: u64| outlook.applied.get(&member).copied();
     let lags = match (applied(outlook.view.leader), listed.and_then(|listed| applied(listed.id))) {
@@ -158,7 +158,7 @@ pub fn here(desired: &etcd::Desired, outlook: &Outlook, known: &Own<'_>) -> Here
         let phase = open(status.phase).filter(|_| !others_only)?;
         Some(left.map_or_else(|| phase.to_owned(), |blocked| format!("{}: {}", blocked.what, blocked.why)))
     });
-    Here {
+    ReleaseFacts {
         me: desired.me.clone(),
         boot: known.boot.clone(),
         now: known.now,
@@ -169,6 +169,6 @@ pub fn here(desired: &etcd::Desired, outlook: &Outlook, known: &Own<'_>) -> Here
         lags,
         open,
         router: known.status.is_none_or(|status| role(status).is_some_and(plays)),
-        ails: known.status.and_then(|status| ails(status, known.now)),
+        ails: known.status.and_then(|status| local_fault(status, known.now)),
     }
 }

@@ -2,16 +2,16 @@
 
 use super::host::Host;
 use super::inhibitor::let_pass;
-use super::{Absence, AbsenceError, Asked};
+use super::{DowntimeError, LockOutcome, PlannedDowntime};
 use crate::status::Status;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::fleetlock::{Answer, Ask, BODY_LIMIT_BYTES, Client, HEADER, Head, ask, client, ruled};
-use quorate_model::reboot_lock::proof::Over;
+use quorate_model::reboot_lock::proof::ReleaseVerdict;
 use quorate_system::run_lock::LockError;
 use quorate_system::systemd::bus::Bus;
 use std::cell::Cell;
@@ -86,7 +86,7 @@ fn reply(answer: &Answer) -> Response<Full<Bytes>> {
 
 /// Answers for this master; `account` is that of its last run.
 pub async fn answer(
-    absence: Result<Absence, AbsenceError>,
+    absence: Result<PlannedDowntime, DowntimeError>,
     bus: &Bus,
     account: Option<&Status>,
     ask: Ask,
@@ -114,16 +114,16 @@ pub async fn answer(
 }
 
 /// Takes the turn if it is free now.
-pub async fn pre_reboot(absence: &Absence<impl Host>, client: &Client) -> Answer {
-    match absence.ask(Owner::FleetLock, &client.reason(), Duration::ZERO, &mut |_| {}).await {
-        Ok(Asked::Taken(..)) => Answer::YES,
-        Ok(Asked::Ruled(ruling)) => ruled(&ruling),
+pub async fn pre_reboot(absence: &PlannedDowntime<impl Host>, client: &Client) -> Answer {
+    match absence.ask(Operation::FleetLock, &client.reason(), Duration::ZERO, &mut |_| {}).await {
+        Ok(LockOutcome::Taken(..)) => Answer::YES,
+        Ok(LockOutcome::Ruled(ruling)) => ruled(&ruling),
         Err(error) => failed(&error),
     }
 }
 
 /// Gives the turn back, if that is proved, or if the client took it in this boot and does not go after all.
-pub async fn steady_state(absence: &Absence<impl Host>, account: Option<&Status>, stopping: bool) -> Answer {
+pub async fn steady_state(absence: &PlannedDowntime<impl Host>, account: Option<&Status>, stopping: bool) -> Answer {
     let Some(account) = account else {
         return Answer::no(409, "not_back", "reconcile has not run in this boot yet");
     };
@@ -132,13 +132,14 @@ pub async fn steady_state(absence: &Absence<impl Host>, account: Option<&Status>
         Err(error) => return failed(&error),
     };
     let own = absence.own(&turn.held);
-    let given_up = own.is_some_and(|held| held.owner() == Owner::FleetLock && held.boot == absence.boot && !stopping);
+    let given_up =
+        own.is_some_and(|held| held.owner() == Operation::FleetLock && held.boot == absence.boot && !stopping);
     let ended = if given_up {
         absence.call_off().await.map(|()| None)
     } else {
         absence.prove(Some(account), stopping).await.map(|over| match over {
-            Over::Kept { until } => Some(until),
-            Over::GiveBack { .. } | Over::NotMine => None,
+            ReleaseVerdict::Kept { until } => Some(until),
+            ReleaseVerdict::GiveBack { .. } | ReleaseVerdict::NotMine => None,
         })
     };
     match ended {
@@ -150,10 +151,10 @@ pub async fn steady_state(absence: &Absence<impl Host>, account: Option<&Status>
     }
 }
 
-fn failed(error: &AbsenceError) -> Answer {
+fn failed(error: &DowntimeError) -> Answer {
     match error {
-        AbsenceError::NotAMaster { .. } => Answer::no(403, "no_master", error.to_string()),
-        AbsenceError::Locked(LockError::Held { .. }) => Answer::no(409, "not_now", error.to_string()),
+        DowntimeError::NotAMaster { .. } => Answer::no(403, "no_master", error.to_string()),
+        DowntimeError::Locked(LockError::Held { .. }) => Answer::no(409, "not_now", error.to_string()),
         _ => Answer::no(503, "not_asked", error.to_string()),
     }
 }

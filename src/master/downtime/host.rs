@@ -1,6 +1,6 @@
 //! The state of this host that planned downtime depends on: maintenance, boot, image and the run lock.
 
-use super::AbsenceError;
+use super::DowntimeError;
 use crate::kubernetes::{api_server, roll, work};
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
@@ -11,7 +11,7 @@ use quorate_model::kubernetes;
 use quorate_model::kubernetes::presence::Presence;
 use quorate_model::kubernetes::relief::Server;
 use quorate_model::reboot_lock::backoff::Failure;
-use quorate_model::reboot_lock::{BootId, Maintenance, Owner};
+use quorate_model::reboot_lock::{BootId, Maintenance, Operation};
 use quorate_system::run_lock;
 use quorate_system::run_lock::{Lock, LockError};
 use quorate_system::systemd::bus::Bus;
@@ -33,7 +33,7 @@ pub trait Host: Node {
     /// Returns the maintenance that this host is in.
     fn in_maintenance(&self) -> Option<Maintenance>;
     /// Notes that this host is in maintenance; its next run takes the VIP off.
-    fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError>;
+    fn note_maintenance(&self, note: &Maintenance) -> Result<(), DowntimeError>;
     /// Stops the VRRP daemon, which hands the VIP over.
     fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
     /// Observes the API server of the master at `address`.
@@ -45,7 +45,7 @@ pub trait Host: Node {
     /// Returns the version of the running image, and whether it is still on trial.
     fn image(&self) -> (Option<ImageVersion>, bool);
     /// Removes the note of maintenance.
-    fn end_maintenance(&self) -> Result<(), AbsenceError>;
+    fn end_maintenance(&self) -> Result<(), DowntimeError>;
     /// Starts a run of reconcile. If that fails, its timer does.
     fn queue_run(&self) -> impl Future<Output = ()>;
     /// Marks this process as changing the control plane, until the result is dropped.
@@ -60,9 +60,9 @@ pub trait Host: Node {
     /// Does that; with `boot`, only once the node is Ready in it.
     fn resume_node(&self, boot: Option<&BootId>) -> kubernetes::Result;
     /// Returns the last failure of `owner`'s work.
-    fn failure(&self, owner: Owner) -> Option<Failure>;
+    fn failure(&self, owner: Operation) -> Option<Failure>;
     /// Stores or clears that.
-    fn set_failure(&self, owner: Owner, failure: Option<Failure>);
+    fn set_failure(&self, owner: Operation, failure: Option<Failure>);
 
     /// Returns whether its next boot would wait for the disk's recovery key.
     fn boot_needs_key(&self) -> bool {
@@ -70,7 +70,7 @@ pub trait Host: Node {
     }
 
     /// Records the outcome of `owner`'s work, and returns it.
-    fn record(&self, owner: Owner, outcome: kubernetes::Result) -> kubernetes::Result {
+    fn record(&self, owner: Operation, outcome: kubernetes::Result) -> kubernetes::Result {
         let why = outcome.as_ref().err().map(ToString::to_string);
         self.set_failure(owner, why.map(|why| Failure::after(self.failure(owner), self.now(), why)));
         outcome
@@ -88,11 +88,11 @@ impl Host for Paths {
         maintenance(self)
     }
 
-    fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError> {
+    fn note_maintenance(&self, note: &Maintenance) -> Result<(), DowntimeError> {
         let text = serde_json::to_vec(note).unwrap_or_default();
         // A network on trial does not outlast the boot, so its note is in /run.
-        let path = if note.owner() == Owner::Network { self.network_trial() } else { self.maintenance() };
-        durable::replace(&path, &text, 0o644, None).map_err(|error| AbsenceError::Note { why: chain(&error) })
+        let path = if note.owner() == Operation::Network { self.network_trial() } else { self.maintenance() };
+        durable::replace(&path, &text, 0o644, None).map_err(|error| DowntimeError::Note { why: chain(&error) })
     }
 
     fn boot_needs_key(&self) -> bool {
@@ -126,7 +126,7 @@ impl Host for Paths {
         }
     }
 
-    fn end_maintenance(&self) -> Result<(), AbsenceError> {
+    fn end_maintenance(&self) -> Result<(), DowntimeError> {
         end_maintenance(self).map(drop)
     }
 
@@ -153,11 +153,11 @@ impl Host for Paths {
         roll::come_back(self, boot)
     }
 
-    fn failure(&self, owner: Owner) -> Option<Failure> {
+    fn failure(&self, owner: Operation) -> Option<Failure> {
         work::failure(self, owner)
     }
 
-    fn set_failure(&self, owner: Owner, failure: Option<Failure>) {
+    fn set_failure(&self, owner: Operation, failure: Option<Failure>) {
         if let Err(error) = work::set_failure(self, owner, failure.as_ref()) {
             quorate_base::warnln!("{error}");
         }
@@ -173,10 +173,10 @@ impl Host for Paths {
 const BOOT_VARIABLE: &str = "QUORATE_BOOT";
 
 /// Reads the id of the running boot.
-pub(crate) fn boot(paths: &Paths) -> Result<BootId, AbsenceError> {
+pub(crate) fn boot(paths: &Paths) -> Result<BootId, DowntimeError> {
     let given = std::env::var(BOOT_VARIABLE).ok();
     let read = || fs::read_to_string(paths.boot_id()).ok();
-    given.or_else(read).and_then(|text| BootId::read(&text)).ok_or_else(|| AbsenceError::NotAsked {
+    given.or_else(read).and_then(|text| BootId::read(&text)).ok_or_else(|| DowntimeError::NotAsked {
         why: format!("'{}' gives no boot id, nor does {BOOT_VARIABLE}=", paths.boot_id().display()),
     })
 }
@@ -186,7 +186,7 @@ pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
     let unreadable = |why: String| Some(Maintenance { since: None, owner: None, reason: why });
     // A network trial keeps the VIP, the leadership and the reboot lock as maintenance does.
     let trial =
-        || Maintenance { since: None, owner: Some(Owner::Network), reason: "a network change is on trial".into() };
+        || Maintenance { since: None, owner: Some(Operation::Network), reason: "a network change is on trial".into() };
     let note = match fs::read(paths.maintenance()) {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         Err(error) => unreadable(format!("cannot read '{}': {error}", paths.maintenance().display())),
@@ -203,9 +203,9 @@ pub fn maintenance(paths: &Paths) -> Option<Maintenance> {
 ///
 /// # Errors
 /// Names the file.
-pub fn end_maintenance(paths: &Paths) -> Result<bool, AbsenceError> {
+pub fn end_maintenance(paths: &Paths) -> Result<bool, DowntimeError> {
     let place = paths.maintenance();
-    let failed = |error: String| AbsenceError::Note { why: format!("'{}': {error}", place.display()) };
+    let failed = |error: String| DowntimeError::Note { why: format!("'{}': {error}", place.display()) };
     match fs::remove_file(&place) {
         Ok(()) => {
             let directory = place.parent().unwrap_or(&place);

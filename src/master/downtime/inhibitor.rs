@@ -7,11 +7,11 @@
 use super::cycle::ANSWERED_WITHIN;
 use super::facts::facts;
 use super::host::Host as _;
-use super::{Absence, AbsenceError};
+use super::{DowntimeError, PlannedDowntime};
 use quorate_base::notify;
 use quorate_base::paths::Paths;
 use quorate_etcd::Desired;
-use quorate_etcd::cluster::Outlook;
+use quorate_etcd::cluster::ClusterHealth;
 use quorate_model::reboot_lock::shutdown::{Due, Inhibitor, due, inhibitor, name};
 use quorate_system::systemd::HANDOVER;
 use quorate_system::systemd::bus::{Bus, BusError};
@@ -31,7 +31,7 @@ const LET_PASS_WITHIN: Duration = Duration::from_secs(15);
 pub enum HoldBackError {
     /// This host cannot be judged.
     #[error("cannot update the shutdown inhibitor")]
-    Unjudged(#[from] AbsenceError),
+    Unjudged(#[from] DowntimeError),
     /// The members do not answer in time.
     #[error("cannot update the shutdown inhibitor: the members of etcd took longer than {} s", ANSWERED_WITHIN.as_secs())]
     Late,
@@ -47,7 +47,7 @@ pub enum HoldBackError {
 }
 
 /// Returns what this host should hold, and what is due by what stands.
-async fn look(absence: Option<&Absence>, bus: &Bus) -> Result<(Inhibitor, Due), HoldBackError> {
+async fn look(absence: Option<&PlannedDowntime>, bus: &Bus) -> Result<(Inhibitor, Due), HoldBackError> {
     let standing = bus.shutdown_blocks().await?;
     let wanted = match absence {
         Some(absence) => inhibitor(&timeout(ANSWERED_WITHIN, absence.facts()).await.map_err(|_| HoldBackError::Late)?),
@@ -62,10 +62,13 @@ async fn look(absence: Option<&Absence>, bus: &Bus) -> Result<(Inhibitor, Due), 
 ///
 /// # Errors
 /// This host cannot be judged, or there is no logind; nothing is changed then.
-pub async fn hold_back(absence: Result<Absence, AbsenceError>, bus: &Bus) -> Result<Inhibitor, HoldBackError> {
+pub async fn inhibit_shutdown(
+    absence: Result<PlannedDowntime, DowntimeError>,
+    bus: &Bus,
+) -> Result<Inhibitor, HoldBackError> {
     let absence = match absence {
         Ok(absence) => Some(absence),
-        Err(AbsenceError::NotAMaster { .. }) => None,
+        Err(DowntimeError::NotAMaster { .. }) => None,
         Err(error) => return Err(error.into()),
     };
     let (inhibitor, due) = look(absence.as_ref(), bus).await?;
@@ -85,10 +88,10 @@ pub async fn hold_back(absence: Result<Absence, AbsenceError>, bus: &Bus) -> Res
 /// master. etcd is not asked again if `recent` needs no inhibitor and none stands.
 ///
 /// # Errors
-/// As [`hold_back`].
+/// As [`inhibit_shutdown`].
 pub async fn keep_in_step(
     desired: Option<Desired>,
-    recent: Option<&Outlook>,
+    recent: Option<&ClusterHealth>,
     paths: &Paths,
     bus: &Bus,
 ) -> Result<(), HoldBackError> {
@@ -99,7 +102,7 @@ pub async fn keep_in_step(
     {
         return Ok(());
     }
-    let absence = desired.filter(|desired| !desired.is_leaving()).map(|desired| Absence::of(desired, paths));
+    let absence = desired.filter(|desired| !desired.is_leaving()).map(|desired| PlannedDowntime::of(desired, paths));
     let (_, due) = look(absence.transpose()?.as_ref(), bus).await?;
     if !due.is_nothing() {
         bus.queue_reload(HANDOVER).await?;

@@ -27,13 +27,13 @@ use quorate_base::paths::Paths;
 use quorate_etcd as etcd;
 use quorate_etcd::client::ClientError;
 use quorate_etcd::client::network::Network;
-use quorate_etcd::cluster::Outlook;
+use quorate_etcd::cluster::ClusterHealth;
 use quorate_etcd::cluster::claim::Claimed;
-use quorate_etcd::marker::{Held as MarkerHeld, Marker};
+use quorate_etcd::marker::{Marker, MarkerState as MarkerHeld};
 use quorate_model::quorum::membership::Safety;
 use quorate_model::reboot_lock::permission::{Cluster, Facts, may_go};
-use quorate_model::reboot_lock::proof::{Here, Over, is_over};
-use quorate_model::reboot_lock::{BootId, Held, Maintenance, Owner, Turn};
+use quorate_model::reboot_lock::proof::{ReleaseFacts, ReleaseVerdict, is_over};
+use quorate_model::reboot_lock::{BootId, LockState, Maintenance, Operation, RebootLock};
 use quorate_system::run_lock;
 use quorate_system::run_lock::Lock;
 use std::collections::BTreeSet;
@@ -42,7 +42,7 @@ const WORKING: &str = "a renewal, restart or upgrade of Kubernetes runs on this 
 
 /// The reason why planned downtime does not go on.
 #[derive(Debug, thiserror::Error)]
-pub enum AbsenceError {
+pub enum DowntimeError {
     /// This host is no master of a manifest in force.
     #[error("this host is not a master ({why}) and needs no reboot lock; run 'systemctl reboot'")]
     NotAMaster {
@@ -103,20 +103,20 @@ pub enum AbsenceError {
     },
 }
 
-impl AbsenceError {
+impl DowntimeError {
     /// Returns whether waiting may be enough.
     pub fn is_transient(&self) -> bool {
         matches!(self, Self::NotAsked { .. } | Self::NotNow { .. } | Self::Locked(run_lock::LockError::Held { .. }))
     }
 }
 
-impl From<ClientError> for AbsenceError {
+impl From<ClientError> for DowntimeError {
     fn from(error: ClientError) -> Self {
-        AbsenceError::NotAsked { why: error.to_string() }
+        DowntimeError::NotAsked { why: error.to_string() }
     }
 }
 
-impl From<Safety> for AbsenceError {
+impl From<Safety> for DowntimeError {
     fn from(refusal: Safety) -> Self {
         match refusal {
             Safety::NotNow { why, until } => Self::NotNow { why, until },
@@ -128,16 +128,16 @@ impl From<Safety> for AbsenceError {
 
 /// The result of a request.
 #[derive(Debug)]
-pub enum Asked<L = Lock> {
+pub enum LockOutcome<L = Lock> {
     /// The turn is this master's. No run of reconcile begins before the lock is dropped.
-    Taken(Turn, L),
+    Taken(RebootLock, L),
     /// It may not go, not now or never.
     Ruled(Safety),
 }
 
 /// One master's way out of service and back.
 #[derive(Debug)]
-pub struct Absence<H = Paths> {
+pub struct PlannedDowntime<H = Paths> {
     pub(crate) host: H,
     pub(crate) desired: etcd::Desired,
     pub(crate) network: Box<dyn Network>,
@@ -155,7 +155,7 @@ pub struct TurnAccount {
     /// This master.
     pub host: NodeName,
     /// The state of the turn.
-    pub held: Held,
+    pub held: LockState,
     /// The answer to whether this master may go now.
     pub may_go: Safety,
     /// The wait of this master's own turn, by the account of its last run.
@@ -164,12 +164,12 @@ pub struct TurnAccount {
     pub maintenance: Option<Maintenance>,
 }
 
-impl Absence {
+impl PlannedDowntime {
     /// Opens the master of a run.
     ///
     /// # Errors
     /// It has no usable key.
-    pub fn of(desired: etcd::Desired, paths: &Paths) -> Result<Self, AbsenceError> {
+    pub fn of(desired: etcd::Desired, paths: &Paths) -> Result<Self, DowntimeError> {
         Self::new(desired, paths, host::boot(paths)?)
     }
 
@@ -177,8 +177,8 @@ impl Absence {
     ///
     /// # Errors
     /// It has no usable key.
-    pub fn new(desired: etcd::Desired, paths: &Paths, boot: BootId) -> Result<Self, AbsenceError> {
-        let material = etcd::observe::read_material(paths).map_err(|why| AbsenceError::NotAsked { why })?;
+    pub fn new(desired: etcd::Desired, paths: &Paths, boot: BootId) -> Result<Self, DowntimeError> {
+        let material = etcd::observe::read_material(paths).map_err(|why| DowntimeError::NotAsked { why })?;
         Ok(Self {
             host: paths.clone(),
             desired,
@@ -190,14 +190,14 @@ impl Absence {
     }
 }
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Asks for what the turn is judged by, without taking anything.
     pub async fn facts(&self) -> Facts {
         let outlook = self.look().await.map(|(_, outlook, _)| outlook).map_err(|error| error.to_string());
         self.made_of(outlook.as_ref().map_err(String::clone))
     }
 
-    fn made_of(&self, outlook: Result<&Outlook, String>) -> Facts {
+    fn made_of(&self, outlook: Result<&ClusterHealth, String>) -> Facts {
         let formed =
             matches!(self.host.marker(), MarkerHeld::Marker(Marker::Formed { .. }) | MarkerHeld::Unknown { .. });
         let mut facts = facts::facts(&self.desired, outlook, formed || self.migrates).without(&self.lost);
@@ -208,9 +208,9 @@ impl<H: Host> Absence<H> {
     }
 
     /// Returns the lock that this master would write now.
-    pub(crate) fn turn(&self, owner: Owner, reason: &str) -> Turn {
+    pub(crate) fn turn(&self, owner: Operation, reason: &str) -> RebootLock {
         let (holder, boot, reason) = (self.desired.me.clone(), self.boot.clone(), quorate_base::sanitize::line(reason));
-        Turn {
+        RebootLock {
             holder,
             boot,
             purpose: owner.purpose(),
@@ -222,7 +222,7 @@ impl<H: Host> Absence<H> {
         }
     }
 
-    fn own<'a>(&self, held: &'a Held) -> Option<&'a Turn> {
+    fn own<'a>(&self, held: &'a LockState) -> Option<&'a RebootLock> {
         held.turn().filter(|turn| turn.holder == self.desired.me)
     }
 
@@ -230,22 +230,22 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// etcd does not answer.
-    pub async fn account(&self, status: Option<&Status>, stopping: bool) -> Result<TurnAccount, AbsenceError> {
+    pub async fn account(&self, status: Option<&Status>, stopping: bool) -> Result<TurnAccount, DowntimeError> {
         let (_, outlook, _) = self.look().await?;
         let maintenance = self.host.in_maintenance();
         let awaits = status.and_then(|status| match self.over(&outlook, Some(status), stopping) {
-            Over::Kept { until } => Some(until),
-            Over::GiveBack { .. } => {
+            ReleaseVerdict::Kept { until } => Some(until),
+            ReleaseVerdict::GiveBack { .. } => {
                 let awaited = self.own(&outlook.view.turn).and_then(|turn| roll::awaited(self, turn));
                 awaited.or_else(|| Some("the end of the next run".into()))
             }
-            Over::NotMine => None,
+            ReleaseVerdict::NotMine => None,
         });
         let may_go = may_go(&self.made_of(Ok(&outlook)));
         Ok(TurnAccount { host: self.desired.me.clone(), held: outlook.view.turn, may_go, awaits, maintenance })
     }
 
-    fn over(&self, outlook: &Outlook, status: Option<&Status>, stopping: bool) -> Over {
+    fn over(&self, outlook: &ClusterHealth, status: Option<&Status>, stopping: bool) -> ReleaseVerdict {
         let mut here = self.here(outlook, status, stopping);
         // A renewal holds its lock while its process runs, with or without a note.
         if self.own(&outlook.view.turn).is_some_and(|turn| turn.owner().ends_with_process()) {
@@ -254,14 +254,14 @@ impl<H: Host> Absence<H> {
         is_over(&outlook.view.turn, &here)
     }
 
-    fn here(&self, outlook: &Outlook, status: Option<&Status>, stopping: bool) -> Here {
+    fn here(&self, outlook: &ClusterHealth, status: Option<&Status>, stopping: bool) -> ReleaseFacts {
         let maintenance = self.host.in_maintenance().is_some();
         let known = Own { boot: self.boot.clone(), now: self.host.now(), stopping, maintenance, status };
         facts::here(&self.desired, outlook, &known)
     }
 }
 
-/// Returns whether a run of `me` has to end with [`Absence::after_run`].
+/// Returns whether a run of `me` has to end with [`PlannedDowntime::after_run`].
 pub fn is_under_way(me: &NodeName, status: &Status, claimed: Option<&Claimed>, host: &impl Host) -> bool {
     status.turn.as_ref().is_some_and(|turn| turn.holder == *me)
         || claimed.and_then(|claimed| claimed.of(me)).is_some_and(|claim| claim.work.is_beside_lock())

@@ -2,15 +2,15 @@
 
 use super::cycle::Result;
 use super::host::Host;
-use super::{Absence, AbsenceError, TurnAtEnd, facts, roll};
+use super::{DowntimeError, PlannedDowntime, TurnAtEnd, facts, roll};
 use crate::status::Status;
 use quorate_base::ident::NodeName;
 use quorate_etcd::cluster::claim::Work;
 use quorate_model::reboot_lock::permission::may_release;
-use quorate_model::reboot_lock::proof::{Over, is_back};
-use quorate_model::reboot_lock::{Held, Owner, Released, Turn};
+use quorate_model::reboot_lock::proof::{ReleaseVerdict, is_back};
+use quorate_model::reboot_lock::{LockState, Operation, RebootLock, Released};
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Releases a lock of this boot whose work has not begun.
     ///
     /// # Errors
@@ -18,7 +18,7 @@ impl<H: Host> Absence<H> {
     pub async fn call_off(&self) -> Result {
         let endpoint = self.endpoint().await?;
         let read = endpoint.turn().await?;
-        let is_unused = |turn: &Turn| turn.boot == self.boot && roll::awaited(self, turn).is_none();
+        let is_unused = |turn: &RebootLock| turn.boot == self.boot && roll::awaited(self, turn).is_none();
         if self.own(&read.held).is_some_and(is_unused) && self.host.in_maintenance().is_none() {
             endpoint.give_turn(&read, None).await?;
         }
@@ -39,12 +39,14 @@ impl<H: Host> Absence<H> {
         }
         let keeps = |until| format!("{me} keeps the reboot lock; it waits for {until}");
         Ok(match self.prove(Some(status), stopping).await? {
-            Over::GiveBack { why } => Some(TurnAtEnd::Settled(format!("{me} releases the reboot lock: {why}"))),
+            ReleaseVerdict::GiveBack { why } => {
+                Some(TurnAtEnd::Settled(format!("{me} releases the reboot lock: {why}")))
+            }
             // An image is blessed only after the run at boot.
-            Over::Kept { until } if self.host.image().1 => Some(TurnAtEnd::Settled(keeps(until))),
+            ReleaseVerdict::Kept { until } if self.host.image().1 => Some(TurnAtEnd::Settled(keeps(until))),
             // In maintenance, the plan says so in every run.
-            Over::Kept { until } => (!maintained).then(|| TurnAtEnd::Unproven(keeps(until))),
-            Over::NotMine => None,
+            ReleaseVerdict::Kept { until } => (!maintained).then(|| TurnAtEnd::Unproven(keeps(until))),
+            ReleaseVerdict::NotMine => None,
         })
     }
 
@@ -52,11 +54,11 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// The member is not known to be healthy.
-    pub async fn finish(&self, owner: Owner) -> Result {
+    pub async fn finish(&self, owner: Operation) -> Result {
         if self.holds(owner).await?
-            && let Over::Kept { until } = self.prove(None, false).await?
+            && let ReleaseVerdict::Kept { until } = self.prove(None, false).await?
         {
-            return Err(AbsenceError::NotNow { why: "this master keeps the reboot lock".into(), until });
+            return Err(DowntimeError::NotNow { why: "this master keeps the reboot lock".into(), until });
         }
         Ok(())
     }
@@ -65,7 +67,7 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// etcd does not answer.
-    pub async fn prove(&self, status: Option<&Status>, stopping: bool) -> Result<Over> {
+    pub async fn prove(&self, status: Option<&Status>, stopping: bool) -> Result<ReleaseVerdict> {
         let (endpoint, outlook, read) = self.look().await?;
         if let Some(claim) = outlook.view.claimed.of(&self.desired.me) {
             let has_ended = match claim.work {
@@ -78,21 +80,21 @@ impl<H: Host> Absence<H> {
             }
         }
         if let Some(until) = roll::keeps_the_turn(self, self.own(&read.held)).await? {
-            return Ok(Over::Kept { until });
+            return Ok(ReleaseVerdict::Kept { until });
         }
         let over = self.over(&outlook, status, stopping);
         // The node's own record decides, so that it also takes pods again after an operator has released the lock.
         if !stopping
-            && !matches!(over, Over::Kept { .. })
+            && !matches!(over, ReleaseVerdict::Kept { .. })
             && let Err(why) = self.host.resume_node(Some(&self.boot))
-            && over != Over::NotMine
+            && over != ReleaseVerdict::NotMine
         {
-            return Ok(Over::Kept { until: format!("its node ({why})") });
+            return Ok(ReleaseVerdict::Kept { until: format!("its node ({why})") });
         }
-        if matches!(over, Over::GiveBack { .. }) {
+        if matches!(over, ReleaseVerdict::GiveBack { .. }) {
             let rolled = roll::rolled(self, &endpoint, &read.held).await?;
             if !endpoint.give_turn(&read, rolled.as_ref()).await? {
-                return Ok(Over::Kept { until: "the next run: the lock has changed meanwhile".into() });
+                return Ok(ReleaseVerdict::Kept { until: "the next run: the lock has changed meanwhile".into() });
             }
         }
         Ok(over)
@@ -102,22 +104,24 @@ impl<H: Host> Absence<H> {
     ///
     /// # Errors
     /// That master does not hold it, or is not lost.
-    pub async fn release(&self, holder: &NodeName, stopping: bool) -> Result<Turn> {
-        let refused = |why: String, instead: &str| Err(AbsenceError::Refused { why, instead: instead.to_owned() });
+    pub async fn release(&self, holder: &NodeName, stopping: bool) -> Result<RebootLock> {
+        let refused = |why: String, instead: &str| Err(DowntimeError::Refused { why, instead: instead.to_owned() });
         let (endpoint, outlook, read) = self.look().await?;
         let turn = match &read.held {
-            Held::By(turn) if turn.holder == *holder => turn.clone(),
-            Held::By(turn) => return refused(turn.to_string(), "name that master"),
-            Held::Free => return refused("no master holds the reboot lock".into(), "there is nothing to do"),
+            LockState::By(turn) if turn.holder == *holder => turn.clone(),
+            LockState::By(turn) => return refused(turn.to_string(), "name that master"),
+            LockState::Free => return refused("no master holds the reboot lock".into(), "there is nothing to do"),
             // Otherwise a damaged key would block reboots and membership changes for good.
-            Held::Unreadable { why } => Turn { holder: holder.clone(), ..self.turn(Owner::Other, why) },
+            LockState::Unreadable { why } => RebootLock { holder: holder.clone(), ..self.turn(Operation::Other, why) },
         };
         may_release(&turn, &self.desired.me, stopping, facts::answers(&self.desired, &outlook, holder))
-            .map_err(|(why, instead)| AbsenceError::Refused { why, instead })?;
+            .map_err(|(why, instead)| DowntimeError::Refused { why, instead })?;
         if *holder == self.desired.me {
             match self.host.in_maintenance().map(|note| note.owner()) {
                 _ if self.host.is_working() => return refused(super::WORKING.into(), "repeat this when it has ended"),
-                Some(Owner::Network) => return refused("a network trial runs".into(), "repeat this when it has ended"),
+                Some(Operation::Network) => {
+                    return refused("a network trial runs".into(), "repeat this when it has ended");
+                }
                 Some(owner) if owner == turn.owner() => {
                     self.host.end_maintenance()?;
                     self.host.queue_run().await;

@@ -2,15 +2,15 @@
 
 use super::cycle::drain;
 use super::host::Host;
-use super::{Absence, AbsenceError, Asked};
+use super::{DowntimeError, LockOutcome, PlannedDowntime};
 use futures_util::future::{join, join_all};
 use quorate_base::journal::chain;
 use quorate_etcd::upkeep::{defragment, restart};
 use quorate_etcd::{Desired, Observed};
 use quorate_model::kubernetes::presence::Presence;
-use quorate_model::kubernetes::relief::{Relief, Stop, decide};
+use quorate_model::kubernetes::relief::{HandoverDecision, Stop, decide};
 use quorate_model::kubernetes::{Error, Result};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::owner::Waiver;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_secs(4);
 /// One piece of work on the control plane.
 #[derive(Clone, Copy)]
 pub(super) struct Job {
-    pub owner: Owner,
+    pub owner: Operation,
     pub reason: &'static str,
     /// None if the API server keeps running.
     pub stop: Option<Stop>,
@@ -42,13 +42,13 @@ pub(super) enum Locking {
     Skip,
 }
 
-impl From<AbsenceError> for Error {
-    fn from(error: AbsenceError) -> Self {
+impl From<DowntimeError> for Error {
+    fn from(error: DowntimeError) -> Self {
         if error.is_transient() { Self::Waiting(chain(&error)) } else { Self::Failed(chain(&error)) }
     }
 }
 
-async fn observe(host: &impl Host, stop: Stop, own: IpAddr, peers: impl Iterator<Item = &IpAddr>) -> Relief {
+async fn observe(host: &impl Host, stop: Stop, own: IpAddr, peers: impl Iterator<Item = &IpAddr>) -> HandoverDecision {
     let (own, peers) = join(host.api_server(own), join_all(peers.map(|address| host.api_server(*address)))).await;
     decide(stop, own, &peers)
 }
@@ -56,14 +56,14 @@ async fn observe(host: &impl Host, stop: Stop, own: IpAddr, peers: impl Iterator
 /// Returns whether another master can serve the clients while this one's member pauses.
 pub(super) async fn can_send_clients_away(host: &impl Host, desired: &Desired) -> bool {
     observe(host, Stop::BeforeMember, desired.address, desired.other_servers().map(|(_, address)| address)).await
-        == Relief::HandOver
+        == HandoverDecision::HandOver
 }
 
 /// Returns whether only this server's API works, beside an arbiter. It asks the servers: their notices are too old where
 /// one fault leaves no spare.
 pub(super) async fn is_last_server(host: &impl Host, desired: &Desired) -> bool {
     let others = desired.other_servers().map(|(_, address)| address);
-    desired.is_beside_arbiter() && observe(host, Stop::Planned, desired.address, others).await == Relief::Keep
+    desired.is_beside_arbiter() && observe(host, Stop::Planned, desired.address, others).await == HandoverDecision::Keep
 }
 
 /// Adds that fact to `seen`, if the member is due for a pause.
@@ -83,7 +83,7 @@ pub async fn withdraw_api(host: &impl Host, desired: &Desired) {
     }
 }
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Runs `work` under the lock, after another master has taken the VIP. Afterwards this master returns to service,
     /// unless the work failed and its owner outlives the process.
     pub(super) async fn relieved(&self, job: Job, work: impl AsyncFnOnce() -> Result) -> Result {
@@ -104,7 +104,7 @@ impl<H: Host> Absence<H> {
         let owner = job.owner;
         // The last holder's work may have broken its API server.
         let drains = self.hands_over(job).await? && self.host.in_maintenance().is_none_or(|it| it.owner() == owner);
-        let _working = self.host.begin_work().await.map_err(AbsenceError::from)?;
+        let _working = self.host.begin_work().await.map_err(DowntimeError::from)?;
         let mut outcome = async {
             if job.locking != Locking::Held {
                 // The note of an interrupted attempt would count again.
@@ -130,30 +130,30 @@ impl<H: Host> Absence<H> {
         let routers =
             self.desired.other_servers().filter(|(name, _)| facts.routers().any(|it| it == *name)).map(|it| it.1);
         match observe(&self.host, stop, self.desired.address, routers).await {
-            Relief::HandOver => Ok(true),
+            HandoverDecision::HandOver => Ok(true),
             // Only the drain's note keeps the lock of an owner that outlives the process.
-            Relief::InPlace => Ok(!job.owner.ends_with_process()),
-            Relief::Keep => Err(Error::Waiting(NO_RELIEF.into())),
+            HandoverDecision::InPlace => Ok(!job.owner.ends_with_process()),
+            HandoverDecision::Keep => Err(Error::Waiting(NO_RELIEF.into())),
         }
     }
 
     async fn lock(&self, job: Job, patience: Duration) -> Result<H::Lock> {
         match self.ask(job.owner, job.reason, patience, &mut |_| {}).await? {
-            Asked::Taken(_, runs) => Ok(runs),
-            Asked::Ruled(ruling) => Err(AbsenceError::from(ruling).into()),
+            LockOutcome::Taken(_, runs) => Ok(runs),
+            LockOutcome::Ruled(ruling) => Err(DowntimeError::from(ruling).into()),
         }
     }
 
-    pub(super) fn is_drained(&self, owner: Owner) -> bool {
+    pub(super) fn is_drained(&self, owner: Operation) -> bool {
         self.host.in_maintenance().is_some_and(|note| note.owner() == owner)
     }
 
-    pub(super) fn undrain(&self, owner: Owner) -> Result {
+    pub(super) fn undrain(&self, owner: Operation) -> Result {
         if self.is_drained(owner) { Ok(self.host.end_maintenance()?) } else { Ok(()) }
     }
 
     /// Has reconcile start the VRRP daemon and release the lock. Work that began on an unhealthy master may end on one.
-    async fn await_release(&self, owner: Owner) -> Result {
+    async fn await_release(&self, owner: Operation) -> Result {
         let until = Instant::now() + RELEASED_WITHIN;
         while Instant::now() < until {
             self.host.queue_run().await;

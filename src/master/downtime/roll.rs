@@ -3,7 +3,7 @@
 
 use super::host::Host;
 use super::system::System;
-use super::{Absence, AbsenceError};
+use super::{DowntimeError, PlannedDowntime};
 use crate::kubernetes::roll as node;
 use crate::kubernetes::roll::Departure;
 use crate::status::image::ImageStatus;
@@ -26,7 +26,7 @@ use quorate_model::reboot_lock::rollout::rolled::Rolled;
 use quorate_model::reboot_lock::rollout::{
     Facts, Failure, Memory, Next, Returned, Whereabouts, next, returned, whereabouts,
 };
-use quorate_model::reboot_lock::{Held, Owner, Turn};
+use quorate_model::reboot_lock::{LockState, Operation, RebootLock};
 use quorate_system::systemd;
 use quorate_system::systemd::bus::Bus;
 
@@ -35,11 +35,11 @@ use quorate_system::systemd::bus::Bus;
 /// # Errors
 /// etcd does not answer; the next run looks again.
 pub async fn go_on(
-    absence: &Absence,
+    absence: &PlannedDowntime,
     manifest: &Manifest,
     status: &Status,
     bus: &Bus,
-) -> Result<Option<String>, AbsenceError> {
+) -> Result<Option<String>, DowntimeError> {
     let Some(asked) = &manifest.image else { return Ok(None) };
     let (decided, masters) = step(asked, status, absence, bus).await?;
     let last = async { absence.endpoint().await?.rolled().await };
@@ -81,9 +81,9 @@ fn written(paths: &Paths, manifest: &Manifest) -> Option<ImageStatus> {
 async fn step(
     asked: &Image,
     status: &Status,
-    absence: &Absence,
+    absence: &PlannedDowntime,
     bus: &Bus,
-) -> Result<(Next, Vec<Whereabouts>), AbsenceError> {
+) -> Result<(Next, Vec<Whereabouts>), DowntimeError> {
     let facts = facts(asked, status, absence).await?;
     let masters = whereabouts(&facts);
     let decided = match next(&facts) {
@@ -102,7 +102,7 @@ async fn step(
 }
 
 /// Checks the image's services and the version skew, and goes.
-async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Result<Next, AbsenceError> {
+async fn go(asked: &Image, status: &Status, absence: &PlannedDowntime, bus: &Bus) -> Result<Next, DowntimeError> {
     if let Some(obstacle) = lacking_services(&absence.host, &asked.version).await {
         return Ok(obstacle);
     }
@@ -122,23 +122,23 @@ async fn go(asked: &Image, status: &Status, absence: &Absence, bus: &Bus) -> Res
 /// Takes the lock, decides again, drains the Kubernetes node and reboots. The last holder has recorded a failed image
 /// before it released the lock, so `decide` reads that. After a failed drain, the node takes pods again and the roll pauses.
 pub(crate) async fn depart(
-    absence: &Absence<impl Host>,
+    absence: &PlannedDowntime<impl Host>,
     system: &impl System,
     version: &ImageVersion,
-    decide: impl AsyncFnOnce() -> Result<Next, AbsenceError>,
+    decide: impl AsyncFnOnce() -> Result<Next, DowntimeError>,
     leave_node: impl AsyncFnOnce() -> kubernetes::Result,
-) -> Result<Next, AbsenceError> {
+) -> Result<Next, DowntimeError> {
     let host = &absence.host;
-    if let Some(failure) = host.failure(Owner::Image)
+    if let Some(failure) = host.failure(Operation::Image)
         && let Some(end) = failure.paused_until(host.now())
     {
         return Ok(Next::Waits { why: failure.why, until: format!("the next attempt at {end:.0}") });
     }
-    let turn = absence.turn(Owner::Image, &format!("image {version}"));
-    let turn = match absence.take(Turn { image: Some(version.clone()), ..turn }).await?.map_err(Into::into) {
+    let turn = absence.turn(Operation::Image, &format!("image {version}"));
+    let turn = match absence.take(RebootLock { image: Some(version.clone()), ..turn }).await?.map_err(Into::into) {
         Ok(turn) => turn,
-        Err(AbsenceError::NotNow { why, until }) => return Ok(Next::Waits { why, until }),
-        Err(AbsenceError::Refused { why, instead }) => return Ok(Next::Stopped { why, instead }),
+        Err(DowntimeError::NotNow { why, until }) => return Ok(Next::Waits { why, until }),
+        Err(DowntimeError::Refused { why, instead }) => return Ok(Next::Stopped { why, instead }),
         Err(error) => return Err(error),
     };
     let go = async {
@@ -146,7 +146,7 @@ pub(crate) async fn depart(
         Ok(absence.reboot(&turn, system).await?)
     };
     let decided = match decide().await {
-        Ok(Next::Go) => match host.record(Owner::Image, go.await) {
+        Ok(Next::Go) => match host.record(Operation::Image, go.await) {
             Ok(()) => return Ok(Next::Go),
             Err(error) => {
                 let _or_by_the_next_run = host.resume_node(None);
@@ -188,7 +188,7 @@ async fn bring(bus: &Bus) -> Result<(), String> {
 }
 
 /// Reads the facts that decide.
-async fn facts(asked: &Image, status: &Status, absence: &Absence) -> Result<Facts, AbsenceError> {
+async fn facts(asked: &Image, status: &Status, absence: &PlannedDowntime) -> Result<Facts, DowntimeError> {
     let subject = &absence.desired;
     let (endpoint, outlook, _) = absence.look().await?;
     let memory = endpoint.failed_image().await?.memory;
@@ -222,11 +222,11 @@ fn unready(paths: &Paths, status: &Status) -> Option<String> {
 
 /// Has the cluster remember that `version` failed here, unless it does already.
 async fn note(
-    absence: &Absence<impl Host>,
+    absence: &PlannedDowntime<impl Host>,
     version: &ImageVersion,
     generation: Generation,
     why: String,
-) -> Result<(), AbsenceError> {
+) -> Result<(), DowntimeError> {
     let subject = &absence.desired;
     let endpoint = absence.endpoint().await?;
     let read = endpoint.failed_image().await?;
@@ -239,7 +239,7 @@ async fn note(
     if endpoint.note_failed_image(&failure, &read).await? {
         return Ok(());
     }
-    Err(AbsenceError::NotAsked { why: "another master recorded a failed image at the same time".into() })
+    Err(DowntimeError::NotAsked { why: "another master recorded a failed image at the same time".into() })
 }
 
 /// Returns what the cluster remembers once this host gives back the turn `held`; none unless it runs the image that it
@@ -248,10 +248,10 @@ async fn note(
 /// # Errors
 /// etcd does not answer.
 pub(super) async fn rolled(
-    absence: &Absence<impl Host>,
+    absence: &PlannedDowntime<impl Host>,
     endpoint: &Endpoint,
-    held: &Held,
-) -> Result<Option<Rolled>, AbsenceError> {
+    held: &LockState,
+) -> Result<Option<Rolled>, DowntimeError> {
     let (runs, _) = absence.host.image();
     let went = held.turn().filter(|turn| turn.boot != absence.boot && turn.image.is_some() && turn.image == runs);
     let Some(turn) = went else { return Ok(None) };
@@ -263,9 +263,9 @@ pub(super) async fn rolled(
 /// # Errors
 /// etcd does not answer; then the turn stays.
 pub(super) async fn keeps_the_turn(
-    absence: &Absence<impl Host>,
-    turn: Option<&Turn>,
-) -> Result<Option<String>, AbsenceError> {
+    absence: &PlannedDowntime<impl Host>,
+    turn: Option<&RebootLock>,
+) -> Result<Option<String>, DowntimeError> {
     let (runs, on_trial) = absence.host.image();
     match turn.map_or(Returned::NotAway, |turn| returned(turn, &absence.boot, runs.as_ref(), on_trial)) {
         Returned::NotAway | Returned::Runs => Ok(None),
@@ -277,7 +277,7 @@ pub(super) async fn keeps_the_turn(
 }
 
 /// Returns what a roll still awaits on the holder of `turn`. It changes nothing.
-pub(super) fn awaited(absence: &Absence<impl Host>, turn: &Turn) -> Option<String> {
+pub(super) fn awaited(absence: &PlannedDowntime<impl Host>, turn: &RebootLock) -> Option<String> {
     let (runs, on_trial) = absence.host.image();
     match returned(turn, &absence.boot, runs.as_ref(), on_trial) {
         Returned::OnTrial { until } => Some(until),

@@ -3,10 +3,10 @@
 use super::cycle::{ASK_AGAIN, Result};
 use super::host::Host;
 use super::system::System;
-use super::{Absence, Grant};
+use super::{Grant, PlannedDowntime};
 use quorate_model::quorum::membership::Safety;
 use quorate_model::reboot_lock::shutdown::{Leaving, Shutdown};
-use quorate_model::reboot_lock::{Owner, Turn};
+use quorate_model::reboot_lock::{Operation, RebootLock};
 use quorate_system::systemd::{Unit, UnitState};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -14,11 +14,11 @@ use tokio::time::{Instant, sleep, timeout};
 /// The time that etcd has to get another leader.
 const HANDED_ON_WITHIN: Duration = Duration::from_secs(5);
 
-impl<H: Host> Absence<H> {
+impl<H: Host> PlannedDowntime<H> {
     /// Reboots under `turn`. The VIP leaves first, because kubelet ends the API server once logind announces a reboot.
     ///
     /// After an error the master stays: the VRRP daemon starts again, and the lock is released.
-    pub async fn reboot(&self, turn: &Turn, system: &impl System) -> Result {
+    pub async fn reboot(&self, turn: &RebootLock, system: &impl System) -> Result {
         system.end_inhibitor().await;
         let ran = system.unit_state(Unit::Vrrpd).await == UnitState::Active;
         let asked = async {
@@ -31,7 +31,7 @@ impl<H: Host> Absence<H> {
                 system.start_vrrp().await;
             }
             // Any other owner's record of the node ends with that work.
-            if turn.owner() == Owner::Reboot {
+            if turn.owner() == Operation::Reboot {
                 let _or_once_it_is_ready = self.host.resume_node(None);
             }
             let _or_by_the_next_runs = self.call_off().await;

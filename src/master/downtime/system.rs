@@ -1,7 +1,7 @@
 //! systemd's part in a reboot.
 
 use super::inhibitor::let_pass;
-use super::{AbsenceError, api_server};
+use super::{DowntimeError, api_server};
 use quorate_model::reboot_lock::shutdown::{Shutdown, binds_root};
 use quorate_system::systemd::bus::Bus;
 use quorate_system::systemd::{SWITCHED_OFF_BY, Unit, UnitState};
@@ -18,7 +18,7 @@ pub trait System {
     async fn start_vrrp(&self);
     /// Ends quorate's inhibitor. If it stays, it refuses the reboot with its reason.
     async fn end_inhibitor(&self);
-    async fn begin_reboot(&self) -> Result<(), AbsenceError>;
+    async fn begin_reboot(&self) -> Result<(), DowntimeError>;
     /// Returns how the shutdown under way came about. An unknown counts as the ordinary case.
     async fn shutdown(&self) -> Shutdown;
     /// Ends the VRRP daemon, which hands the VIP over. Returns the outcome in words.
@@ -40,7 +40,7 @@ impl System for Bus {
         let _passes = let_pass(self).await;
     }
 
-    async fn begin_reboot(&self) -> Result<(), AbsenceError> {
+    async fn begin_reboot(&self) -> Result<(), DowntimeError> {
         Ok(self.reboot().await.map_err(Box::new)?)
     }
 

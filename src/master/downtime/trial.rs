@@ -2,9 +2,9 @@
 
 use super::cycle::drain;
 use super::host::Host;
-use super::{Absence, AbsenceError, Asked};
+use super::{DowntimeError, LockOutcome, PlannedDowntime};
 use crate::host::State;
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::owner::NETWORK;
 use std::io;
 use std::time::Duration;
@@ -33,19 +33,19 @@ pub(crate) trait Change {
 
 /// Tries `change` under the reboot lock, for about `limit` at most.
 pub(crate) async fn locked(
-    absence: &Absence<impl Host>,
+    absence: &PlannedDowntime<impl Host>,
     change: &mut impl Change,
     limit: Duration,
 ) -> io::Result<(State, String)> {
-    let (turn, runs) = match absence.ask(Owner::Network, NETWORK, Duration::ZERO, &mut |_| {}).await {
-        Ok(Asked::Taken(turn, runs)) => (turn, runs),
-        Ok(Asked::Ruled(ruling)) => return Ok((State::Pending, AbsenceError::from(ruling).to_string())),
+    let (turn, runs) = match absence.ask(Operation::Network, NETWORK, Duration::ZERO, &mut |_| {}).await {
+        Ok(LockOutcome::Taken(turn, runs)) => (turn, runs),
+        Ok(LockOutcome::Ruled(ruling)) => return Ok((State::Pending, DowntimeError::from(ruling).to_string())),
         Err(error) => return Ok((State::Pending, error.to_string())),
     };
     let outcome = run(absence.leave(&turn).await, change, limit).await;
     drop(runs);
     let until = Instant::now() + RELEASED_WITHIN;
-    while Instant::now() < until && absence.holds(Owner::Network).await.unwrap_or(true) {
+    while Instant::now() < until && absence.holds(Operation::Network).await.unwrap_or(true) {
         sleep(PAUSE).await;
     }
     outcome
@@ -57,13 +57,17 @@ pub(crate) async fn unlocked(
     change: &mut impl Change,
     limit: Duration,
 ) -> io::Result<(State, String)> {
-    run(drain(host, Owner::Network, NETWORK).await, change, limit).await
+    run(drain(host, Operation::Network, NETWORK).await, change, limit).await
 }
 
-async fn run(left: Result<(), AbsenceError>, change: &mut impl Change, limit: Duration) -> io::Result<(State, String)> {
+async fn run(
+    left: Result<(), DowntimeError>,
+    change: &mut impl Change,
+    limit: Duration,
+) -> io::Result<(State, String)> {
     let outcome = match left {
         Ok(()) => test(change, limit).await,
-        Err(waits @ AbsenceError::NotNow { .. }) => Ok((State::Pending, waits.to_string())),
+        Err(waits @ DowntimeError::NotNow { .. }) => Ok((State::Pending, waits.to_string())),
         Err(error) => Err(io::Error::other(error)),
     };
     change.restore().await.and(outcome)

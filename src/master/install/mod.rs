@@ -1,17 +1,13 @@
-//! The image build step: what quorate adds to an operating system tree, and how it gets there.
+//! `quorate install`: adds quorate to an operating system tree, for an image or a package.
 //!
-//! [`layout`] is the table of everything that is placed: programs, units, presets, trust. [`install`] puts that table
-//! into a tree, or compares the tree with it. [`needs`] judges what the units need besides. All work offline on a
-//! directory: it runs no program of the tree and asks no daemon, so the tree may be of another architecture and the
-//! step may run in any container build.
-//!
-//! Nothing here touches the host it runs on, `/` included, unless the user names `/` as the tree.
+//! [`layout`] lists every file, [`tree`] writes or compares them, and [`needs`] checks what the units require. They run
+//! no program of the tree, so it may be of another architecture. They touch `/` only if the user names it as the tree.
 
 pub mod elf;
-pub mod install;
 pub mod layout;
 pub mod needs;
 pub mod server;
+pub mod tree;
 
 use std::fmt;
 use std::path::PathBuf;

@@ -35,7 +35,7 @@ pub enum Program {
 
 /// The facts that were read of a tree.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stock {
+pub struct ImageInventory {
     /// The kind of the tree.
     pub kind: TreeKind,
     /// The architecture that an extension is for, as it says itself.
@@ -73,7 +73,7 @@ pub struct Needs {
 }
 
 /// Returns what the tree is built for, and the file that says so; nothing when nothing does.
-pub fn machine(stock: &Stock) -> Option<(PathBuf, String)> {
+pub fn machine(stock: &ImageInventory) -> Option<(PathBuf, String)> {
     let built = |path: &Path, program: &Program| match program {
         Program::Built(machine) => Some((path.to_owned(), machine.to_string())),
         _ => None,
@@ -90,7 +90,7 @@ pub const MANAGER: &str = "usr/lib/systemd/systemd";
 pub const ETCD: &str = "usr/bin/etcd";
 
 /// Returns whether the tree has what the units need, of programs built for `own`.
-pub fn judge(stock: &Stock, own: Machine) -> Needs {
+pub fn judge(stock: &ImageInventory, own: Machine) -> Needs {
     let mut needs = Needs::default();
     // The image that is extended brings it.
     if let Some(path) = stock.no_loader.clone().filter(|_| stock.kind == TreeKind::System) {

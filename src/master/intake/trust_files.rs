@@ -111,7 +111,7 @@ pub fn roots(paths: &Paths) -> Result<Roots, ImageError> {
 
 /// A manifest that a master accepted, as it was signed: what it tells the others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Paper {
+pub struct SignedManifest {
     /// The document.
     pub content: String,
     /// Its signatures.
@@ -122,12 +122,12 @@ pub struct Paper {
 ///
 /// # Errors
 /// When one is there and cannot be read.
-pub fn accepted_trust(paths: &Paths) -> Result<Vec<Paper>, ImageError> {
+pub fn accepted_trust(paths: &Paths) -> Result<Vec<SignedManifest>, ImageError> {
     let mut papers = Vec::new();
     for version in image_root(paths)?.version + 1.. {
         let file = trust_file(paths, version);
         let Some(content) = text(&file)? else { break };
-        papers.push(Paper { content, signature: text(&beside(&file))?.unwrap_or_default() });
+        papers.push(SignedManifest { content, signature: text(&beside(&file))?.unwrap_or_default() });
     }
     Ok(papers)
 }

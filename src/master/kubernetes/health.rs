@@ -9,7 +9,7 @@ use quorate_model::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
 use quorate_model::kubernetes::version::Version;
 use quorate_model::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, marks, plan, workloads};
 use quorate_model::manifest::{Manifest, Master};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -46,9 +46,9 @@ pub fn observe(paths: &Paths, place: Option<(&Manifest, &Master)>) -> Option<Con
     }
     seen.unfinished.extend(paths.kubernetes_stale().exists().then(|| quorate_model::kubernetes::RESTART.to_owned()));
     let recent = |owner| work::failure(paths, owner).filter(|failure| failure.is_recent(quorate_base::clock::now()));
-    (seen.failed_renewal, seen.failed_drain) = (recent(Owner::KubernetesRenewal), recent(Owner::Image));
+    (seen.failed_renewal, seen.failed_drain) = (recent(Operation::KubernetesRenewal), recent(Operation::Image));
     let is_unfinished = seen.unfinished.contains(&Work::Configure.to_string());
-    seen.failed_undo = recent(Owner::KubernetesConfiguration).filter(|_| is_unfinished);
+    seen.failed_undo = recent(Operation::KubernetesConfiguration).filter(|_| is_unfinished);
     seen.pending_service = files::read(&paths.kubernetes_service()).unwrap_or_else(|error| Some(error.to_string()));
     // Without `spec.api` the manifest says nothing of Kubernetes, and a migration has its own checks.
     if let Some((manifest, me)) = place.filter(|(manifest, _)| manifest.api.is_some() && manifest.migration.is_none()) {

@@ -5,7 +5,7 @@ use super::{certificates, files, pods};
 use quorate_base::durable::failed;
 use quorate_base::paths::Paths;
 use quorate_model::kubernetes::{Result, Work};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::backoff::Failure;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -45,16 +45,16 @@ pub(super) fn interrupted(paths: &Paths) -> Result<Vec<Work>> {
 }
 
 /// Returns the record of a failure. It is in /run, because a full disk is a likely cause.
-fn failure_record(paths: &Paths, owner: Owner) -> PathBuf {
+fn failure_record(paths: &Paths, owner: Operation) -> PathBuf {
     paths.run().join(format!("failed-{owner:?}.json").to_lowercase())
 }
 
 /// Returns the last failure of `owner`'s work. A damaged record only ends the pause early.
-pub(crate) fn failure(paths: &Paths, owner: Owner) -> Option<Failure> {
+pub(crate) fn failure(paths: &Paths, owner: Operation) -> Option<Failure> {
     files::load(&failure_record(paths, owner)).unwrap_or_default()
 }
 
-pub(crate) fn set_failure(paths: &Paths, owner: Owner, failure: Option<&Failure>) -> Result {
+pub(crate) fn set_failure(paths: &Paths, owner: Operation, failure: Option<&Failure>) -> Result {
     let record = failure_record(paths, owner);
     failure.map_or_else(|| files::remove(&record), |failure| files::save(&record, failure))
 }

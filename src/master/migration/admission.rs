@@ -5,7 +5,7 @@ use crate::downtime::facts::renamed;
 use quorate_base::ident::NodeName;
 use quorate_etcd::cluster::list::Listed;
 use quorate_etcd::cluster::seats::unhealthy;
-use quorate_etcd::cluster::{Condition, View};
+use quorate_etcd::cluster::{Condition, MemberList};
 use quorate_etcd::service::version::series;
 use quorate_etcd::{Desired, Role, peer_url};
 use quorate_model::protocol::Consent;
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 ///
 /// # Errors
 /// The members are not exactly the manifest's masters.
-pub fn matched(desired: &Desired, lost: &BTreeSet<NodeName>, view: View) -> Result<View> {
+pub fn matched(desired: &Desired, lost: &BTreeSet<NodeName>, view: MemberList) -> Result<MemberList> {
     let refused = |why: String| Error::Refused(format!("{why}; 'quorate import' on a master prints the right values"));
     if !desired.may_be(view.cluster) {
         return Err(refused(format!(
@@ -70,7 +70,7 @@ pub fn without(peers: &[&NodeName], consent: &Consent, stops_member: bool) -> Re
     )
 }
 
-fn remaining<'a>(view: &'a View, lost: &BTreeSet<NodeName>) -> impl Iterator<Item = &'a Listed> {
+fn remaining<'a>(view: &'a MemberList, lost: &BTreeSet<NodeName>) -> impl Iterator<Item = &'a Listed> {
     view.members.iter().filter(|listed| !lost.iter().any(|name| name.as_str() == listed.name))
 }
 
@@ -79,7 +79,7 @@ fn remaining<'a>(view: &'a View, lost: &BTreeSet<NodeName>) -> impl Iterator<Ite
 /// # Errors
 /// Names the first that is not.
 pub fn healthy(
-    view: &View,
+    view: &MemberList,
     lost: &BTreeSet<NodeName>,
     conditions: &BTreeMap<u64, Condition>,
 ) -> std::result::Result<(), String> {

@@ -7,7 +7,7 @@ use crate::process::{self, Process};
 use quorate_base::durable::failed;
 use quorate_etcd::PEER_PORT;
 use quorate_etcd::client::migration::Mixed;
-use quorate_etcd::service::material::Material;
+use quorate_etcd::service::material::TlsCredentials;
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::MetadataExt;
@@ -100,5 +100,8 @@ pub fn client(old: &OldEtcd, also: &[u8]) -> Result<Mixed> {
         authorities.push(b'\n');
         authorities.extend(read(file)?);
     }
-    Ok(Mixed { material: Material::new(read(&old.key)?, read(&old.certificate)?, authorities), old_port: old.port })
+    Ok(Mixed {
+        material: TlsCredentials::new(read(&old.key)?, read(&old.certificate)?, authorities),
+        old_port: old.port,
+    })
 }

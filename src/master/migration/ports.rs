@@ -5,7 +5,7 @@ use crate::process;
 use quorate_base::durable;
 use quorate_base::durable::DurableError;
 use quorate_base::paths::Paths;
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_etcd::{CLIENT_PORT, PEER_PORT};
 use quorate_system::systemd::UnitState;
 use std::fs;
@@ -37,7 +37,7 @@ pub fn remember(paths: &Paths, address: IpAddr) -> Result<(), DurableError> {
 }
 
 fn has_never_run(paths: &Paths) -> bool {
-    matches!(store::read(paths), Held::Nothing | Held::Marker(Marker::Prepared { .. }))
+    matches!(store::read(paths), MarkerState::Nothing | MarkerState::Marker(Marker::Prepared { .. }))
 }
 
 fn listening(address: IpAddr) -> Option<Stranger> {

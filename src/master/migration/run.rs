@@ -4,7 +4,7 @@ use super::plan::{self, Direction};
 use super::stages::Stages;
 use super::steps::{Master, OLD_ETCD};
 use super::{Error, Result, admission, old_etcd, store};
-use crate::downtime::{Absence, host};
+use crate::downtime::{PlannedDowntime, host};
 use quorate_base::paths::Paths;
 use quorate_etcd as etcd;
 use quorate_etcd::client::Endpoint;
@@ -36,7 +36,7 @@ impl<'a> Run<'a> {
         };
         let (as_old, as_new) = (old_etcd::client(&old, material.ca())?, Mixed { material, old_port: old.port });
         let (network, boot) = (Box::new(as_old.clone()), host::boot(paths)?);
-        let absence = Absence {
+        let absence = PlannedDowntime {
             host: paths.clone(),
             desired: desired.clone(),
             network,

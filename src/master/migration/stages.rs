@@ -4,11 +4,11 @@ use super::plan::{self, Direction, Step};
 use super::{Error, Result};
 use crate::downtime::cycle::drain;
 use crate::downtime::host::Host;
-use crate::downtime::{Absence, AbsenceError, Asked};
+use crate::downtime::{DowntimeError, LockOutcome, PlannedDowntime};
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::migration::Migration;
 use quorate_model::protocol::{Progress, Stage};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::owner::MIGRATION;
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ pub trait Software {
 /// A migration on one master, in one direction.
 #[derive(Debug)]
 pub struct Stages<'a, H, S> {
-    pub absence: Absence<H>,
+    pub absence: PlannedDowntime<H>,
     pub software: S,
     pub from: &'a Migration,
     pub direction: Direction,
@@ -62,13 +62,13 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
 
     async fn step(&self, step: Step<'_>, runs: &mut Option<H::Lock>) -> Result {
         if runs.is_none() {
-            *runs = Some(self.absence.host.lock_runs(PATIENCE).await.map_err(AbsenceError::from)?);
+            *runs = Some(self.absence.host.lock_runs(PATIENCE).await.map_err(DowntimeError::from)?);
         }
         if matches!(step, Step::Drain | Step::StopOldEtcd(_) | Step::Disown) && self.software.member_may_run() {
-            self.absence.confirm(Owner::Migration).await?;
+            self.absence.confirm(Operation::Migration).await?;
         }
         match step {
-            Step::Drain => Ok(drain(&self.absence.host, Owner::Migration, MIGRATION).await?),
+            Step::Drain => Ok(drain(&self.absence.host, Operation::Migration, MIGRATION).await?),
             _ => self.software.execute(step, runs).await,
         }
     }
@@ -84,7 +84,11 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
     async fn resume(&self, stage: Stage) -> Result<Option<H::Lock>> {
         let locked = async {
             self.release_lost().await?;
-            if self.absence.holds(Owner::Migration).await? { Ok(None) } else { self.lock(stage, false).await.map(Some) }
+            if self.absence.holds(Operation::Migration).await? {
+                Ok(None)
+            } else {
+                self.lock(stage, false).await.map(Some)
+            }
         };
         match locked.await {
             // The stage starts the member again. The quorum, or the lock's new holder, may be waiting for that.
@@ -95,9 +99,9 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
 
     /// Takes the reboot lock, under which no other master's progress changes, and records that `stage` has begun.
     async fn lock(&self, stage: Stage, holds_vip: bool) -> Result<H::Lock> {
-        let runs = match self.absence.ask(Owner::Migration, MIGRATION, Duration::ZERO, &mut |_| {}).await? {
-            Asked::Taken(_, runs) => runs,
-            Asked::Ruled(ruling) => return Err(AbsenceError::from(ruling).into()),
+        let runs = match self.absence.ask(Operation::Migration, MIGRATION, Duration::ZERO, &mut |_| {}).await? {
+            LockOutcome::Taken(_, runs) => runs,
+            LockOutcome::Ruled(ruling) => return Err(DowntimeError::from(ruling).into()),
         };
         if let Err(waits) = self.is_next(stage, holds_vip).await {
             self.absence.call_off().await?;
@@ -135,7 +139,7 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
     async fn release(&self) -> Result {
         self.release_lost().await?;
         self.publish(self.software.progress()?).await?;
-        Ok(self.absence.finish(Owner::Migration).await?)
+        Ok(self.absence.finish(Operation::Migration).await?)
     }
 
     async fn publish(&self, progress: Progress) -> Result {
@@ -144,8 +148,8 @@ impl<H: Host, S: Software> Stages<'_, H, S> {
     }
 }
 
-impl From<AbsenceError> for Error {
-    fn from(error: AbsenceError) -> Self {
+impl From<DowntimeError> for Error {
+    fn from(error: DowntimeError) -> Self {
         if error.is_transient() {
             Self::Waiting(error.to_string())
         } else {

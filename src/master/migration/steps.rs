@@ -13,7 +13,7 @@ use quorate_base::paths::Paths;
 use quorate_etcd as etcd;
 use quorate_etcd::client::migration::Mixed;
 use quorate_etcd::client::{ClientError, Endpoint, poll};
-use quorate_etcd::cluster::View;
+use quorate_etcd::cluster::MemberList;
 use quorate_etcd::local::{highwater, location, storage};
 use quorate_etcd::marker;
 use quorate_etcd::marker::Marker;
@@ -190,7 +190,7 @@ impl Master<'_> {
     }
 
     /// Reads the member list at this host's member, which succeeds only once that has caught up.
-    pub async fn view(&self) -> Result<View> {
+    pub async fn view(&self) -> Result<MemberList> {
         admission::matched(self.desired, &self.consent.without, self.member().await?.view().await?)
     }
 
@@ -245,7 +245,7 @@ impl Master<'_> {
 
     async fn adopt(&self, run_lock: impl Sized) -> Result {
         let paths = self.paths;
-        if marker::store::read(paths) == marker::Held::Nothing {
+        if marker::store::read(paths) == marker::MarkerState::Nothing {
             stop(Unit::Etcd)?;
             data::take(paths, &self.old)?;
             let log = highwater::mark::look(paths).log.filter(|log| self.desired.may_be(log.cluster));

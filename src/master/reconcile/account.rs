@@ -24,7 +24,7 @@ const MODE: u32 = 0o644;
 
 /// The destination of the account, and its words on the intake.
 #[derive(Debug)]
-pub struct Account<'a> {
+pub struct StatusWriter<'a> {
     /// The table of paths.
     pub paths: &'a Paths,
     /// Drops that were refused in this run.
@@ -50,7 +50,7 @@ pub struct News {
     pub failed: Vec<FailedStep>,
 }
 
-impl Account<'_> {
+impl StatusWriter<'_> {
     /// Writes both files.
     ///
     /// # Errors
@@ -92,7 +92,7 @@ impl Account<'_> {
     /// Writes both files while another manifest is on trial: `desired` is what is in force.
     ///
     /// # Errors
-    /// As [`Account::write`].
+    /// As [`StatusWriter::write`].
     pub fn trying(&self, desired: &Desired, observed: &Observed, activity: Activity) -> Result<Status, DurableError> {
         let news = News { activity: Some(activity), ..News::default() };
         self.write(Phase::Converging, Some(cluster(desired, observed)), news)
@@ -102,7 +102,7 @@ impl Account<'_> {
 /// Follows one convergence and accounts for each of its rounds.
 #[derive(Debug)]
 pub struct Follower<'a> {
-    account: &'a Account<'a>,
+    account: &'a StatusWriter<'a>,
     desired: &'a Desired,
     deadline: Timestamp,
     observed: Option<Observed>,
@@ -113,7 +113,7 @@ pub struct Follower<'a> {
 
 impl<'a> Follower<'a> {
     /// Returns a follower of a run that gives up at `deadline`.
-    pub fn new(account: &'a Account<'a>, desired: &'a Desired, deadline: Timestamp) -> Self {
+    pub fn new(account: &'a StatusWriter<'a>, desired: &'a Desired, deadline: Timestamp) -> Self {
         Self { account, desired, deadline, observed: None, news: News::default(), trouble: None }
     }
 

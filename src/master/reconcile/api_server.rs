@@ -84,7 +84,7 @@ mod tests {
     use crate::reconcile::host::Host as _;
     use crate::reconcile::sim;
     use quorate_etcd::cluster::claim::{Claim, Work};
-    use quorate_model::reboot_lock::{Maintenance, Owner};
+    use quorate_model::reboot_lock::{Maintenance, Operation};
 
     #[tokio::test]
     async fn the_server_stops_between_two_judgements_of_the_claim_and_starts_before_its_release() {
@@ -102,8 +102,8 @@ mod tests {
             (listed, &runs, None, vec![take], vec![take]),
             (stopped, &runs, None, vec![take, defragment], vec![take, defragment]),
             (stopped, &runs, None, vec![give], vec![restore, give]),
-            (stopped, &runs, Some(Owner::KubernetesRenewal), vec![], vec![restore]),
-            (stopped, &runs, Some(Owner::Maintenance), vec![], vec![]),
+            (stopped, &runs, Some(Operation::KubernetesRenewal), vec![], vec![restore]),
+            (stopped, &runs, Some(Operation::Maintenance), vec![], vec![]),
             (stopped, &UnitState::Changing, None, vec![], vec![]),
         ] {
             let maintenance = owner.map(|owner| Maintenance { since: None, owner: Some(owner), reason: String::new() });

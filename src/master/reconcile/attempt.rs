@@ -1,12 +1,12 @@
 //! Carries a trial out: takes the candidate in without accepting it, makes sure that a run takes it back should
 //! this process die, applies its share, and looks until [`super::trial`] has decided.
 
-use super::account::Account;
+use super::account::StatusWriter;
 use super::apply::{self, Event};
 use super::host::Host;
-use super::machine::Machine;
+use super::machine::LinuxHost;
 use super::observe::{asked_of, facts};
-use super::run::{RunError, Told};
+use super::run::{RunError, RunEvent};
 use super::trial::{self, Answer, Asked, Decision, Look, Trial};
 use super::{Desired, Observed, plan};
 use crate::intake;
@@ -92,7 +92,7 @@ pub enum News<'a> {
 pub(super) async fn attempt(
     asked_for: &mut Try,
     paths: &Paths,
-    tell: &mut dyn FnMut(Told<'_>),
+    tell: &mut dyn FnMut(RunEvent<'_>),
 ) -> Result<Ended, RunError> {
     let clock = || intake::trust_files::clock(paths);
     let not_begun = |why: String| Ok(Ended::NotBegun { why });
@@ -118,7 +118,7 @@ pub(super) async fn attempt(
         (Ok(before), Ok(desired)) => (before, desired),
         (Err(why), _) | (_, Err(why)) => return not_begun(why),
     };
-    let mut machine = Machine::new(paths.clone()).await;
+    let mut machine = LinuxHost::new(paths.clone()).await;
     let seen = machine.observe(&desired).await;
     let (first, left_out) = trial::share(plan::plan(&desired, &seen));
     if let Some(refused) = first.blocked.iter().find(|blocked| blocked.hold == Hold::Refused) {
@@ -127,7 +127,7 @@ pub(super) async fn attempt(
     if let Err(why) = machine.queue_a_run().await {
         return not_begun(format!("the trial could not be reverted if this process died: {why}"));
     }
-    tell(Told::Trial(News::Begun {
+    tell(RunEvent::Trial(News::Begun {
         generation: to,
         in_force: before.manifest().generation,
         limit: asked_for.limit,
@@ -135,7 +135,7 @@ pub(super) async fn attempt(
         left_out: &left_out,
     }));
     let origin = Some(in_force.origin);
-    let account = Account { paths, refused_drops: Vec::new(), awaited: Vec::new(), origin, failed: Vec::new() };
+    let account = StatusWriter { paths, refused_drops: Vec::new(), awaited: Vec::new(), origin, failed: Vec::new() };
     // The others do not go away while this master tries something.
     let shown = Activity { step: String::new(), progress: String::new(), since: now(), deadline: None };
     if let Ok(status) = account.trying(&before, &seen, shown) {
@@ -145,9 +145,9 @@ pub(super) async fn attempt(
     let deadline = since.checked_add(asked_for.limit).ok();
     let mut trouble: Option<DurableError> = None;
     let ended = hold(&mut machine, &desired, asked_for, &mut |event| match event {
-        Held::Event(event) => tell(Told::Event(event)),
+        Held::Event(event) => tell(RunEvent::Event(event)),
         Held::Awaits(what, left, observed) => {
-            tell(Told::Trial(News::Awaits(what, left)));
+            tell(RunEvent::Trial(News::Awaits(what, left)));
             let activity = Activity { step: step.clone(), progress: what.to_owned(), since, deadline };
             // The trial goes on without its account: an unwritable /run is no reason to leave a VIP where it is.
             trouble = account.trying(&before, observed, activity).err();
@@ -155,11 +155,11 @@ pub(super) async fn attempt(
     })
     .await;
     if let Some(trouble) = trouble {
-        tell(Told::Ignored(&format!("{}, ignoring", chain(&trouble))));
+        tell(RunEvent::Ignored(&format!("{}, ignoring", chain(&trouble))));
     }
     if matches!(ended, Ended::Kept) {
         let accepted = intake_from(Where::Named(&file), paths, clock(), Mode::Store)?;
-        tell(Told::Intake(&accepted));
+        tell(RunEvent::Intake(&accepted));
         if accepted.in_force.is_none_or(|in_force| in_force.manifest.get().digest != digest) {
             return Ok(Ended::TakenBack { why: format!("'{}' changed during the trial", file.display()) });
         }

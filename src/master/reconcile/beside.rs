@@ -6,7 +6,7 @@ use quorate_base::code::Code;
 use quorate_base::plan::{Blocked, Plan};
 use quorate_etcd as etcd;
 use quorate_etcd::DataDirectory;
-use quorate_etcd::marker::Held;
+use quorate_etcd::marker::MarkerState;
 use quorate_model::manifest::migration::UNFINISHED;
 use quorate_model::protocol::{Progress, Stage};
 
@@ -17,7 +17,7 @@ pub(super) fn is_migrating(desired: &Desired, observed: &Observed) -> bool {
 
 /// Takes out of `plan` what would disturb that software, and says why.
 pub(super) fn restrict(mut plan: Plan<Action>, desired: &Desired, observed: &Observed) -> Plan<Action> {
-    let (is_asked, is_new) = (desired.manifest().migration.is_some(), observed.etcd.held == Held::Nothing);
+    let (is_asked, is_new) = (desired.manifest().migration.is_some(), observed.etcd.held == MarkerState::Nothing);
     // The VIP is migrated before etcd, so a master with a member of quorate's owns it.
     let progress = observed.migration.clone().unwrap_or(Progress { owns_vip: !is_new, ..Progress::default() });
     let is_done = progress.done == Some(Stage::LAST);

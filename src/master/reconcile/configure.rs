@@ -8,7 +8,7 @@ use crate::intake::{in_force, in_force_or_first};
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_etcd::marker;
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_model::manifest::host::Network;
 use quorate_model::manifest::{Manifest, Master, identity};
 use quorate_system::systemd::bus::Bus;
@@ -129,8 +129,10 @@ impl Job<'_> {
         if before.values().any(|path| *path == Path::Whole) {
             *self.connected = Instant::now();
         }
-        let may_vote =
-            !matches!(marker::store::read(self.paths), Held::Nothing | Held::Marker(Marker::Prepared { .. }));
+        let may_vote = !matches!(
+            marker::store::read(self.paths),
+            MarkerState::Nothing | MarkerState::Marker(Marker::Prepared { .. })
+        );
         let has_address = system::links().await?.iter().any(|link| link.holds(me.address));
         let method = change::method(may_vote, has_address, &before, self.connected.elapsed());
         let is_cut_off = method == Method::Unlocked && before.values().max().is_some_and(|best| *best < Path::HostOnly);

@@ -34,7 +34,7 @@ pub struct Decided {
 
 /// Another decision than the one that was written down.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Otherwise {
+pub struct ReplayMismatch {
     /// The time of the one that was written down.
     pub at: Timestamp,
     /// The decision at that time.
@@ -89,7 +89,7 @@ impl Decided {
     ///
     /// # Errors
     /// It comes out otherwise.
-    pub fn again(&self) -> Result<(), Box<Otherwise>> {
+    pub fn again(&self) -> Result<(), Box<ReplayMismatch>> {
         let now = noted(plan::member(&self.desired, &self.seen, self.role));
         // Texts change between versions, and a recording from an earlier release has no codes.
         let same =
@@ -110,7 +110,7 @@ impl Decided {
         {
             return Ok(());
         }
-        Err(Box::new(Otherwise { at: self.at, then: self.plan.clone(), now }))
+        Err(Box::new(ReplayMismatch { at: self.at, then: self.plan.clone(), now }))
     }
 }
 
@@ -119,7 +119,7 @@ fn noted(plan: Plan<etcd::Action>) -> Plan<Json> {
     plan.map(|action| serde_json::to_value(&action).unwrap_or_else(|_| action.to_string().into()))
 }
 
-impl fmt::Display for Otherwise {
+impl fmt::Display for ReplayMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { at, then, now } = self;
         write!(f, "{at:.0}: the host {}; this version {}", words(then), words(now))

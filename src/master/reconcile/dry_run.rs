@@ -7,8 +7,8 @@ use crate::intake::source::Where;
 use crate::intake::{Change, Mode, Refused, intake_from};
 use crate::migration::plan::{Direction, outline};
 use crate::reconcile::exit::exit_of_refused;
-use crate::reconcile::machine::Machine;
-use crate::reconcile::story::{Refusal, Source, Standing, Story};
+use crate::reconcile::machine::LinuxHost;
+use crate::reconcile::story::{PlanReport, Refusal, Source, Standing};
 use crate::reconcile::{observe, plan, run, story, trial};
 use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
@@ -24,7 +24,7 @@ pub async fn as_json(paths: &Paths) -> Result<serde_json::Value> {
     Ok(story::in_json(&story, &exit_of(&story).to_string()))
 }
 
-pub async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
+pub async fn story(paths: &Paths, place: Where<'_>) -> Result<PlanReport> {
     let intake = intake_from(place, paths, intake::trust_files::clock(paths), Mode::DryRun)?;
     let nothing_in_force = intake.in_force.is_none().then(|| run::no_manifest(paths, &intake.refused));
     let refused = intake.refused.into_iter().map(|Refused { origin, class, why }| Refusal {
@@ -35,7 +35,7 @@ pub async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
     let refused: Vec<Refusal> = refused.collect();
     let Some(in_force) = intake.in_force else {
         let plan = Plan { steps: Vec::new(), blocked: nothing_in_force.into_iter().collect() };
-        return Ok(Story {
+        return Ok(PlanReport {
             host: None,
             manifest: None,
             standing: Standing::InForce,
@@ -56,7 +56,7 @@ pub async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
                 Change::Accepted { from, .. } => Standing::Acceptable { from },
                 Change::Nothing => Standing::InForce,
             };
-            return Ok(Story {
+            return Ok(PlanReport {
                 host: None,
                 manifest: Some(source),
                 standing,
@@ -68,7 +68,7 @@ pub async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
             });
         }
     };
-    let observed = Machine::new(paths.clone()).await.observe(&desired).await;
+    let observed = LinuxHost::new(paths.clone()).await.observe(&desired).await;
     let turn = observed.etcd.view.as_ref().and_then(|view| view.turn.turn().cloned());
     let image = roll::kept(paths, desired.manifest());
     let migration = desired.manifest().migration.as_ref().zip(observed.migration.as_ref().ok());
@@ -83,7 +83,7 @@ pub async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
         (Change::Accepted { from, .. }, _) => Standing::Acceptable { from },
         (Change::Nothing, _) => Standing::InForce,
     };
-    Ok(Story {
+    Ok(PlanReport {
         host: Some(desired.me().name.clone()),
         manifest: Some(source),
         standing,
@@ -97,7 +97,7 @@ pub async fn story(paths: &Paths, place: Where<'_>) -> Result<Story> {
 
 /// Returns the exit code of the plan: a refusal counts more than steps that can be taken, and those count more than a
 /// wait.
-pub fn exit_of(story: &Story) -> Exit {
+pub fn exit_of(story: &PlanReport) -> Exit {
     let held = |hold| story.plan.blocked.iter().any(|blocked| blocked.hold == hold);
     if let Some(exit) = exit_of_refused(story.refused.iter().map(|refused| refused.class)) {
         exit

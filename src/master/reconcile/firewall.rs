@@ -9,7 +9,7 @@ use super::{Desired, Observed};
 use quorate_base::code::Code;
 use quorate_base::ident::Digest;
 use quorate_base::plan::Blocked;
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_etcd::{AGENT_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT};
 use quorate_model::manifest;
 use quorate_model::manifest::EtcdPhase;
@@ -61,7 +61,8 @@ fn members(desired: &Desired, observed: &Observed) -> Members {
     }
     let before_the_first_list = matches!(
         observed.etcd.held,
-        Held::Nothing | Held::Marker(Marker::Prepared { .. } | Marker::Committed { .. } | Marker::Executed { .. })
+        MarkerState::Nothing
+            | MarkerState::Marker(Marker::Prepared { .. } | Marker::Committed { .. } | Marker::Executed { .. })
     );
     if before_the_first_list && desired.manifest().etcd == EtcdPhase::Genesis {
         Members::NotYet

@@ -11,7 +11,7 @@ use quorate_model::pki::history::History;
 use quorate_model::pki::ledger::Issued;
 use quorate_model::pki::retired::{Facts, Usage};
 use quorate_model::pki::set::CertificateSet;
-use quorate_model::pki::undone::Undone;
+use quorate_model::pki::undone::PendingWork;
 use quorate_model::pki::{CA, CERTIFICATE, CLIENT_CERTIFICATE};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -51,7 +51,7 @@ pub(super) fn advice(paths: &Paths, manifest: &Manifest, me: &NodeName, now: Tim
     let usage = manifest.voters.iter().filter_map(|it| Some((it.name.clone(), last_usage(&history, &it.name)?)));
     let ca = manifest.ca.or_else(|| installed(paths, me).first()?.ca);
     let facts = Facts { history: &history, manifest, ca, usage: usage.collect(), now };
-    Undone::all(&facts).iter().map(|undone| note(undone.what(), undone.remedy())).collect()
+    PendingWork::all(&facts).iter().map(|undone| note(undone.what(), undone.remedy())).collect()
 }
 
 /// Returns the newest certificates that `master` was seen with.

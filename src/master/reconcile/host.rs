@@ -73,7 +73,7 @@ impl StepError {
     }
 }
 
-/// A host that can be looked at and acted upon. The real one is [`super::machine::Machine`]; tests have a simulated
+/// A host that can be looked at and acted upon. The real one is [`super::machine::LinuxHost`]; tests have a simulated
 /// one.
 #[expect(async_fn_in_trait, reason = "used by generic functions of this crate only, on one thread")]
 pub trait Host {

@@ -7,7 +7,7 @@ use super::storage::Looks;
 use super::{Action, Desired, Observed, cautions, observe, peer_sync};
 use crate::downtime::host::maintenance;
 use crate::downtime::inhibitor::{self, HoldBackError};
-use crate::downtime::{self, Absence, AbsenceError, TurnAtEnd, roll};
+use crate::downtime::{self, DowntimeError, PlannedDowntime, TurnAtEnd, roll};
 use crate::status::Status;
 use crate::status::notice::Notice;
 use crate::update::here;
@@ -19,10 +19,10 @@ use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::plan::Hold;
 use quorate_etcd as etcd;
-use quorate_etcd::cluster::Outlook;
+use quorate_etcd::cluster::ClusterHealth;
 use quorate_etcd::driver::{Account, Driver};
 use quorate_etcd::survey::meeting;
-use quorate_etcd::task::patience::Patience;
+use quorate_etcd::task::patience::Deadline;
 use quorate_etcd::{EtcdError, upkeep};
 use quorate_model::pki;
 use quorate_system::systemd::bus::{Bus, BusError};
@@ -52,7 +52,7 @@ const VRRPD_GROUP: &str = "quorate-vrrpd";
 
 /// This host.
 #[derive(Debug)]
-pub struct Machine {
+pub struct LinuxHost {
     paths: Paths,
     bus: Result<Bus, BusError>,
     etcd: Driver,
@@ -65,10 +65,10 @@ pub struct Machine {
     /// The time when this run began to stop the member.
     member_stopped: Option<Instant>,
     /// The cluster at the last look, and when that began. Dropped before this run changes anything.
-    outlook: Option<(Instant, Outlook)>,
+    outlook: Option<(Instant, ClusterHealth)>,
 }
 
-impl Machine {
+impl LinuxHost {
     /// Connects to systemd; without it, unit states are unknown and everything else can still be seen.
     pub async fn new(paths: Paths) -> Self {
         Self {
@@ -112,26 +112,26 @@ impl Machine {
     ///
     /// # Errors
     /// etcd does not answer; nothing depends on it.
-    pub async fn end_turn(&mut self, desired: &Desired, status: &Status) -> Result<Option<TurnAtEnd>, AbsenceError> {
+    pub async fn end_turn(&mut self, desired: &Desired, status: &Status) -> Result<Option<TurnAtEnd>, DowntimeError> {
         let claimed = self.outlook.as_ref().map(|(_, outlook)| &outlook.view.claimed);
         if !downtime::is_under_way(&desired.me().name, status, claimed, &self.paths) {
             return Ok(None);
         }
         self.outlook = None;
-        Absence::of(desired.etcd(), &self.paths)?.after_run(status, self.is_stopping().await).await
+        PlannedDowntime::of(desired.etcd(), &self.paths)?.after_run(status, self.is_stopping().await).await
     }
 
     /// Goes on with the roll of an image, as far as this host is concerned. What came of it, when that is new.
     ///
     /// # Errors
     /// etcd does not answer; nothing depends on it.
-    pub async fn roll(&mut self, desired: &Desired, status: &Status) -> Result<Option<String>, AbsenceError> {
+    pub async fn roll(&mut self, desired: &Desired, status: &Status) -> Result<Option<String>, DowntimeError> {
         let runs_here = self.paths.os_release() == Path::new("/etc/os-release");
         let is_asked = desired.manifest().image.is_some() && !desired.is_leaving();
         match &self.bus {
             Ok(bus) if runs_here && is_asked && !bus.is_stopping().await.unwrap_or(true) => {
                 self.outlook = None;
-                roll::go_on(&Absence::of(desired.etcd(), &self.paths)?, desired.manifest(), status, bus).await
+                roll::go_on(&PlannedDowntime::of(desired.etcd(), &self.paths)?, desired.manifest(), status, bus).await
             }
             Ok(_) | Err(_) => Ok(None),
         }
@@ -141,7 +141,7 @@ impl Machine {
     ///
     /// # Errors
     /// Why it stays as it is; nothing depends on it.
-    pub async fn hold_back(&self, desired: Option<&Desired>) -> Result<(), HoldBackError> {
+    pub async fn inhibit_shutdown(&self, desired: Option<&Desired>) -> Result<(), HoldBackError> {
         match &self.bus {
             Ok(bus) if !bus.is_stopping().await.unwrap_or(true) => {
                 let recent = self.outlook.as_ref().filter(|(at, _)| at.elapsed() < RECENT).map(|(_, outlook)| outlook);
@@ -226,7 +226,7 @@ impl Machine {
         let progress = RefCell::new(progress);
         let progress = |text: &str| (progress.borrow_mut())(text);
         let subject = desired.etcd();
-        let step = self.etcd.execute(action, &subject, Patience { until, progress: &progress });
+        let step = self.etcd.execute(action, &subject, Deadline { until, progress: &progress });
         let drops = &self.drops;
         let dropped = async {
             while !drops.changed() {
@@ -242,7 +242,7 @@ impl Machine {
     }
 }
 
-impl Host for Machine {
+impl Host for LinuxHost {
     async fn observe(&mut self, desired: &Desired) -> Observed {
         let (network, vrrpd, member, api_shown) = tokio::join!(
             link::kernel::observe(),

@@ -3,13 +3,13 @@
 use crate::status::{EtcdStatus, Status};
 use quorate_base::durable;
 use quorate_base::paths::Paths;
-use quorate_model::reboot_lock::{Released, Turn};
+use quorate_model::reboot_lock::{RebootLock, Released};
 use serde::{Deserialize, Serialize};
 
 /// The last report; below /run, so that a boot begins with what stands there.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Told {
-    turn: Option<Turn>,
+    turn: Option<RebootLock>,
     released: Option<Released>,
 }
 

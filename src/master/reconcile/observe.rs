@@ -1,7 +1,7 @@
 //! Looking at this host: what it is, and the files that a plan compares.
 
 use super::Desired;
-use crate::downtime::{Absence, AbsenceError};
+use crate::downtime::{DowntimeError, PlannedDowntime};
 use crate::pki::handshake;
 use crate::vip::link;
 use crate::{intake, vip};
@@ -11,7 +11,7 @@ use quorate_base::paths::Paths;
 use quorate_base::untrusted::ReadError;
 use quorate_base::{durable, sanitize, untrusted};
 use quorate_etcd as etcd;
-use quorate_etcd::marker::{Held, Marker, store};
+use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_model::manifest::identity::{Fact, HostFacts, IdentityError};
 use quorate_model::manifest::{Identity, Manifest, Master, identity};
 use quorate_model::pki::SERVER_CA;
@@ -76,7 +76,7 @@ pub async fn desired(manifest: Verified<Manifest>, paths: &Paths) -> Result<Opti
 
 /// Returns the master that this host's member runs as, if the manifest gives it an address that the host lacks.
 async fn kept(desired: &Desired) -> Option<(Master, u64)> {
-    let Held::Marker(Marker::Formed { etcd: cluster, .. }) = store::read(desired.paths()) else { return None };
+    let MarkerState::Marker(Marker::Formed { etcd: cluster, .. }) = store::read(desired.paths()) else { return None };
     let (name, address) = etcd::observe::read_material(desired.paths()).ok()?.issued_to()?;
     let lacks_it = address != desired.me().address && !has_address(desired, &link::kernel::observe().await);
     lacks_it.then(|| (Master { name, address, ..desired.me().clone() }, cluster))
@@ -93,7 +93,7 @@ pub(super) fn has_address(desired: &Desired, network: &link::Observed) -> bool {
 pub fn asked_of(me: &NodeName, manifest: Verified<Manifest>, paths: &Paths) -> Option<Desired> {
     let earlier = intake::earlier(paths, manifest.get(), me);
     // Reading every generation back takes a while, and only who has no member of its own looks for others.
-    let is_member = matches!(store::read(paths), Held::Marker(Marker::Formed { .. }));
+    let is_member = matches!(store::read(paths), MarkerState::Marker(Marker::Formed { .. }));
     let former = if is_member { BTreeMap::new() } else { intake::former_masters(paths, manifest.get()) };
     Some(Desired::new(manifest, me, paths.clone())?.knowing(earlier, former))
 }
@@ -104,13 +104,13 @@ pub fn asked_of(me: &NodeName, manifest: Verified<Manifest>, paths: &Paths) -> O
 /// identity; it does not leave for that.
 fn former(manifest: &Manifest, facts: &HostFacts, paths: &Paths) -> Option<Master> {
     let (name, address) = match store::read(paths) {
-        Held::Unknown { .. } => return None,
-        Held::Marker(marker) if *marker.cluster() != manifest.cluster_id => return None,
-        Held::Nothing | Held::Marker(Marker::Prepared { .. } | Marker::Committed { .. }) => {
+        MarkerState::Unknown { .. } => return None,
+        MarkerState::Marker(marker) if *marker.cluster() != manifest.cluster_id => return None,
+        MarkerState::Nothing | MarkerState::Marker(Marker::Prepared { .. } | Marker::Committed { .. }) => {
             let was = intake::named_before(paths, manifest, facts)?;
             (was.name, was.address)
         }
-        Held::Marker(_) => etcd::observe::read_material(paths).ok()?.issued_to()?,
+        MarkerState::Marker(_) => etcd::observe::read_material(paths).ok()?.issued_to()?,
     };
     let meant = manifest.voters.iter().any(|master| master.name == name && master.address == address);
     (!meant).then(|| Master { name, address, identity: Identity::default(), interface: None, role: Default::default() })
@@ -125,16 +125,16 @@ pub fn vrrp(paths: &Paths, unit: UnitState) -> vip::Observed {
 ///
 /// # Errors
 /// It is no master, or has no usable key.
-pub async fn absence(paths: &Paths) -> Result<Absence, AbsenceError> {
-    let none = |why: String| AbsenceError::NotAMaster { why };
-    let in_force = intake::in_force(paths).map_err(|error| AbsenceError::Unknown { why: chain(&error) })?;
+pub async fn absence(paths: &Paths) -> Result<PlannedDowntime, DowntimeError> {
+    let none = |why: String| DowntimeError::NotAMaster { why };
+    let in_force = intake::in_force(paths).map_err(|error| DowntimeError::Unknown { why: chain(&error) })?;
     let manifest = in_force.ok_or_else(|| none("no manifest is in force".into()))?.manifest;
     let desired = desired(manifest, paths).await.map_err(|error| match error {
         IdentityError::None { .. } => none(error.to_string()),
-        _ => AbsenceError::Unknown { why: error.to_string() },
+        _ => DowntimeError::Unknown { why: error.to_string() },
     })?;
     let desired = desired.filter(|desired| !desired.is_leaving());
-    Absence::of(desired.ok_or_else(|| none("the manifest in force does not name it".into()))?.etcd(), paths)
+    PlannedDowntime::of(desired.ok_or_else(|| none("the manifest in force does not name it".into()))?.etcd(), paths)
 }
 
 /// The daemon writes some hundred bytes per virtual router, of which a link has 255 at most.

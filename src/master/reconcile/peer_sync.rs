@@ -8,11 +8,11 @@
 use super::observe;
 use crate::intake::source::collected::{Collection, Slot};
 use crate::intake::source::{DROPPED_MANIFEST, DROPPED_TRUST, collected};
-use crate::intake::trust_files::Paper;
+use crate::intake::trust_files::SignedManifest;
 use crate::intake::{Mode, intake, store, trust_files};
 use quorate_base::ident::{Digest, NodeName};
 use quorate_base::paths::Paths;
-use quorate_etcd::service::material::Material;
+use quorate_etcd::service::material::TlsCredentials;
 use quorate_etcd::survey;
 use quorate_model::pki;
 use quorate_model::trust::clock::Clock;
@@ -31,15 +31,15 @@ const MOST_TRUST_FILES: usize = 64;
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Papers {
     /// The manifest in force.
-    manifest: Paper,
+    manifest: SignedManifest,
     /// The trust files after the image's list, oldest first.
-    trust: Vec<Paper>,
+    trust: Vec<SignedManifest>,
 }
 
 /// Returns what this host accepted, for the others; nothing when that cannot be read.
 pub(super) fn papers(paths: &Paths) -> Option<Vec<u8>> {
     let stored = store::current(paths).ok()??;
-    let manifest = Paper { content: String::from_utf8(stored.bytes).ok()?, signature: stored.signature };
+    let manifest = SignedManifest { content: String::from_utf8(stored.bytes).ok()?, signature: stored.signature };
     serde_json::to_vec(&Papers { manifest, trust: trust_files::accepted_trust(paths).ok()? }).ok()
 }
 
@@ -92,7 +92,7 @@ fn has_news(paths: &Paths, text: &[u8]) -> bool {
 }
 
 /// Returns whom to ask and with which key: what the first manifest and the first bundle would make of this host.
-async fn first(paths: &Paths, clock: Clock) -> Option<(super::Desired, Material)> {
+async fn first(paths: &Paths, clock: Clock) -> Option<(super::Desired, TlsCredentials)> {
     let manifest = intake(paths, clock, Mode::DryRun).ok()?.in_force?.manifest;
     let desired = observe::desired(manifest, paths).await.ok()??;
     let seen = crate::pki::observe(paths, clock.now);
@@ -105,13 +105,13 @@ async fn first(paths: &Paths, clock: Clock) -> Option<(super::Desired, Material)
         (Some(files), _) => {
             let file =
                 |name: &str| files.iter().find(|file| file.path.ends_with(name)).map(|file| file.content.clone());
-            Material::new(file(pki::KEY)?, file(pki::CERTIFICATE)?, file(pki::CA)?)
+            TlsCredentials::new(file(pki::KEY)?, file(pki::CERTIFICATE)?, file(pki::CA)?)
         }
         (None, pki::Installed::Present(bundle)) => {
             let authorities: String = bundle.authorities().collect();
             let [key, certificate, ca] =
                 [bundle.key(), bundle.certificate(), &authorities].map(|text| text.as_bytes().to_vec());
-            Material::new(key, certificate, ca)
+            TlsCredentials::new(key, certificate, ca)
         }
         (None, pki::Installed::Absent | pki::Installed::Broken(_)) => return None,
     };

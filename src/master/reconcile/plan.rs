@@ -11,7 +11,7 @@ use quorate_etcd::CareStep;
 use quorate_etcd::cluster::claim::Claimed;
 use quorate_model::manifest::{EtcdPhase, Master, Transport};
 use quorate_model::pki;
-use quorate_model::reboot_lock::{Maintenance, Owner};
+use quorate_model::reboot_lock::{Maintenance, Operation};
 use quorate_system::systemd;
 use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use quorate_vrrp::machine::State;
@@ -97,10 +97,9 @@ fn awaits_renumbering(desired: &Desired, observed: &Observed) -> bool {
 
 /// Returns whether an administrator has this host in maintenance; a network trial or a renewal is none.
 pub(super) fn is_in_maintenance(observed: &Observed) -> bool {
-    observed
-        .maintenance
-        .as_ref()
-        .is_some_and(|maintenance| maintenance.owner() != Owner::Network && !maintenance.owner().ends_with_process())
+    observed.maintenance.as_ref().is_some_and(|maintenance| {
+        maintenance.owner() != Operation::Network && !maintenance.owner().ends_with_process()
+    })
 }
 
 /// Returns whether etcd has run in this boot and was stopped in maintenance. Its disk may be half moved.
@@ -244,12 +243,12 @@ fn kept_away(observed: &Observed, maintenance: &Maintenance) -> Plan<Action> {
     let mut plan = systemd::plan::stopped(Unit::Vrrpd, &observed.vrrp.unit, Part::Vrrp, &why)
         .map(|action| Action::Vrrp(vip::Action::Unit(action)));
     let (code, until) = match maintenance.owner() {
-        Owner::Network => (Code::NetworkTrial, "the end of that trial"),
-        Owner::KubernetesRenewal => (Code::InMaintenance, "the end of the renewal"),
-        Owner::KubernetesService => (Code::InMaintenance, "the restart of the API server"),
-        Owner::KubernetesConfiguration => (Code::InMaintenance, "the end of the change to the control plane"),
-        Owner::KubernetesUpgrade => (Code::InMaintenance, quorate_model::reboot_lock::proof::UPGRADE_ENDS),
-        Owner::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
+        Operation::Network => (Code::NetworkTrial, "the end of that trial"),
+        Operation::KubernetesRenewal => (Code::InMaintenance, "the end of the renewal"),
+        Operation::KubernetesService => (Code::InMaintenance, "the restart of the API server"),
+        Operation::KubernetesConfiguration => (Code::InMaintenance, "the end of the change to the control plane"),
+        Operation::KubernetesUpgrade => (Code::InMaintenance, quorate_model::reboot_lock::proof::UPGRADE_ENDS),
+        Operation::Migration => (Code::InMaintenance, "'quorate migrate' on this host"),
         _ => (Code::InMaintenance, "'quorate maintenance end' on this host"),
     };
     plan.block(code.waiting("this master does not take the VIP over", why, until));

@@ -5,7 +5,7 @@
 
 use super::Desired;
 use super::apply::Event;
-use super::decided::{Decided, Otherwise};
+use super::decided::{Decided, ReplayMismatch};
 use quorate_base::clock::now;
 use quorate_base::durable::{DurableError, failed};
 use quorate_base::paths::Paths;
@@ -83,7 +83,7 @@ pub struct Replayed {
     /// The decisions in it.
     pub decisions: usize,
     /// Those that come out otherwise.
-    pub otherwise: Vec<Otherwise>,
+    pub otherwise: Vec<ReplayMismatch>,
 }
 
 /// The reason why a recording cannot be decided again.

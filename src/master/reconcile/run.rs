@@ -1,10 +1,10 @@
 //! A whole run: lock, intake, converge, account. What `quorate reconcile` and its units execute.
 
-use super::account::{Account, Follower, News};
+use super::account::{Follower, News, StatusWriter};
 use super::apply::{self, Ending, Event, Failure};
 use super::attempt::{self, Ended, Try};
 use super::host::{Fault, Host};
-use super::machine::Machine;
+use super::machine::LinuxHost;
 use super::peer_sync::consult;
 use super::recording::Recorder;
 use super::{Desired, configure, moves, observe, peer_sync};
@@ -53,7 +53,7 @@ const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 /// An event of a run, for whoever follows it.
 #[derive(Debug)]
-pub enum Told<'a> {
+pub enum RunEvent<'a> {
     /// Another run has the lock.
     LockedBy(&'a str),
     /// The result of the intake.
@@ -107,24 +107,24 @@ pub struct Finished {
 ///
 /// # Errors
 /// When another run keeps the lock, or status cannot be written.
-pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Result<Finished, RunError> {
+pub async fn run(options: &mut Options, tell: &mut dyn FnMut(RunEvent<'_>)) -> Result<Finished, RunError> {
     let Options { paths, patience, trial, at_boot } = options;
     durable::directory(&paths.run(), 0o755)?;
-    let mut held = run_lock::take(&paths.lock(), *patience, |holder| tell(Told::LockedBy(holder))).await?;
-    let has_marker = marker::store::read(paths) != marker::Held::Nothing;
+    let mut held = run_lock::take(&paths.lock(), *patience, |holder| tell(RunEvent::LockedBy(holder))).await?;
+    let has_marker = marker::store::read(paths) != marker::MarkerState::Nothing;
     if has_marker && let Err(error) = location::renew_note(paths) {
-        tell(Told::Ignored(&format!("cannot record the location of etcd's data: {}", chain(&error))));
+        tell(RunEvent::Ignored(&format!("cannot record the location of etcd's data: {}", chain(&error))));
     }
     if let Err(error) = location::choose(paths, has_marker) {
-        tell(Told::Ignored(&format!("cannot choose the data directory of etcd: {}", chain(&error))));
+        tell(RunEvent::Ignored(&format!("cannot choose the data directory of etcd: {}", chain(&error))));
     }
     if let Err(error) = crate::host::chrony::note_synchronisation(paths) {
-        tell(Told::Ignored(&format!("cannot ask chrony whether the clock is synchronised: {error}")));
+        tell(RunEvent::Ignored(&format!("cannot ask chrony whether the clock is synchronised: {error}")));
     }
     let mut tried = None;
     if let Some(trial) = trial {
         let ended = attempt::attempt(trial, paths, tell).await?;
-        tell(Told::Tried(&ended));
+        tell(RunEvent::Tried(&ended));
         tried = Some(ended);
     }
     let deadline = Instant::now() + *patience;
@@ -132,13 +132,13 @@ pub async fn run(options: &mut Options, tell: &mut dyn FnMut(Told<'_>)) -> Resul
     loop {
         consult(paths, crate::intake::trust_files::clock(paths)).await;
         // Before the intake: what is dropped while it reads makes this pass begin again.
-        let mut machine = Machine::new(paths.clone()).await;
+        let mut machine = LinuxHost::new(paths.clone()).await;
         if run_lock::is_requested(paths) {
             held = run_lock::step_aside(held, paths, *patience).await?;
             continue;
         }
         let (intake, failed) = take_in(paths, mode(paths).await, tell)?;
-        tell(Told::Intake(&intake));
+        tell(RunEvent::Intake(&intake));
         // However it ended: the path unit does not fire for what arrives while its service runs.
         let faults = failed.iter().map(|(_, fault)| *fault).collect();
         let failed: Vec<_> = failed.into_iter().map(|(failed, _)| failed).collect();
@@ -167,10 +167,10 @@ struct Proof {
 
 impl Proof {
     /// Returns whether another look is worth it, and tells what the turn waits for.
-    fn is_awaited(&mut self, passed: &Passed, tell: &mut dyn FnMut(Told<'_>)) -> bool {
+    fn is_awaited(&mut self, passed: &Passed, tell: &mut dyn FnMut(RunEvent<'_>)) -> bool {
         let Some(what) = &passed.unproven else { return false };
         if *what != self.said {
-            tell(Told::Turn(what));
+            tell(RunEvent::Turn(what));
             self.said.clone_from(what);
         }
         let waited = self.since.get_or_insert_with(Instant::now).elapsed();
@@ -223,7 +223,7 @@ async fn meanwhile(desired: &Desired) -> Infallible {
 fn take_in(
     paths: &Paths,
     mode: Mode,
-    tell: &mut dyn FnMut(Told<'_>),
+    tell: &mut dyn FnMut(RunEvent<'_>),
 ) -> Result<(Intake, Vec<(FailedStep, Fault)>), RunError> {
     let clock = || crate::intake::trust_files::clock(paths);
     let error = match intake(paths, clock(), mode) {
@@ -234,12 +234,12 @@ fn take_in(
     let failed = FailedStep { step: "accept the delivered files".into(), error: chain(&error) };
     match intake_from(Where::Nowhere, paths, clock(), Mode::DryRun) {
         Ok(intake) if intake.in_force.is_some() => {
-            tell(Told::NotTakenIn(&failed));
+            tell(RunEvent::NotTakenIn(&failed));
             Ok((intake, vec![(failed, Fault::here(&error))]))
         }
         Ok(_) | Err(_) => {
             let (refused_drops, awaited) = (Vec::new(), Vec::new());
-            let account = Account { paths, refused_drops, awaited, origin: None, failed: vec![failed] };
+            let account = StatusWriter { paths, refused_drops, awaited, origin: None, failed: vec![failed] };
             account.write(Phase::Failed, None, News::default())?;
             Err(error.into())
         }
@@ -248,12 +248,12 @@ fn take_in(
 
 /// Returns one pass with one manifest; nothing when new input asks for another.
 async fn pass(
-    machine: &mut Machine,
+    machine: &mut LinuxHost,
     intake: &Intake,
     failed: Vec<FailedStep>,
     paths: &Paths,
     deadline: Instant,
-    tell: &mut dyn FnMut(Told<'_>),
+    tell: &mut dyn FnMut(RunEvent<'_>),
 ) -> Result<Option<Passed>, DurableError> {
     // Every accepted drop becomes stale; that is no reason for an alert.
     let refused = intake.refused.iter().filter(|refused| refused.class.needs_repair());
@@ -262,11 +262,11 @@ async fn pass(
     let awaited = intake.refused.iter().filter(|refused| refused.class == Class::Awaited);
     let awaited = awaited.map(|refused| format!("{}: {}", refused.origin, refused.why)).collect();
     let origin = intake.in_force.as_ref().map(|in_force| in_force.origin.clone());
-    let account = Account { paths, refused_drops, awaited, origin, failed };
+    let account = StatusWriter { paths, refused_drops, awaited, origin, failed };
     let Some(manifest) = intake.in_force.as_ref().map(|in_force| &in_force.manifest) else {
         let blocked = no_manifest(paths, &intake.refused);
-        tell(Told::Blocked(&blocked));
-        hold_back(machine, None, tell).await;
+        tell(RunEvent::Blocked(&blocked));
+        inhibit_shutdown(machine, None, tell).await;
         let news = News { blocked: vec![blocked], ..News::default() };
         return account.write(Phase::NoManifest, None, news).map(Passed::early).map(Some);
     };
@@ -276,15 +276,15 @@ async fn pass(
         Ok(None) => return Ok(None),
         Err(error) => {
             let blocked = not_a_master(&error);
-            tell(Told::Blocked(&blocked));
-            hold_back(machine, None, tell).await;
+            tell(RunEvent::Blocked(&blocked));
+            inhibit_shutdown(machine, None, tell).await;
             let cluster = Cluster { manifest: manifest.get(), me: None, seen: None };
             let news = News { blocked: vec![blocked], ..News::default() };
             return account.write(Phase::Refused, Some(cluster), news).map(Passed::early).map(Some);
         }
     };
     if let Err(error) = crate::migration::ports::remember(paths, desired.me().address) {
-        tell(Told::Ignored(&format!("cannot record the other etcd on this host: {}", chain(&error))));
+        tell(RunEvent::Ignored(&format!("cannot record the other etcd on this host: {}", chain(&error))));
     }
     let patience = deadline.saturating_duration_since(Instant::now());
     let until = now().checked_add(patience).unwrap_or(Timestamp::MAX);
@@ -293,7 +293,7 @@ async fn pass(
     let mut hear = |event: Event<'_>| {
         follower.hear(&event);
         recorder.hear(&desired, &event);
-        tell(Told::Event(event));
+        tell(RunEvent::Event(event));
     };
     let converged = async {
         tokio::join!(
@@ -309,7 +309,7 @@ async fn pass(
     };
     configure::remember_lease(&desired).await;
     if let Some(error) = recorder.trouble() {
-        tell(Told::Ignored(&format!("decisions are missing in the recording: {}, ignoring", chain(&error))));
+        tell(RunEvent::Ignored(&format!("decisions are missing in the recording: {}, ignoring", chain(&error))));
     }
     let faults = match &ending {
         Ending::Failed(failures) => failures.iter().map(Failure::fault).collect(),
@@ -320,32 +320,34 @@ async fn pass(
     if let Some(status) = status.as_ref().filter(|status| matches!(status.etcd, EtcdStatus::Quorate { .. }))
         && let Err(error) = machine.publish(&desired, status).await
     {
-        tell(Told::Ignored(&format!("cannot publish this master's status in etcd: {error}; the next run tries again")));
+        tell(RunEvent::Ignored(&format!(
+            "cannot publish this master's status in etcd: {error}; the next run tries again"
+        )));
     }
     let mut unproven = None;
     if let Some(status) = &status {
         match machine.end_turn(&desired, status).await {
-            Ok(Some(TurnAtEnd::Settled(what))) => tell(Told::Turn(&what)),
+            Ok(Some(TurnAtEnd::Settled(what))) => tell(RunEvent::Turn(&what)),
             Ok(Some(TurnAtEnd::Unproven(what))) => unproven = Some(what),
             Ok(None) => {}
-            Err(error) => tell(Told::Ignored(&format!("cannot check or release the reboot lock: {error}"))),
+            Err(error) => tell(RunEvent::Ignored(&format!("cannot check or release the reboot lock: {error}"))),
         }
         match machine.roll(&desired, status).await {
-            Ok(came_to) => came_to.iter().for_each(|what| tell(Told::Turn(what))),
-            Err(error) => tell(Told::Ignored(&format!("cannot continue the image update: {error}"))),
+            Ok(came_to) => came_to.iter().for_each(|what| tell(RunEvent::Turn(what))),
+            Err(error) => tell(RunEvent::Ignored(&format!("cannot continue the image update: {error}"))),
         }
-        hold_back(machine, Some(&desired), tell).await;
-        moves::news(paths, status).iter().for_each(|what| tell(Told::Turn(what)));
+        inhibit_shutdown(machine, Some(&desired), tell).await;
+        moves::news(paths, status).iter().for_each(|what| tell(RunEvent::Turn(what)));
         peer_sync::sync(&desired).await;
     }
     Ok(status.map(|status| Passed { status, faults, knows_its_units, unproven }))
 }
 
 /// Nothing depends on it; `quorate turn` says so on a host without logind.
-async fn hold_back(machine: &Machine, desired: Option<&Desired>, tell: &mut dyn FnMut(Told<'_>)) {
-    match machine.hold_back(desired).await {
+async fn inhibit_shutdown(machine: &LinuxHost, desired: Option<&Desired>, tell: &mut dyn FnMut(RunEvent<'_>)) {
+    match machine.inhibit_shutdown(desired).await {
         Ok(()) | Err(HoldBackError::Logind(LogindError::Absent)) => {}
-        Err(error) => tell(Told::Ignored(&chain(&error))),
+        Err(error) => tell(RunEvent::Ignored(&chain(&error))),
     }
 }
 

@@ -16,11 +16,11 @@ use quorate_base::paths::Paths;
 use quorate_base::plan::Hold;
 use quorate_etcd as etcd;
 use quorate_etcd::cluster::list::Listed;
-use quorate_etcd::cluster::{Condition, View};
-use quorate_etcd::marker::formers::Formers;
+use quorate_etcd::cluster::{Condition, MemberList};
+use quorate_etcd::marker::formers::InitialMembers;
 use quorate_etcd::marker::round::Round;
-use quorate_etcd::marker::{Held, Marker, Stamp};
-use quorate_etcd::service::material::Material;
+use quorate_etcd::marker::{Marker, MarkerState, Stamp};
+use quorate_etcd::service::material::TlsCredentials;
 use quorate_etcd::survey::summary::{Leading, MemberSummary, Quorum, Summary};
 use quorate_etcd::{DataDirectory, Local, LocalStatus, Places, Role};
 use quorate_model::manifest::parse::parse;
@@ -71,8 +71,8 @@ pub struct SimHost {
     pub data: DataDirectory,
     /// The number of times that anything was put into the data directory.
     pub touched: i64,
-    pub held: Held,
-    pub formers: Formers,
+    pub held: MarkerState,
+    pub formers: InitialMembers,
     pub peers_agree: bool,
     pub dropped_meanwhile: bool,
     /// The part that the daemon plays once it runs.
@@ -88,7 +88,7 @@ pub struct SimHost {
     pub listed: Vec<Listed>,
     // What belongs to one process.
     /// As the cluster remembers it.
-    pub turn: reboot_lock::Held,
+    pub turn: reboot_lock::LockState,
     pub executed: usize,
     pub death: Death,
 }
@@ -117,8 +117,8 @@ impl SimHost {
             etcd: UnitState::Inactive,
             data: DataDirectory::Absent,
             touched: 0,
-            held: Held::Nothing,
-            formers: Formers::NotSeen,
+            held: MarkerState::Nothing,
+            formers: InitialMembers::NotSeen,
             peers_agree: true,
             dropped_meanwhile: false,
             role: machine::State::Backup,
@@ -126,7 +126,7 @@ impl SimHost {
             told_at: 0,
             talkative: true,
             listed: vec![listed(1)],
-            turn: reboot_lock::Held::Free,
+            turn: reboot_lock::LockState::Free,
             executed: 0,
             death: Death::Never,
         }
@@ -180,7 +180,7 @@ impl SimHost {
                 }
             }
             Action::Etcd(etcd::Action::NoteFormers { masters }) => {
-                self.formers = Formers::Of { masters: masters.clone() };
+                self.formers = InitialMembers::Of { masters: masters.clone() };
             }
             Action::Etcd(etcd::Action::FormCluster { .. }) => {
                 let subject = desired.etcd();
@@ -189,21 +189,21 @@ impl SimHost {
                     members: subject.members,
                     nonce: "00112233445566778899aabbccddeeff".parse().unwrap(),
                 };
-                self.held = Held::Marker(Marker::Committed { round });
+                self.held = MarkerState::Marker(Marker::Committed { round });
             }
-            Action::Etcd(etcd::Action::WriteMarker { marker }) => self.held = Held::Marker(marker.clone()),
+            Action::Etcd(etcd::Action::WriteMarker { marker }) => self.held = MarkerState::Marker(marker.clone()),
             Action::Etcd(etcd::Action::Render { file }) => self.write(file),
             Action::Etcd(etcd::Action::AwaitFormation) => {}
             Action::Etcd(etcd::Action::RecordFormed { etcd, member, .. }) => {
                 let cluster = desired.manifest().cluster_id.clone();
-                self.held = Held::Marker(Marker::Formed { cluster, etcd: *etcd, member: *member });
+                self.held = MarkerState::Marker(Marker::Formed { cluster, etcd: *etcd, member: *member });
             }
             other => panic!("genesis never needs {other}"),
         }
     }
 
-    fn view(&self, desired: &Desired) -> Option<View> {
-        (self.etcd == UnitState::Active).then(|| View {
+    fn view(&self, desired: &Desired) -> Option<MemberList> {
+        (self.etcd == UnitState::Active).then(|| MemberList {
             unreadable: None,
             unreadable_marks: BTreeMap::new(),
             edition: None,
@@ -284,7 +284,7 @@ impl Host for SimHost {
         self.told_at += i64::from(self.talkative);
         let places = Places { run: "/run/quorate/etcd".into(), data: "/var/lib/etcd".into() };
         let material = match &self.installed {
-            Installed::Present(bundle) => Ok(Material::new(
+            Installed::Present(bundle) => Ok(TlsCredentials::new(
                 bundle.key().as_bytes().to_vec(),
                 bundle.certificate().as_bytes().to_vec(),
                 bundle.ca().as_bytes().to_vec(),

@@ -9,7 +9,7 @@ use quorate_base::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
 use quorate_base::plan::{Blocked, Hold, Part, Plan, Step};
 use quorate_model::manifest::Manifest;
 use quorate_model::manifest::refusal::Class;
-use quorate_model::reboot_lock::Turn;
+use quorate_model::reboot_lock::RebootLock;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 use std::fmt::{self, Write};
@@ -19,7 +19,7 @@ pub const SCHEMA: &str = "quorate/plan/v1";
 
 /// The steps that are to be done, told as a story.
 #[derive(Debug)]
-pub struct Story {
+pub struct PlanReport {
     /// The master that this host is; none without a manifest that names it.
     pub host: Option<NodeName>,
     /// The manifest that the plan was made from.
@@ -27,7 +27,7 @@ pub struct Story {
     /// The standing of that manifest.
     pub standing: Standing,
     /// The master that is away on purpose, if that was read with quorum.
-    pub turn: Option<Turn>,
+    pub turn: Option<RebootLock>,
     /// The state of an image's roll at the end of the last run.
     pub image: Option<ImageStatus>,
     /// Everything that was found and is refused.
@@ -98,7 +98,7 @@ pub enum Standing {
     },
 }
 
-impl Story {
+impl PlanReport {
     /// Returns whether a run would change anything.
     pub fn is_pending(&self) -> bool {
         !self.plan.steps.is_empty() || self.standing != Standing::InForce
@@ -114,7 +114,7 @@ impl Story {
 }
 
 /// Returns the JSON form; `verdict` is how the program ends, in words.
-pub fn in_json(story: &Story, verdict: &str) -> Json {
+pub fn in_json(story: &PlanReport, verdict: &str) -> Json {
     let steps = story.plan.steps.iter().map(|Step { action, why }| {
         let (part, field) = (action.part(), action.field());
         json!({ "part": part, "what": action.to_string(), "field": field, "why": why, "action": action })
@@ -149,14 +149,14 @@ pub fn in_json(story: &Story, verdict: &str) -> Json {
 }
 
 /// Returns the form for people.
-pub fn render(story: &Story, paint: Paint) -> String {
+pub fn render(story: &PlanReport, paint: Paint) -> String {
     let mut out = String::new();
     // Writing to a String cannot fail; the Result is the trait's.
     let _ = tell(&mut out, story, paint);
     out
 }
 
-fn tell(out: &mut String, story: &Story, paint: Paint) -> fmt::Result {
+fn tell(out: &mut String, story: &PlanReport, paint: Paint) -> fmt::Result {
     writeln!(out, "{}", paint.tone(Tone::Strong, &heading(story)))?;
     if let Some(source) = &story.manifest {
         let found = format!("from {} ({})", source.origin, source.digest.short());
@@ -198,7 +198,7 @@ fn tell(out: &mut String, story: &Story, paint: Paint) -> fmt::Result {
     writeln!(out, "\n{}", closing(story))
 }
 
-fn heading(story: &Story) -> String {
+fn heading(story: &PlanReport) -> String {
     let Some(source) = &story.manifest else { return "no manifest is in force here".into() };
     let host = story.host.as_ref().map_or_else(String::new, |host| format!("{host} of "));
     let (cluster, generation) = (&source.cluster, source.generation);
@@ -214,7 +214,7 @@ fn heading(story: &Story) -> String {
 }
 
 /// Returns everything about one part. Steps are numbered over all parts, as they are carried out.
-fn chapter(out: &mut String, story: &Story, part: Part, paint: Paint) -> fmt::Result {
+fn chapter(out: &mut String, story: &PlanReport, part: Part, paint: Paint) -> fmt::Result {
     writeln!(out, "\n{}", paint.tone(Tone::Strong, &part.to_string()))?;
     let generation = story.manifest.as_ref().map_or(Generation(0), |source| source.generation);
     for (at, Step { action, why }) in story.plan.steps.iter().enumerate() {
@@ -244,7 +244,7 @@ fn obstacle(out: &mut String, blocked: &Blocked, paint: Paint) -> fmt::Result {
     writeln!(out, "     {remedy}  {}", blocked.unblock)
 }
 
-fn closing(story: &Story) -> String {
+fn closing(story: &PlanReport) -> String {
     let steps = story.plan.steps.len();
     let held = |hold| story.plan.blocked.iter().filter(|blocked| blocked.hold == hold).count();
     match (steps, held(Hold::Waiting), held(Hold::Refused)) {

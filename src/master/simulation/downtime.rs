@@ -4,7 +4,7 @@ use super::seat::Seat;
 use super::{Shared, Watchman, interrupted, manifests};
 use crate::downtime::host::Host as _;
 use crate::downtime::system::System as _;
-use crate::downtime::{Absence, Asked, TurnAtEnd, control_plane, fleetlock, is_under_way, roll, trial};
+use crate::downtime::{LockOutcome, PlannedDowntime, TurnAtEnd, control_plane, fleetlock, is_under_way, roll, trial};
 use crate::migration::plan::Direction;
 use crate::reconcile::apply::Ending;
 use crate::reconcile::host::Host as _;
@@ -21,7 +21,7 @@ use quorate_model::kubernetes::change::Edit;
 use quorate_model::kubernetes::pod::API_SERVER;
 use quorate_model::kubernetes::presence::Presence;
 use quorate_model::kubernetes::{Error, Upgrade, Work};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::fleetlock::{Answer, Client};
 use quorate_model::reboot_lock::rollout::Next;
 use std::time::Duration;
@@ -68,9 +68,9 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
     }
 }
 
-pub(super) fn absence(seat: &Seat, desired: &Desired) -> Absence<Seat> {
+pub(super) fn absence(seat: &Seat, desired: &Desired) -> PlannedDowntime<Seat> {
     let boot = seat.world.with(|state| state.boot(seat.me));
-    Absence {
+    PlannedDowntime {
         host: seat.clone(),
         desired: desired.etcd(),
         network: Box::new(seat.clone()),
@@ -119,7 +119,7 @@ impl Seat {
 
 /// Runs `owner`'s command once; a shutdown or power cut kills it. A maintenance, or an image's trial, lasts `for_ms`.
 /// Returns whether the command succeeded.
-pub(super) async fn request(world: Shared, me: usize, owner: Owner, for_ms: u64) -> bool {
+pub(super) async fn request(world: Shared, me: usize, owner: Operation, for_ms: u64) -> bool {
     let (seat, _watchman) = (Seat::new(world.clone(), me), Watchman(world.clone()));
     let boot = seat.with(|machine| machine.boot);
     let went = tokio::select! {
@@ -129,7 +129,7 @@ pub(super) async fn request(world: Shared, me: usize, owner: Owner, for_ms: u64)
     };
     // A power cut may end the command after it has written the note.
     let is_noted = move |seat: &Seat| {
-        owner == Owner::Maintenance && seat.in_maintenance().is_some_and(|note| note.owner() == owner)
+        owner == Operation::Maintenance && seat.in_maintenance().is_some_and(|note| note.owner() == owner)
     };
     if is_noted(&seat) {
         tokio::task::spawn_local(async move {
@@ -144,20 +144,20 @@ pub(super) async fn request(world: Shared, me: usize, owner: Owner, for_ms: u64)
 
 /// Runs the shipped sequence of each kind of work. A new kind needs an arm here, and a place in [`super::progress`].
 #[deny(clippy::wildcard_enum_match_arm)]
-async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
+async fn go(seat: &Seat, owner: Operation, for_ms: u64) -> Option<()> {
     let (world, me) = (&seat.world, seat.me);
     let absence = absence(seat, &world.desired(me).filter(|desired| !desired.is_leaving())?);
     let ask = async || match absence.ask(owner, "", PATIENCE, &mut |_| {}).await.ok()? {
-        Asked::Taken(turn, lock) => Some((turn, lock)),
-        Asked::Ruled(_) => None,
+        LockOutcome::Taken(turn, lock) => Some((turn, lock)),
+        LockOutcome::Ruled(_) => None,
     };
     let alone = seat.with(|machine| machine.plane.alone.clone());
     match owner {
-        Owner::Reboot => {
+        Operation::Reboot => {
             let (turn, _lock) = ask().await?;
             absence.reboot(&turn, seat).await.ok()
         }
-        Owner::Image => {
+        Operation::Image => {
             let (_lock, next) = (seat.lock_runs(PATIENCE).await.ok()?, seat.with(|machine| machine.kept.image.0 + 1));
             // The decision of the roll has its own exhaustive test.
             (seat.in_maintenance().is_none() && !seat.image().1).then_some(())?;
@@ -166,7 +166,7 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
                 roll::depart(&absence, seat, &version, async || Ok(Next::Go), async || seat.drain_node().await).await;
             (went.ok()? == Next::Go).then(|| seat.with(|machine| machine.kept.image = (next, world.ms() + for_ms)))
         }
-        Owner::FleetLock => {
+        Operation::FleetLock => {
             // An updater reports its steady state first, and reboots a while after it may.
             let status = seat.with(|machine| machine.status.clone());
             (fleetlock::steady_state(&absence, status.as_ref(), false).await == Answer::YES).then_some(())?;
@@ -175,18 +175,18 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
             world.pause(me, 10_000, 20_000).await;
             seat.begin_reboot().await.ok()
         }
-        Owner::Maintenance => {
+        Operation::Maintenance => {
             let (turn, _lock) = ask().await?;
             seat.tell("begins maintenance");
             world.with(|state| state.signed_ms = state.signed_ms.max(state.etcd.now + for_ms));
             absence.leave(&turn).await.ok()
         }
-        Owner::Network => {
+        Operation::Network => {
             let (state, _) = trial::locked(&absence, &mut seat.clone(), interrupted::TRIAL).await.ok()?;
             (state != crate::host::State::Pending).then_some(())
         }
-        Owner::Migration => interrupted::migrate(seat.clone(), Direction::Forward, |_| {}).await.then_some(()),
-        Owner::KubernetesRenewal => {
+        Operation::Migration => interrupted::migrate(seat.clone(), Direction::Forward, |_| {}).await.then_some(()),
+        Operation::KubernetesRenewal => {
             let _alone = alone.lock().await;
             absence.undo_unattended(seat).await.inspect_err(|_| seat.judge_expiry()).ok()?;
             if control_plane::is_renewal_due(seat, seat, true).unwrap() {
@@ -195,7 +195,7 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
             seat.judge_expiry();
             seat.with(|it| it.plane.due.is_none() && !it.plane.begun.contains(&Work::Renew)).then_some(())
         }
-        Owner::KubernetesService => {
+        Operation::KubernetesService => {
             let (_alone, is_switched) =
                 (alone.lock().await, || seat.with(|it| it.plane.presence() == Presence::Unlisted));
             if !is_switched() {
@@ -203,10 +203,12 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
             }
             is_switched().then_some(())
         }
-        Owner::KubernetesUpgrade if seat.with(|it| it.plane.upgraded && !it.plane.begun.contains(&Work::Upgrade)) => {
+        Operation::KubernetesUpgrade
+            if seat.with(|it| it.plane.upgraded && !it.plane.begun.contains(&Work::Upgrade)) =>
+        {
             Some(())
         }
-        Owner::KubernetesUpgrade => {
+        Operation::KubernetesUpgrade => {
             let (_alone, to) = (alone.lock().await, "v1.34.3".parse().unwrap());
             let upgraded = absence
                 .upgrade(seat, Upgrade { to, is_first: false, is_uploaded: false }, Duration::from_secs(15))
@@ -215,7 +217,7 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
             // The workstation repeats a step only while it waits.
             (!matches!(upgraded, Err(Error::Waiting(_)))).then_some(())
         }
-        Owner::KubernetesConfiguration => {
+        Operation::KubernetesConfiguration => {
             let (_alone, patience) = (alone.lock().await, Duration::from_secs(15));
             absence.undo_interrupted(seat, patience).await.ok()?;
             if !seat.with(|it| it.plane.configured) {
@@ -224,6 +226,6 @@ async fn go(seat: &Seat, owner: Owner, for_ms: u64) -> Option<()> {
             }
             seat.with(|it| it.plane.configured).then_some(())
         }
-        Owner::Other => unreachable!("this release runs no such work"),
+        Operation::Other => unreachable!("this release runs no such work"),
     }
 }

@@ -5,9 +5,9 @@ use super::downtime::request;
 use super::manifests::{self, Intent, MACHINES};
 use super::{Shared, life, recovery, unit};
 use jiff::SignedDuration;
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_model::manifest::{Manifest, succession};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::trust::Verified;
 use quorate_testkit::chance::Chance;
 use quorate_testkit::etcd::Disk;
@@ -177,9 +177,9 @@ pub(super) fn strike(world: &Shared, event: Event) {
         }
         'F' | 'R' | 'G' | 'S' => sign(world, event),
         'Q' => recovery::lose_quorum(world, one, event.other.is_multiple_of(2), Duration::from_millis(event.for_ms)),
-        'B' => drop(spawn_local(request(world.clone(), one, Owner::Reboot, 0))),
-        'U' => drop(spawn_local(request(world.clone(), one, Owner::Image, event.for_ms.min(600_000)))),
-        'M' => drop(spawn_local(request(world.clone(), one, Owner::Maintenance, event.for_ms))),
+        'B' => drop(spawn_local(request(world.clone(), one, Operation::Reboot, 0))),
+        'U' => drop(spawn_local(request(world.clone(), one, Operation::Image, event.for_ms.min(600_000)))),
+        'M' => drop(spawn_local(request(world.clone(), one, Operation::Maintenance, event.for_ms))),
         'n' if world.with(|state| state.votes(one) && state.leader() != Some(one)) => {
             world.change(|state| state.etcd.stalled.insert(one));
             later(Box::new(move |world| world.change(|state| state.etcd.stalled.retain(|host| *host != one))));
@@ -221,7 +221,7 @@ fn damage(world: &Shared, kind: char, one: usize) {
         let (all, hurt) = (voters.len(), voters.intersection(&hurt).count());
         // Until a master is committed there is nothing to lose.
         let began = |machine: &super::Machine| {
-            !matches!(machine.kept.held, Held::Nothing | Held::Marker(Marker::Prepared { .. }))
+            !matches!(machine.kept.held, MarkerState::Nothing | MarkerState::Marker(Marker::Prepared { .. }))
         };
         let is_safe = !state.machines.iter().any(began) || (all > 0 && all - hurt > all / 2);
         // The data of a former membership, once put back, is refused by name until an administrator acts.

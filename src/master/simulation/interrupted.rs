@@ -5,14 +5,14 @@ use super::seat::Seat;
 use super::story::{begin, heal};
 use super::{Shared, Watchman, World, life, manifests, unit};
 use crate::downtime::host::Host as _;
-use crate::downtime::{Absence, AbsenceError, Asked, trial};
+use crate::downtime::{DowntimeError, LockOutcome, PlannedDowntime, trial};
 use crate::host::State;
 use crate::migration::plan::Direction;
 use crate::migration::stages::Stages;
 use futures_util::future::join_all;
 use quorate_etcd::client::away::TURN_KEY;
 use quorate_model::manifest::migration::{Migration, Service};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::owner::{MIGRATION, NETWORK};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ pub(super) enum Fault {
 }
 
 impl Seat {
-    pub(super) fn absence(&self) -> Absence<Seat> {
+    pub(super) fn absence(&self) -> PlannedDowntime<Seat> {
         absence(self, &self.world.desired(self.me).unwrap())
     }
 
@@ -136,7 +136,7 @@ pub(super) async fn migrate(seat: Seat, direction: Direction, begins: impl Fn(&s
     let unit = |name: &str| Service::Unit(name.into());
     let from =
         &Migration { etcd: unit("etcd"), vip: None, shared_vip: true, api_server: Some(unit("api")), kubeadm: false };
-    let absence = Absence { migrates: true, ..seat.absence() };
+    let absence = PlannedDowntime { migrates: true, ..seat.absence() };
     let tell = |line: &str| seat.world.tell(manifests::name(seat.me).as_str(), line);
     let stages = Stages { absence, software: seat.clone(), from, direction };
     stages
@@ -236,16 +236,16 @@ fn maintenance_fails_while_the_vip_stays_and_its_reason_lets_no_other_work_in() 
     for reason in [NETWORK, MIGRATION] {
         in_cluster(0, async |seat| {
             let absence = seat.absence();
-            let asked = absence.ask(Owner::Maintenance, reason, FAULT_LASTS, &mut |_| {}).await;
-            let Ok(Asked::Taken(turn, runs)) = asked else { panic!("{asked:?}") };
+            let asked = absence.ask(Operation::Maintenance, reason, FAULT_LASTS, &mut |_| {}).await;
+            let Ok(LockOutcome::Taken(turn, runs)) = asked else { panic!("{asked:?}") };
             seat.with(|machine| machine.work.systemd_fails = true);
-            assert!(matches!(absence.leave(&turn).await, Err(AbsenceError::VipStays { .. })));
+            assert!(matches!(absence.leave(&turn).await, Err(DowntimeError::VipStays { .. })));
             seat.with(|machine| machine.work.systemd_fails = false);
             drop(runs);
             assert_eq!(trial::locked(&absence, &mut seat.clone(), TRIAL).await.unwrap().0, State::Pending);
             assert!(!migrate(seat.clone(), Direction::Forward, |_| {}).await);
             assert_eq!(seat.with(|machine| machine.work.progress.touched()), None);
-            assert!(seat.in_maintenance().is_some() && absence.holds(Owner::Maintenance).await.unwrap());
+            assert!(seat.in_maintenance().is_some() && absence.holds(Operation::Maintenance).await.unwrap());
             seat.change(|machine| machine.kept.maintenance = None);
         });
     }

@@ -9,7 +9,7 @@ use quorate_model::kubernetes::change::Edit;
 use quorate_model::kubernetes::presence::Presence;
 use quorate_model::kubernetes::state::{Certificate, Renewer, Urgency};
 use quorate_model::kubernetes::{Error, Result, Upgrade, Work};
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::backoff::Failure;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ pub(super) struct Plane {
     pub(super) working: Arc<Mutex<()>>,
     /// Lets one `quorate kubernetes` process run at a time.
     pub(super) alone: Arc<Mutex<()>>,
-    pub(super) failures: BTreeMap<Owner, Option<Failure>>,
+    pub(super) failures: BTreeMap<Operation, Option<Failure>>,
     /// The renewals, upgrades and drains that have begun.
     pub(super) attempts: usize,
     pub(super) scheduler_down: bool,

@@ -64,8 +64,8 @@ use quorate_base::paths::Paths;
 use quorate_etcd::change::watch::Record;
 use quorate_etcd::local::highwater::Mark;
 use quorate_etcd::local::highwater::seal::Secret;
-use quorate_etcd::marker::Held;
-use quorate_etcd::marker::formers::Formers;
+use quorate_etcd::marker::MarkerState;
+use quorate_etcd::marker::formers::InitialMembers;
 use quorate_etcd::marker::round::Nonce;
 use quorate_model::manifest::earlier::Earlier;
 use quorate_model::manifest::{EtcdPhase, Identity, Manifest, Master, earlier, former, refuted, succession};
@@ -88,8 +88,8 @@ type Shared = Rc<World>;
 /// Everything that a power cut leaves of a master, but for etcd's own data.
 #[derive(Debug, Clone)]
 struct Kept {
-    held: Held,
-    formers: Formers,
+    held: MarkerState,
+    formers: InitialMembers,
     mark: Option<Mark>,
     /// The time at which it noted the mark.
     marked_at: Option<Timestamp>,
@@ -111,8 +111,8 @@ struct Kept {
 impl Kept {
     fn nothing() -> Self {
         Self {
-            held: Held::Nothing,
-            formers: Formers::NotSeen,
+            held: MarkerState::Nothing,
+            formers: InitialMembers::NotSeen,
             mark: None,
             marked_at: None,
             refuted: BTreeSet::new(),

@@ -4,7 +4,7 @@ use super::network::entries;
 use super::seat::Seat;
 use super::unit::unit;
 use super::{State, manifests};
-use crate::downtime::AbsenceError;
+use crate::downtime::DowntimeError;
 use crate::downtime::host::Host;
 use async_trait::async_trait;
 use quorate_base::ident::ClusterId;
@@ -15,9 +15,9 @@ use quorate_etcd::driver::steps::Listener;
 use quorate_etcd::local::highwater;
 use quorate_etcd::local::wal::damage::Damage;
 use quorate_etcd::local::wal::tail::Log;
-use quorate_etcd::marker::formers::Formers;
+use quorate_etcd::marker::formers::InitialMembers;
 use quorate_etcd::marker::round::Nonce;
-use quorate_etcd::marker::{Held, Marker, Stamp};
+use quorate_etcd::marker::{Marker, MarkerState, Stamp};
 use quorate_etcd::measure::Measured;
 use quorate_etcd::task::node::Node;
 use quorate_etcd::{DataDirectory, Desired, EtcdError, Local, Observed, Recent};
@@ -26,7 +26,7 @@ use quorate_model::kubernetes::presence::Presence;
 use quorate_model::kubernetes::relief::Server;
 use quorate_model::manifest::{EtcdPhase, refuted};
 use quorate_model::reboot_lock::backoff::Failure;
-use quorate_model::reboot_lock::{BootId, Maintenance, Owner};
+use quorate_model::reboot_lock::{BootId, Maintenance, Operation};
 use quorate_system::run_lock::LockError;
 use quorate_system::systemd::UnitState;
 use std::collections::BTreeMap;
@@ -47,12 +47,12 @@ impl Node for Seat {
         Ok(self.world.with(|state| state.nonce(self.me)))
     }
 
-    fn marker(&self) -> Held {
+    fn marker(&self) -> MarkerState {
         self.with(|machine| machine.kept.held.clone())
     }
 
     fn write_marker(&self, marker: &Marker) -> Result<(), EtcdError> {
-        self.change(|machine| machine.kept.held = Held::Marker(marker.clone()));
+        self.change(|machine| machine.kept.held = MarkerState::Marker(marker.clone()));
         Ok(())
     }
 
@@ -65,7 +65,7 @@ impl Node for Seat {
         Ok(())
     }
 
-    fn holdings(&self, _: &ClusterId) -> (DataDirectory, Formers) {
+    fn holdings(&self, _: &ClusterId) -> (DataDirectory, InitialMembers) {
         let has_data = self.world.with(|state| state.etcd.hosts[self.me].disk.is_some());
         (if has_data { DataDirectory::HasWal } else { DataDirectory::Empty }, self.with(|it| it.kept.formers.clone()))
     }
@@ -109,9 +109,9 @@ impl Host for Seat {
         note.filter(|note| note.is_in_force(self.is_working())).or(self.with(|machine| machine.work.trial.clone()))
     }
 
-    fn note_maintenance(&self, note: &Maintenance) -> Result<(), AbsenceError> {
+    fn note_maintenance(&self, note: &Maintenance) -> Result<(), DowntimeError> {
         self.change(|machine| match note.owner() {
-            Owner::Network => machine.work.trial = Some(note.clone()),
+            Operation::Network => machine.work.trial = Some(note.clone()),
             _ => machine.kept.maintenance = Some(note.clone()),
         });
         Ok(())
@@ -151,7 +151,7 @@ impl Host for Seat {
         }
     }
 
-    fn end_maintenance(&self) -> Result<(), AbsenceError> {
+    fn end_maintenance(&self) -> Result<(), DowntimeError> {
         self.change(|machine| machine.kept.maintenance = None);
         Ok(())
     }
@@ -183,11 +183,11 @@ impl Host for Seat {
         if self.has_left_node() { Err(kubernetes::Error::Waiting("it is not Ready".into())) } else { Ok(()) }
     }
 
-    fn failure(&self, owner: Owner) -> Option<Failure> {
+    fn failure(&self, owner: Operation) -> Option<Failure> {
         self.with(|machine| machine.plane.failures.get(&owner).cloned().flatten())
     }
 
-    fn set_failure(&self, owner: Owner, failure: Option<Failure>) {
+    fn set_failure(&self, owner: Operation, failure: Option<Failure>) {
         self.with(|machine| machine.plane.failures.insert(owner, failure));
     }
 

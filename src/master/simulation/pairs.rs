@@ -10,7 +10,7 @@ use super::{Shared, State, faults, life, operator, returned};
 use futures_util::future::join_all;
 use quorate_etcd::cluster::claim::Claimed;
 use quorate_model::pki::Installed;
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -68,7 +68,7 @@ async fn cause(trouble: Trouble, seat: &Seat) {
                 world.until(me, |it| it.plane.configured).await;
                 cut_power();
             };
-            tokio::join!(request(world.clone(), me, Owner::KubernetesConfiguration, 0), cut);
+            tokio::join!(request(world.clone(), me, Operation::KubernetesConfiguration, 0), cut);
         }
         InterruptedRestart => {
             faults::publish(world, &Intent { snapshot_count: 20_000, ..next_generation(world) }, 1_000);
@@ -79,7 +79,7 @@ async fn cause(trouble: Trouble, seat: &Seat) {
             cut_power();
         }
         HeldLock => {
-            while !request(world.clone(), me, Owner::Maintenance, 86_400_000).await {
+            while !request(world.clone(), me, Operation::Maintenance, 86_400_000).await {
                 sleep(MINUTE).await;
             }
         }
@@ -160,7 +160,7 @@ async fn timer(seat: &Seat) {
     loop {
         sleep(MINUTE).await;
         if seat.with(|it| !it.plane.begun.is_empty()) {
-            request(seat.world.clone(), seat.me, Owner::KubernetesRenewal, 0).await;
+            request(seat.world.clone(), seat.me, Operation::KubernetesRenewal, 0).await;
         }
     }
 }

@@ -13,8 +13,8 @@ use quorate_etcd::client::away::TURN_KEY;
 use quorate_etcd::client::lock::LOCK_S;
 use quorate_etcd::cluster::claim::Claimed;
 use quorate_model::kubernetes::presence::Presence;
-use quorate_model::reboot_lock::Owner;
-use quorate_model::reboot_lock::Owner::{
+use quorate_model::reboot_lock::Operation;
+use quorate_model::reboot_lock::Operation::{
     FleetLock, Image, KubernetesConfiguration, KubernetesRenewal, KubernetesService, KubernetesUpgrade, Maintenance,
     Migration, Network, Reboot,
 };
@@ -76,12 +76,12 @@ async fn ends(seats: &[Seat], minutes: u32, work: impl Future) {
 }
 
 impl Seat {
-    async fn attempt(&self, owner: Owner) -> bool {
+    async fn attempt(&self, owner: Operation) -> bool {
         request(self.world.clone(), self.me, owner, if owner == Maintenance { FOR_EVER_MS } else { 120_000 }).await
     }
 
     /// Repeats the work, as its timer or its user does, until it has succeeded.
-    async fn finish(&self, owner: Owner) {
+    async fn finish(&self, owner: Operation) {
         if owner == KubernetesRenewal {
             self.age_certificate();
         }
@@ -132,7 +132,7 @@ impl Seat {
     }
 }
 
-async fn everywhere(seats: &[Seat], owner: Owner) {
+async fn everywhere(seats: &[Seat], owner: Operation) {
     join_all(seats.iter().map(|seat| seat.finish(owner))).await;
 }
 
@@ -441,7 +441,7 @@ fn a_migration_and_renewals_both_end() {
 
 /// Draws work and faults for ten minutes. An operator looks every twenty, and repairs a dead master after two hours.
 async fn mixed(all: &[Seat], seed: u64) {
-    const KINDS: [Owner; 9] = [
+    const KINDS: [Operation; 9] = [
         Reboot,
         Image,
         FleetLock,

@@ -139,16 +139,16 @@ fn a_running_old_majority_stops_only_when_it_sees_the_recovered_cluster() {
 
 #[test]
 fn a_power_cut_before_or_after_the_archive_only_delays_the_join() {
-    use quorate_etcd::marker::{Held, Marker};
+    use quorate_etcd::marker::{Marker, MarkerState};
     among(3, 0, async |seat| {
         let (world, lost) = (&seat.world, &[0, 2]);
         let old = recover_without(world, lost).await;
         boot(world, lost);
         deliver(world, lost);
         let stages: [fn(&super::Machine) -> bool; 3] = [
-            |machine| matches!(machine.kept.held, Held::Marker(Marker::Removed { .. })),
+            |machine| matches!(machine.kept.held, MarkerState::Marker(Marker::Removed { .. })),
             |machine| !machine.kept.archive.is_empty(),
-            |machine| matches!(machine.kept.held, Held::Marker(Marker::Joining { .. })),
+            |machine| matches!(machine.kept.held, MarkerState::Marker(Marker::Joining { .. })),
         ];
         for stage in stages {
             world.until(0, stage).await;

@@ -9,9 +9,9 @@ use crate::vip;
 use quorate_base::paths::Paths;
 use quorate_base::plan::Hold;
 use quorate_etcd as etcd;
-use quorate_etcd::marker::formers::Formers;
+use quorate_etcd::marker::formers::InitialMembers;
 use quorate_etcd::task::Task;
-use quorate_etcd::task::patience::Patience;
+use quorate_etcd::task::patience::Deadline;
 use quorate_system::systemd::{UnitAction, Verb};
 use std::cell::Cell;
 use std::time::Duration;
@@ -169,7 +169,7 @@ impl Seat {
         match action {
             etcd::Action::Unit(unit) => self.unit(*unit).await?,
             etcd::Action::NoteFormers { masters } => {
-                self.change(|machine| machine.kept.formers = Formers::Of { masters: masters.clone() });
+                self.change(|machine| machine.kept.formers = InitialMembers::Of { masters: masters.clone() });
             }
             etcd::Action::Care(etcd::CareStep::MakeRoom { .. }) => {
                 world.with(|state| state.database.compacted_by.insert(me));
@@ -192,7 +192,7 @@ impl Seat {
             etcd::Action::Recovery(etcd::RecoveryStep::Restore { begun }) => self.restore(desired, begun)?,
             _ => {}
         }
-        let (paths, patience) = (&Paths::below("/dev/null"), Patience { until, progress: &|_| {} });
+        let (paths, patience) = (&Paths::below("/dev/null"), Deadline { until, progress: &|_| {} });
         let (task, mut agent) = (Task { desired, paths, node: self, network: self, what: "", patience }, self.clone());
         tokio::select! {
             biased;

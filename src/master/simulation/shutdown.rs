@@ -3,7 +3,7 @@
 use super::laws::Law;
 use super::seat::Seat;
 use super::{Watchman, downtime, life, unit};
-use crate::downtime::AbsenceError;
+use crate::downtime::DowntimeError;
 use crate::downtime::host::Host as _;
 use crate::downtime::system::System;
 use quorate_model::reboot_lock::shutdown::{LINGERS_S, Shutdown};
@@ -81,7 +81,7 @@ impl System for Seat {
 
     async fn end_inhibitor(&self) {}
 
-    async fn begin_reboot(&self) -> Result<(), AbsenceError> {
+    async fn begin_reboot(&self) -> Result<(), DowntimeError> {
         if self.is_working() {
             self.world.with(|state| state.laws.break_it(Law::OneAway, format!("{self:?} reboots while kubeadm runs")));
         }

@@ -5,7 +5,7 @@ use super::laws::Law;
 use super::seat::{Seat, failed, held};
 use crate::reconcile::host::StepError;
 use quorate_base::plan::Hold;
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_etcd::plan::replaced::PANICKED;
 use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use quorate_testkit::etcd::{End, Id, Start};
@@ -93,7 +93,7 @@ pub(super) fn start(state: &mut State, me: usize) -> Result<(), String> {
     };
     let had_data = state.etcd.hosts[me].disk.is_some();
     let is_marked =
-        matches!(state.machines[me].kept.held, Held::Marker(Marker::Executed { .. } | Marker::Joining { .. }));
+        matches!(state.machines[me].kept.held, MarkerState::Marker(Marker::Executed { .. } | Marker::Joining { .. }));
     let started = if state.machines[me].work.disk_full { Err("no space".into()) } else { state.etcd.start(me, &start) };
     if !had_data && !is_marked && started.is_ok() {
         state.laws.break_it(Law::MarkedFirst, format!("machine {me} holds {:?}", state.machines[me].kept.held));

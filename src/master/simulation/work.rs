@@ -12,7 +12,7 @@ use crate::migration::stages::Software;
 use quorate_etcd::client::away::TURN_KEY;
 use quorate_etcd::cluster::claim::Claimed;
 use quorate_model::protocol::{Progress, Stage};
-use quorate_model::reboot_lock::{Maintenance, Owner, Turn};
+use quorate_model::reboot_lock::{Maintenance, Operation, RebootLock};
 use std::io;
 
 /// The state of such work on one machine.
@@ -43,7 +43,7 @@ pub(super) struct Work {
 }
 
 impl State {
-    pub(super) fn reboot_lock(&self) -> Option<Turn> {
+    pub(super) fn reboot_lock(&self) -> Option<RebootLock> {
         Some(serde_json::from_str(&self.etcd.shown(self.leader()?)?.1.values.get(TURN_KEY)?.text).unwrap())
     }
 
@@ -76,7 +76,7 @@ impl State {
     }
 
     /// Judges a step that takes a running member out. Faults strike only between steps, so none excuses it.
-    fn takes_out(&mut self, me: usize, owner: Owner) {
+    fn takes_out(&mut self, me: usize, owner: Operation) {
         self.laws.looked(me);
         self.leaves(me, "takes its member out");
         let (lock, leader, machine) = (self.reboot_lock(), self.leader(), &self.machines[me]);
@@ -121,7 +121,7 @@ impl Software for Seat {
         match (step, self.with(|machine| machine.work.adopted)) {
             (Step::StopOldEtcd(_), false) | (Step::Disown, true) => world.change(|state| {
                 if state.etcd.runs(me) {
-                    state.takes_out(me, Owner::Migration);
+                    state.takes_out(me, Operation::Migration);
                 }
                 state.etcd.kill(me);
                 let work = &mut state.machines[me].work;
@@ -156,7 +156,7 @@ impl Change for Seat {
     async fn apply(&mut self) -> io::Result<()> {
         self.call_systemd()?;
         self.world.change(|state| {
-            state.takes_out(self.me, Owner::Network);
+            state.takes_out(self.me, Operation::Network);
             state.cuts_api_off(self.me);
             state.connect(self.me, false);
         });

@@ -5,7 +5,7 @@ use super::seat::Seat;
 use super::{Shared, State, manifests};
 use crate::reconcile::host::Host as _;
 use quorate_base::ident::{Digest, Generation, NodeName};
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_model::manifest::next::{successor, with_phase};
 use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use quorate_model::pki::history::History;
@@ -235,7 +235,7 @@ fn disk(state: &State, host: &Host) -> Disk {
             time: mark.and(kept.marked_at),
         },
         voters: shown.map(|(_, agreed)| agreed.voters().map(|member| address(&member.peer_url)).collect()),
-        is_joining: matches!(kept.held, Held::Marker(Marker::Joining { .. })),
+        is_joining: matches!(kept.held, MarkerState::Marker(Marker::Joining { .. })),
         is_old_release: false,
         snapshot: None,
         accepted: kept.accepted.iter().map(|manifest| manifest.get().clone()).collect(),

@@ -9,7 +9,7 @@ use super::{
     VrrpCounters, VrrpRole, Warning, vote,
 };
 use crate::backup;
-use crate::status::hindrance::{Hindrance, hindrance};
+use crate::status::hindrance::{LocalFault, hindrance};
 use crate::status::image::ImageStatus;
 use crate::status::notice::Notice;
 use crate::vip::link;
@@ -398,7 +398,7 @@ pub(super) fn line(
     active: Option<&NodeName>,
     router: Option<&RouterState>,
     etcd: Option<&Summary>,
-    hindrance: Option<&Hindrance>,
+    hindrance: Option<&LocalFault>,
 ) -> MasterStatus {
     let member = etcd.and_then(|etcd| etcd.members.iter().find(|member| member.name == name.as_str()));
     let notice = etcd.and_then(|etcd| notice_of(name, etcd));
@@ -430,7 +430,7 @@ pub(super) fn line(
 
 /// Returns what the one judge said of a member, for a host that may have heard it: silence behind a hindrance says
 /// nothing.
-fn health(member: Option<&MemberSummary>, hindrance: Option<&Hindrance>) -> (Health, Option<String>) {
+fn health(member: Option<&MemberSummary>, hindrance: Option<&LocalFault>) -> (Health, Option<String>) {
     match (member.map(|member| &member.health), hindrance) {
         (Some(Condition::Healthy), _) => (Health::Healthy, None),
         (Some(Condition::Unhealthy { .. }), Some(hindrance)) => (Health::Unknown, Some(hindrance.what.clone())),
@@ -493,7 +493,7 @@ fn api_server(manifest: &Manifest, seen: &Seen<'_>) -> Option<ApiServerStatus> {
     })
 }
 
-fn etcd(summary: Option<&Summary>, hindrance: Option<&Hindrance>) -> EtcdStatus {
+fn etcd(summary: Option<&Summary>, hindrance: Option<&LocalFault>) -> EtcdStatus {
     let Some(summary) = summary else { return EtcdStatus::Unknown { why: "not checked yet".into() } };
     let not_asked = || {
         summary.members.iter().find_map(|member| match &member.health {

@@ -183,7 +183,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
 
 /// Finds the first thing that is wrong with the host itself, whatever the cluster does: with it this master should not
 /// be the one that the others count on.
-pub fn ails(status: &Status, now: Timestamp) -> Option<String> {
+pub fn local_fault(status: &Status, now: Timestamp) -> Option<String> {
     let mut found = Vec::new();
     host::storage(status, &mut found);
     host::certificates(status, now, &mut found);

@@ -13,7 +13,7 @@ use std::net::IpAddr;
 /// The reason why this host cannot ask the others: a cause on this host, to be shown before all that follows from it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Hindrance {
+pub struct LocalFault {
     /// The part in which the cause lies: pki or network.
     pub part: Part,
     /// The fact.
@@ -22,8 +22,8 @@ pub struct Hindrance {
 
 /// Returns the first hindrance of the master `me` at `at`: a key and a certificate come first, then the link and the
 /// address.
-pub fn hindrance(me: &Master, vip_link: &LinkLabel, seen: &Seen<'_>, at: Timestamp) -> Option<Hindrance> {
-    let pki = certificate(&seen.pki.installed, at).map(|what| Hindrance { part: Part::Pki, what });
+pub fn hindrance(me: &Master, vip_link: &LinkLabel, seen: &Seen<'_>, at: Timestamp) -> Option<LocalFault> {
+    let pki = certificate(&seen.pki.installed, at).map(|what| LocalFault { part: Part::Pki, what });
     pki.or_else(|| link(me.address, |link| link.answers_to(vip_link), seen.network))
 }
 
@@ -42,7 +42,7 @@ fn certificate(installed: &Installed, at: Timestamp) -> Option<String> {
 
 /// Returns the link that holds this master's address. Without a carrier a network service takes the address away: then
 /// it is the link of the VIP that explains it.
-pub(super) fn link(address: IpAddr, is_vips: impl Fn(&Link) -> bool, observed: &Observed) -> Option<Hindrance> {
+pub(super) fn link(address: IpAddr, is_vips: impl Fn(&Link) -> bool, observed: &Observed) -> Option<LocalFault> {
     let Observed::Links(links) = observed else { return None };
     let holds = |link: &&Link| link.addresses.iter().any(|net| net.addr() == address);
     let found = links.iter().find(holds).or_else(|| links.iter().find(|link| is_vips(link)));
@@ -52,7 +52,7 @@ pub(super) fn link(address: IpAddr, is_vips: impl Fn(&Link) -> bool, observed: &
         Some((Carrier::Present, link)) if holds(&link) => return None,
         Some((Carrier::Present, _)) | None => format!("no link holds this master's address {address}"),
     };
-    Some(Hindrance { part: Part::Network, what })
+    Some(LocalFault { part: Part::Network, what })
 }
 
 #[cfg(test)]

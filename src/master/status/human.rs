@@ -7,7 +7,7 @@ use super::{
 };
 use jiff::Timestamp;
 use quorate_base::code::Code;
-use quorate_model::reboot_lock::Turn;
+use quorate_model::reboot_lock::RebootLock;
 use quorate_system::systemd::UnitState;
 use std::fmt::{self, Write};
 
@@ -144,7 +144,7 @@ fn screen(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fm
 }
 
 /// Returns the master that is away on purpose, for what, and for how long.
-fn held(turn: &Turn, now: Timestamp) -> String {
+fn held(turn: &RebootLock, now: Timestamp) -> String {
     let reason = if turn.reason.is_empty() { String::new() } else { format!(": {}", turn.reason) };
     let age = elapsed::words(elapsed::seconds(turn.since, now));
     format!("{} for {age} ({}{reason})", turn.holder, turn.purpose)

@@ -6,7 +6,7 @@
 
 use super::compose::{counters, fence, role, strangers, transitions, with_failing};
 use super::findings::fallen;
-use super::hindrance::{Hindrance, link};
+use super::hindrance::{LocalFault, link};
 use super::protection::Protection;
 use super::{EtcdStatus, Health, MemberRole, Status, Volume, VrrpRole, elapsed, members, room, storm, vote};
 use crate::vip::link::Observed;
@@ -229,7 +229,7 @@ fn member_stopped(status: &mut Status) {
 }
 
 /// The cause is here now: what the document says of the others cannot be asked any longer.
-fn hinder(status: &mut Status, cause: Hindrance) {
+fn hinder(status: &mut Status, cause: LocalFault) {
     for master in &mut status.masters {
         (master.health, master.why) = (Health::Unknown, Some(cause.what.clone()));
     }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use quorate_base::ident::NodeName;
 use quorate_etcd::cluster::condition::Answer;
 use quorate_etcd::cluster::sample::Sample;
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_etcd::survey::summary::{MemberSummary, Quorum, Summary};
 use quorate_etcd::{Role, peer_url};
 use quorate_model::quorum;
@@ -18,10 +18,10 @@ pub fn targets(status: &Status) -> Vec<(NodeName, IpAddr)> {
 }
 
 /// Returns the etcd cluster whose members count: the one that the last run read, or else the one in the marker.
-pub fn cluster(status: &Status, marker: &Held) -> Option<u64> {
+pub fn cluster(status: &Status, marker: &MarkerState) -> Option<u64> {
     match (&status.etcd, marker) {
         (EtcdStatus::Quorate { cluster_id, .. }, _) => u64::from_str_radix(cluster_id, 16).ok(),
-        (_, Held::Marker(Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. })) => Some(*etcd),
+        (_, MarkerState::Marker(Marker::Formed { etcd, .. } | Marker::Joining { etcd, .. })) => Some(*etcd),
         _ => None,
     }
 }

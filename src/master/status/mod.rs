@@ -42,7 +42,7 @@ use quorate_base::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
 use quorate_base::plan::{Blocked, Part};
 use quorate_etcd::measure::Measured;
 use quorate_model::manifest::role::MasterRole;
-use quorate_model::reboot_lock::{Released, Turn};
+use quorate_model::reboot_lock::{RebootLock, Released};
 use quorate_system::systemd::UnitSeen;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,7 +90,7 @@ pub struct Status {
     pub measured: Option<Measured>,
     /// The master that is away on purpose, if that was read with quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub turn: Option<Turn>,
+    pub turn: Option<RebootLock>,
     /// The last turn that an administrator took away.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub released: Option<Released>,
@@ -102,7 +102,7 @@ pub struct Status {
     pub image_built_at: Option<jiff::Timestamp>,
     /// The hindrance that keeps this host from asking the others; then nothing is known of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hindrance: Option<hindrance::Hindrance>,
+    pub hindrance: Option<hindrance::LocalFault>,
     /// The event on this host after the document was written; only who reads it live knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<live::Event>,

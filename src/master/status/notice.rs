@@ -3,7 +3,7 @@
 //! A notice stands under a lease: a master that stops running reconcile falls silent by itself. It is news, not
 //! evidence: no plan rests on it.
 
-use super::findings::ails;
+use super::findings::local_fault;
 use super::{Phase, Status, VrrpRole};
 use quorate_base::code::Code;
 use quorate_base::ident::{Digest, Generation};
@@ -58,7 +58,7 @@ impl Notice {
             digest: manifest.digest,
             vrrp: own.vrrp,
             trying: None,
-            ails: ails(status, status.at),
+            ails: local_fault(status, status.at),
             image: None,
             certificates: Vec::new(),
             kubernetes_keys: KeyDigests::new(),

@@ -1,10 +1,7 @@
-//! The support bundle: one archive about this host, without secrets.
+//! The support bundle: one archive about this host, without secrets. It is never sent anywhere.
 //!
-//! Two walls keep secrets out. [`gather`] reads only what its table names; the places of keys are not in it. And
-//! whatever was read becomes an [`Entry`] by one constructor, which takes out everything that looks like a secret
-//! ([`redact`]): a token in a journal line, a key pasted into a manifest.
-//!
-//! What could not be collected is part of the bundle too, with its reason. The bundle is never sent anywhere.
+//! [`gather`] reads only what its table names, which excludes keys. Each file becomes an [`Entry`] through one
+//! constructor, which applies [`redact`]. The bundle also names what could not be collected, and why.
 
 pub mod gather;
 pub mod journal;

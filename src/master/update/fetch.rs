@@ -12,7 +12,7 @@ use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::{durable, sanitize};
 use quorate_model::manifest::image::Image;
-use quorate_model::reboot_lock::rollout::delivery::{Delivery, Errand, Stage, Trouble};
+use quorate_model::reboot_lock::rollout::delivery::{Delivery, DownloadRequest, Stage, Trouble};
 use quorate_system::https::FetchError;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -39,7 +39,7 @@ pub(super) struct Accountant<'a> {
 
 impl<'a> Accountant<'a> {
     /// Goes on from what is known of the last attempt.
-    pub(super) fn new(paths: &'a Paths, errand: Errand) -> Self {
+    pub(super) fn new(paths: &'a Paths, errand: DownloadRequest) -> Self {
         let trouble = account(paths).filter(|last| last.errand == errand).and_then(|last| last.trouble);
         Self { paths, kept: Delivery { errand, at: now(), stage: Stage::Failed, trouble } }
     }

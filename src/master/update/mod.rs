@@ -1,9 +1,7 @@
-//! The delivery of a version of the image into the other slot of this master (spec/turns.md, "The roll of an image").
+//! Downloads a new image and installs it into this master's spare slot (spec/turns.md).
 //!
-//! `model/reboot_lock/rollout` decides whether one is due. `fetch` brings the files from a directory or an HTTPS server (`source`) to a
-//! place of their own (`staging`) and compares each with the list that the manifest vouches for (`sums`). `install`
-//! compares them once more and has systemd-sysupdate write them; what the boot loader could start before is untouched
-//! until then. `here` reads what this host runs and could start.
+//! The model's rollout decides when. `fetch` copies the files from a `source` into `staging`, and checks their `sums`
+//! against the manifest. `install` checks them again, and has systemd-sysupdate write them. `here` reads the slots.
 
 pub mod fetch;
 pub mod here;
@@ -16,13 +14,13 @@ pub mod sums;
 
 use quorate_base::ident::Digest;
 use quorate_model::manifest::image::Image;
-use quorate_model::reboot_lock::rollout::delivery::Errand;
+use quorate_model::reboot_lock::rollout::delivery::DownloadRequest;
 use std::path::PathBuf;
 
 /// Returns what the manifest asks to be brought; none where it names no source.
-pub fn errand(image: &Image) -> Option<Errand> {
+pub fn errand(image: &Image) -> Option<DownloadRequest> {
     let source = image.source.as_ref()?;
-    Some(Errand { version: image.version.clone(), source: source.place.to_string(), sha256: source.sha256 })
+    Some(DownloadRequest { version: image.version.clone(), source: source.place.to_string(), sha256: source.sha256 })
 }
 
 /// The reason why a version is not delivered.

@@ -1,7 +1,5 @@
-//! The virtual router as the reconciler sees it: the daemon's configuration made of the manifest, and what to do about
-//! its unit.
-//!
-//! The daemon itself is the package `quorate-vrrp`.
+//! Configures the VRRP daemon from the manifest, and decides whether its unit runs. [`link`] chooses and checks the
+//! VIP's network link. The daemon itself is the package `quorate-vrrp`.
 
 pub mod derive;
 pub mod link;

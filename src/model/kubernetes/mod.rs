@@ -1,7 +1,7 @@
 //! Kubernetes' control plane on the masters. kubeadm does the work; quorate adds order and proof of health.
 //!
 //! The workstation collects a [`Survey`] from each master, decides in [`plan`], and sends one [`Request`] at a time over
-//! SSH. `master` carries it out with kubeadm and kubectl.
+//! SSH. The master package carries it out with kubeadm and kubectl.
 
 pub mod change;
 pub mod cni;

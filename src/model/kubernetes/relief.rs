@@ -26,7 +26,7 @@ pub enum Stop {
 
 /// The decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Relief {
+pub enum HandoverDecision {
     /// Another master takes the clients first.
     HandOver,
     /// The server restarts, and this master keeps the VIP.
@@ -36,19 +36,19 @@ pub enum Relief {
 }
 
 /// Decides for the server in state `own`. The only working server is not restarted; a broken one may be.
-pub fn decide(stop: Stop, own: Server, peers: &[Server]) -> Relief {
+pub fn decide(stop: Stop, own: Server, peers: &[Server]) -> HandoverDecision {
     match stop {
-        _ if peers.contains(&Server::Ready) => Relief::HandOver,
-        Stop::BeforeMember if peers.contains(&Server::Slow) => Relief::HandOver,
-        Stop::Planned if matches!(own, Server::Unready | Server::Unreachable) => Relief::InPlace,
-        Stop::Urgent => Relief::InPlace,
-        Stop::Planned | Stop::BeforeMember => Relief::Keep,
+        _ if peers.contains(&Server::Ready) => HandoverDecision::HandOver,
+        Stop::BeforeMember if peers.contains(&Server::Slow) => HandoverDecision::HandOver,
+        Stop::Planned if matches!(own, Server::Unready | Server::Unreachable) => HandoverDecision::InPlace,
+        Stop::Urgent => HandoverDecision::InPlace,
+        Stop::Planned | Stop::BeforeMember => HandoverDecision::Keep,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Relief::{HandOver, InPlace, Keep};
+    use super::HandoverDecision::{HandOver, InPlace, Keep};
     use super::Server::{Ready, Slow, Unreachable, Unready};
     use super::*;
 

@@ -1,11 +1,7 @@
-//! The cluster manifest: the words that every other part reads.
+//! The cluster manifest. [`document`] is the YAML as written, with the position of each value. [`parse`] turns it into a
+//! [`Manifest`], and reports all errors at once. [`identity`] tells which of its masters a host is.
 //!
-//! A manifest passes through three types, one file each: [`document`] is the YAML as written, with the
-//! place of every value; [`parse`] turns it into the [`Manifest`] below and reports all findings at once;
-//! [`identity`] tells which of its masters this host is. Where manifests come from is [`source`].
-//!
-//! Every value here is valid by construction: addresses are typed, durations are integers with a unit,
-//! the master count has passed `quorum::policy`. Nothing here says what this host shall do about it.
+//! Every value here is valid by construction. The master's `intake` finds and stores manifests.
 
 pub mod api;
 pub mod authority;

@@ -1,13 +1,10 @@
 //! The cluster's certificates: one CA, and one certificate per master for all of its roles.
 //!
-//! [`profile`] is the table of what a certificate says, [`issue`] makes it (on the administrator's workstation, in the
-//! directory that [`ca_directory`] keeps), [`bundle`] is the form in which it reaches a master, and on the master
-//! [`plan`] decides whether a dropped bundle is installed; [`hand_over`] gives an API server its part of it, and
-//! [`serving`] judges what that shows to its clients. The CA's private key never comes near a master.
+//! [`profile`] lists what a certificate says, and [`issue`] makes one. It reaches a master as a [`bundle`], and [`plan`]
+//! decides whether to install that. [`hand_over`] gives an API server its part, and [`serving`] checks what that shows.
 //!
-//! A master that was given no key makes [`keys`] of its own and shows a [`request`] for their certificates, as
-//! [`enrol`] decides; what comes back are [`certificates`] without a key. Where the site has a service for it, that
-//! does the [`renewal`].
+//! A master without a key makes its own [`keys`] and a [`request`], as [`enrol`] decides, and gets [`certificates`] back.
+//! A service of the site can do the [`renewal`]. The CA's private key stays in the workstation's `ca`.
 
 pub mod bundle;
 pub mod certificates;

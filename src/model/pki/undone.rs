@@ -7,7 +7,7 @@ use std::fmt;
 
 /// One piece of work.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Undone {
+pub enum PendingWork {
     /// A retired certificate is not revoked.
     Revocation(NodeName),
     /// A master has keys that an operator has given up.
@@ -30,7 +30,7 @@ pub enum Undone {
     Restart,
 }
 
-impl Undone {
+impl PendingWork {
     /// Returns the work that the cluster's history shows.
     pub fn all(facts: &Facts<'_>) -> Vec<Self> {
         let mut all: Vec<_> = facts.masters(Fate::Revoke).into_iter().map(Self::Revocation).collect();
@@ -83,7 +83,7 @@ impl Undone {
     }
 }
 
-impl fmt::Display for Undone {
+impl fmt::Display for PendingWork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}; {}", self.what(), self.remedy())
     }

@@ -16,7 +16,7 @@ pub mod shutdown;
 pub mod testing;
 
 use jiff::Timestamp;
-pub use owner::Owner;
+pub use owner::Operation;
 use quorate_base::ident::NodeName;
 use quorate_base::version::ImageVersion;
 use serde::{Deserialize, Serialize};
@@ -63,7 +63,7 @@ impl fmt::Display for Purpose {
 /// The master that is away on purpose, as the cluster remembers it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Turn {
+pub struct RebootLock {
     /// The master.
     pub holder: NodeName,
     /// The boot in which it took the turn: another one proves that it was away.
@@ -72,7 +72,7 @@ pub struct Turn {
     pub purpose: Purpose,
     /// The operation that wrote it; earlier releases name none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub owner: Option<Owner>,
+    pub owner: Option<Operation>,
     /// In the words of whoever asked; may be empty.
     #[serde(default)]
     pub reason: String,
@@ -86,10 +86,10 @@ pub struct Turn {
     pub had_fault: bool,
 }
 
-impl Turn {
+impl RebootLock {
     /// Returns the operation that holds the lock.
-    pub fn owner(&self) -> Owner {
-        self.owner.unwrap_or_else(|| Owner::of_earlier_release(self.purpose, &self.reason))
+    pub fn owner(&self) -> Operation {
+        self.owner.unwrap_or_else(|| Operation::of_earlier_release(self.purpose, &self.reason))
     }
 
     /// Returns its age in seconds.
@@ -106,9 +106,9 @@ impl Turn {
     }
 }
 
-impl fmt::Display for Turn {
+impl fmt::Display for RebootLock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Turn { holder, purpose, reason, since, .. } = self;
+        let RebootLock { holder, purpose, reason, since, .. } = self;
         write!(f, "{holder} holds the reboot lock, taken at {since:.0} ({purpose}")?;
         if reason.is_empty() { write!(f, ")") } else { write!(f, ": {reason})") }
     }
@@ -117,11 +117,11 @@ impl fmt::Display for Turn {
 /// The value under the key of the turn.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Held {
+pub enum LockState {
     /// Nothing: any master may ask.
     Free,
     /// That master has it.
-    By(Turn),
+    By(RebootLock),
     /// Something that this version does not understand. A master has it, and it is not known which.
     Unreadable {
         /// The error, as text.
@@ -129,21 +129,21 @@ pub enum Held {
     },
 }
 
-impl Held {
+impl LockState {
     /// Reads `value`; none stands for a key that is not there.
     pub fn read(value: Option<&[u8]>) -> Self {
         match value.map(quorate_base::record::read) {
-            None => Held::Free,
-            Some(Ok(turn)) => Held::By(turn),
-            Some(Err(error)) => Held::Unreadable { why: error.to_string() },
+            None => LockState::Free,
+            Some(Ok(turn)) => LockState::By(turn),
+            Some(Err(error)) => LockState::Unreadable { why: error.to_string() },
         }
     }
 
     /// Returns the turn, if it is known whose it is.
-    pub fn turn(&self) -> Option<&Turn> {
+    pub fn turn(&self) -> Option<&RebootLock> {
         match self {
-            Held::By(turn) => Some(turn),
-            Held::Free | Held::Unreadable { .. } => None,
+            LockState::By(turn) => Some(turn),
+            LockState::Free | LockState::Unreadable { .. } => None,
         }
     }
 
@@ -152,7 +152,7 @@ impl Held {
     pub fn among<'a>(&self, masters: impl IntoIterator<Item = &'a NodeName>) -> Self {
         let masters: BTreeSet<&NodeName> = masters.into_iter().collect();
         match self {
-            Held::By(turn) if !masters.contains(&turn.holder) => Held::Free,
+            LockState::By(turn) if !masters.contains(&turn.holder) => LockState::Free,
             held => held.clone(),
         }
     }
@@ -166,7 +166,7 @@ pub struct Maintenance {
     pub since: Option<Timestamp>,
     /// The operation that wrote it; earlier releases name none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub owner: Option<Owner>,
+    pub owner: Option<Operation>,
     /// In the words of whoever began it.
     #[serde(default)]
     pub reason: String,
@@ -179,8 +179,8 @@ impl Maintenance {
     }
 
     /// Returns the operation that keeps the VIP away.
-    pub fn owner(&self) -> Owner {
-        self.owner.unwrap_or_else(|| Owner::of_earlier_release(Purpose::Maintenance, &self.reason))
+    pub fn owner(&self) -> Operation {
+        self.owner.unwrap_or_else(|| Operation::of_earlier_release(Purpose::Maintenance, &self.reason))
     }
 }
 
@@ -199,7 +199,7 @@ impl fmt::Display for Maintenance {
 #[serde(rename_all = "camelCase")]
 pub struct Released {
     /// The turn as it stood.
-    pub turn: Turn,
+    pub turn: RebootLock,
     /// The master on which that was done.
     pub by: NodeName,
     /// The time, by that master's clock.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The operation that holds the reboot lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Owner {
+pub enum Operation {
     /// `quorate reboot`, or a shutdown that systemd has begun.
     Reboot,
     /// A reboot into the image that the manifest asks for.
@@ -49,7 +49,7 @@ pub enum Waiver {
     Health,
 }
 
-impl Owner {
+impl Operation {
     /// Returns its exceptions to the rules.
     pub fn waivers(self) -> &'static [Waiver] {
         match self {

@@ -6,7 +6,7 @@
 //! the manifest of this one and could take the VIP. What is not known is not in order.
 
 use super::owner::Waiver;
-use super::{BootId, Held, OVERDUE_AFTER_S, Owner, Turn};
+use super::{BootId, LockState, OVERDUE_AFTER_S, Operation, RebootLock};
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
 use jiff::Timestamp;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 /// The seat of a member in the list that was read with quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Seat {
+pub enum Membership {
     /// It votes.
     Voter,
     /// It receives the log and does not vote yet.
@@ -28,7 +28,7 @@ pub enum Seat {
 
 /// The state that a master reported at the end of its last run (`master/status/notice`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Told {
+pub struct PeerReport {
     /// The generation that it runs.
     pub generation: Generation,
     /// The reason why its host is not as its manifest says; none when its last plan was empty.
@@ -42,7 +42,7 @@ pub struct Told {
     pub ails: Option<String>,
 }
 
-impl Told {
+impl PeerReport {
     /// Returns whether the master could not stand in for another.
     pub fn has_fault(&self) -> bool {
         self.open.is_some() || !self.router || self.ails.is_some()
@@ -55,28 +55,28 @@ pub struct Peer {
     /// Its name.
     pub name: NodeName,
     /// Its place in the member list.
-    pub seat: Seat,
+    pub seat: Membership,
     /// The reason why its member is not known to be healthy, in the words of the one judge (`etcd/cluster/condition`).
     pub unhealthy: Option<String>,
     /// The last report; none when that is too long ago.
-    pub told: Option<Told>,
+    pub told: Option<PeerReport>,
 }
 
 /// The member list behind a quorum read, and what stands beside it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct List {
     /// This master's own place.
-    pub own: Seat,
+    pub own: Membership,
     /// True when its member leads.
     pub leads: bool,
     /// The other masters of the manifest.
     pub peers: Vec<Peer>,
     /// Members that the manifest does not name, and whether each votes.
-    pub strangers: Vec<(String, Seat)>,
+    pub strangers: Vec<(String, Membership)>,
     /// The newest manifest by which the list was changed.
     pub changed_by: Option<Generation>,
     /// The state of the turn.
-    pub held: Held,
+    pub held: LockState,
     /// Work on another master's member that takes it out for a moment, in words.
     pub at_work: Option<String>,
     /// Alarms of any member, each with what ends it.
@@ -127,7 +127,10 @@ impl Facts {
     #[must_use]
     pub fn without(mut self, lost: &BTreeSet<NodeName>) -> Self {
         if let Cluster::Read(list) = &mut self.cluster {
-            list.peers.iter_mut().filter(|peer| lost.contains(&peer.name)).for_each(|peer| peer.seat = Seat::Lost);
+            list.peers
+                .iter_mut()
+                .filter(|peer| lost.contains(&peer.name))
+                .for_each(|peer| peer.seat = Membership::Lost);
         }
         self
     }
@@ -142,7 +145,7 @@ pub fn may_go(facts: &Facts) -> Safety {
 }
 
 /// Decides whether `owner` gets the lock.
-pub fn may_ask(facts: &Facts, owner: Owner) -> Safety {
+pub fn may_ask(facts: &Facts, owner: Operation) -> Safety {
     judge(facts, owner.waivers(), |list| busy(list, owner))
 }
 
@@ -152,7 +155,7 @@ pub fn last_server() -> Wait {
 }
 
 /// Holds back a reboot that would end at the prompt for the disk's recovery key. One in maintenance has a person at hand.
-pub fn unattended(owner: Owner, needs_key: bool) -> Option<Safety> {
+pub fn unattended(owner: Operation, needs_key: bool) -> Option<Safety> {
     (owner.reboots() && needs_key).then(|| Safety::NotNow {
         why: "no TPM opens this master's encrypted /var".into(),
         until: "'quorate maintenance begin' and a reboot with the recovery key at hand".into(),
@@ -162,16 +165,16 @@ pub fn unattended(owner: Owner, needs_key: bool) -> Option<Safety> {
 /// Decides whether a shutdown or renewal on `me` goes on beside `turn`, under the claim. Neither can wait for weeks.
 ///
 /// The holder's own shutdown needs the claim well before any other may pass its lock, so the two exclude each other.
-pub fn passes(turn: &Turn, me: &NodeName, owner: Owner, now: Timestamp) -> bool {
+pub fn passes(turn: &RebootLock, me: &NodeName, owner: Operation, now: Timestamp) -> bool {
     match (turn.holder == *me, owner.reboots()) {
         (true, true) => !turn.owner().reboots() || turn.age_s(now) > OVERDUE_AFTER_S / 3,
         (true, false) if turn.owner() == owner => false,
-        _ => turn.owner() == Owner::Maintenance || turn.age_s(now) > OVERDUE_AFTER_S,
+        _ => turn.owner() == Operation::Maintenance || turn.age_s(now) > OVERDUE_AFTER_S,
     }
 }
 
 /// Decides whether `owner` moves etcd's leadership away: only if nothing else keeps its member from stopping.
-pub fn hands_on(facts: &Facts, owner: Owner) -> bool {
+pub fn hands_on(facts: &Facts, owner: Operation) -> bool {
     facts.list().is_some_and(|list| {
         let cluster = Cluster::Read(List { leads: false, ..list.clone() });
         list.leads && may_stop(&Facts { cluster, ..facts.clone() }, owner) == Safety::Safe
@@ -179,7 +182,7 @@ pub fn hands_on(facts: &Facts, owner: Owner) -> bool {
 }
 
 /// Decides whether `owner` may stop this master's member now. The peers' reports lag behind the VIP that has just moved.
-pub fn may_stop(facts: &Facts, owner: Owner) -> Safety {
+pub fn may_stop(facts: &Facts, owner: Operation) -> Safety {
     judge(facts, &[owner.waivers(), &[Waiver::PeerReports]].concat(), |list| {
         let is_held = list.held.turn().is_some_and(|turn| turn.owner() == owner);
         if is_held { leads(list) } else { wait("this master has lost the reboot lock", "another attempt") }
@@ -207,7 +210,7 @@ fn wait(why: impl Into<String>, until: impl Into<String>) -> Option<Wait> {
     Some((why.into(), until.into()))
 }
 
-fn busy(list: &List, owner: Owner) -> Option<Wait> {
+fn busy(list: &List, owner: Operation) -> Option<Wait> {
     list.held.turn().filter(|turn| owner.waits_for(turn.owner())).map(|turn| (turn.to_string(), turn.until()))
 }
 
@@ -234,11 +237,11 @@ fn obstacle(facts: &Facts, list: &List, waivers: &[Waiver]) -> Option<Wait> {
     let peers_suffice = list.peers.len() >= quorum(list.peers.len() + list.strangers.len());
     let vote = "its vote (see 'quorate status')";
     match (list.own, list.strangers.first()) {
-        (Seat::Absent, _) if waivers.contains(&Waiver::FormerAddress) && peers_suffice => {}
-        (Seat::Absent | Seat::Lost, _) => return wait("this master is not an etcd member yet", vote),
-        (Seat::Learner, _) => return wait("this master is still an etcd learner", vote),
-        (Seat::Voter, Some((other, _))) => return wait(format!("{other} is not in the manifest"), "its removal"),
-        (Seat::Voter, None) => {}
+        (Membership::Absent, _) if waivers.contains(&Waiver::FormerAddress) && peers_suffice => {}
+        (Membership::Absent | Membership::Lost, _) => return wait("this master is not an etcd member yet", vote),
+        (Membership::Learner, _) => return wait("this master is still an etcd learner", vote),
+        (Membership::Voter, Some((other, _))) => return wait(format!("{other} is not in the manifest"), "its removal"),
+        (Membership::Voter, None) => {}
     }
     if let Some(alarm) = list.alarms.first() {
         return wait(format!("etcd has an alarm: {alarm}"), "that alarm being disarmed");
@@ -251,10 +254,12 @@ fn awaited(facts: &Facts, peer: &Peer, waivers: &[Waiver]) -> Option<Wait> {
     let Peer { name, seat, unhealthy, told } = peer;
     let look = format!("(see 'quorate status' on {name})");
     match seat {
-        Seat::Voter => {}
-        Seat::Lost => return None,
-        Seat::Learner => return wait(format!("{name} is still an etcd learner"), format!("{name} getting its vote")),
-        Seat::Absent => return wait(format!("{name} is not an etcd member"), format!("{name} joining")),
+        Membership::Voter => {}
+        Membership::Lost => return None,
+        Membership::Learner => {
+            return wait(format!("{name} is still an etcd learner"), format!("{name} getting its vote"));
+        }
+        Membership::Absent => return wait(format!("{name} is not an etcd member"), format!("{name} joining")),
     }
     if let Some(why) = unhealthy {
         let why = format!("the etcd member of {name} is not healthy: {why}");
@@ -267,21 +272,21 @@ fn awaited(facts: &Facts, peer: &Peer, waivers: &[Waiver]) -> Option<Wait> {
             format!("{name} has not reported its status for several minutes"),
             format!("the end of its next run ('systemctl start quorate-reconcile' on {name})"),
         ),
-        Some(Told { generation, .. }) if converges && *generation != facts.generation => {
+        Some(PeerReport { generation, .. }) if converges && *generation != facts.generation => {
             let behind = if *generation > facts.generation { "this master" } else { name.as_str() };
             let why = format!("{name} runs generation {generation}, this master {}", facts.generation);
             wait(why, format!("generation {} on {behind}", facts.generation.max(*generation)))
         }
-        Some(Told { trying: Some(tried), .. }) => {
+        Some(PeerReport { trying: Some(tried), .. }) => {
             wait(format!("{name} tries generation {tried}"), "the end of that try")
         }
-        Some(Told { open: Some(open), .. }) if converges => {
+        Some(PeerReport { open: Some(open), .. }) if converges => {
             wait(format!("{name} has not converged: {open}"), format!("{name} converging {look}"))
         }
-        Some(Told { router: false, .. }) => {
+        Some(PeerReport { router: false, .. }) => {
             wait(format!("{name} cannot take the VIP over"), format!("{name} being a Backup {look}"))
         }
-        Some(Told { ails: Some(fault), .. }) if converges => {
+        Some(PeerReport { ails: Some(fault), .. }) if converges => {
             wait(format!("{name} has a fault: {fault}"), format!("a fix {look}"))
         }
         Some(_) => None,
@@ -292,28 +297,28 @@ fn awaited(facts: &Facts, peer: &Peer, waivers: &[Waiver]) -> Option<Wait> {
 ///
 /// # Errors
 /// Another master holds the lock, or may hold it.
-pub fn may_change_members(held: &Held, me: &NodeName) -> Result<(), Wait> {
+pub fn may_change_members(held: &LockState, me: &NodeName) -> Result<(), Wait> {
     match held {
-        Held::By(turn) if turn.holder != *me => Err((
+        LockState::By(turn) if turn.holder != *me => Err((
             turn.to_string(),
             format!("{}; if it never comes back: 'quorate turn release {} --yes'", turn.until(), turn.holder),
         )),
-        Held::Unreadable { why } => Err((
+        LockState::Unreadable { why } => Err((
             format!("this version of quorate cannot read the reboot lock in etcd: {why}"),
             format!("the same version on every master; if the lock is damaged: 'quorate turn release {me} --yes'"),
         )),
-        Held::Free | Held::By(_) => Ok(()),
+        LockState::Free | LockState::By(_) => Ok(()),
     }
 }
 
 /// Decides whether `me` writes the key. A holder writes it again in a new boot, or for other work.
-pub fn may_take(held: &Held, me: &NodeName, boot: &BootId, owner: Owner) -> Taking {
-    let serves = |turn: &Turn| turn.owner() == owner || (turn.owner().reboots() && owner.reboots());
+pub fn may_take(held: &LockState, me: &NodeName, boot: &BootId, owner: Operation) -> Taking {
+    let serves = |turn: &RebootLock| turn.owner() == owner || (turn.owner().reboots() && owner.reboots());
     match held {
-        Held::Free => Taking::Write,
-        Held::By(turn) if turn.holder == *me && turn.boot == *boot && serves(turn) => Taking::Has,
-        Held::By(turn) if turn.holder == *me => Taking::Write,
-        Held::By(_) | Held::Unreadable { .. } => Taking::Not,
+        LockState::Free => Taking::Write,
+        LockState::By(turn) if turn.holder == *me && turn.boot == *boot && serves(turn) => Taking::Has,
+        LockState::By(turn) if turn.holder == *me => Taking::Write,
+        LockState::By(_) | LockState::Unreadable { .. } => Taking::Not,
     }
 }
 
@@ -323,7 +328,12 @@ pub fn may_take(held: &Held, me: &NodeName, boot: &BootId, owner: Owner) -> Taki
 ///
 /// # Errors
 /// Why not, and what to do instead.
-pub fn may_release(turn: &Turn, by: &NodeName, stopping: bool, holder_answers: bool) -> Result<(), (String, String)> {
+pub fn may_release(
+    turn: &RebootLock,
+    by: &NodeName,
+    stopping: bool,
+    holder_answers: bool,
+) -> Result<(), (String, String)> {
     let holder = &turn.holder;
     if *by == *holder {
         return match (stopping, turn.owner().ended_by()) {

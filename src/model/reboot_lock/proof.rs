@@ -5,8 +5,8 @@
 //! and its probes succeed. A holder that is not back cannot prove anything, so it keeps the turn.
 
 use super::owner::Waiver;
-use super::permission::Seat;
-use super::{BootId, Held, OVERDUE_AFTER_S, Owner, Turn};
+use super::permission::Membership;
+use super::{BootId, LockState, OVERDUE_AFTER_S, Operation, RebootLock};
 use jiff::Timestamp;
 use quorate_base::ident::NodeName;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub const UPGRADE_ENDS: &str = "the end of the upgrade; if it has stopped, repea
 
 /// The knowledge of this host about itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Here {
+pub struct ReleaseFacts {
     /// This master.
     pub me: NodeName,
     /// The boot that runs.
@@ -38,7 +38,7 @@ pub struct Here {
     /// True when an administrator has this host in maintenance.
     pub maintenance: bool,
     /// Its place in the member list, read with quorum.
-    pub seat: Seat,
+    pub seat: Membership,
     /// The reason why its member is not known to be healthy.
     pub unhealthy: Option<String>,
     /// The reason why it is not known to have the log that the leader has.
@@ -53,7 +53,7 @@ pub struct Here {
 
 /// The answer to whether the turn is over.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Over {
+pub enum ReleaseVerdict {
     /// It is not this master's.
     NotMine,
     /// It stays.
@@ -69,11 +69,11 @@ pub enum Over {
 }
 
 /// Decides whether the turn is over.
-pub fn is_over(held: &Held, here: &Here) -> Over {
-    let Some(turn) = held.turn().filter(|turn| turn.holder == here.me) else { return Over::NotMine };
+pub fn is_over(held: &LockState, here: &ReleaseFacts) -> ReleaseVerdict {
+    let Some(turn) = held.turn().filter(|turn| turn.holder == here.me) else { return ReleaseVerdict::NotMine };
     match away(turn, here).or_else(|| unproven(turn, here)) {
-        Some(until) => Over::Kept { until },
-        None => Over::GiveBack { why: proof(turn, here) },
+        Some(until) => ReleaseVerdict::Kept { until },
+        None => ReleaseVerdict::GiveBack { why: proof(turn, here) },
     }
 }
 
@@ -84,17 +84,17 @@ pub fn is_looked_for(at_boot: bool, converged: bool, waited: Duration) -> bool {
 }
 
 /// Says why this host still counts as away.
-fn away(turn: &Turn, here: &Here) -> Option<String> {
+fn away(turn: &RebootLock, here: &ReleaseFacts) -> Option<String> {
     if here.stopping {
         return Some("this host coming back: systemd is taking it down".into());
     }
     if here.maintenance {
         return Some(match turn.owner() {
-            Owner::Network => "the end of the network trial".into(),
-            Owner::KubernetesRenewal => "the end of the renewal".into(),
-            Owner::KubernetesService => "the restart of the API server".into(),
-            Owner::KubernetesConfiguration => "the end of the change to the control plane".into(),
-            Owner::KubernetesUpgrade => UPGRADE_ENDS.into(),
+            Operation::Network => "the end of the network trial".into(),
+            Operation::KubernetesRenewal => "the end of the renewal".into(),
+            Operation::KubernetesService => "the restart of the API server".into(),
+            Operation::KubernetesConfiguration => "the end of the change to the control plane".into(),
+            Operation::KubernetesUpgrade => UPGRADE_ENDS.into(),
             owner => format!("'{}' on this host", owner.ended_by().unwrap_or("quorate maintenance end")),
         });
     }
@@ -105,14 +105,14 @@ fn away(turn: &Turn, here: &Here) -> Option<String> {
 }
 
 /// Finds what this host lacks to be back.
-fn unproven(turn: &Turn, here: &Here) -> Option<String> {
+fn unproven(turn: &RebootLock, here: &ReleaseFacts) -> Option<String> {
     if turn.owner().waivers().contains(&Waiver::Health) {
         return None;
     }
     match here.seat {
-        Seat::Voter => {}
-        Seat::Learner => return Some("its member getting its vote".into()),
-        Seat::Absent | Seat::Lost => return Some("its member joining".into()),
+        Membership::Voter => {}
+        Membership::Learner => return Some("its member getting its vote".into()),
+        Membership::Absent | Membership::Lost => return Some("its member joining".into()),
     }
     if let Some(why) = &here.unhealthy {
         return Some(format!("its member being healthy ({why})"));
@@ -134,17 +134,17 @@ fn unproven(turn: &Turn, here: &Here) -> Option<String> {
 }
 
 /// Returns whether the master's fault is older than its lock, and it has had time to recover all the same.
-fn is_excused(turn: &Turn, here: &Here) -> bool {
+fn is_excused(turn: &RebootLock, here: &ReleaseFacts) -> bool {
     turn.had_fault && turn.age_s(here.now) > OVERDUE_AFTER_S * 2 / 3
 }
 
 /// Decides whether a master is back from a shutdown under the claim. Otherwise the claim ends with its lease.
-pub fn is_back(here: &Here) -> bool {
+pub fn is_back(here: &ReleaseFacts) -> bool {
     let serves = here.maintenance || (here.router && here.ails.is_none());
-    !here.stopping && here.seat == Seat::Voter && here.unhealthy.is_none() && here.lags.is_none() && serves
+    !here.stopping && here.seat == Membership::Voter && here.unhealthy.is_none() && here.lags.is_none() && serves
 }
 
-fn proof(turn: &Turn, here: &Here) -> &'static str {
+fn proof(turn: &RebootLock, here: &ReleaseFacts) -> &'static str {
     match turn.owner().reboots() {
         _ if turn.owner().waivers().contains(&Waiver::Health) => "the work has ended",
         _ if is_excused(turn, here) => "its etcd member is healthy, and it had a fault before it took the lock",

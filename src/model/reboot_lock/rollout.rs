@@ -9,7 +9,7 @@ pub mod delivery;
 pub mod rolled;
 pub mod slot;
 
-use super::{BootId, Turn};
+use super::{BootId, RebootLock};
 use delivery::{Offer, Trouble};
 use jiff::Timestamp;
 use quorate_base::ident::{Generation, NodeName};
@@ -332,7 +332,7 @@ pub enum Returned {
 
 /// Decides how a host that has this `turn` came back, in this `boot`; `runs` is its image, and `on_trial` says that the
 /// boot loader still counts its starts.
-pub fn returned(turn: &Turn, boot: &BootId, runs: Option<&ImageVersion>, on_trial: bool) -> Returned {
+pub fn returned(turn: &RebootLock, boot: &BootId, runs: Option<&ImageVersion>, on_trial: bool) -> Returned {
     // A lock that was taken again for a second reboot has this boot.
     let Some(version) = turn.image.as_ref().filter(|image| turn.boot != *boot || runs == Some(image)) else {
         return Returned::NotAway;

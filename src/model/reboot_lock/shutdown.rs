@@ -4,7 +4,7 @@
 //! under way nothing can call it off; then it is only a question whether the master goes now, or waits a while for the
 //! turn.
 
-use super::permission::{Cluster, Facts, List, Peer, Seat, may_change_members, may_go};
+use super::permission::{Cluster, Facts, List, Membership, Peer, may_change_members, may_go};
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
 use quorate_base::ident::Digest;
@@ -28,7 +28,7 @@ const PAST_IT: &str = "'quorate reboot --force' overrides this";
 pub fn inhibitor(facts: &Facts) -> Inhibitor {
     match (may_go(facts), &facts.cluster) {
         // No cluster yet; or none of whose votes this one is. A reboot may be what helps.
-        (_, Cluster::Unformed) | (_, Cluster::Read(List { own: Seat::Learner | Seat::Absent, .. })) => {
+        (_, Cluster::Unformed) | (_, Cluster::Read(List { own: Membership::Learner | Membership::Absent, .. })) => {
             Inhibitor::Needless
         }
         (Safety::NotNow { why, until }, _) => {
@@ -81,7 +81,7 @@ pub fn may_go_in_passing(facts: &Facts) -> Safety {
         Cluster::Recovering => return without("a recovery is under way".into()),
         Cluster::NotRead { why } => return without(format!("cannot read from etcd: {why}")),
     };
-    if list.own != Seat::Voter {
+    if list.own != Membership::Voter {
         return without("this master is not an etcd voter, so it needs no reboot lock".into());
     }
     if tolerance(list.peers.len() + 1) == 0 {
@@ -132,8 +132,8 @@ fn not_now(why: String, until: String) -> Safety {
 
 /// Says why the others are no quorum without this master. What is not known to be healthy does not count.
 fn quorum_without(list: &List) -> Option<String> {
-    let votes = |peer: &&Peer| peer.seat == Seat::Voter;
-    let strangers = list.strangers.iter().filter(|(_, seat)| *seat == Seat::Voter).count();
+    let votes = |peer: &&Peer| peer.seat == Membership::Voter;
+    let strangers = list.strangers.iter().filter(|(_, seat)| *seat == Membership::Voter).count();
     let voters = 1 + strangers + list.peers.iter().filter(votes).count();
     let healthy = list.peers.iter().filter(votes).filter(|peer| peer.unhealthy.is_none()).count();
     let majority = quorum(voters);

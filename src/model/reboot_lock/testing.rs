@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::reboot_lock::{BootId, Purpose, Turn};
+use crate::reboot_lock::{BootId, Purpose, RebootLock};
 use jiff::Timestamp;
 use quorate_base::ident::NodeName;
 
@@ -18,9 +18,9 @@ pub fn at(second: i64) -> Timestamp {
     Timestamp::from_second(1_800_000_000 + second).unwrap()
 }
 
-pub fn turn(holder: usize, boot_number: u64) -> Turn {
+pub fn turn(holder: usize, boot_number: u64) -> RebootLock {
     let reason = "new kernel".to_owned();
-    Turn {
+    RebootLock {
         holder: name(holder),
         boot: boot(boot_number),
         purpose: Purpose::Reboot,

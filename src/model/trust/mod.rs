@@ -1,12 +1,8 @@
-//! Trust: what is signed, by whom, and what may replace what.
+//! Verifies signatures. Only [`verify`] makes a [`Verified`] value, from raw bytes that nothing has parsed yet.
 //!
-//! [`Verified`] is the seal of this folder: it can only be made here, by [`verify`], from raw bytes and enough
-//! signatures of trusted keys. [`envelope`] reads signatures, [`keyring`] says whose count and how many are needed,
-//! [`rotation`] how that changes,
-//! [`rollback`] says which generation may follow which, [`clock`] says what time it is at the very least;
-//! [`host`] reads what the image says of all this, and [`store`] keeps what was accepted.
-//!
-//! Nothing in this folder parses what was signed: by the time a parser does, the seal is on it.
+//! [`envelope`] reads signatures, [`keyring`] has the trusted keys and their threshold, and [`rotation`] changes them.
+//! [`rollback`] decides which generation may follow which, and [`clock`] gives a lower bound of the time. The master's
+//! `intake` stores all of these.
 
 mod allowed_signers;
 pub mod armour;

@@ -1,13 +1,13 @@
 //! Checks a signed manifest on every master, then delivers it and follows each until it has converged.
 
 use crate::apply::Change;
-use crate::exit::patiently;
+use crate::exit::retry;
 use crate::files::signed::Signed;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
 use crate::remote::progress::{Progress, progress, runs};
-use crate::remote::ssh::{Connection, together};
+use crate::remote::ssh::{Connection, in_parallel};
 use crate::remote::standstill::{STUCK_FOR, Standstill};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
@@ -85,7 +85,7 @@ pub(super) fn check(cluster: &Cluster, signed: &Signed) -> Result<Vec<Connection
 
 /// Gives each master the part of `history` that it lacks. One with a full disk does not stop the change.
 pub(super) fn record(cluster: &Cluster, history: &History) -> Result<()> {
-    let results = together(&cluster.hosts, |host| {
+    let results = in_parallel(&cluster.hosts, |host| {
         let missing = history.missing_from(&host.answer.as_ref().ok()?.keys.history);
         Some(missing.map_or(Ok(()), |lines| host.connection.record(&lines)))
     });
@@ -98,7 +98,7 @@ pub(super) fn record(cluster: &Cluster, history: &History) -> Result<()> {
 impl Drop for Claim {
     fn drop(&mut self) {
         if !self.masters.is_empty() {
-            let _or_they_expire = together(&self.masters, |it| it.connection.claim(&self.manifest, Duration::ZERO));
+            let _or_they_expire = in_parallel(&self.masters, |it| it.connection.claim(&self.manifest, Duration::ZERO));
             warnln!("quorate: nothing was delivered");
         }
     }
@@ -132,10 +132,10 @@ impl Claim {
         }
         // All at once: the first master to get a network change may leave the network.
         let all: Vec<_> = masters.iter().chain(&self.former).collect();
-        let delivered: Vec<_> = all.iter().zip(together(&all, |target| target.deliver())).collect();
+        let delivered: Vec<_> = all.iter().zip(in_parallel(&all, |target| target.deliver())).collect();
         let follow = |is_full: Option<&AtomicBool>| {
             let refusing = masters.iter().map(|it| (it.connection.name.clone(), AtomicBool::new(false))).collect();
-            together(&delivered, |(target, at)| {
+            in_parallel(&delivered, |(target, at)| {
                 at.map_or(Exit::Failed, |at| target.follow(manifest, change, at, server_follows, is_full, &refusing))
             })
         };
@@ -199,7 +199,7 @@ impl Claim {
 fn raise_quota(all: &[&Target], change: &Change, lacks_master: bool) -> Result<()> {
     for Target { connection, .. } in all.iter().copied().filter(|target| target.delivery.master.is_some()) {
         let is_member = connection.status()?.summary.is_member();
-        if is_member && patiently(change.wait, || Ok(connection.raise_quota(lacks_master)?))? {
+        if is_member && retry(change.wait, || Ok(connection.raise_quota(lacks_master)?))? {
             sayln!("{}  restarted etcd with the raised quota", connection.name);
         }
     }

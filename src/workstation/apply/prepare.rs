@@ -9,7 +9,7 @@ use crate::files::draft::{Draft, refuse_outdated};
 use crate::files::effects;
 use crate::files::signed::{Signed, Stale, covers, review, signature_of};
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::keys::{Supply, is_unchanged};
+use crate::remote::plan::keys::{CertificateSource, is_unchanged};
 use crate::remote::plan::{Backup, Folder, Obstacle, Plan, Signature, Step, plan};
 use crate::{ca, masters};
 use anyhow::{Context, Result, anyhow};
@@ -147,19 +147,19 @@ impl Change {
             let offered = folder.pki.bundles.get(name).map(|offer| &offer.set.node);
             let both = offered.zip(host.installed().map(|set| &set.node));
             match (plan.supplies[name], signed) {
-                (Supply::Nothing, _)
+                (CertificateSource::Nothing, _)
                     if both.is_some_and(|(new, own)| new.key != own.key && new.not_before > own.not_before) =>
                 {
                     warnln!(
                         "note: {name} keeps its key, although this folder has a newer one; to replace it, run 'quorate pki issue --anew {name}'"
                     );
                 }
-                (Supply::NoCa, Some(signed))
+                (CertificateSource::NoCa, Some(signed))
                     if host.installed().is_none() || !is_unchanged(name, folder.manifest, cluster) =>
                 {
                     signed.bundle(&self.pki, &host.master, Stale::Warn)?;
                 }
-                (Supply::NoCa, None) if lacks_ca && host.installed().is_none() => {
+                (CertificateSource::NoCa, None) if lacks_ca && host.installed().is_none() => {
                     warnln!(
                         "warning: {name} gets no certificate, so if it is blank, it cannot join; add '--skip {name}', and \
                          afterwards change the CA at once, as the end of 'quorate help trust' says"

@@ -1,6 +1,6 @@
 //! Adds the certificates that no member uses any longer to a draft's `spec.pki.revoked`.
 
-use crate::exit::patiently;
+use crate::exit::retry;
 use crate::files::draft::Draft;
 use crate::remote::cluster::Cluster;
 use crate::remote::progress::has_only_listed_members;
@@ -50,7 +50,7 @@ pub fn revocable(facts: &Facts<'_>, cluster: &Cluster) -> Result<Vec<Issued>> {
 /// its certificate is revoked. The revocation goes on without one that is silent or takes too long.
 pub(super) fn await_departure(master: &Connection, limit: Duration) {
     let name = &master.name;
-    let left = patiently(limit.min(DEPARTURE), || {
+    let left = retry(limit.min(DEPARTURE), || {
         if master.status()?.summary.has_left() {
             return Ok(());
         }

@@ -11,7 +11,7 @@ use crate::files::signed::{Signed, covers, signature_of};
 use crate::kubernetes::masters::Masters;
 use crate::kubernetes::{follow, retire, up};
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::keys::Supply;
+use crate::remote::plan::keys::CertificateSource;
 use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_generation};
 use crate::remote::ssh::{Connection, Login};
 use crate::sign::Signer;
@@ -25,7 +25,7 @@ use quorate_model::manifest::host::joined;
 use quorate_model::manifest::{EtcdPhase, Master, signature_file};
 use quorate_model::pki::history::Record;
 use quorate_model::pki::set::CertificateSet;
-use quorate_model::pki::undone::Undone;
+use quorate_model::pki::undone::PendingWork;
 use std::path::Path;
 
 impl Change {
@@ -114,7 +114,7 @@ impl Run<'_, '_> {
                 warnln!("not done: {step}");
             }
         }
-        self.state.plan.undone.extend(self.awaits_restart.then_some(Undone::Restart));
+        self.state.plan.undone.extend(self.awaits_restart.then_some(PendingWork::Restart));
         self.state.plan.undone.iter().for_each(|undone| warnln!("not done: {undone}"));
         result.and(keys)?;
         let Draft { path, text, .. } = Draft::read(&self.change.file)?;
@@ -173,13 +173,17 @@ impl Run<'_, '_> {
         draft.is_unedited()?;
         new_ca.take().iter().try_for_each(|ca| ca::keep_instead(directory, ca))?;
         let mut bundles = ca::supply::supply(directory, manifest, cluster, plan, self.change.days)?;
-        for (name, _) in plan.supplies.iter().filter(|(_, supply)| matches!(supply, Supply::Bundle | Supply::Spare)) {
+        for (name, _) in plan
+            .supplies
+            .iter()
+            .filter(|(_, supply)| matches!(supply, CertificateSource::Bundle | CertificateSource::Spare))
+        {
             bundles.insert(name.clone(), String::from_utf8(input::read(&directory.bundle(name))?)?);
         }
         for (name, bundle) in &bundles {
             plan.history.add(CertificateSet::read(bundle, name).map(|set| set.issued()).unwrap_or_default());
             // Without 'spec.api', the client certificate lies beside the bundle.
-            if plan.supplies[name] != Supply::Certify {
+            if plan.supplies[name] != CertificateSource::Certify {
                 plan.history.add(directory.current(name)?);
             }
         }
@@ -317,20 +321,20 @@ impl Run<'_, '_> {
         let gone = plan.history.left_nodes(&self.signed.manifest).filter(|(name, _)| !left.contains(name));
         let gone: Vec<_> = gone.map(|(name, generation)| Record::NodeRemoved(name.clone(), generation)).collect();
         plan.history.0.extend(gone);
-        plan.undone.extend(left.into_iter().map(Undone::Node));
+        plan.undone.extend(left.into_iter().map(PendingWork::Node));
         self.observe()?;
         self.record()
     }
 
     fn revoke(&mut self) -> Result<()> {
-        let retired = exit::patiently(self.change.wait, || {
+        let retired = exit::retry(self.change.wait, || {
             self.observe()?;
             let Prepared { cluster, plan, .. } = &self.state;
             let facts = revoke::facts(&plan.history, &self.signed.manifest, cluster);
-            Ok((revoke::revocable(&facts, cluster)?, Undone::all(&facts)))
+            Ok((revoke::revocable(&facts, cluster)?, PendingWork::all(&facts)))
         });
         let (retired, mut left) = retired?;
-        left.retain(|it| !matches!(it, Undone::Revocation(_)) && !self.state.plan.undone.contains(it));
+        left.retain(|it| !matches!(it, PendingWork::Revocation(_)) && !self.state.plan.undone.contains(it));
         self.state.plan.undone.extend(left);
         if retired.is_empty() {
             return Ok(());

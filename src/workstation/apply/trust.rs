@@ -57,7 +57,7 @@ impl TrustFile {
         for master in self.lacking(cluster)? {
             let (name, version) = (&master.name, self.version);
             let delivered = master.drop_signed(DROPPED, &self.text, &self.signature)?;
-            exit::patiently(wait, || {
+            exit::retry(wait, || {
                 // A run that began before the delivery may have seen half of it.
                 let _or_by_its_timer = master.reconcile();
                 let status = master.status()?.summary;

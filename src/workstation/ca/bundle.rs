@@ -1,6 +1,6 @@
 //! Issues keys and certificates to a master that does not make its own keys.
 
-use crate::ca::issuer::Desk;
+use crate::ca::issuer::Issuer;
 use anyhow::Result;
 use quorate_base::clock::now;
 use quorate_model::manifest::{Manifest, Master};
@@ -17,8 +17,8 @@ pub enum Force {
 }
 
 /// Issues what is due, and says why. The keys stay while they are good, so that there is nothing to revoke.
-pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, force: Force) -> Result<Option<String>> {
-    let Desk { ca_directory, authority, serving, lifetime, .. } = desk;
+pub(super) fn issue(desk: &Issuer, manifest: &Manifest, master: &Master, force: Force) -> Result<Option<String>> {
+    let Issuer { ca_directory, authority, serving, lifetime, .. } = desk;
     let (kept, mut why) = match ca_directory.issued(&master.name)? {
         _ if force == Force::Keys => (None, vec!["asked for".into()]),
         None => (None, vec!["it had none".into()]),
@@ -57,7 +57,7 @@ pub(super) fn issue(desk: &Desk, manifest: &Manifest, master: &Master, force: Fo
 }
 
 /// Returns the reasons for new keys.
-fn unfit(desk: &Desk, manifest: &Manifest, master: &Master, bundle: &Bundle) -> Result<Vec<String>> {
+fn unfit(desk: &Issuer, manifest: &Manifest, master: &Master, bundle: &Bundle) -> Result<Vec<String>> {
     let (mut why, revoked) = (Vec::new(), &manifest.settings.revoked);
     if fingerprint(bundle.ca()) == Ok(desk.ca) {
         let refused = desk.authority.verify(bundle.certificate(), Purpose::Node).err();
@@ -78,7 +78,7 @@ fn unfit(desk: &Desk, manifest: &Manifest, master: &Master, bundle: &Bundle) -> 
 }
 
 /// Returns the reasons for new certificates.
-fn outdated(desk: &Desk, manifest: &Manifest, master: &Master, bundle: &Bundle) -> Vec<String> {
+fn outdated(desk: &Issuer, manifest: &Manifest, master: &Master, bundle: &Bundle) -> Vec<String> {
     let mut why = Vec::new();
     if manifest.api_of(master).is_some() && (bundle.client().is_none() || bundle.client_fault().is_some()) {
         why.push("it has no etcd client certificate for the API server".into());

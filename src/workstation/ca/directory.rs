@@ -33,7 +33,7 @@ use zeroize::Zeroizing;
 
 /// The reason why the directory cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum WorkshopError {
+pub enum CaDirectoryError {
     /// A CA is there already.
     #[error("'{}' exists already; a cluster keeps its CA, and another cluster gets another directory", .0.display())]
     Exists(PathBuf),
@@ -96,18 +96,18 @@ pub enum WorkshopError {
 
 /// A CA, by what it signs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Signs {
+pub enum CaKind {
     /// Masters, and clients of etcd.
     Cluster,
     /// Certificates that API servers show to their clients, and nothing of etcd.
     ApiServers,
 }
 
-impl Signs {
+impl CaKind {
     fn stem(self) -> &'static str {
         match self {
-            Signs::Cluster => "ca",
-            Signs::ApiServers => "apiserver-ca",
+            CaKind::Cluster => "ca",
+            CaKind::ApiServers => "apiserver-ca",
         }
     }
 }
@@ -145,14 +145,14 @@ impl CaDirectory {
         &self.place
     }
 
-    pub(super) fn authority_text(&self, signs: Signs) -> Result<Option<String>, WorkshopError> {
+    pub(super) fn authority_text(&self, signs: CaKind) -> Result<Option<String>, CaDirectoryError> {
         let known = || (self.key(signs).exists() && !self.known.is_empty()).then(|| self.known.clone());
         Ok(self.read(&self.certificate(signs))?.map(|text| text.to_string()).or_else(known))
     }
 
     /// Writes the missing certificates of the CAs whose keys it can open.
-    pub fn restore_certificates(&self) -> Result<(), WorkshopError> {
-        for signs in [Signs::Cluster, Signs::ApiServers].into_iter().filter(|it| !self.certificate(*it).exists()) {
+    pub fn restore_certificates(&self) -> Result<(), CaDirectoryError> {
+        for signs in [CaKind::Cluster, CaKind::ApiServers].into_iter().filter(|it| !self.certificate(*it).exists()) {
             if let Ok(authority) = self.authority(signs) {
                 durable::replace(&self.certificate(signs), authority.certificate().as_bytes(), 0o644, None)?;
             }
@@ -170,13 +170,13 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When it is there and cannot be read.
-    pub fn is_locked(&self) -> Result<bool, WorkshopError> {
-        Ok(self.read(&self.key(Signs::Cluster))?.is_some_and(|key| locked::is_locked(&key)))
+    pub fn is_locked(&self) -> Result<bool, CaDirectoryError> {
+        Ok(self.read(&self.key(CaKind::Cluster))?.is_some_and(|key| locked::is_locked(&key)))
     }
 
     /// Returns where the certificate of the cluster CA lies.
     pub fn ca(&self) -> PathBuf {
-        self.certificate(Signs::Cluster)
+        self.certificate(CaKind::Cluster)
     }
 
     /// Returns the fingerprint of the cluster CA without opening its key; none if either file is missing. Of a chain,
@@ -184,12 +184,12 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When a file is there and cannot be read.
-    pub fn fingerprint(&self, pinned: Option<Digest>) -> Result<Option<Digest>, WorkshopError> {
-        self.fingerprint_of(Signs::Cluster, pinned)
+    pub fn fingerprint(&self, pinned: Option<Digest>) -> Result<Option<Digest>, CaDirectoryError> {
+        self.fingerprint_of(CaKind::Cluster, pinned)
     }
 
     /// Does the same for either CA.
-    pub fn fingerprint_of(&self, signs: Signs, pinned: Option<Digest>) -> Result<Option<Digest>, WorkshopError> {
+    pub fn fingerprint_of(&self, signs: CaKind, pinned: Option<Digest>) -> Result<Option<Digest>, CaDirectoryError> {
         let text = self.authority_text(signs)?.filter(|_| self.key(signs).exists()).unwrap_or_default();
         let blocks = pem::parse_many(text.as_bytes()).unwrap_or_default();
         let chain: Vec<_> = blocks.iter().map(|block| Digest::of(block.contents())).collect();
@@ -200,10 +200,10 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn archive_authority(&self, ca: Digest) -> Result<PathBuf, WorkshopError> {
+    pub fn archive_authority(&self, ca: Digest) -> Result<PathBuf, CaDirectoryError> {
         let folder = self.place.join(format!("replaced-{}", ca.short()));
         durable::directory(&folder, 0o700)?;
-        for file in [self.key(Signs::Cluster), self.ca()].into_iter().filter(|file| file.exists()) {
+        for file in [self.key(CaKind::Cluster), self.ca()].into_iter().filter(|file| file.exists()) {
             let to = folder.join(file.file_name().unwrap_or_default());
             fs::rename(&file, to).map_err(durable::failed("archive", &file))?;
         }
@@ -212,17 +212,17 @@ impl CaDirectory {
     }
 
     /// Returns where the certificate of a CA lies.
-    pub fn certificate(&self, signs: Signs) -> PathBuf {
+    pub fn certificate(&self, signs: CaKind) -> PathBuf {
         self.file(signs, ".crt", ".pem")
     }
 
     /// Returns where its private key lies.
-    pub fn key(&self, signs: Signs) -> PathBuf {
+    pub fn key(&self, signs: CaKind) -> PathBuf {
         self.file(signs, ".key", "-key.pem")
     }
 
     /// Returns a file of a CA under our name, or under cfssl's where only that exists.
-    fn file(&self, signs: Signs, ours: &str, cfssl: &str) -> PathBuf {
+    fn file(&self, signs: CaKind, ours: &str, cfssl: &str) -> PathBuf {
         let [ours, cfssl] = [ours, cfssl].map(|end| self.place.join(format!("{}{end}", signs.stem())));
         if !ours.exists() && cfssl.exists() { cfssl } else { ours }
     }
@@ -236,11 +236,11 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When there is one already, or the directory cannot be written.
-    pub fn keep_authority(&self, signs: Signs, authority: &Authority) -> Result<(), WorkshopError> {
+    pub fn keep_authority(&self, signs: CaKind, authority: &Authority) -> Result<(), CaDirectoryError> {
         let (key, certificate) = (self.key(signs), self.certificate(signs));
         for path in [&key, &certificate] {
             if fs::symlink_metadata(path).is_ok() {
-                return Err(WorkshopError::Exists(path.clone()));
+                return Err(CaDirectoryError::Exists(path.clone()));
             }
         }
         durable::directory(&self.place, 0o700)?;
@@ -249,9 +249,9 @@ impl CaDirectory {
             None => authority.key(),
             Some(passphrase) => {
                 let (mut salt, mut iv) = ([0; 16], [0; 16]);
-                getrandom::fill(&mut salt).and_then(|()| getrandom::fill(&mut iv)).map_err(WorkshopError::Random)?;
+                getrandom::fill(&mut salt).and_then(|()| getrandom::fill(&mut iv)).map_err(CaDirectoryError::Random)?;
                 let text = locked::lock(&authority.key(), passphrase, salt, iv);
-                Zeroizing::new(text.map_err(|error| WorkshopError::Locked(key.clone(), error))?)
+                Zeroizing::new(text.map_err(|error| CaDirectoryError::Locked(key.clone(), error))?)
             }
         };
         durable::replace(&certificate, authority.certificate().as_bytes(), 0o644, None)?;
@@ -262,7 +262,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When there is none or it cannot be used.
-    pub fn authority(&self, signs: Signs) -> Result<Authority, WorkshopError> {
+    pub fn authority(&self, signs: CaKind) -> Result<Authority, CaDirectoryError> {
         let (certificate, key) = (self.authority_text(signs)?, self.read(&self.key(signs))?);
         let half = match (&certificate, &key) {
             (Some(_), None) => Some((self.key(signs), self.certificate(signs))),
@@ -271,26 +271,28 @@ impl CaDirectory {
         };
         let (Some(certificate), Some(key)) = (certificate, key) else {
             return Err(match (signs, half) {
-                (Signs::Cluster, Some((missing, there))) => WorkshopError::HalfAuthority(missing, there),
-                (Signs::Cluster, None) => WorkshopError::NoAuthority(self.place.clone()),
-                (Signs::ApiServers, _) => WorkshopError::NoServingAuthority(self.certificate(signs), self.key(signs)),
+                (CaKind::Cluster, Some((missing, there))) => CaDirectoryError::HalfAuthority(missing, there),
+                (CaKind::Cluster, None) => CaDirectoryError::NoAuthority(self.place.clone()),
+                (CaKind::ApiServers, _) => {
+                    CaDirectoryError::NoServingAuthority(self.certificate(signs), self.key(signs))
+                }
             });
         };
         let key = if locked::is_locked(&key) {
             let passphrase = self.passphrase.as_ref().map_or("", |passphrase| passphrase.as_str());
-            locked::unlock(&key, passphrase).map_err(|error| WorkshopError::Locked(self.key(signs), error))?
+            locked::unlock(&key, passphrase).map_err(|error| CaDirectoryError::Locked(self.key(signs), error))?
         } else {
             key
         };
         Authority::load(&certificate, &key)
-            .map_err(|source| WorkshopError::Authority { place: self.certificate(signs), source })
+            .map_err(|source| CaDirectoryError::Authority { place: self.certificate(signs), source })
     }
 
     /// Returns the bundle that was issued to `master`, when there is one; what cannot be read as one counts as a fault.
     ///
     /// # Errors
     /// When the file is there and cannot be read.
-    pub fn issued(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>, WorkshopError> {
+    pub fn issued(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>, CaDirectoryError> {
         Ok(self.read(&self.bundle(master))?.map(|text| Bundle::read(text.as_bytes())))
     }
 
@@ -298,7 +300,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_bundle(&self, master: &NodeName, bundle: &Bundle) -> Result<PathBuf, WorkshopError> {
+    pub fn keep_bundle(&self, master: &NodeName, bundle: &Bundle) -> Result<PathBuf, CaDirectoryError> {
         let path = self.bundle(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(path.parent().unwrap_or(&self.place), 0o700)?;
@@ -311,7 +313,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the file is there and cannot be read.
-    pub fn enrolled(&self, master: &NodeName) -> Result<Option<Result<Certificates, Fault>>, WorkshopError> {
+    pub fn enrolled(&self, master: &NodeName) -> Result<Option<Result<Certificates, Fault>>, CaDirectoryError> {
         let text = self.read(&self.bundle(master))?.filter(|text| Certificates::are_in(text.as_bytes()));
         Ok(text.map(|text| Certificates::read(text.as_bytes())))
     }
@@ -320,7 +322,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the file is there and cannot be read.
-    pub fn keys_of(&self, master: &NodeName) -> Result<Vec<PublicKey>, WorkshopError> {
+    pub fn keys_of(&self, master: &NodeName) -> Result<Vec<PublicKey>, CaDirectoryError> {
         if let Some(certificates) = self.enrolled(master)? {
             return Ok(certificates.map(|certificates| certificates.keys()).unwrap_or_default());
         }
@@ -332,7 +334,11 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_certificates(&self, master: &NodeName, certificates: &Certificates) -> Result<PathBuf, WorkshopError> {
+    pub fn keep_certificates(
+        &self,
+        master: &NodeName,
+        certificates: &Certificates,
+    ) -> Result<PathBuf, CaDirectoryError> {
         let path = self.bundle(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(path.parent().unwrap_or(&self.place), 0o700)?;
@@ -345,7 +351,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_shared(&self, certificates: &Certificates) -> Result<PathBuf, WorkshopError> {
+    pub fn keep_shared(&self, certificates: &Certificates) -> Result<PathBuf, CaDirectoryError> {
         let path = self.place.join(quorate_model::manifest::DROPPED_BUNDLE);
         durable::replace(&path, certificates.to_pem().as_bytes(), 0o644, None)?;
         Ok(path)
@@ -362,7 +368,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When a file is there and cannot be read.
-    pub fn issued_etcd_client(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>, WorkshopError> {
+    pub fn issued_etcd_client(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>, CaDirectoryError> {
         let [certificate, key] = self.etcd_client(master);
         let (Some(certificate), Some(key)) = (self.read(&certificate)?, self.read(&key)?) else { return Ok(None) };
         let ca = self.read(&self.ca())?.unwrap_or_default();
@@ -375,7 +381,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_etcd_client(&self, master: &NodeName, bundle: &Bundle) -> Result<(), WorkshopError> {
+    pub fn keep_etcd_client(&self, master: &NodeName, bundle: &Bundle) -> Result<(), CaDirectoryError> {
         let [certificate, key] = self.etcd_client(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(certificate.parent().unwrap_or(&self.place), 0o700)?;
@@ -384,11 +390,11 @@ impl CaDirectory {
         Ok(durable::replace(&certificate, bundle.certificate().as_bytes(), 0o644, None)?)
     }
 
-    pub(super) fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, WorkshopError> {
+    pub(super) fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, CaDirectoryError> {
         match quorate_base::limited::read(path, MOST_BYTES as u64).map(Zeroizing::new) {
             Ok(bytes) => Ok(Some(Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned()))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(source) => Err(WorkshopError::Read { path: path.to_owned(), source }),
+            Err(source) => Err(CaDirectoryError::Read { path: path.to_owned(), source }),
         }
     }
 }
@@ -401,7 +407,7 @@ mod tests {
     fn half_a_ca_is_put_back_and_not_made_anew() {
         let place = tempfile::tempdir().unwrap();
         let directory = CaDirectory::at(place.path());
-        let said = || directory.authority(Signs::Cluster).map(drop).unwrap_err().to_string();
+        let said = || directory.authority(CaKind::Cluster).map(drop).unwrap_err().to_string();
         assert!(said().contains("'quorate pki init'"), "{}", said());
         fs::write(directory.ca(), "certificate").unwrap();
         assert!(said().contains("ca.key' is missing") && said().contains("put it back"), "{}", said());

@@ -1,6 +1,6 @@
 //! Certifies masters that make their own keys.
 
-use crate::ca::issuer::Desk;
+use crate::ca::issuer::Issuer;
 use anyhow::{Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::{sanitize, sayln};
@@ -13,7 +13,7 @@ use quorate_model::pki::profile::Profile;
 use std::path::{Path, PathBuf};
 
 /// Returns what the manifest asks of the certificates of `master`, each with the CA that signs it.
-fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
+fn wanted<'a>(desk: &'a Issuer, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
     let ca = desk.authority.certificate();
     let node = desk.node(manifest, master);
     let profiles = Role::of(manifest, master).iter().filter_map(|role| match role {
@@ -31,7 +31,7 @@ fn wanted<'a>(desk: &'a Desk, manifest: &Manifest, master: &Master) -> Vec<(Prof
 }
 
 /// Makes a certificate for each of `keys` that the manifest asks one for.
-pub fn certify(desk: &Desk, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
+pub fn certify(desk: &Issuer, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
     let mut certificates = Certificates::default();
     for ((profile, ca), (key, role)) in
         wanted(desk, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest, master)))
@@ -49,7 +49,7 @@ pub fn certify(desk: &Desk, manifest: &Manifest, master: &Master, keys: &[Public
 /// Makes the certificates of an enrolled master anew where that is due, for the keys that it has, and says why. No
 /// request is needed: what it proved once stays true of the same key.
 pub fn renew(
-    desk: &Desk,
+    desk: &Issuer,
     manifest: &Manifest,
     master: &Master,
     certificates: Result<Certificates, Fault>,
@@ -72,7 +72,7 @@ pub fn renew(
 }
 
 /// Writes the certificates of all enrolled masters into one file; none where there are none.
-pub fn share(desk: &Desk, manifest: &Manifest) -> Result<Option<PathBuf>> {
+pub fn share(desk: &Issuer, manifest: &Manifest) -> Result<Option<PathBuf>> {
     let mut all = Certificates::default();
     for master in &manifest.voters {
         if let Some(Ok(certificates)) = desk.ca_directory.enrolled(&master.name)? {

@@ -3,7 +3,7 @@
 use super::bundle::{self, Force};
 use super::passphrase;
 use super::serving::Serving;
-use crate::ca::directory::{CaDirectory, Signs, WorkshopError};
+use crate::ca::directory::{CaDirectory, CaDirectoryError, CaKind};
 use crate::ca::enrolled;
 use anyhow::{Context, Result};
 use quorate_base::clock::now;
@@ -23,7 +23,7 @@ const OWN_DIRECTORY: &str = "name the cluster's own directory with --dir, or if 
 
 /// The CA directory, opened for one manifest.
 #[expect(missing_debug_implementations, reason = "it holds a private key")]
-pub struct Desk {
+pub struct Issuer {
     pub ca_directory: CaDirectory,
     pub authority: Authority,
     /// Its fingerprint.
@@ -44,13 +44,13 @@ pub fn unlock(directory: CaDirectory, manifest: &Manifest) -> Result<CaDirectory
 }
 
 fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authority> {
-    if manifest.ca.is_some() && !ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
+    if manifest.ca.is_some() && !ca_directory.ca().exists() && !ca_directory.key(CaKind::Cluster).exists() {
         let place = sanitize::path(ca_directory.path());
         let why = anyhow::anyhow!("the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
         return Err(why).context(Exit::Usage);
     }
-    let authority = ca_directory.authority(Signs::Cluster).inspect_err(|error| {
-        if manifest.ca.is_some() && matches!(error, WorkshopError::Authority { .. }) {
+    let authority = ca_directory.authority(CaKind::Cluster).inspect_err(|error| {
+        if manifest.ca.is_some() && matches!(error, CaDirectoryError::Authority { .. }) {
             warnln!("note: if a colleague has replaced the CA, get the new ca.key from them");
         }
     });
@@ -73,7 +73,7 @@ fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authorit
     Ok(authority)
 }
 
-impl Desk {
+impl Issuer {
     /// Opens the directory of the cluster that `manifest` is of.
     pub fn open(place: &Path, manifest: &Manifest, days: Option<u16>) -> Result<Self> {
         Self::at(passphrase::opened(CaDirectory::at(place))?, manifest, days)

@@ -1,6 +1,6 @@
 //! The CA directory's record of every certificate that opens etcd. Nothing is ever removed from it.
 
-use crate::ca::directory::{CaDirectory, Signs, WorkshopError};
+use crate::ca::directory::{CaDirectory, CaDirectoryError, CaKind};
 use quorate_base::durable;
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::{Identity, Master};
@@ -10,7 +10,7 @@ use std::io;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-type Result<T = ()> = std::result::Result<T, WorkshopError>;
+type Result<T = ()> = std::result::Result<T, CaDirectoryError>;
 
 const ORDERS: &str = "orders.json";
 
@@ -63,7 +63,7 @@ impl CaDirectory {
     pub fn orders(&self, master: &NodeName) -> Result<Vec<Order>> {
         let path = self.bundle(master).with_file_name(ORDERS);
         let Some(text) = self.read(&path)? else { return Ok(Vec::new()) };
-        serde_json::from_str(&text).map_err(|error| WorkshopError::Read { path, source: error.into() })
+        serde_json::from_str(&text).map_err(|error| CaDirectoryError::Read { path, source: error.into() })
     }
 
     /// Records that the keys in the bundle of `master` are meant to replace its installed ones.
@@ -113,7 +113,7 @@ impl CaDirectory {
 
     fn certificates_in(&self, files: &[PathBuf], master: &NodeName) -> Result<Vec<Issued>> {
         let texts = files.iter().map(|file| self.read(file)).collect::<Result<Vec<_>>>()?;
-        let ca = self.authority_text(Signs::Cluster)?.unwrap_or_default() + "\n" + &self.known;
+        let ca = self.authority_text(CaKind::Cluster)?.unwrap_or_default() + "\n" + &self.known;
         Ok(texts.iter().flatten().flat_map(|text| Issued::all_in(&format!("{ca}{}", text.as_str()), master)).collect())
     }
 }
@@ -128,6 +128,6 @@ fn list(folder: &Path) -> Result<Vec<PathBuf>> {
     let paths = |entries: std::fs::ReadDir| entries.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>();
     match std::fs::read_dir(folder).and_then(paths) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
-        listed => listed.map_err(|source| WorkshopError::Read { path: folder.to_owned(), source }),
+        listed => listed.map_err(|source| CaDirectoryError::Read { path: folder.to_owned(), source }),
     }
 }

@@ -13,7 +13,7 @@ pub mod pin;
 pub mod serving;
 pub mod supply;
 
-use crate::ca::directory::{CaDirectory, Signs};
+use crate::ca::directory::{CaDirectory, CaKind};
 use crate::files::draft::Draft;
 use crate::files::input;
 use anyhow::{Context, Result};
@@ -52,9 +52,9 @@ pub fn create_for(draft: &mut Draft) -> Result<Authority> {
 
 /// Stores a new cluster CA.
 pub fn keep(ca_directory: &CaDirectory, authority: &Authority) -> Result<()> {
-    ca_directory.keep_authority(Signs::Cluster, authority).context(Exit::Usage)?;
+    ca_directory.keep_authority(CaKind::Cluster, authority).context(Exit::Usage)?;
     sayln!("made the cluster CA {}", sanitize::path(&ca_directory.ca()));
-    let key = sanitize::path(&ca_directory.key(Signs::Cluster));
+    let key = sanitize::path(&ca_directory.key(CaKind::Cluster));
     if ca_directory.is_locked()? {
         sayln!(
             "anyone with {key} and its passphrase can impersonate a master; without the passphrase you cannot issue \
@@ -68,7 +68,7 @@ pub fn keep(ca_directory: &CaDirectory, authority: &Authority) -> Result<()> {
 
 /// Stores a new cluster CA, and archives the certificate of one whose key is lost.
 pub fn keep_instead(ca_directory: &CaDirectory, authority: &Authority) -> Result<()> {
-    if ca_directory.ca().exists() && !ca_directory.key(Signs::Cluster).exists() {
+    if ca_directory.ca().exists() && !ca_directory.key(CaKind::Cluster).exists() {
         let old = quorate_base::ident::Digest::of(&input::read(&ca_directory.ca())?);
         sayln!("the old CA's certificate is in {}", sanitize::path(&ca_directory.archive_authority(old)?));
     }

@@ -1,6 +1,6 @@
 //! Observes the CA directory for a plan. It opens no CA key, so it asks for no passphrase.
 
-use crate::ca::directory::{CaDirectory, Signs};
+use crate::ca::directory::{CaDirectory, CaKind};
 use crate::files::input;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::folder::{Offer, Pki};
@@ -25,7 +25,7 @@ pub fn directory(place: &Path, manifest: &Manifest, cluster: &Cluster) -> Result
 pub fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cluster) -> Result<Pki> {
     let mut pki = Pki {
         ca: directory.fingerprint(cluster.ca(manifest))?,
-        serving_ca: directory.fingerprint_of(Signs::ApiServers, cluster.serving_ca())?,
+        serving_ca: directory.fingerprint_of(CaKind::ApiServers, cluster.serving_ca())?,
         ledger: directory.ledger()?,
         ..Pki::default()
     };

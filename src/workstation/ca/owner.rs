@@ -1,6 +1,6 @@
 //! The cluster that a CA directory belongs to.
 
-use super::directory::{CaDirectory, WorkshopError};
+use super::directory::{CaDirectory, CaDirectoryError};
 use crate::files::gitignore;
 use quorate_base::{durable, limited, sanitize};
 use quorate_model::manifest::parse::{MOST_BYTES, parse_in_force};
@@ -14,7 +14,7 @@ const PRIVATE: [&str; 5] = ["*.key*", "*-key.pem*", "/replaced-*/", "/nodes*/", 
 impl CaDirectory {
     /// Returns the id and name of each cluster that uses it. Without a record, the manifests beside it and one level
     /// below tell.
-    pub fn owners(&self) -> Result<Vec<(String, String)>, WorkshopError> {
+    pub fn owners(&self) -> Result<Vec<(String, String)>, CaDirectoryError> {
         if let Some(text) = self.read(&self.place.join(FILE))? {
             let owners = text.lines().filter_map(|line| line.split_once(' '));
             return Ok(owners.map(|(id, name)| (id.into(), sanitize::line(name))).collect());
@@ -30,7 +30,7 @@ impl CaDirectory {
     }
 
     /// Fails if it belongs to another cluster than that of `manifest`.
-    pub fn check_owner(&self, manifest: &Manifest) -> Result<(), WorkshopError> {
+    pub fn check_owner(&self, manifest: &Manifest) -> Result<(), CaDirectoryError> {
         // Releases up to 0.5.0 let clusters share a CA. One that has formed with it cannot do without it.
         if manifest.etcd != EtcdPhase::Genesis && manifest.ca.is_some() && self.fingerprint(manifest.ca)? == manifest.ca
         {
@@ -38,13 +38,13 @@ impl CaDirectory {
         }
         let owners = self.owners()?;
         match owners.first().filter(|_| owners.iter().all(|(id, _)| *id != manifest.cluster_id.to_string())) {
-            Some((id, name)) => Err(WorkshopError::OtherCluster(self.place.clone(), format!("'{name}' ({id})"))),
+            Some((id, name)) => Err(CaDirectoryError::OtherCluster(self.place.clone(), format!("'{name}' ({id})"))),
             None => Ok(()),
         }
     }
 
     /// Records that it belongs to the cluster of `manifest`, and to those that already share it.
-    pub fn keep_owner(&self, manifest: &Manifest) -> Result<(), WorkshopError> {
+    pub fn keep_owner(&self, manifest: &Manifest) -> Result<(), CaDirectoryError> {
         if !self.place.join(FILE).exists() {
             let owners: std::collections::BTreeMap<_, _> =
                 self.owners()?.into_iter().chain([owner(manifest)]).collect();
@@ -55,12 +55,12 @@ impl CaDirectory {
     }
 
     /// Returns whether its CA has issued certificates to masters.
-    pub fn is_used(&self) -> Result<bool, WorkshopError> {
+    pub fn is_used(&self) -> Result<bool, CaDirectoryError> {
         Ok(!self.ledger()?.is_empty())
     }
 
     /// Keeps its private keys out of git, if it exists.
-    pub fn hide_from_git(&self) -> Result<(), WorkshopError> {
+    pub fn hide_from_git(&self) -> Result<(), CaDirectoryError> {
         if self.place.is_dir() { Ok(gitignore::add(&self.place, &PRIVATE)?) } else { Ok(()) }
     }
 }

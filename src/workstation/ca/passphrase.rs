@@ -1,7 +1,7 @@
 //! The passphrase of a CA's key, asked for at the terminal and nowhere else: an argument would stand in the history of
 //! the shell, a variable in the environment of every child.
 
-use crate::ca::directory::{CaDirectory, Signs};
+use crate::ca::directory::{CaDirectory, CaKind};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::sanitize;
@@ -12,7 +12,7 @@ pub fn opened(ca_directory: CaDirectory) -> Result<CaDirectory> {
     if !ca_directory.is_locked()? {
         return Ok(ca_directory);
     }
-    let key = sanitize::path(&ca_directory.key(Signs::Cluster));
+    let key = sanitize::path(&ca_directory.key(CaKind::Cluster));
     let passphrase = ask(&format!("passphrase of {key}: "))?;
     Ok(ca_directory.with_passphrase(passphrase))
 }

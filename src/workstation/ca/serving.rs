@@ -1,7 +1,7 @@
 //! The certificates that API servers show to their clients, where the manifest has quorate make them: by a CA of its
 //! own.
 
-use crate::ca::directory::{CaDirectory, Signs};
+use crate::ca::directory::{CaDirectory, CaKind};
 use anyhow::{Context, Result};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
@@ -23,7 +23,7 @@ impl Serving {
         if manifest.api.as_ref().is_none_or(|api| api.serving.is_none()) {
             return Ok(None);
         }
-        let there = [ca_directory.certificate(Signs::ApiServers), ca_directory.key(Signs::ApiServers)];
+        let there = [ca_directory.certificate(CaKind::ApiServers), ca_directory.key(CaKind::ApiServers)];
         let mut is_used = there.iter().any(|path| path.symlink_metadata().is_ok());
         for master in manifest.servers() {
             is_used |= match ca_directory.enrolled(&master.name)? {
@@ -34,9 +34,9 @@ impl Serving {
             };
         }
         if !is_used {
-            ca_directory.keep_authority(Signs::ApiServers, &Authority::create(&profile::serving_authority(now()))?)?;
+            ca_directory.keep_authority(CaKind::ApiServers, &Authority::create(&profile::serving_authority(now()))?)?;
         }
-        let authority = ca_directory.authority(Signs::ApiServers).context(Exit::Usage)?;
+        let authority = ca_directory.authority(CaKind::ApiServers).context(Exit::Usage)?;
         Ok(Some(Self { authority }))
     }
 

@@ -3,11 +3,11 @@
 use super::bundle::{self, Force};
 use crate::ca::directory::CaDirectory;
 use crate::ca::enrolled;
-use crate::ca::issuer::Desk;
+use crate::ca::issuer::Issuer;
 use crate::files::input;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::Plan;
-use crate::remote::plan::keys::Supply;
+use crate::remote::plan::keys::CertificateSource;
 use anyhow::Result;
 use quorate_base::ident::NodeName;
 use quorate_base::sayln;
@@ -27,22 +27,25 @@ pub fn supply(
     if !plan.supplies.values().any(|supply| supply.issues()) {
         return Ok(issued);
     }
-    let mut desk = Desk::at(directory.clone(), manifest, days)?;
+    let mut desk = Issuer::at(directory.clone(), manifest, days)?;
     desk.history.0.extend(plan.history.0.iter().cloned());
     for master in &manifest.voters {
         let name = &master.name;
         let Some(supply) = plan.supplies.get(name).filter(|supply| supply.issues()) else { continue };
-        let text = if *supply == Supply::Certify {
+        let text = if *supply == CertificateSource::Certify {
             let keys = cluster.installed(name).map(CertificateSet::keys).unwrap_or_default();
             enrolled::certify(&desk, manifest, master, &keys)?.to_pem()
         } else {
             match supply {
-                Supply::NewKeys => bundle::issue(&desk, manifest, master, Force::Keys)?,
+                CertificateSource::NewKeys => bundle::issue(&desk, manifest, master, Force::Keys)?,
                 _ => desk.issue(manifest, master, Force::Certificates)?,
             };
             String::from_utf8(input::read(&directory.bundle(name))?)?
         };
-        sayln!("issued  {name}  ({})", if *supply == Supply::NewKeys { "new keys" } else { "the same keys" });
+        sayln!(
+            "issued  {name}  ({})",
+            if *supply == CertificateSource::NewKeys { "new keys" } else { "the same keys" }
+        );
         issued.insert(name.clone(), text);
     }
     enrolled::share(&desk, manifest).map(|_| issued)

@@ -3,7 +3,7 @@
 use super::masters::Masters;
 use super::{configure, retire, up};
 use crate::exit;
-use crate::kubernetes::classed;
+use crate::kubernetes::with_exit_code;
 use crate::remote::ssh::Login;
 use anyhow::Result;
 use quorate_base::exit::Exit;
@@ -20,7 +20,7 @@ const RESTART_WAIT: Duration = Duration::from_secs(30 * 60);
 /// Joins the masters that lack a control plane. It never creates a cluster.
 pub fn join(masters: &Masters) -> Result<()> {
     let surveys = masters.survey()?;
-    let plan = plan::up(&surveys, false).map_err(|error| classed(error.into()))?;
+    let plan = plan::up(&surveys, false).map_err(|error| with_exit_code(error.into()))?;
     if plan.start.is_some() {
         sayln!("Kubernetes is not set up on any master; run 'quorate kubernetes up'");
         return Ok(());
@@ -31,7 +31,7 @@ pub fn join(masters: &Masters) -> Result<()> {
 
 /// Gives the running control planes the manifest's names and addresses.
 pub fn readdress(mut masters: Masters) -> Result<()> {
-    configure::configure(&mut masters, Reach::Addresses, &[], false).map_err(classed)
+    configure::configure(&mut masters, Reach::Addresses, &[], false).map_err(with_exit_code)
 }
 
 /// Restarts these control planes, whose caches describe a lost etcd cluster.
@@ -59,7 +59,7 @@ pub fn restart_recovered(masters: &Masters, names: &[NodeName]) -> Result<()> {
 pub fn restart(manifest: &Manifest, login: &Login) -> Result<()> {
     let masters = Masters::of(manifest, login, RESTART_WAIT, &[]);
     let surveys = masters.survey()?;
-    for Survey { name, .. } in plan::order(&surveys, Work::Renew).map_err(|error| classed(error.into()))? {
+    for Survey { name, .. } in plan::order(&surveys, Work::Renew).map_err(|error| with_exit_code(error.into()))? {
         masters.change(name, "restart the control plane", || masters.ask(name, Step::Renew))?;
     }
     Ok(())

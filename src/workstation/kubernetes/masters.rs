@@ -69,7 +69,7 @@ impl Masters {
     pub fn ask<T: DeserializeOwned>(&self, name: &NodeName, step: Step) -> Result<T> {
         let (cluster, settings) = (self.manifest.cluster_id.clone(), self.settings.clone());
         let (master, request) = (self.to(name)?, Request { cluster, master: name.clone(), settings, step });
-        exit::patiently(self.wait, || Ok(master.kubernetes(&request)?))
+        exit::retry(self.wait, || Ok(master.kubernetes(&request)?))
     }
 
     /// Announces a change on a master and makes it, unless this is a dry run.

@@ -11,7 +11,7 @@ pub mod up;
 use quorate_base::exit::Exit;
 use quorate_model::kubernetes::Error;
 
-pub fn classed(error: anyhow::Error) -> anyhow::Error {
+pub fn with_exit_code(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref() {
         Some(Error::Refused(_)) => error.context(Exit::Refused),
         Some(Error::Failed(_)) => error.context(Exit::Failed),

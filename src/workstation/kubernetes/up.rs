@@ -97,7 +97,7 @@ pub fn restore(masters: Masters, keys: &Path) -> Result<()> {
             quorate_base::shell::word(&sanitize::path(keys))
         )
     };
-    set_up(masters, &options).map_err(crate::kubernetes::classed).with_context(again)
+    set_up(masters, &options).map_err(crate::kubernetes::with_exit_code).with_context(again)
 }
 
 pub(super) fn join_all(masters: &Masters, plan: &plan::Up<'_>) -> Result<()> {

@@ -3,7 +3,7 @@
 
 use super::{Deadline, persist};
 use crate::remote::listing::{self, Listing};
-use crate::remote::ssh::{Connection, Login, together};
+use crate::remote::ssh::{Connection, Login, in_parallel};
 use crate::remote::{HURRIED_LOGIN, Result};
 use quorate_model::manifest::{Manifest, Master};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +57,7 @@ impl Search<'_> {
         let mut new: BTreeMap<_, _> = masters.map(|master| (master.address, self.login.to(master))).collect();
         new.retain(|address, _| !self.answers().contains_key(address));
         let (count, new) = (self.answers().len() + new.len(), Vec::from_iter(new.into_values()));
-        together(&new, |host| self.ask(host, count).then_some(host.address)).into_iter().flatten().collect()
+        in_parallel(&new, |host| self.ask(host, count).then_some(host.address)).into_iter().flatten().collect()
     }
 
     fn ask(&self, host: &Connection, count: usize) -> bool {

@@ -14,13 +14,13 @@ use super::cluster::{Cluster, Host};
 use folder::Pki;
 use follow::{follow_ups, left_undone};
 use jiff::Timestamp;
-use keys::{Keys, Supplies, Supply, is_unchanged};
+use keys::{CertificateSource, Keys, Supplies, is_unchanged};
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use quorate_model::pki::history::History;
 use quorate_model::pki::retired::Facts;
-use quorate_model::pki::undone::Undone;
+use quorate_model::pki::undone::PendingWork;
 use std::fmt;
 
 /// The operator's folder.
@@ -229,7 +229,7 @@ pub struct Plan {
     /// The history that the masters get before the manifest.
     pub history: History,
     /// The work that the steps leave.
-    pub undone: Vec<Undone>,
+    pub undone: Vec<PendingWork>,
 }
 
 /// Plans a run.
@@ -255,14 +255,14 @@ pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Pl
     let can_issue = folder.has_key && (creates_ca || (ca.is_some() && ca == folder.pki.ca));
     let keys = Keys { folder, cluster, history: &history, ca: ca.filter(|_| !creates_ca), can_issue, now };
     let mut supplies = keys.supplies()?;
-    let mut lacking = supplied(&supplies, &[Supply::NoCa]);
+    let mut lacking = supplied(&supplies, &[CertificateSource::NoCa]);
     lacking.retain(|name| folder.has_key && !is_unchanged(name, file, cluster));
     if !lacking.is_empty() {
         creates_ca = restore::may_create_ca(folder, cluster);
         if !creates_ca {
             return Err(Obstacle::NoCa(lacking));
         }
-        supplies.values_mut().for_each(|supply| *supply = Supply::NewKeys);
+        supplies.values_mut().for_each(|supply| *supply = CertificateSource::NewKeys);
     }
     let ca = ca.filter(|_| !creates_ca);
     let mut steps = Vec::from_iter(creates_ca.then_some(Step::CreateCa));
@@ -289,17 +289,17 @@ fn preparation(folder: &Folder<'_>, cluster: &Cluster, supplies: &Supplies) -> V
     // A file that is signed and in force nowhere is signed again, because its first key may not be trusted.
     steps.extend((folder.has_key && steps != [Step::Keep]).then_some(Step::Sign));
     steps.extend(folder.has_new_trust.then_some(Step::Trust));
-    let names = |kinds: &[Supply]| Some(supplied(supplies, kinds)).filter(|names| !names.is_empty());
-    steps.extend(names(&[Supply::NewKeys]).map(Step::NewKeys));
-    steps.extend(names(&[Supply::Reissue, Supply::Certify]).map(Step::Issue));
-    steps.extend(names(&[Supply::Bundle]).map(Step::Install));
+    let names = |kinds: &[CertificateSource]| Some(supplied(supplies, kinds)).filter(|names| !names.is_empty());
+    steps.extend(names(&[CertificateSource::NewKeys]).map(Step::NewKeys));
+    steps.extend(names(&[CertificateSource::Reissue, CertificateSource::Certify]).map(Step::Issue));
+    steps.extend(names(&[CertificateSource::Bundle]).map(Step::Install));
     let encrypted = cluster.hosts.iter().filter(|host| folder.has_key && host.recovery_key().is_some());
     let encrypted: Vec<_> = encrypted.map(|host| host.master.name.clone()).collect();
     steps.extend((!encrypted.is_empty()).then_some(Step::RecoveryKeys(encrypted)));
     steps
 }
 
-fn supplied(supplies: &Supplies, kinds: &[Supply]) -> Vec<NodeName> {
+fn supplied(supplies: &Supplies, kinds: &[CertificateSource]) -> Vec<NodeName> {
     supplies.iter().filter(|(_, supply)| kinds.contains(supply)).map(|(name, _)| name.clone()).collect()
 }
 

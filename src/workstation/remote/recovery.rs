@@ -4,7 +4,7 @@ use super::cluster::{Cluster, Host};
 use super::plan::recovery::age::Age;
 use super::plan::recovery::refuses_data;
 use super::plan::recovery::remains::{Data, Disk};
-use super::ssh::{Connection, Limit, SLOW, together};
+use super::ssh::{Connection, Limit, SLOW, in_parallel};
 use super::{Error, Result};
 use jiff::Timestamp;
 use quorate_base::ident::{ClusterId, Digest, Generation};
@@ -78,14 +78,14 @@ impl Cluster {
     /// Returns the data of each master that answers.
     pub fn disks(&self) -> Result<Vec<Disk>> {
         let hosts: Vec<_> = self.hosts.iter().filter(|host| host.answer.is_ok()).collect();
-        together(&hosts, |host| disk(host)).into_iter().collect()
+        in_parallel(&hosts, |host| disk(host)).into_iter().collect()
     }
 
     /// Returns the age of the newest proven backup, as each master that can list its store sees it.
     pub fn newest_backups(&self) -> Vec<Option<Age>> {
         let servers: Vec<_> =
             self.in_force().filter(|(host, found)| found.manifest.backup_of(&host.master).is_some()).collect();
-        let listed = together(&servers, |(host, _)| host.connection.newest_backup()).into_iter().flatten();
+        let listed = in_parallel(&servers, |(host, _)| host.connection.newest_backup()).into_iter().flatten();
         listed.map(|label| label.as_ref().map(Label::age)).collect()
     }
 }

@@ -192,7 +192,7 @@ fn in_words(time: Duration) -> String {
 }
 
 /// Asks all `masters` at once.
-pub fn together<M: Sync, T: Send>(masters: &[M], ask: impl Fn(&M) -> T + Sync) -> Vec<T> {
+pub fn in_parallel<M: Sync, T: Send>(masters: &[M], ask: impl Fn(&M) -> T + Sync) -> Vec<T> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = masters.iter().map(|master| scope.spawn(|| ask(master))).collect();
         threads.into_iter().map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use quorate_base::ident::NodeName;
 use quorate_etcd::client::Endpoint;
 use quorate_etcd::marker::round::{Nonce, Round};
-use quorate_etcd::service::material::Material;
+use quorate_etcd::service::material::TlsCredentials;
 use quorate_etcd::service::{Start, environment, key_files};
 use quorate_etcd::{Places, Role};
 use quorate_model::pki::bundle::Bundle;
@@ -68,7 +68,7 @@ fn state(master: &Master) -> anyhow::Result<String> {
 }
 
 /// Returns the time from `start` until each member gives a list of three voters behind a quorum read of its own.
-async fn three_voters(lab: &Lab, material: &Material, start: Instant) -> anyhow::Result<Duration> {
+async fn three_voters(lab: &Lab, material: &TlsCredentials, start: Instant) -> anyhow::Result<Duration> {
     loop {
         let asked = seats(lab)?.into_iter().map(|(name, address)| async move {
             let view = Endpoint::open(&name, address, material).await.ok()?.view().await.ok()?;
@@ -87,20 +87,20 @@ fn seats(lab: &Lab) -> anyhow::Result<Vec<(NodeName, IpAddr)>> {
     lab.masters.iter().map(|master| Ok((master.name.parse()?, IpAddr::V4(master.address)))).collect()
 }
 
-fn material(lab: &Lab, master: &Master) -> anyhow::Result<Material> {
+fn material(lab: &Lab, master: &Master) -> anyhow::Result<TlsCredentials> {
     let files = lab.desk.drop_for(master)?;
     let (_, bundle) = files.iter().find(|(name, _)| *name == "node.pem").context("no bundle at the desk")?;
     let bundle = Bundle::read(bundle)?;
     let bytes = |text: &str| text.as_bytes().to_vec();
-    Ok(Material::new(bytes(bundle.key()), bytes(bundle.certificate()), bytes(bundle.ca())))
+    Ok(TlsCredentials::new(bytes(bundle.key()), bytes(bundle.certificate()), bytes(bundle.ca())))
 }
 
-fn material_of_all(lab: &Lab) -> anyhow::Result<Vec<Material>> {
+fn material_of_all(lab: &Lab) -> anyhow::Result<Vec<TlsCredentials>> {
     lab.masters.iter().map(|master| material(lab, master)).collect()
 }
 
 /// Returns what a script does: files into place, then etcd started everywhere at once.
-fn by_hand(lab: &Lab, material: &[Material], run: u8) -> anyhow::Result<Vec<Child>> {
+fn by_hand(lab: &Lab, material: &[TlsCredentials], run: u8) -> anyhow::Result<Vec<Child>> {
     let members = seats(lab)?;
     let cluster = "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse()?;
     let round = Round { cluster, members: members.iter().cloned().collect(), nonce: Nonce::of([run; 16]) };

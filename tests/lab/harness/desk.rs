@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use quorate_model::manifest::parse::parse;
 use quorate_model::pki::profile;
 use quorate_model::pki::profile::{Profile, Purpose};
-use quorate_workstation::ca::directory::{CaDirectory, Signs};
+use quorate_workstation::ca::directory::{CaDirectory, CaKind};
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -37,7 +37,7 @@ pub enum Signer {
 impl Desk {
     /// Returns the file of the CA that clients of the API servers trust.
     pub fn api_server_ca_file(&self) -> PathBuf {
-        CaDirectory::at(&self.directory.join("pki")).certificate(Signs::ApiServers)
+        CaDirectory::at(&self.directory.join("pki")).certificate(CaKind::ApiServers)
     }
 
     /// Returns what is in it, PEM.
@@ -159,7 +159,7 @@ impl Desk {
         let master = manifest.master(&master.name.parse()?).context("the manifest has no such master")?;
         let then = jiff::Timestamp::now().checked_sub(age)?;
         let pki = CaDirectory::at(&self.directory.join("pki"));
-        let (cluster, serving) = (pki.authority(Signs::Cluster)?, pki.authority(Signs::ApiServers)?);
+        let (cluster, serving) = (pki.authority(CaKind::Cluster)?, pki.authority(CaKind::ApiServers)?);
         let bundle = cluster
             .issue(&profile::node(&manifest, master, then))?
             .with_client(&cluster.issue(&profile::etcd_client(then))?)
@@ -181,7 +181,7 @@ impl Desk {
             purpose: Purpose::Server,
             ..profile::etcd_client(now)
         };
-        let issued = CaDirectory::at(&self.directory.join("pki")).authority(Signs::Cluster)?.issue(&profile)?;
+        let issued = CaDirectory::at(&self.directory.join("pki")).authority(CaKind::Cluster)?.issue(&profile)?;
         Ok([issued.certificate().to_owned(), issued.key().to_owned()])
     }
 
@@ -261,5 +261,5 @@ pub fn bundle_valid_for(folder: &Path, master: &Master, left: Duration) -> anyho
     let profile = Profile { not_after: now.checked_add(left)?, ..profile::node(&manifest, master, now) };
     let pki = CaDirectory::at(&folder.join("pki"));
     let before = pki.issued(&master.name)?.transpose()?;
-    Ok(pki.authority(Signs::Cluster)?.reissue(&profile, before.as_ref())?.to_pem().as_bytes().to_vec())
+    Ok(pki.authority(CaKind::Cluster)?.reissue(&profile, before.as_ref())?.to_pem().as_bytes().to_vec())
 }

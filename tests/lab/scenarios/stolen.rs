@@ -3,7 +3,7 @@
 use crate::harness::master::DropPlace;
 use crate::harness::{Lab, wait};
 use anyhow::{Context as _, ensure};
-use quorate_etcd::service::material::Material;
+use quorate_etcd::service::material::TlsCredentials;
 use std::process::Output;
 use std::time::Duration;
 
@@ -32,7 +32,8 @@ pub fn a_stolen_key_opens_no_master_once_the_manifest_names_it_and_its_owner_goe
         ensure!(ask(master.address)?.status.success(), "the stolen key does not even open {}", master.name);
     }
     let certificate = victim.must("cat", &[&format!("{LOOT}/node.crt")])?;
-    let serial = Material::new(Vec::new(), certificate.into_bytes(), Vec::new()).serial().context("no certificate")?;
+    let serial =
+        TlsCredentials::new(Vec::new(), certificate.into_bytes(), Vec::new()).serial().context("no certificate")?;
     let revoked = format!("\", revoked: [\"{serial}\"] }}   # bundles");
     lab.desk.revise(&[("generation: 1 ", "generation: 2 "), ("\" }   # bundles", &revoked)])?;
     lab.desk.quorate(&["pki", "issue"])?;

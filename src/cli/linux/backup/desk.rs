@@ -14,6 +14,7 @@ use quorate_master::backup::sealed::Key;
 use quorate_master::backup::store::Store;
 use quorate_master::backup::store::bucket::Access;
 use quorate_master::backup::{Record, context, kubernetes, newest_proven, sealed};
+use quorate_master::runtime;
 use quorate_model::manifest;
 use quorate_model::manifest::Manifest;
 use quorate_workstation::files::input;
@@ -131,13 +132,9 @@ fn in_directory(directory: &Path, cluster: Option<&str>) -> Result<Store> {
     }
 }
 
-fn runtime() -> Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")
-}
-
 pub(super) fn list(args: &StoreArgs, json: bool) -> Result<Exit> {
     let store = open(args)?;
-    let (records, unreadable) = runtime()?.block_on(store.records()).context(Exit::Failed)?;
+    let (records, unreadable) = runtime::start()?.block_on(store.records()).context(Exit::Failed)?;
     unreadable.iter().for_each(|record| quorate_base::warnln!("quorate: {record}"));
     let exit = if unreadable.is_empty() { Exit::Fine } else { Exit::Failed };
     if json {
@@ -167,7 +164,7 @@ pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
 
 /// Copies the files of a backup out of the store, and returns the path of the encrypted snapshot.
 fn download(args: &FetchArgs) -> Result<(PathBuf, Record)> {
-    let (store, runtime) = (open(&args.from)?, runtime()?);
+    let (store, runtime) = (open(&args.from)?, runtime::start()?);
     let (records, unreadable) = runtime.block_on(store.records()).context(Exit::Failed)?;
     let chosen = match &args.name {
         Some(name) => records.iter().find(|record| record.object_name() == *name || record.stem() == *name),
@@ -436,7 +433,7 @@ pub(super) fn rehearse(args: &RehearseArgs, json: bool) -> Result<Exit> {
     let file = create(&scratch.snapshot())?;
     let (mut file, written, _) = opened(&args.from, record.as_ref(), BufWriter::new(file))?;
     file.flush().context(Exit::Failed)?;
-    let runtime = runtime()?;
+    let runtime = runtime::start()?;
     let restored =
         runtime.block_on(async { scratch.restore(&tools, written.digest).await.map(|(_, restored)| restored) });
     let restored = restored.context(Exit::Failed)?;

@@ -10,6 +10,7 @@ use quorate_master::backup::store::Store;
 use quorate_master::backup::take::{Looked, Taker};
 use quorate_master::intake::in_force_or_first;
 use quorate_master::reconcile::observe;
+use quorate_master::runtime;
 use quorate_model::manifest::identity;
 use serde_json::json;
 use std::path::Path;
@@ -36,7 +37,7 @@ pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
         sayln!("no manifest with 'backup' is in force");
         return Ok(Exit::Fine);
     };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let me = identity::which(manifest, &runtime.block_on(observe::facts(&paths)));
     if me.is_ok_and(|me| manifest.backup_of(me).is_none()) {
         let refusal = "the arbiter lacks Kubernetes' keys, so it takes no backups; run this on a server";
@@ -59,7 +60,7 @@ pub(super) fn newest(root: &Path) -> Result<Exit> {
     let in_force = in_force_or_first(&paths).context(Exit::Failed)?.context("no manifest is in force")?;
     let manifest = in_force.manifest.get();
     let backup = manifest.backup.as_ref().context("the manifest in force has no 'backup'")?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let store = Store::on_host(&paths, &backup.to, &manifest.cluster_id).context(Exit::Failed)?;
     out::json(&runtime.block_on(store.newest(quorate_base::clock::now())).context(Exit::Failed)?);
     Ok(Exit::Fine)

@@ -5,7 +5,7 @@ use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{clock, durable, out, sayln};
 use quorate_etcd::driver::{Account, Driver};
-use quorate_etcd::marker::{Held, store};
+use quorate_etcd::marker::{MarkerState, store};
 use quorate_etcd::plan::reset;
 use quorate_etcd::{Desired, Observed};
 use quorate_master::downtime::member::STOPS_WITHIN;
@@ -72,8 +72,8 @@ fn archive(paths: &Paths, driver: &Driver, desired: &Desired, seen: &Observed, s
     if seen.places.data.exists() {
         driver.archive(&name)?;
     }
-    let is_usable = matches!(&seen.held, Held::Marker(marker) if *marker.cluster() == desired.cluster);
-    if seen.held != Held::Nothing && (scope == Scope::Bootstrap || !is_usable) {
+    let is_usable = matches!(&seen.held, MarkerState::Marker(marker) if *marker.cluster() == desired.cluster);
+    if seen.held != MarkerState::Nothing && (scope == Scope::Bootstrap || !is_usable) {
         let marker = store::path(paths);
         std::fs::rename(&marker, marker.with_extension(&name)).map_err(durable::failed("archive", &marker))?;
         durable::sync_directory(&paths.markers())?;

@@ -20,6 +20,7 @@ use quorate_etcd::survey::inspect::{Found, Inspector, Look};
 use quorate_etcd::upkeep::room::prefixes;
 use quorate_etcd::upkeep::space::largest;
 use quorate_etcd::{LocalStatus, Role};
+use quorate_master::runtime;
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
 
@@ -99,7 +100,7 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
         return Ok(exit);
     }
     let paths = Paths::below(&args.root);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     runtime.block_on(async {
         let inspector = async || Inspector::open(&paths).await.context(Exit::Failed);
         match &args.verb {

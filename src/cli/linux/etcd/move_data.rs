@@ -1,17 +1,17 @@
 //! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`, or back.
 
 use crate::cli::duration;
-use crate::cli::linux::turn::{classed, exit_of, in_words};
+use crate::cli::linux::turn::{exit_of, in_words, with_exit_code};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln, warnln};
 use quorate_etcd::local::location::Move;
 use quorate_etcd::local::storage;
-use quorate_master::downtime::{Asked, member};
+use quorate_master::downtime::{LockOutcome, member};
 use quorate_master::reconcile::observe;
 use quorate_master::update::here;
-use quorate_model::reboot_lock::Owner;
+use quorate_model::reboot_lock::Operation;
 use quorate_system::run_lock;
 use quorate_system::systemd::bus::Bus;
 use std::path::Path;
@@ -67,17 +67,21 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
     let (_lock, absence) = if args.force {
         (run_lock::take_over(paths, args.wait).await.context(Exit::Waiting)?, None)
     } else {
-        let absence = observe::absence(paths).await.map_err(classed)?;
+        let absence = observe::absence(paths).await.map_err(with_exit_code)?;
         let mut tell = |what: &str| warnln!("{what}");
-        match absence.ask(Owner::Maintenance, "moving etcd's data", args.wait, &mut tell).await.map_err(classed)? {
-            Asked::Taken(_, lock) => (lock, Some(absence)),
-            Asked::Ruled(ruling) => {
+        match absence
+            .ask(Operation::Maintenance, "moving etcd's data", args.wait, &mut tell)
+            .await
+            .map_err(with_exit_code)?
+        {
+            LockOutcome::Taken(_, lock) => (lock, Some(absence)),
+            LockOutcome::Ruled(ruling) => {
                 return Err(
                     anyhow!("{}\n'--force' moves the data without asking", in_words(&ruling)).context(exit_of(&ruling))
                 );
             }
         }
     };
-    member::stop(paths, &bus, absence.as_ref()).await.map_err(classed)?;
+    member::stop(paths, &bus, absence.as_ref()).await.map_err(with_exit_code)?;
     checked.execute(paths).context(Exit::Failed)
 }

@@ -1,7 +1,7 @@
 //! `quorate etcd get`, `defrag`, `raise-quota` and `snapshot`.
 
 use super::mib;
-use crate::cli::linux::turn::classed;
+use crate::cli::linux::turn::with_exit_code;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
@@ -66,8 +66,8 @@ pub(super) async fn raise_quota(paths: &Paths, accepts_pause: bool, json: bool) 
         return Err(anyhow!("only the running system's member can restart")).context(Exit::Usage);
     }
     let bus = Bus::connect().await.context(Exit::Failed)?;
-    let absence = observe::absence(paths).await.map_err(classed)?;
-    match absence.raise_quota(&bus, accepts_pause).await.map_err(classed)? {
+    let absence = observe::absence(paths).await.map_err(with_exit_code)?;
+    match absence.raise_quota(&bus, accepts_pause).await.map_err(with_exit_code)? {
         restarted if json => out::json(&json!({ "restarted": restarted })),
         true => sayln!("this member runs with the raised quota; go on with the next master"),
         false => sayln!("this member is not full, or the manifest in force gives it no larger quota; it keeps running"),
@@ -78,7 +78,7 @@ pub(super) async fn raise_quota(paths: &Paths, accepts_pause: bool, json: bool) 
 pub(super) async fn defrag(paths: &Paths, inspector: &Inspector, json: bool) -> Result<Exit> {
     let mut ruling = may_defragment(inspector).await?;
     let runs = match observe::absence(paths).await {
-        Ok(absence) if ruling.is_ok() => absence.send_clients_away().await.map_err(classed)?,
+        Ok(absence) if ruling.is_ok() => absence.send_clients_away().await.map_err(with_exit_code)?,
         _ => None,
     };
     if runs.is_some() {

@@ -1,16 +1,17 @@
 //! The parts of `quorate turn` that units run: handing over at a shutdown, holding one back, and a FleetLock request.
 
-use super::{Exit, classed};
+use super::{Exit, with_exit_code};
 use anyhow::{Context, Result};
 use futures_util::StreamExt as _;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::sayln;
 use quorate_master::downtime::fleetlock;
-use quorate_master::downtime::inhibitor::{HoldBackError, hold_back};
+use quorate_master::downtime::inhibitor::{HoldBackError, inhibit_shutdown};
 use quorate_master::downtime::system::System as _;
 use quorate_master::reconcile::follow::follow;
 use quorate_master::reconcile::observe;
+use quorate_master::runtime;
 use quorate_model::reboot_lock::fleetlock::Answer;
 use quorate_model::reboot_lock::shutdown::Inhibitor;
 use quorate_system::systemd::bus::Bus;
@@ -29,7 +30,7 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
         Err(error) => {
             let resigned = bus.resign().await;
             sayln!("{resigned}");
-            return Err(classed(error));
+            return Err(with_exit_code(error));
         }
     }
     Ok(Exit::Fine)
@@ -40,7 +41,7 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
 ///
 /// This is the only resident process that may start units, so it also starts a run when the cluster changes.
 pub(super) async fn await_shutdown(paths: &Paths) -> Result<Exit> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = runtime::start()?;
     let paths = paths.clone();
     // In a thread of its own: it reads files, and a stalled disk must not delay the handover.
     std::thread::Builder::new().spawn(move || runtime.block_on(follow(&paths))).context("cannot start")?;
@@ -59,7 +60,7 @@ pub(super) async fn await_shutdown(paths: &Paths) -> Result<Exit> {
 /// to reload would look like one that cannot hand over.
 pub(super) async fn bring_in_step(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
-    match hold_back(observe::absence(paths).await, &bus).await {
+    match inhibit_shutdown(observe::absence(paths).await, &bus).await {
         Ok(Inhibitor::Needless) => sayln!("this host needs no shutdown inhibitor"),
         Ok(Inhibitor::Block { why }) => sayln!("a shutdown of this host is held back: {why}"),
         Err(error @ HoldBackError::Kept(_)) => return Err(error).context(Exit::Failed),

@@ -27,10 +27,10 @@ fn listed(number: u8, role: Role) -> Listed {
 }
 
 /// Returns a list in which m1 and m2 vote, m3 learns, m9 votes and is in no manifest.
-fn view() -> View {
+fn view() -> MemberList {
     let members = [(1, Role::Voter), (2, Role::Voter), (3, Role::Learner), (9, Role::Voter)];
     let members = members.map(|(number, role)| listed(number, role));
-    View { cluster: 1, ..crate::plan::tests::view(members).unwrap() }
+    MemberList { cluster: 1, ..crate::plan::tests::view(members).unwrap() }
 }
 
 /// The second of a look, and what the learner m3 has applied, if it answers.

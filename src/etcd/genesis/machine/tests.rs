@@ -1,5 +1,5 @@
 use super::*;
-use crate::marker::formers::Formers;
+use crate::marker::formers::InitialMembers;
 use proptest::prelude::*;
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -17,7 +17,7 @@ fn desired(me: usize, masters: &[usize]) -> Desired {
     }
 }
 
-fn attest(desired: &Desired, data: DataDirectory, held: Held) -> Attestation {
+fn attest(desired: &Desired, data: DataDirectory, held: MarkerState) -> Attestation {
     Attestation {
         node: desired.me.clone(),
         cluster: desired.cluster.clone(),
@@ -25,12 +25,12 @@ fn attest(desired: &Desired, data: DataDirectory, held: Held) -> Attestation {
         digest: desired.digest,
         data,
         held,
-        formers: Formers::NotSeen,
+        formers: InitialMembers::NotSeen,
         clock_s: 0,
     }
 }
 
-fn empty(me: usize, held: Held) -> Attestation {
+fn empty(me: usize, held: MarkerState) -> Attestation {
     attest(&desired(me, &[1, 2, 3]), DataDirectory::Empty, held)
 }
 
@@ -39,8 +39,8 @@ fn round(seed: u8) -> Round {
     Round { cluster: desired.cluster, members: desired.members, nonce: Nonce::of([seed; 16]) }
 }
 
-fn prepared(seed: u8) -> Held {
-    Held::Marker(Marker::Prepared { round: round(seed) })
+fn prepared(seed: u8) -> MarkerState {
+    MarkerState::Marker(Marker::Prepared { round: round(seed) })
 }
 
 fn heard(attestations: impl IntoIterator<Item = Attestation>) -> BTreeMap<NodeName, Heard> {
@@ -48,14 +48,14 @@ fn heard(attestations: impl IntoIterator<Item = Attestation>) -> BTreeMap<NodeNa
 }
 
 /// Returns what master 1, which leads, does when the other two attest this.
-fn lead(own: Held, second: Attestation, third: Attestation) -> Move {
+fn lead(own: MarkerState, second: Attestation, third: Attestation) -> Move {
     next(&desired(1, &[1, 2, 3]), &empty(1, own), &heard([second, third]), Nonce::of([9; 16]))
 }
 
 #[test]
 fn the_leader_draws_prepares_asks_and_commits_in_this_order() {
-    let nothing = |me| empty(me, Held::Nothing);
-    assert_eq!(lead(Held::Nothing, nothing(2), nothing(3)), Move::Persist(Marker::Prepared { round: round(9) }));
+    let nothing = |me| empty(me, MarkerState::Nothing);
+    assert_eq!(lead(MarkerState::Nothing, nothing(2), nothing(3)), Move::Persist(Marker::Prepared { round: round(9) }));
     assert_eq!(lead(prepared(9), nothing(2), nothing(3)), Move::Ask { round: round(9), to: vec![name(2), name(3)] });
     assert_eq!(lead(prepared(9), nothing(2), empty(3, prepared(9))), Move::Ask { round: round(9), to: vec![name(2)] });
     assert_eq!(
@@ -67,12 +67,12 @@ fn the_leader_draws_prepares_asks_and_commits_in_this_order() {
 #[test]
 fn a_leader_without_a_marker_takes_the_round_its_peers_hold() {
     let expected = Move::Persist(Marker::Prepared { round: round(5) });
-    assert_eq!(lead(Held::Nothing, empty(2, prepared(5)), empty(3, Held::Nothing)), expected);
+    assert_eq!(lead(MarkerState::Nothing, empty(2, prepared(5)), empty(3, MarkerState::Nothing)), expected);
 }
 
 #[test]
 fn two_rounds_at_once_are_refused() {
-    let refused = lead(Held::Nothing, empty(2, prepared(5)), empty(3, prepared(6)));
+    let refused = lead(MarkerState::Nothing, empty(2, prepared(5)), empty(3, prepared(6)));
     assert!(matches!(refused, Move::Refuse { .. }), "{refused:?}");
 }
 
@@ -87,12 +87,12 @@ fn a_silent_master_is_not_an_empty_one() {
 #[test]
 fn everything_but_an_empty_master_with_the_same_manifest_is_waited_for() {
     let other = |change: &dyn Fn(&mut Attestation)| {
-        let mut attestation = empty(3, Held::Nothing);
+        let mut attestation = empty(3, MarkerState::Nothing);
         change(&mut attestation);
         attestation
     };
-    let committed = Held::Marker(Marker::Committed { round: round(1) });
-    let formed = Held::Marker(Marker::Formed { cluster: desired(1, &[1, 2, 3]).cluster, etcd: 1, member: 2 });
+    let committed = MarkerState::Marker(Marker::Committed { round: round(1) });
+    let formed = MarkerState::Marker(Marker::Formed { cluster: desired(1, &[1, 2, 3]).cluster, etcd: 1, member: 2 });
     let table: [(&str, Attestation); 9] = [
         ("another time", other(&|it| it.clock_s = 61)),
         ("another generation", other(&|it| it.generation = Generation(2))),
@@ -100,12 +100,12 @@ fn everything_but_an_empty_master_with_the_same_manifest_is_waited_for() {
         ("another cluster", other(&|it| it.cluster = "00000000-5d0e-4b8e-9a3f-6f2f7a1d9c10".parse().unwrap())),
         ("data", other(&|it| it.data = DataDirectory::HasWal)),
         ("unknown storage", other(&|it| it.data = DataDirectory::Unknown { why: "not mounted".into() })),
-        ("an unreadable marker", other(&|it| it.held = Held::Unknown { why: "torn".into() })),
+        ("an unreadable marker", other(&|it| it.held = MarkerState::Unknown { why: "torn".into() })),
         ("a commitment this master never agreed to", other(&|it| it.held = committed.clone())),
         ("a cluster", other(&|it| it.held = formed.clone())),
     ];
     for (what, third) in table {
-        let moved = lead(Held::Nothing, empty(2, Held::Nothing), third);
+        let moved = lead(MarkerState::Nothing, empty(2, MarkerState::Nothing), third);
         let Move::Wait { on } = moved else { panic!("{what}: {moved:?}") };
         assert_eq!(on.keys().collect::<Vec<_>>(), [&name(3)], "{what}");
     }
@@ -113,9 +113,9 @@ fn everything_but_an_empty_master_with_the_same_manifest_is_waited_for() {
 
 #[test]
 fn a_prepared_straggler_commits_what_a_peer_committed_once_every_master_attests_that_very_round() {
-    let executed = |seed| Held::Marker(Marker::Executed { round: round(seed), untouched: None });
-    let committed = |seed| Held::Marker(Marker::Committed { round: round(seed) });
-    let follow = |first: Held, second: Heard| {
+    let executed = |seed| MarkerState::Marker(Marker::Executed { round: round(seed), untouched: None });
+    let committed = |seed| MarkerState::Marker(Marker::Committed { round: round(seed) });
+    let follow = |first: MarkerState, second: Heard| {
         let leader = attest(&desired(1, &[1, 2, 3]), DataDirectory::HasWal, first);
         let mut answers = heard([leader]);
         answers.insert(name(2), second);
@@ -128,7 +128,8 @@ fn a_prepared_straggler_commits_what_a_peer_committed_once_every_master_attests_
             assert_eq!(follow(first.clone(), second(agrees)), noted, "{first:?}");
         }
         let silent = Heard::Silent { why: "down".into() };
-        let others = [second(Held::Nothing), second(prepared(5)), second(committed(5)), second(executed(5)), silent];
+        let others =
+            [second(MarkerState::Nothing), second(prepared(5)), second(committed(5)), second(executed(5)), silent];
         for other in others {
             let waits = follow(first.clone(), other.clone());
             let Move::Wait { on } = waits else { panic!("{other:?}: {waits:?}") };
@@ -145,7 +146,7 @@ fn a_prepared_straggler_commits_what_a_peer_committed_once_every_master_attests_
 /// Its cluster may run: this master joins it, and does not wait for others to attest the round that it holds itself.
 #[test]
 fn a_peer_that_committed_another_round_has_not_committed_this_one() {
-    let committed = Held::Marker(Marker::Committed { round: round(4) });
+    let committed = MarkerState::Marker(Marker::Committed { round: round(4) });
     let waits = lead(prepared(5), empty(2, committed), empty(3, prepared(5)));
     let Move::Wait { on } = waits else { panic!("{waits:?}") };
     assert_eq!(on.keys().collect::<Vec<_>>(), [&name(2)]);
@@ -154,8 +155,8 @@ fn a_peer_that_committed_another_round_has_not_committed_this_one() {
 
 #[test]
 fn a_wiped_master_beside_a_committed_one_never_commits() {
-    let answers = heard([empty(1, Held::Marker(Marker::Committed { round: round(4) })), empty(2, prepared(4))]);
-    let moved = next(&desired(3, &[1, 2, 3]), &empty(3, Held::Nothing), &answers, Nonce::of([9; 16]));
+    let answers = heard([empty(1, MarkerState::Marker(Marker::Committed { round: round(4) })), empty(2, prepared(4))]);
+    let moved = next(&desired(3, &[1, 2, 3]), &empty(3, MarkerState::Nothing), &answers, Nonce::of([9; 16]));
     assert!(matches!(moved, Move::Wait { .. }), "{moved:?}");
 }
 
@@ -165,22 +166,22 @@ fn only_the_leader_with_the_same_manifest_and_masters_is_obeyed() {
     let request = Prepare { generation: me.generation, digest: me.digest, round: round(7) };
     let own = |held| attest(&me, DataDirectory::Empty, held);
     let accepted = Answer::Persist(Marker::Prepared { round: round(7) });
-    assert_eq!(prepare(&me, &own(Held::Nothing), &name(1), &request), accepted);
+    assert_eq!(prepare(&me, &own(MarkerState::Nothing), &name(1), &request), accepted);
     assert_eq!(prepare(&me, &own(prepared(7)), &name(1), &request), Answer::Held);
     let former = Round { members: desired(1, &[1, 2, 4]).members, ..round(3) };
-    let against = Formers::Of { masters: desired(1, &[1, 2, 4]).members };
+    let against = InitialMembers::Of { masters: desired(1, &[1, 2, 4]).members };
     let foreign = Round { members: desired(1, &[1, 2]).members, ..round(7) };
     let refused = [
-        prepare(&me, &own(Held::Marker(Marker::Prepared { round: former })), &name(1), &request),
-        prepare(&me, &Attestation { formers: against, ..own(Held::Nothing) }, &name(1), &request),
-        prepare(&me, &own(Held::Nothing), &name(3), &request),
-        prepare(&me, &own(Held::Nothing), &name(1), &Prepare { generation: Generation(2), ..request.clone() }),
-        prepare(&me, &own(Held::Nothing), &name(1), &Prepare { digest: Digest::of(b""), ..request.clone() }),
-        prepare(&me, &own(Held::Nothing), &name(1), &Prepare { round: foreign, ..request.clone() }),
+        prepare(&me, &own(MarkerState::Marker(Marker::Prepared { round: former })), &name(1), &request),
+        prepare(&me, &Attestation { formers: against, ..own(MarkerState::Nothing) }, &name(1), &request),
+        prepare(&me, &own(MarkerState::Nothing), &name(3), &request),
+        prepare(&me, &own(MarkerState::Nothing), &name(1), &Prepare { generation: Generation(2), ..request.clone() }),
+        prepare(&me, &own(MarkerState::Nothing), &name(1), &Prepare { digest: Digest::of(b""), ..request.clone() }),
+        prepare(&me, &own(MarkerState::Nothing), &name(1), &Prepare { round: foreign, ..request.clone() }),
         prepare(&me, &own(prepared(8)), &name(1), &request),
-        prepare(&me, &own(Held::Marker(Marker::Committed { round: round(7) })), &name(1), &request),
-        prepare(&me, &own(Held::Unknown { why: "torn".into() }), &name(1), &request),
-        prepare(&me, &attest(&me, DataDirectory::HasWal, Held::Nothing), &name(1), &request),
+        prepare(&me, &own(MarkerState::Marker(Marker::Committed { round: round(7) })), &name(1), &request),
+        prepare(&me, &own(MarkerState::Unknown { why: "torn".into() }), &name(1), &request),
+        prepare(&me, &attest(&me, DataDirectory::HasWal, MarkerState::Nothing), &name(1), &request),
     ];
     for (row, answer) in refused.iter().enumerate() {
         assert!(matches!(answer, Answer::Refuse(_)), "row {row}: {answer:?}");
@@ -204,7 +205,7 @@ enum Event {
 
 /// Masters with their disks. Numbers are 0-based here.
 struct World {
-    held: Vec<Held>,
+    held: Vec<MarkerState>,
     data: Vec<DataDirectory>,
     polled: Vec<Option<BTreeMap<NodeName, Heard>>>,
     /// Rounds that each master ever prepared.
@@ -216,7 +217,7 @@ struct World {
 impl World {
     fn new(count: usize) -> Self {
         Self {
-            held: vec![Held::Nothing; count],
+            held: vec![MarkerState::Nothing; count],
             data: vec![DataDirectory::Empty; count],
             polled: vec![None; count],
             ever_prepared: vec![Vec::new(); count],
@@ -239,7 +240,7 @@ impl World {
             Marker::Committed { round } => {
                 assert_eq!(
                     self.held[me],
-                    Held::Marker(Marker::Prepared { round: round.clone() }),
+                    MarkerState::Marker(Marker::Prepared { round: round.clone() }),
                     "only what was agreed to since the last wipe is committed"
                 );
                 let unanimous = self.ever_prepared.iter().all(|rounds| rounds.contains(&round.nonce));
@@ -247,7 +248,7 @@ impl World {
             }
             other => panic!("genesis never notes {other}"),
         }
-        self.held[me] = Held::Marker(marker);
+        self.held[me] = MarkerState::Marker(marker);
     }
 
     fn happen(&mut self, event: &Event) {
@@ -283,8 +284,8 @@ impl World {
                 }
             }
             Event::Start { me, cut } => {
-                if let Held::Marker(Marker::Committed { round }) = self.held[me].clone() {
-                    self.held[me] = Held::Marker(Marker::Executed { round, untouched: None });
+                if let MarkerState::Marker(Marker::Committed { round }) = self.held[me].clone() {
+                    self.held[me] = MarkerState::Marker(Marker::Executed { round, untouched: None });
                     if cut & 1 == 0 {
                         self.data[me] = DataDirectory::HasWal;
                     }
@@ -294,7 +295,7 @@ impl World {
             Event::Crash { me } => self.polled[me] = None,
             Event::Wipe { me } => {
                 self.polled[me] = None;
-                self.held[me] = Held::Nothing;
+                self.held[me] = MarkerState::Nothing;
                 self.data[me] = DataDirectory::Empty;
             }
         }
@@ -358,7 +359,7 @@ fn the_simulation_reaches_commitments_and_wipes_after_them() {
     assert_eq!(world.held.iter().filter_map(committed_round).count(), 3);
     world.happen(&Event::Wipe { me: 2 });
     world.calm(3);
-    assert_eq!(world.held[2], Held::Nothing, "a wiped master does not form again beside committed ones");
+    assert_eq!(world.held[2], MarkerState::Nothing, "a wiped master does not form again beside committed ones");
 }
 
 /// Returns masters of a later generation, as they attest; `knows` are those that took part in the first one.
@@ -368,8 +369,8 @@ fn later(generation: u64, masters: &[usize], knows: &[(usize, &[usize])]) -> (De
         let formers = knows
             .iter()
             .find(|(who, _)| who == me)
-            .map_or(Formers::NotSeen, |(_, first)| Formers::Of { masters: desired(*me, first).members });
-        Attestation { formers, ..attest(&wanted(*me), DataDirectory::Empty, Held::Nothing) }
+            .map_or(InitialMembers::NotSeen, |(_, first)| InitialMembers::Of { masters: desired(*me, first).members });
+        Attestation { formers, ..attest(&wanted(*me), DataDirectory::Empty, MarkerState::Nothing) }
     });
     (wanted(masters[0]), attestations.collect())
 }
@@ -413,7 +414,7 @@ fn a_later_generation_with_the_masters_of_the_first_one_forms_when_one_of_them_v
     assert!(matches!(leads(1, first, &[]), Move::Persist(_)), "it is the first one");
     let torn = |me: usize| {
         let (desired, mut attestations) = later(1, first, &[]);
-        attestations[me].formers = Formers::Unknown { why: "torn".into() };
+        attestations[me].formers = InitialMembers::Unknown { why: "torn".into() };
         next(&desired, &attestations[0], &heard(attestations[1..].to_vec()), Nonce::of([9; 16]))
     };
     assert!(matches!(torn(0), Move::Refuse { .. }), "unknown is not absent");
@@ -453,10 +454,10 @@ proptest! {
                 Lie::Ask { to, .. } if to == hostile => {}
                 Lie::Poll { me, reach, marker, round: seed } => {
                     let kept = std::mem::replace(&mut world.held[hostile], match marker {
-                        0 => Held::Nothing,
+                        0 => MarkerState::Nothing,
                         1 => prepared(seed),
-                        2 => Held::Marker(Marker::Committed { round: round(seed) }),
-                        _ => Held::Marker(Marker::Executed { round: round(seed), untouched: None }),
+                        2 => MarkerState::Marker(Marker::Committed { round: round(seed) }),
+                        _ => MarkerState::Marker(Marker::Executed { round: round(seed), untouched: None }),
                     });
                     let answer = |other: usize| match other == hostile || reach & (1 << other) != 0 {
                         true => Heard::Attested(Box::new(world.attest(other))),
@@ -471,12 +472,12 @@ proptest! {
                     let Some(polled) = world.polled[me].take() else { continue };
                     let own = world.desired(me);
                     match next(&own, &world.attest(me), &polled, Nonce::of([3; 16])) {
-                        Move::Persist(marker) => world.held[me] = Held::Marker(marker),
+                        Move::Persist(marker) => world.held[me] = MarkerState::Marker(marker),
                         Move::Ask { round, to } => for other in (0..3).filter(|other| to.contains(&name(other + 1))) {
                             let request = Prepare { generation: own.generation, digest: own.digest, round: round.clone() };
                             let answer = prepare(&world.desired(other), &world.attest(other), &own.me, &request);
                             if let (Answer::Persist(marker), true) = (answer, other != hostile) {
-                                world.held[other] = Held::Marker(marker);
+                                world.held[other] = MarkerState::Marker(marker);
                             }
                         },
                         Move::Wait { .. } | Move::Done | Move::Refuse { .. } => {}
@@ -486,7 +487,7 @@ proptest! {
                     let own = world.desired(to);
                     let request = Prepare { generation: own.generation, digest: own.digest, round: round(seed) };
                     if let Answer::Persist(marker) = prepare(&own, &world.attest(to), &name(hostile + 1), &request) {
-                        world.held[to] = Held::Marker(marker);
+                        world.held[to] = MarkerState::Marker(marker);
                     }
                 }
             }
@@ -513,7 +514,7 @@ fn a_correction_forms_the_cluster_only_where_the_first_masters_cannot_have_commi
         ("generation 2 may have formed it with another m3", 3, mistyped([1, 2, 30]), 2, false),
     ] {
         let (desired, mut all) = later(generation, &[1, 2, 3], &[]);
-        let note = Formers::Of { masters: first }.attested(desired.generation, &desired.members);
+        let note = InitialMembers::Of { masters: first }.attested(desired.generation, &desired.members);
         all[..noted].iter_mut().for_each(|master| master.formers = note.clone());
         match next(&desired, &all[0], &heard(all[1..].to_vec()), Nonce::of([9; 16])) {
             Move::Refuse { why } => assert!(!forms && why.contains("'quorate etcd reset --yes'"), "{what}: {why}"),

@@ -13,7 +13,7 @@ use quorate_testkit::chance::Chance;
 struct Host {
     /// Its identity, its real address, and the name in its certificate.
     is: Master,
-    held: Held,
+    held: MarkerState,
     /// The cluster and member id of its data.
     data: Option<(u64, u64)>,
     runs: bool,
@@ -23,7 +23,7 @@ struct Host {
 struct Site {
     manifest: Manifest,
     hosts: Vec<Host>,
-    etcd: View,
+    etcd: MemberList,
     chance: Chance,
 }
 
@@ -33,7 +33,7 @@ fn master(number: u8) -> Master {
 }
 
 fn blank(is: &Master) -> Host {
-    Host { is: is.clone(), held: Held::Nothing, data: None, runs: false, files: BTreeMap::new() }
+    Host { is: is.clone(), held: MarkerState::Nothing, data: None, runs: false, files: BTreeMap::new() }
 }
 
 impl Site {
@@ -46,7 +46,7 @@ impl Site {
             ..example.unwrap().manifest
         };
         let hosts = manifest.voters.iter().zip(1..).map(|(master, member)| Host {
-            held: Held::Marker(Marker::Formed { cluster: manifest.cluster_id.clone(), etcd: ETCD, member }),
+            held: MarkerState::Marker(Marker::Formed { cluster: manifest.cluster_id.clone(), etcd: ETCD, member }),
             data: Some((ETCD, member)),
             ..blank(master)
         });
@@ -123,11 +123,11 @@ impl Site {
             Action::Render { file } => drop(
                 host.files.insert(file.path.clone(), ObservedFile::Present { digest: file.digest(), mode: file.mode }),
             ),
-            Action::WriteMarker { marker } => host.held = Held::Marker(marker),
+            Action::WriteMarker { marker } => host.held = MarkerState::Marker(marker),
             Action::ArchiveData { .. } => host.data = None,
             Action::Unit(unit) if unit.verb == systemd::Verb::Stop => host.runs = false,
             Action::Unit(_) => {
-                if let Held::Marker(Marker::Joining { etcd, member, .. }) = host.held {
+                if let MarkerState::Marker(Marker::Joining { etcd, member, .. }) = host.held {
                     host.data = Some((etcd, member));
                 }
                 if let Some(entry) =
@@ -150,18 +150,18 @@ impl Site {
                 assert!(self.has_quorum(), "'{permit}' cost the quorum");
             }
             Action::RecordFormed { etcd, member, .. } => {
-                host.held = Held::Marker(Marker::Formed { cluster, etcd, member })
+                host.held = MarkerState::Marker(Marker::Formed { cluster, etcd, member })
             }
             Action::Recovery(RecoveryStep::Affirm { lost, member, snapshot }) => {
                 let begun = Begun { lost, member, nonce: round().nonce, snapshot, stage: Stage::Affirmed };
-                host.held = Held::Marker(Marker::Recovering { cluster, begun });
+                host.held = MarkerState::Marker(Marker::Recovering { cluster, begun });
             }
             Action::Recovery(RecoveryStep::Restore { .. }) => {
                 (host.data, self.etcd.cluster) = (Some((ETCD + 1, added.id)), ETCD + 1);
                 *members = vec![Listed { role: Role::Voter, ..added }];
             }
             Action::Recovery(RecoveryStep::Record { etcd, member, begun }) => {
-                host.held = Held::Marker(Marker::Formed { cluster, etcd, member });
+                host.held = MarkerState::Marker(Marker::Formed { cluster, etcd, member });
                 self.etcd.recovered =
                     Some(crate::cluster::Recovered { nonce: begun.nonce, by: Some(me), given_up: vec![begun.lost] });
             }

@@ -45,11 +45,11 @@ fn a_leaving_master_stays_a_member_until_the_others_can_spare_it() {
     let alone = Observed { unit: UnitState::Inactive, view: None, ..seen.clone() };
     assert_eq!(outline(&leaving(), &alone), "start", "its vote may be the one that is missing");
     assert_eq!(outline(&leaving(), &Observed { view: None, ..seen.clone() }), "WAIT");
-    let other = seen.view.clone().map(|view| View { cluster: 0xbad, ..view });
+    let other = seen.view.clone().map(|view| MemberList { cluster: 0xbad, ..view });
     assert_eq!(outline(&leaving(), &Observed { view: other, ..seen.clone() }), "REFUSE");
-    let newer = seen.view.clone().map(|view| View { generation: Some(Generation(3)), ..view });
+    let newer = seen.view.clone().map(|view| MemberList { generation: Some(Generation(3)), ..view });
     assert_eq!(outline(&leaving(), &Observed { view: newer, ..seen.clone() }), "WAIT", "it may be named again");
-    for held in [Held::Nothing, prepared(), committed()] {
+    for held in [MarkerState::Nothing, prepared(), committed()] {
         assert_eq!(outline(&leaving(), &Observed { held, ..fresh() }), "REFUSE", "it was never a member");
     }
 }

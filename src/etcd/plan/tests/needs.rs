@@ -31,19 +31,23 @@ fn phases() -> Vec<Desired> {
     phases
 }
 
-fn markers() -> Vec<Held> {
+fn markers() -> Vec<MarkerState> {
     let recovering = |stage| {
         let begun = Begun { lost: ETCD, member: 3, nonce: Nonce::of([9; 16]), snapshot: None, stage };
-        Held::Marker(Marker::Recovering { cluster: desired().cluster, begun })
+        MarkerState::Marker(Marker::Recovering { cluster: desired().cluster, begun })
     };
-    let mut markers = vec![Held::Nothing, prepared(), committed(), executed(), joining(), formed(), removed()];
-    markers.extend([recovering(Stage::Affirmed), recovering(Stage::Aside), Held::Unknown { why: "torn".into() }]);
+    let mut markers = vec![MarkerState::Nothing, prepared(), committed(), executed(), joining(), formed(), removed()];
+    markers.extend([
+        recovering(Stage::Affirmed),
+        recovering(Stage::Aside),
+        MarkerState::Unknown { why: "torn".into() },
+    ]);
     markers
 }
 
-fn lists() -> Vec<Option<View>> {
+fn lists() -> Vec<Option<MemberList>> {
     let learner = Listed { role: Role::Learner, ..voter(3) };
-    let newer = view([voter(1), voter(2), voter(3)]).map(|view| View { generation: Some(Generation(9)), ..view });
+    let newer = view([voter(1), voter(2), voter(3)]).map(|view| MemberList { generation: Some(Generation(9)), ..view });
     vec![
         None,
         view([voter(1), voter(2), voter(3)]),

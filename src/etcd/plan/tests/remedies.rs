@@ -6,7 +6,7 @@ use crate::local::wal::tail::Log;
 use crate::recovery::begin::is_newest;
 
 /// Returns a stopped master with the data of `member` of `cluster`, beside a quorum.
-fn stopped(held: Held, cluster: u64, member: u64) -> Observed {
+fn stopped(held: MarkerState, cluster: u64, member: u64) -> Observed {
     let past =
         highwater::Seen { log: Some(Log { cluster, member, term: 2, commit: 9, last: 9 }), ..Default::default() };
     Observed { data: DataDirectory::HasWal, held, past, view: healthy().view, ..fresh() }
@@ -14,13 +14,13 @@ fn stopped(held: Held, cluster: u64, member: u64) -> Observed {
 
 #[test]
 fn own_data_that_outlived_a_reinstall_is_archived_and_other_data_only_on_command() {
-    let (desired, own) = (sealed(ETCD), stopped(Held::Nothing, ETCD, 3));
+    let (desired, own) = (sealed(ETCD), stopped(MarkerState::Nothing, ETCD, 3));
     assert_eq!(outline(&desired, &own), "archive");
     assert_eq!(outline(&desired, &Observed { view: None, ..own }), "REFUSE");
-    let torn = || Held::Unknown { why: "torn".into() };
+    let torn = || MarkerState::Unknown { why: "torn".into() };
     for seen in [
-        stopped(Held::Nothing, ETCD, 2),
-        stopped(Held::Nothing, 7, 3),
+        stopped(MarkerState::Nothing, ETCD, 2),
+        stopped(MarkerState::Nothing, 7, 3),
         stopped(formed(), 7, 3),
         stopped(torn(), ETCD, 3),
         Observed { data: DataDirectory::Foreign { found: "member/snap".into() }, ..fresh() },
@@ -35,7 +35,7 @@ fn own_data_that_outlived_a_reinstall_is_archived_and_other_data_only_on_command
 
 #[test]
 fn only_a_bootstrap_that_has_not_finished_can_be_reset() {
-    for held in [Held::Nothing, prepared(), committed(), executed()] {
+    for held in [MarkerState::Nothing, prepared(), committed(), executed()] {
         let seen = Observed { held, ..fresh() };
         assert_eq!(reset::may_reset(&desired(), &seen), Ok(()));
         assert!(reset::may_reset(&sealed(ETCD), &seen).is_err());

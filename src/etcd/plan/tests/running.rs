@@ -78,7 +78,7 @@ fn a_running_member_of_another_cluster_is_refused() {
     let Local::Answers(status) = answers(Role::Voter) else { panic!() };
     let local = Local::Answers(LocalStatus { member: 9, ..status });
     assert_eq!(outline(&desired(), &Observed { local, ..healthy() }), "REFUSE", "another member than the marker's");
-    let other = View { cluster: 0xbad, ..view([voter(1), voter(2), voter(3)]).unwrap() };
+    let other = MemberList { cluster: 0xbad, ..view([voter(1), voter(2), voter(3)]).unwrap() };
     assert_eq!(outline(&desired(), &Observed { view: Some(other), ..healthy() }), "REFUSE");
     let Local::Answers(status) = answers(Role::Voter) else { panic!() };
     let local = Local::Answers(LocalStatus { cluster: 0xbad, ..status });

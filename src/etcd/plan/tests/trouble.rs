@@ -10,7 +10,7 @@ use crate::service::step::Programs;
 
 #[test]
 fn fault_19_a_damaged_log_is_replaced_by_its_own_master_with_the_others_quorum_and_kept_otherwise() {
-    let torn = |held: Held, view| Observed {
+    let torn = |held: MarkerState, view| Observed {
         data: DataDirectory::HasWal,
         damage: Some(Damage { segment: "0.wal".into(), offset: 64, why: "a checksum".into() }),
         unit: UnitState::Failed { result: "exit-code".into(), status: None },
@@ -25,7 +25,7 @@ fn fault_19_a_damaged_log_is_replaced_by_its_own_master_with_the_others_quorum_a
         let mut down = torn(held.clone(), all());
         down.conditions.insert(2, Condition::Unhealthy { why: "does not answer".into() });
         assert_eq!(outline(&desired(), &down), "WAIT", "two voters of three are needed without it");
-        let other = all().map(|view| View { cluster: 0xbad, ..view });
+        let other = all().map(|view| MemberList { cluster: 0xbad, ..view });
         assert_eq!(outline(&desired(), &torn(held.clone(), other)), "REFUSE");
     }
     assert_eq!(outline(&desired(), &torn(executed(), all())), "REFUSE", "whose member it was is not certain");
@@ -104,7 +104,7 @@ fn data_that_differs_is_replaced_by_its_own_master_where_the_others_agree_and_ar
 #[test]
 fn fault_26_a_partition_without_room_begins_no_membership_and_an_existing_one_is_started() {
     let full = |seen: Observed| Observed { room: Err("5 MiB free".into()), ..seen };
-    for held in [Held::Nothing, committed(), formed()] {
+    for held in [MarkerState::Nothing, committed(), formed()] {
         let seen = Observed { held, view: view([voter(1), voter(2)]), ..fresh() };
         assert_eq!(outline(&desired(), &full(seen)), "REFUSE");
     }
@@ -232,8 +232,9 @@ fn fault_05_data_that_went_back_in_time_is_not_started() {
             assert_eq!(outline(&desired(), &seen(past(3, 99), others())), "removed archive", "then it rejoins");
             let mark = past(3, 0).mark.unwrap();
             let secret = || Secret::of([1; 32]);
-            let by =
-                |secret: Secret| others().map(|view| View { marks: [(name(3), secret.seal(mark))].into(), ..view });
+            let by = |secret: Secret| {
+                others().map(|view| MemberList { marks: [(name(3), secret.seal(mark))].into(), ..view })
+            };
             let forgot = || highwater::Seen { mark: None, secret: Some(secret()), ..past(3, 99) };
             let remembers = by(secret());
             assert_eq!(

@@ -2,7 +2,7 @@
 
 use super::{SUPERSEDED, Turn, one, only, refuted, stop};
 use crate::action::aside::{Ended, put_aside};
-use crate::cluster::View;
+use crate::cluster::MemberList;
 use crate::marker::{Begun, Marker, Stage};
 use crate::recovery::{RECOVER, live};
 use crate::{Action, DataDirectory, Desired, Local, Observed, RecoveryStep as Step};
@@ -17,7 +17,7 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
     let has_restored = (begun.stage, &seen.data) == (Stage::Aside, &DataDirectory::HasWal);
     // A restored backup has the record of the recovery before it.
     let own = restored(seen).filter(|_| has_restored).map(|it| it.etcd);
-    let other = |view: &&View| {
+    let other = |view: &&MemberList| {
         own != Some(view.cluster)
             && view.recovered.as_ref().is_some_and(|it| it.nonce != begun.nonce && it.given_up.contains(&begun.lost))
     };

@@ -1,7 +1,7 @@
 use crate::cluster::list::Listed;
-use crate::cluster::{PeerSeen, Recovered, View};
+use crate::cluster::{MemberList, PeerSeen, Recovered};
 use crate::marker::round::Nonce;
-use crate::marker::{Begun, Held, Marker, Stage};
+use crate::marker::{Begun, Marker, MarkerState, Stage};
 use crate::plan::plan;
 use crate::plan::tests::{
     ETCD, answers, committed, desired, executed, formed, fresh, healthy, joining, name, outline, prepared, removed,
@@ -38,9 +38,9 @@ fn nonce() -> Nonce {
     Nonce::of([9; 16])
 }
 
-fn begun(stage: Stage) -> Held {
+fn begun(stage: Stage) -> MarkerState {
     let begun = Begun { lost: ETCD, member: 3, nonce: nonce(), snapshot: None, stage };
-    Held::Marker(Marker::Recovering { cluster: desired().cluster, begun })
+    MarkerState::Marker(Marker::Recovering { cluster: desired().cluster, begun })
 }
 
 /// Returns a member list of the lost cluster, as a peer port shows it.
@@ -69,7 +69,7 @@ fn survivor() -> Observed {
 }
 
 /// Returns a master without data while the directive is in force.
-fn wiped(held: Held) -> Observed {
+fn wiped(held: MarkerState) -> Observed {
     Observed { data: DataDirectory::Empty, held, unit: UnitState::Inactive, ..no_port(survivor()) }
 }
 
@@ -79,9 +79,9 @@ fn no_port(seen: Observed) -> Observed {
 }
 
 /// Returns the new cluster, with these voters, recorded as following `ETCD`.
-fn followed(members: impl IntoIterator<Item = Listed>) -> Option<View> {
+fn followed(members: impl IntoIterator<Item = Listed>) -> Option<MemberList> {
     let recovered = Some(Recovered { nonce: nonce(), by: Some(name(2)), given_up: vec![0xa, ETCD] });
-    view(members).map(|view| View { cluster: NEW, recovered, ..view })
+    view(members).map(|view| MemberList { cluster: NEW, recovered, ..view })
 }
 
 fn why(desired: &Desired, seen: &Observed) -> String {
@@ -89,17 +89,17 @@ fn why(desired: &Desired, seen: &Observed) -> String {
 }
 
 /// Returns the marker of a master that has begun `order`.
-fn restoring(stage: Stage, order: &Desired) -> Held {
-    let Held::Marker(Marker::Recovering { cluster, begun }) = begun(stage) else { panic!() };
+fn restoring(stage: Stage, order: &Desired) -> MarkerState {
+    let MarkerState::Marker(Marker::Recovering { cluster, begun }) = begun(stage) else { panic!() };
     let begun = Begun { snapshot: order.recovery().unwrap().snapshot, ..begun };
-    Held::Marker(Marker::Recovering { cluster, begun })
+    MarkerState::Marker(Marker::Recovering { cluster, begun })
 }
 
 #[test]
 fn the_named_master_affirms_the_loss_then_sets_aside_restores_starts_and_records() {
     let order = directive(3, false);
     assert_eq!(outline(&order, &survivor()), "affirm");
-    let with = |held: &Held, data, unit| Observed { held: held.clone(), data, unit, ..survivor() };
+    let with = |held: &MarkerState, data, unit| Observed { held: held.clone(), data, unit, ..survivor() };
     let affirmed = begun(Stage::Affirmed);
     assert_eq!(outline(&order, &with(&affirmed, DataDirectory::HasWal, UnitState::Changing)), "stop archive");
     assert_eq!(outline(&order, &with(&affirmed, DataDirectory::HasWal, UnitState::Inactive)), "archive");
@@ -110,7 +110,7 @@ fn the_named_master_affirms_the_loss_then_sets_aside_restores_starts_and_records
     let Local::Answers(status) = answers(Role::Voter) else { panic!() };
     let runs = |cluster| Observed {
         local: Local::Answers(crate::LocalStatus { cluster, ..status.clone() }),
-        view: view([voter(3)]).map(|view| View { cluster, ..view }),
+        view: view([voter(3)]).map(|view| MemberList { cluster, ..view }),
         ..with(&aside, DataDirectory::HasWal, UnitState::Active)
     };
     assert_eq!(outline(&order, &runs(NEW)), "record-recovery");
@@ -119,8 +119,8 @@ fn the_named_master_affirms_the_loss_then_sets_aside_restores_starts_and_records
     assert_eq!(outline(&order, &done), "", "a later run finds nothing to do");
 }
 
-fn formed_as(etcd: u64) -> Held {
-    Held::Marker(Marker::Formed { cluster: desired().cluster, etcd, member: 3 })
+fn formed_as(etcd: u64) -> MarkerState {
+    MarkerState::Marker(Marker::Formed { cluster: desired().cluster, etcd, member: 3 })
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_recovery_is_not_begun_on_any_doubt() {
         ("it is not lost", Observed { recovery: refuted, ..survivor() }),
         (
             "has no record that it was recovered from",
-            Observed { view: view([voter(1)]).map(|view| View { cluster: NEW, ..view }), ..survivor() },
+            Observed { view: view([voter(1)]).map(|view| MemberList { cluster: NEW, ..view }), ..survivor() },
         ),
         ("does not run here as a member", no_port(survivor())),
         ("does not run here as a member", Observed { peers: survivor().peers, ..beside(foreign.clone()) }),
@@ -180,7 +180,7 @@ fn a_directive_that_is_not_about_this_masters_data_changes_nothing() {
         assert_eq!(outline(&order, &lost_again), "WAIT", "carried out before, and the data is gone");
         assert_eq!(outline(&order, &wiped(removed())), "WAIT");
     }
-    for held in [Held::Nothing, prepared(), committed()] {
+    for held in [MarkerState::Nothing, prepared(), committed()] {
         assert_eq!(outline(&order, &Observed { held, ..survivor() }), "REFUSE", "no master knows whose data this is");
     }
 }
@@ -195,12 +195,12 @@ fn a_master_killed_in_genesis_knows_its_cluster_from_its_own_etcd() {
 
 #[test]
 fn without_data_the_named_master_needs_a_snapshot() {
-    for held in [Held::Nothing, formed(), joining(), executed()] {
+    for held in [MarkerState::Nothing, formed(), joining(), executed()] {
         assert_eq!(outline(&directive(3, false), &wiped(held.clone())), "WAIT", "{held:?}");
         assert_eq!(outline(&directive(3, true), &wiped(held.clone())), "affirm", "{held:?}");
     }
     let both = [(name(1), of_lost()), (name(2), of_lost())].into();
-    let alive = Observed { peers: both, ..wiped(Held::Nothing) };
+    let alive = Observed { peers: both, ..wiped(MarkerState::Nothing) };
     assert_eq!(outline(&directive(3, true), &alive), "REFUSE", "a majority runs");
     let damaged =
         Observed { unit: UnitState::Failed { result: "exit-code".into(), status: None }, ..no_port(survivor()) };
@@ -214,7 +214,7 @@ fn fault_24_the_others_keep_their_data_until_the_new_cluster_records_that_it_fol
     let mine = |view| Observed { view, ..survivor() };
     assert!(why(&order, &mine(None)).contains("has not been recovered yet"));
     assert!(!outline(&order, &mine(None)).contains("archive"));
-    let unrecorded = view([voter(2)]).map(|view| View { cluster: NEW, ..view });
+    let unrecorded = view([voter(2)]).map(|view| MemberList { cluster: NEW, ..view });
     assert!(!outline(&order, &mine(unrecorded)).contains("archive"));
     for held in [formed(), joining(), executed()] {
         let seen = Observed { held, ..mine(followed([voter(2)])) };
@@ -233,13 +233,13 @@ fn fault_24_the_others_keep_their_data_until_the_new_cluster_records_that_it_fol
 #[test]
 fn an_empty_master_joins_only_the_cluster_that_follows() {
     let order = directive(2, false);
-    for held in [Held::Nothing, prepared(), committed(), executed(), joining(), formed(), removed()] {
+    for held in [MarkerState::Nothing, prepared(), committed(), executed(), joining(), formed(), removed()] {
         let seen = |view| Observed { view, ..wiped(held.clone()) };
         assert_eq!(outline(&order, &seen(None)), "WAIT", "{held:?}");
         assert_eq!(outline(&order, &seen(followed([voter(2)]))), "add", "back from one voter: {held:?}");
         assert_eq!(outline(&order, &seen(followed([voter(2), unstarted(3)]))), "env:join joining start", "{held:?}");
         assert_eq!(outline(&order, &seen(view([voter(1), voter(2)]))), "REFUSE", "the lost cluster is alive");
-        let unrecorded = view([voter(2)]).map(|view| View { cluster: NEW, ..view });
+        let unrecorded = view([voter(2)]).map(|view| MemberList { cluster: NEW, ..view });
         assert_eq!(outline(&order, &seen(unrecorded)), "WAIT");
     }
     let never = Observed { view: view([voter(2)]), ..fresh() };
@@ -249,7 +249,7 @@ fn an_empty_master_joins_only_the_cluster_that_follows() {
 #[test]
 fn a_recovery_that_lost_against_a_later_one_puts_its_data_aside() {
     let recovered = Some(Recovered { nonce: Nonce::of([8; 16]), by: None, given_up: vec![ETCD] });
-    let other = view([voter(2)]).map(|view| View { cluster: 0xbeef, recovered, ..view });
+    let other = view([voter(2)]).map(|view| MemberList { cluster: 0xbeef, recovered, ..view });
     for stage in [Stage::Affirmed, Stage::Aside] {
         let seen = Observed { held: begun(stage), view: other.clone(), ..survivor() };
         assert_eq!(outline(&directive(2, false), &seen), "stop removed archive");
@@ -270,21 +270,21 @@ fn instead(from: u8, of: u8) -> Desired {
 }
 
 /// Returns a log whose data is the member 3 of `cluster`, etcd stopped.
-fn stopped_with(held: Held, cluster: u64) -> Observed {
+fn stopped_with(held: MarkerState, cluster: u64) -> Observed {
     let log = crate::local::wal::tail::Log { cluster, member: 3, term: 2, commit: 9, last: 9 };
     let past = crate::local::highwater::Seen { log: Some(log), ..Default::default() };
     Observed { held, past, unit: UnitState::Inactive, ..no_port(survivor()) }
 }
 
 /// Returns whether it runs `cluster` alone, and reads with quorum.
-fn runs_alone(held: Held, cluster: u64, by: u8) -> Observed {
+fn runs_alone(held: MarkerState, cluster: u64, by: u8) -> Observed {
     let Local::Answers(status) = answers(Role::Voter) else { panic!() };
     let recovered = Some(Recovered { nonce: nonce(), by: Some(name(by)), given_up: vec![ETCD] });
     Observed {
         held,
         unit: UnitState::Active,
         local: Local::Answers(crate::LocalStatus { cluster, ..status }),
-        view: view([voter(3)]).map(|view| View { cluster, recovered, ..view }),
+        view: view([voter(3)]).map(|view| MemberList { cluster, recovered, ..view }),
         ..survivor()
     }
 }
@@ -326,9 +326,9 @@ fn a_recovery_that_a_later_directive_ends_leaves_one_cluster_however_far_it_was(
     );
 }
 
-fn other_recovery() -> Option<View> {
+fn other_recovery() -> Option<MemberList> {
     let recovered = Some(Recovered { nonce: Nonce::of([8; 16]), by: Some(name(2)), given_up: vec![ETCD] });
-    view([voter(2)]).map(|view| View { cluster: 0xbeef, recovered, ..view })
+    view([voter(2)]).map(|view| MemberList { cluster: 0xbeef, recovered, ..view })
 }
 
 #[test]
@@ -381,7 +381,7 @@ fn a_recovery_is_not_begun_while_another_one_of_the_same_cluster_may_be_under_wa
         (Earlier::NotAsked, "WAIT", "not been checked"),
     ];
     for (earlier, decision, words) in table {
-        for (snapshot, seen) in [(true, wiped(Held::Nothing)), (true, survivor()), (false, survivor())] {
+        for (snapshot, seen) in [(true, wiped(MarkerState::Nothing)), (true, survivor()), (false, survivor())] {
             let order = Desired { earlier: earlier.clone(), ..directive(3, snapshot) };
             let decided = outline(&order, &seen);
             assert!(decided.split(' ').next_back() == Some(decision), "{earlier:?} {snapshot}: {decided}");
@@ -395,7 +395,7 @@ fn a_recovery_is_not_begun_while_another_one_of_the_same_cluster_may_be_under_wa
     }
     let remedy = |earlier| {
         let order = Desired { earlier, ..directive(3, true) };
-        plan(&order, &wiped(Held::Nothing)).blocked[0].unblock.clone()
+        plan(&order, &wiped(MarkerState::Nothing)).blocked[0].unblock.clone()
     };
     assert!(remedy(Earlier::Nothing).contains("clusterId: \"00000000000000c1\""), "{}", remedy(Earlier::Nothing));
     let asked = remedy(Earlier::From { generation: Generation(2), master: name(2) });
@@ -407,7 +407,7 @@ fn a_recovery_is_not_begun_while_another_one_of_the_same_cluster_may_be_under_wa
 fn another_cluster_at_a_peer_s_port_is_no_silence() {
     let shown = PeerSeen::Members { cluster: NEW, members: [1, 2].map(voter).into() };
     let peers: BTreeMap<_, _> = [(name(1), shown), (name(2), PeerSeen::NotListening)].into();
-    for (snapshot, seen) in [(true, wiped(Held::Nothing)), (false, survivor())] {
+    for (snapshot, seen) in [(true, wiped(MarkerState::Nothing)), (false, survivor())] {
         let seen = Observed { peers: peers.clone(), ..seen };
         assert!(!outline(&directive(3, snapshot), &seen).contains("affirm"));
         let said = why(&directive(3, snapshot), &seen);

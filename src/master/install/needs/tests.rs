@@ -14,9 +14,9 @@ fn arm() -> Machine {
 }
 
 /// Returns a tree that has everything.
-fn stock() -> Stock {
+fn stock() -> ImageInventory {
     let program = |path: &str, unit: &str| (path.into(), unit.to_owned(), Program::Built(x86()));
-    Stock {
+    ImageInventory {
         kind: TreeKind::System,
         architecture: None,
         manager: Program::Built(x86()),
@@ -30,11 +30,11 @@ fn stock() -> Stock {
 #[test]
 fn a_tree_that_has_everything_lacks_nothing() {
     assert_eq!(judge(&stock(), x86()), Needs::default());
-    let wrapped = Stock { etcd: Some("3.6.15".into()), ..with_etcd(Program::Script) };
+    let wrapped = ImageInventory { etcd: Some("3.6.15".into()), ..with_etcd(Program::Script) };
     assert_eq!(judge(&wrapped, x86()), Needs::default());
 }
 
-fn with_etcd(program: Program) -> Stock {
+fn with_etcd(program: Program) -> ImageInventory {
     let mut stock = stock();
     stock.programs[1].2 = program;
     stock
@@ -62,7 +62,7 @@ fn a_program_that_a_unit_cannot_start_is_a_lack_with_its_reason() {
 
 #[test]
 fn an_etcd_whose_members_are_not_changed_is_a_lack_and_one_with_a_lesser_fault_a_note() {
-    let of = |etcd: Option<&str>| judge(&Stock { etcd: etcd.map(str::to_owned), ..stock() }, x86());
+    let of = |etcd: Option<&str>| judge(&ImageInventory { etcd: etcd.map(str::to_owned), ..stock() }, x86());
     let refused = of(Some("3.5.2"));
     assert_eq!(refused.lacks.len(), 1);
     assert!(refused.lacks[0].why.starts_with("a master of this image runs etcd 3.5.2: "), "{refused:?}");
@@ -75,15 +75,15 @@ fn an_etcd_whose_members_are_not_changed_is_a_lack_and_one_with_a_lesser_fault_a
 #[test]
 fn an_image_with_another_c_library_is_named() {
     let loader = PathBuf::from("lib64/ld-linux-x86-64.so.2");
-    let musl = Stock { no_loader: Some(loader.clone()), ..stock() };
+    let musl = ImageInventory { no_loader: Some(loader.clone()), ..stock() };
     let lacks = judge(&musl, x86()).lacks;
     assert_eq!(lacks.iter().map(|lack| &lack.path).collect::<Vec<_>>(), [&loader]);
-    assert!(judge(&Stock { kind: TreeKind::Extension, ..musl }, x86()).lacks.is_empty(), "that is below it");
+    assert!(judge(&ImageInventory { kind: TreeKind::Extension, ..musl }, x86()).lacks.is_empty(), "that is below it");
 }
 
 #[test]
 fn a_systemd_that_does_not_know_a_unit_is_a_lack() {
-    let of = |systemd| judge(&Stock { systemd, ..stock() }, x86());
+    let of = |systemd| judge(&ImageInventory { systemd, ..stock() }, x86());
     assert!(of(Some(248)).lacks[0].why.contains("need 249"));
     assert!(of(Some(255)).lacks.is_empty() && of(Some(255)).notes.len() == 1);
     assert_eq!(of(None), Needs::default(), "what cannot be read fails no build");
@@ -91,7 +91,7 @@ fn a_systemd_that_does_not_know_a_unit_is_a_lack() {
 
 #[test]
 fn an_extension_names_what_the_image_below_has_to_have() {
-    let mut extension = Stock { kind: TreeKind::Extension, systemd: None, etcd: None, ..stock() };
+    let mut extension = ImageInventory { kind: TreeKind::Extension, systemd: None, etcd: None, ..stock() };
     extension.programs.iter_mut().for_each(|(_, _, program)| *program = Program::Absent);
     let needs = judge(&extension, x86());
     assert!(needs.lacks.is_empty());
@@ -103,9 +103,9 @@ fn an_extension_names_what_the_image_below_has_to_have() {
 
 #[test]
 fn a_tree_tells_its_machine_by_its_init_before_anything_else() {
-    let told = |stock: &Stock| machine(stock).map(|(path, machine)| (path.display().to_string(), machine));
+    let told = |stock: &ImageInventory| machine(stock).map(|(path, machine)| (path.display().to_string(), machine));
     let tells = |path: &str, machine: &str| Some((path.to_owned(), machine.to_owned()));
-    let mut stock = Stock { manager: Program::Built(arm()), ..stock() };
+    let mut stock = ImageInventory { manager: Program::Built(arm()), ..stock() };
     assert_eq!(told(&stock), tells(MANAGER, "arm64"));
     stock.manager = Program::Absent;
     assert_eq!(told(&stock), tells("bin/sh", "x86-64"));

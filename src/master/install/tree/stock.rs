@@ -3,7 +3,7 @@
 use super::held::{self, Held};
 use super::{InstallError, Tree};
 use crate::install::elf::Machine;
-use crate::install::needs::{Needs, Program, Stock};
+use crate::install::needs::{ImageInventory, Needs, Program};
 use crate::install::{Payload, TreeKind, elf, layout, needs, server};
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
@@ -53,7 +53,7 @@ impl Tree {
         server::notes(|path| self.resolve(Path::new(path), OFlag::O_PATH).is_ok(), &String::from_utf8_lossy(&drivers))
     }
 
-    fn stock(&self, loader: Option<&Path>) -> Result<Stock, InstallError> {
+    fn stock(&self, loader: Option<&Path>) -> Result<ImageInventory, InstallError> {
         let mut programs = Vec::new();
         for (program, units) in layout::programs() {
             let path = PathBuf::from(program.trim_start_matches('/'));
@@ -78,7 +78,7 @@ impl Tree {
             }
             None => None,
         };
-        Ok(Stock {
+        Ok(ImageInventory {
             kind: self.kind,
             architecture,
             manager: self.program(Path::new(needs::MANAGER))?,

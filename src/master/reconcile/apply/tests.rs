@@ -4,7 +4,7 @@ use super::super::sim::{self, Death, SimHost};
 use super::*;
 use crate::vip::link::Carrier;
 use quorate_base::plan::Step;
-use quorate_model::reboot_lock::{BootId, Held, Purpose, Turn};
+use quorate_model::reboot_lock::{BootId, LockState, Purpose, RebootLock};
 use quorate_system::systemd::UnitState;
 use quorate_vrrp::config::Config;
 
@@ -76,7 +76,7 @@ async fn a_master_with_the_turn_does_not_wait_for_what_the_others_do_without_it(
         host.listed.push(stranger.clone());
         let boot = BootId::read(&"1".repeat(32)).unwrap();
         let (holder, reason) = (name.parse().unwrap(), String::new());
-        host.turn = Held::By(Turn {
+        host.turn = LockState::By(RebootLock {
             holder,
             boot,
             purpose: Purpose::Reboot,

@@ -77,11 +77,11 @@ fn what_a_master_invents_is_refused_like_any_drop() {
     let root = image();
     let paths = Paths::below(root.path());
     lay(&paths.etc_drop().join("manifest.yaml"), &generation(1), MANIFEST_NAMESPACE, &[OURS]);
-    let paper = |content: String| Paper { content, signature: "none".into() };
+    let paper = |content: String| SignedManifest { content, signature: "none".into() };
     let forged = Papers { manifest: paper(generation(900)), trust: vec![paper("kind: TrustRoot".into()); 100] };
     let other_cluster = generation(5).replace("3f0c6a52", "00000000");
     let signature = sign(&key(OURS), MANIFEST_NAMESPACE, other_cluster.as_bytes());
-    let replayed = Papers { manifest: Paper { content: other_cluster, signature }, trust: Vec::new() };
+    let replayed = Papers { manifest: SignedManifest { content: other_cluster, signature }, trust: Vec::new() };
     let answers = [("m2", forged), ("m3", replayed)]
         .map(|(name, papers)| (name.parse().unwrap(), serde_json::to_vec(&papers).unwrap()));
     keep(&paths, answers.into()).unwrap();

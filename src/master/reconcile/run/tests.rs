@@ -31,10 +31,10 @@ async fn a_run_that_ends_for_any_reason_looks_whether_something_arrived_meanwhil
         }
         let mut options = Options { paths: paths.clone(), patience: Duration::ZERO, trial: None, at_boot: false };
         let mut intakes = 0;
-        let mut hear = |told: Told<'_>| match told {
-            Told::Intake(_) => intakes += 1,
+        let mut hear = |told: RunEvent<'_>| match told {
+            RunEvent::Intake(_) => intakes += 1,
             // Everything was read by now: only another pass can see this.
-            Told::Blocked(_) if intakes == 1 => lay(&paths.run_drop().join("manifest.yaml"), 2),
+            RunEvent::Blocked(_) if intakes == 1 => lay(&paths.run_drop().join("manifest.yaml"), 2),
             _ => {}
         };
         let manifest = run(&mut options, &mut hear).await.unwrap().status.manifest;

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 const NEXT: (&str, &str) = ("generation: 1", "generation: 2");
 
 /// Returns the story of `host` under a manifest.
-async fn told(host: &mut SimHost, desired: &Desired, standing: Standing) -> Story {
+async fn told(host: &mut SimHost, desired: &Desired, standing: Standing) -> PlanReport {
     let observed = host.observe(desired).await;
     let mut plan = plan::plan(desired, &observed);
     let standing = match standing {
@@ -28,7 +28,7 @@ async fn told(host: &mut SimHost, desired: &Desired, standing: Standing) -> Stor
         other => other,
     };
     let manifest = Some(Source::new(desired.manifest(), "/run/quorate/drop/manifest.yaml"));
-    Story {
+    PlanReport {
         host: Some(desired.me().name.clone()),
         manifest,
         standing,
@@ -46,7 +46,7 @@ async fn converged() -> SimHost {
     host
 }
 
-async fn cases() -> Vec<(&'static str, &'static str, Story)> {
+async fn cases() -> Vec<(&'static str, &'static str, PlanReport)> {
     let (now, next) = (sim::desired(&[]), Standing::Acceptable { from: Some(Generation(1)) });
     let first = told(&mut SimHost::new(), &now, Standing::Acceptable { from: None }).await;
     let done = told(&mut converged().await, &now, Standing::InForce).await;
@@ -78,7 +78,7 @@ async fn cases() -> Vec<(&'static str, &'static str, Story)> {
     refused.refused.push(Refusal { origin, class: Class::Unsafe, why });
 
     let plan = Plan { steps: Vec::new(), blocked: vec![run::no_manifest(now.paths(), &[])] };
-    let nothing = Story {
+    let nothing = PlanReport {
         host: None,
         manifest: None,
         standing: Standing::InForce,

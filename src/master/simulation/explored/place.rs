@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use quorate_base::ident::Digest;
 use quorate_base::paths::Paths;
 use quorate_etcd::marker::round::Nonce;
-use quorate_etcd::marker::{Held, Marker};
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_model::manifest::Manifest;
 use quorate_model::pki::Installed;
 use quorate_model::trust::Verified;
@@ -135,7 +135,7 @@ impl Place {
         self.accepting.clear();
     }
 
-    fn held(&self, machine: usize) -> &Held {
+    fn held(&self, machine: usize) -> &MarkerState {
         &self.seated[machine].kept.held
     }
 }
@@ -217,7 +217,8 @@ impl Stage {
             let well = voters.iter().filter(|voter| **voter != machine && state.votes(**voter)).count();
             (voters.len(), well)
         });
-        let began = |held: &Held| !matches!(held, Held::Nothing | Held::Marker(Marker::Prepared { .. }));
+        let began =
+            |held: &MarkerState| !matches!(held, MarkerState::Nothing | MarkerState::Marker(Marker::Prepared { .. }));
         well > voters / 2 || !(0..MACHINES).any(|machine| began(place.held(machine)))
     }
 
@@ -352,12 +353,12 @@ impl Stage {
 }
 
 /// Returns the nonce of the round or recovery that a marker is about.
-fn nonce(held: &Held) -> Option<&Nonce> {
+fn nonce(held: &MarkerState) -> Option<&Nonce> {
     match held {
-        Held::Marker(Marker::Prepared { round } | Marker::Committed { round } | Marker::Executed { round, .. }) => {
-            Some(&round.nonce)
-        }
-        Held::Marker(Marker::Recovering { begun, .. }) => Some(&begun.nonce),
+        MarkerState::Marker(
+            Marker::Prepared { round } | Marker::Committed { round } | Marker::Executed { round, .. },
+        ) => Some(&round.nonce),
+        MarkerState::Marker(Marker::Recovering { begun, .. }) => Some(&begun.nonce),
         _ => None,
     }
 }

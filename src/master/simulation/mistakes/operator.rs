@@ -8,7 +8,7 @@ use super::super::workstation::{Backup, Options, Workstation};
 use super::SETTLES;
 use super::ledger::Ledger;
 use quorate_base::ident::NodeName;
-use quorate_etcd::marker::Held;
+use quorate_etcd::marker::MarkerState;
 use quorate_model::manifest::next::with_phase;
 use quorate_model::manifest::{EtcdPhase, Recovery};
 use std::time::Duration;
@@ -216,7 +216,7 @@ impl Operator {
                 state.etcd.kill(at);
                 let (kept, data) = (&mut state.machines[at].kept, state.etcd.hosts[at].disk.take());
                 kept.archive.extend(data.map(|it| (format!("by-hand-{:x}", it.cluster), it)));
-                (kept.held, kept.mark, kept.touched) = (Held::Nothing, None, kept.touched + 1);
+                (kept.held, kept.mark, kept.touched) = (MarkerState::Nothing, None, kept.touched + 1);
             });
         }
     }

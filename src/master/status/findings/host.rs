@@ -1,7 +1,7 @@
 //! The faults on this host: its document, its drops, its certificates, its plan.
 
 use super::{Finding, Verdict};
-use crate::status::hindrance::Hindrance;
+use crate::status::hindrance::LocalFault;
 use crate::status::room::{Room, out_of_files, room};
 use crate::status::{Asked, Certificate, Phase, Status, Taken, Usage, Volume, elapsed};
 use jiff::Timestamp;
@@ -27,7 +27,7 @@ pub fn speaks_until(status: &Status) -> Timestamp {
 }
 
 /// Returns the cause itself, where no plan says it yet.
-pub(super) fn hindered(hindrance: &Hindrance) -> Finding {
+pub(super) fn hindered(hindrance: &LocalFault) -> Finding {
     let code = if hindrance.part == Part::Network { Code::HostIsolated } else { Code::CertificateUnusable };
     let remedy = match hindrance.part {
         Part::Network => "check the cable, the switch port and the network service ('networkctl')",

@@ -3,7 +3,7 @@ use crate::status::findings::{Verdict, findings, verdict};
 use crate::status::live::{self, Live};
 use crate::status::{Health, MemberRole, VrrpRole};
 use crate::vip::link::Observed;
-use quorate_etcd::cluster::View;
+use quorate_etcd::cluster::MemberList;
 use quorate_etcd::cluster::condition::Read;
 use quorate_etcd::cluster::list::Listed;
 use quorate_etcd::{LocalStatus, client_url};
@@ -52,7 +52,7 @@ fn sample(answering: &[u64], leader: u64, read: &Read) -> Sample {
         let notice = json!({ "at": now(), "phase": "converged", "generation": 4, "digest": digest, "vrrp": vrrp });
         (name(id), notice.to_string().into_bytes())
     };
-    let view = View {
+    let view = MemberList {
         cluster: 7,
         members: (1..=3).map(voter).collect(),
         leader,
@@ -63,7 +63,7 @@ fn sample(answering: &[u64], leader: u64, read: &Read) -> Sample {
         marks: Default::default(),
         unreadable_marks: Default::default(),
         edition: None,
-        turn: quorate_model::reboot_lock::Held::Free,
+        turn: quorate_model::reboot_lock::LockState::Free,
         claimed: Default::default(),
         from: name(leader),
     };

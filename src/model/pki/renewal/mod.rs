@@ -1,5 +1,5 @@
 //! Renewal of a master's certificates by a service of the site (`spec.pki.renewal`), by EST (RFC 7030): the decision
-//! when a master asks it, and for what. Pure; [`est`] asks.
+//! when a master asks it, and for what. Pure; the master's `est` asks.
 //!
 //! The service sees the certificates that it renews and that whoever asks has their keys, so no person is needed. Its
 //! answer is judged like any dropped file. While it does not answer, people see the request.

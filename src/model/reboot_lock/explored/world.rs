@@ -5,13 +5,13 @@
 use crate::quorum::membership::Safety;
 use crate::quorum::quorum;
 use crate::reboot_lock::permission::{
-    Cluster, Facts, List, Peer, Seat, Taking, Told, may_change_members, may_go, may_release, may_take,
+    Cluster, Facts, List, Membership, Peer, PeerReport, Taking, may_change_members, may_go, may_release, may_take,
 };
-use crate::reboot_lock::proof::{CALLED_OFF_AFTER_S, Here, Over, is_over};
+use crate::reboot_lock::proof::{CALLED_OFF_AFTER_S, ReleaseFacts, ReleaseVerdict, is_over};
 use crate::reboot_lock::shutdown::may_go_in_passing;
 use crate::reboot_lock::testing::{at, boot, name, turn};
 use crate::reboot_lock::tests::back;
-use crate::reboot_lock::{Held, Turn};
+use crate::reboot_lock::{LockState, RebootLock};
 use quorate_base::ident::Generation;
 
 /// The place of a master in its life.
@@ -141,12 +141,12 @@ impl State {
         self.masters.iter().any(|master| master.life == Life::Crashed)
     }
 
-    pub(super) fn held(&self) -> Held {
+    pub(super) fn held(&self) -> LockState {
         let holder = self.masters.iter().position(|master| master.has != Has::No);
-        holder.map_or(Held::Free, |holder| Held::By(self.turn_of(holder)))
+        holder.map_or(LockState::Free, |holder| LockState::By(self.turn_of(holder)))
     }
 
-    pub(super) fn turn_of(&self, holder: usize) -> Turn {
+    pub(super) fn turn_of(&self, holder: usize) -> RebootLock {
         turn(holder, if self.masters[holder].has == Has::SameBoot { 2 } else { 1 })
     }
 
@@ -155,9 +155,9 @@ impl State {
         let generation = |newer: bool| Generation(if newer { 2 } else { 1 });
         let peer = |(number, master): (usize, &Master)| Peer {
             name: name(number),
-            seat: Seat::Voter,
+            seat: Membership::Voter,
             unhealthy: (!is_there(master.life)).then(|| "no answer".into()),
-            told: Some(Told {
+            told: Some(PeerReport {
                 generation: generation(master.told_newer),
                 open: None,
                 trying: None,
@@ -167,12 +167,12 @@ impl State {
         };
         let strangers = match self.change {
             Change::None | Change::Done => Vec::new(),
-            Change::Learner => vec![("the new one".to_owned(), Seat::Learner)],
-            Change::Extra => vec![("the old one".to_owned(), Seat::Voter)],
+            Change::Learner => vec![("the new one".to_owned(), Membership::Learner)],
+            Change::Extra => vec![("the old one".to_owned(), Membership::Voter)],
         };
         let cluster = if self.has_quorum() {
             Cluster::Read(List {
-                own: Seat::Voter,
+                own: Membership::Voter,
                 leads: false,
                 peers: self.masters.iter().enumerate().filter(|(number, _)| *number != me).map(peer).collect(),
                 strangers,
@@ -187,8 +187,8 @@ impl State {
         Facts { me: name(me), generation: generation(self.masters[me].newer), cluster }
     }
 
-    pub(super) fn here(&self, me: usize, seconds: i64) -> Here {
-        Here {
+    pub(super) fn here(&self, me: usize, seconds: i64) -> ReleaseFacts {
+        ReleaseFacts {
             me: name(me),
             boot: boot(2),
             now: at(seconds),
@@ -205,7 +205,7 @@ impl State {
 
     /// Returns what etcd does with the transaction of `me`: the key is as it was read, and the lock is still its own.
     pub(super) fn written(&self, me: usize) -> Option<Self> {
-        let may = match may_take(&self.held(), &name(me), &boot(2), crate::reboot_lock::Owner::Reboot) {
+        let may = match may_take(&self.held(), &name(me), &boot(2), crate::reboot_lock::Operation::Reboot) {
             Taking::Write | Taking::Has => self.masters[me].lock && self.has_quorum(),
             Taking::Not => false,
         };
@@ -230,7 +230,7 @@ impl State {
                         next.push(self.with(me, |master| master.told_newer = master.newer));
                     }
                     let over = is_over(&self.held(), &self.here(me, CALLED_OFF_AFTER_S));
-                    if matches!(over, Over::GiveBack { .. }) && self.has_quorum() {
+                    if matches!(over, ReleaseVerdict::GiveBack { .. }) && self.has_quorum() {
                         next.push(self.with(me, |master| master.has = Has::No));
                     }
                     let all_up = self.up() == self.masters.len();

@@ -14,7 +14,7 @@ const REST: SignedDuration = SignedDuration::from_mins(5);
 /// The errand: which version, from where, and what the manifest vouches for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Errand {
+pub struct DownloadRequest {
     /// The version.
     pub version: ImageVersion,
     /// `source` of the manifest, as written.
@@ -28,7 +28,7 @@ pub struct Errand {
 #[serde(rename_all = "camelCase")]
 pub struct Delivery {
     /// The errand.
-    pub errand: Errand,
+    pub errand: DownloadRequest,
     /// The time of this account.
     pub at: Timestamp,
     /// The state of the attempt.
@@ -100,7 +100,7 @@ pub struct Offer {
 }
 
 /// Decides how this master stands to `errand`, by the account of its `last` one.
-pub fn offer(errand: &Errand, last: Option<&Delivery>, now: Timestamp) -> Offer {
+pub fn offer(errand: &DownloadRequest, last: Option<&Delivery>, now: Timestamp) -> Offer {
     let same = last.filter(|last| last.errand == *errand);
     let trouble = same.and_then(|last| last.trouble.clone());
     let over = same.filter(|last| last.stage == Stage::Failed);
@@ -115,16 +115,16 @@ mod tests {
     use super::*;
     use crate::reboot_lock::testing::at;
 
-    fn errand(version: &str, source: &str, list: &[u8]) -> Errand {
+    fn errand(version: &str, source: &str, list: &[u8]) -> DownloadRequest {
         let version = ImageVersion::parse(version).unwrap();
-        Errand { version, source: source.into(), sha256: Digest::of(list) }
+        DownloadRequest { version, source: source.into(), sha256: Digest::of(list) }
     }
 
     #[test]
     fn an_attempt_begins_unless_the_same_one_failed_a_moment_ago() {
         let asked = errand("2", "/srv/images", b"list");
         let trouble = Trouble { what: "x".into(), remedy: "y".into() };
-        let account = |errand: &Errand, stage| Delivery {
+        let account = |errand: &DownloadRequest, stage| Delivery {
             errand: errand.clone(),
             at: at(600),
             stage,

@@ -109,7 +109,7 @@ impl World {
                 vec![next]
             }
             At::Back => {
-                let went = Turn { image: Some(version("2")), ..turn(master + 1, 1) };
+                let went = RebootLock { image: Some(version("2")), ..turn(master + 1, 1) };
                 let runs = version(if self.new[master] { "2" } else { "1" });
                 match returned(&went, &boot(2), Some(&runs), false) {
                     Returned::Failed { .. } => {

@@ -2,7 +2,7 @@
 //!
 //! Each master adds itself in the transaction by which it gives its turn back: what is remembered was proved.
 
-use crate::reboot_lock::Turn;
+use crate::reboot_lock::RebootLock;
 use jiff::{SignedDuration, Timestamp};
 use quorate_base::ident::NodeName;
 use quorate_base::version::ImageVersion;
@@ -27,7 +27,7 @@ pub struct Rolled {
 impl Rolled {
     /// Returns what is remembered once the holder of `turn` has proved itself `now`; none where it was away for
     /// something else than an image. A master that restarts for the same version once more begins another roll.
-    pub fn after(before: Option<Self>, turn: &Turn, now: Timestamp) -> Option<Self> {
+    pub fn after(before: Option<Self>, turn: &RebootLock, now: Timestamp) -> Option<Self> {
         let version = turn.image.clone()?;
         let same = before.filter(|before| before.version == version && !before.masters.contains(&turn.holder));
         let (began, mut masters) = same.map_or((turn.since, BTreeSet::new()), |same| (same.began, same.masters));
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn a_roll_lasts_from_its_first_restart_to_its_last_proof() {
-        let away = |holder, version: Option<&str>, since| Turn {
+        let away = |holder, version: Option<&str>, since| RebootLock {
             image: version.map(|version| ImageVersion::parse(version).unwrap()),
             since: at(since),
             ..turn(holder, 1)

@@ -211,8 +211,8 @@ fn what_stops_a_roll_says_what_to_do() {
 
 #[test]
 fn a_master_that_comes_back_with_another_image_than_it_went_for_has_failed() {
-    let went = Turn { image: Some(version("2")), ..turn(1, 1) };
-    let back = |turn: &Turn, number, runs: Option<&str>, on_trial| {
+    let went = RebootLock { image: Some(version("2")), ..turn(1, 1) };
+    let back = |turn: &RebootLock, number, runs: Option<&str>, on_trial| {
         returned(turn, &boot(number), runs.map(version).as_ref(), on_trial)
     };
     assert_eq!(back(&turn(1, 1), 2, Some("1"), false), Returned::NotAway, "its turn was for no image");

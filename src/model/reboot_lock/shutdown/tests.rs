@@ -1,8 +1,8 @@
 //! The tables of "A shutdown from elsewhere" in spec/turns.md, row by row.
 
-use super::super::permission::{Cluster, Facts, List, Seat, may_go};
+use super::super::permission::{Cluster, Facts, List, Membership, may_go};
 use super::super::tests::well;
-use super::super::{Held, Purpose, Turn};
+use super::super::{LockState, Purpose, RebootLock};
 use super::*;
 use crate::reboot_lock::testing::turn;
 
@@ -22,8 +22,8 @@ fn a_shutdown_is_held_back_by_what_the_plan_says_and_only_where_waiting_helps() 
     let cluster = |cluster| Facts { cluster, ..well(3).0 };
     let table: Vec<Row> = vec![
         ("all is well", well(3).0, None),
-        ("its own turn", facts(3, |list| list.held = Held::By(turn(1, 1))), None),
-        ("another is away", facts(3, |list| list.held = Held::By(turn(2, 1))), Some("m2 holds the reboot lock")),
+        ("its own turn", facts(3, |list| list.held = LockState::By(turn(1, 1))), None),
+        ("another is away", facts(3, |list| list.held = LockState::By(turn(2, 1))), Some("m2 holds the reboot lock")),
         ("a voter is dead", facts(3, |list| dead(list, 1)), Some("m3 is not healthy: no answer")),
         ("a silent one", facts(5, |list| list.peers[2].told = None), Some("m4 has not reported")),
         ("work", facts(3, |list| list.at_work = Some("m2 defragments".into())), Some("m2 defragments")),
@@ -32,8 +32,8 @@ fn a_shutdown_is_held_back_by_what_the_plan_says_and_only_where_waiting_helps() 
         ("no cluster yet", cluster(Cluster::Unformed), None),
         ("a recovery", cluster(Cluster::Recovering), Some("recovery")),
         ("no quorum", cluster(Cluster::NotRead { why: "no answer".into() }), Some("no answer")),
-        ("a learner", facts(3, |list| list.own = Seat::Learner), None),
-        ("no member", facts(3, |list| (list.own, list.held) = (Seat::Absent, Held::By(turn(2, 1)))), None),
+        ("a learner", facts(3, |list| list.own = Membership::Learner), None),
+        ("no member", facts(3, |list| (list.own, list.held) = (Membership::Absent, LockState::By(turn(2, 1)))), None),
     ];
     for (row, facts, expected) in table {
         match (inhibitor(&facts), expected) {
@@ -75,13 +75,13 @@ fn a_shutdown_under_way_takes_the_turn_unless_it_would_cost_the_quorum_or_anothe
         Without,
     }
     use Now::{Takes, Waits, Without};
-    let maintained = |holder| Held::By(Turn { purpose: Purpose::Maintenance, ..turn(holder, 1) });
+    let maintained = |holder| LockState::By(RebootLock { purpose: Purpose::Maintenance, ..turn(holder, 1) });
     let cluster = |cluster| Facts { cluster, ..well(3).0 };
     let table: Vec<(&str, Facts, Now)> = vec![
         ("all is well", well(3).0, Takes),
-        ("its own turn", facts(3, |list| list.held = Held::By(turn(1, 1))), Takes),
-        ("another is away", facts(3, |list| list.held = Held::By(turn(2, 1))), Waits("m2 being healthy")),
-        ("another is away, of five", facts(5, |list| list.held = Held::By(turn(2, 1))), Waits("m2 being healthy")),
+        ("its own turn", facts(3, |list| list.held = LockState::By(turn(1, 1))), Takes),
+        ("another is away", facts(3, |list| list.held = LockState::By(turn(2, 1))), Waits("m2 being healthy")),
+        ("another is away, of five", facts(5, |list| list.held = LockState::By(turn(2, 1))), Waits("m2 being healthy")),
         ("work", facts(3, |list| list.at_work = Some("m2 defragments".into())), Waits("the end of that work")),
         ("a voter is dead", facts(3, |list| dead(list, 0)), Waits("more voters")),
         ("one of five is dead", facts(5, |list| dead(list, 0)), Takes),
@@ -94,8 +94,8 @@ fn a_shutdown_under_way_takes_the_turn_unless_it_would_cost_the_quorum_or_anothe
             Waits("more voters"),
         ),
         // A stranger votes, and nothing is known of it.
-        ("a stranger", facts(3, |list| list.strangers.push(("9".into(), Seat::Voter))), Waits("more voters")),
-        ("a learner beside", facts(3, |list| list.strangers.push(("9".into(), Seat::Learner))), Takes),
+        ("a stranger", facts(3, |list| list.strangers.push(("9".into(), Membership::Voter))), Waits("more voters")),
+        ("a learner beside", facts(3, |list| list.strangers.push(("9".into(), Membership::Learner))), Takes),
         // What only says that another one could not take the VIP: two that wait for each other would wait for nothing.
         ("a silent one", facts(3, |list| list.peers[0].told = None), Takes),
         ("maintenance", facts(3, |list| list.held = maintained(2)), Waits("quorate maintenance end")),
@@ -107,8 +107,12 @@ fn a_shutdown_under_way_takes_the_turn_unless_it_would_cost_the_quorum_or_anothe
             }),
             Waits("quorate maintenance end"),
         ),
-        ("not understood", facts(3, |list| list.held = Held::Unreadable { why: "x".into() }), Waits("same version")),
-        ("a learner", facts(3, |list| list.own = Seat::Learner), Without),
+        (
+            "not understood",
+            facts(3, |list| list.held = LockState::Unreadable { why: "x".into() }),
+            Waits("same version"),
+        ),
+        ("a learner", facts(3, |list| list.own = Membership::Learner), Without),
         ("two masters", well(2).0, Without),
         ("no cluster yet", cluster(Cluster::Unformed), Without),
         ("no quorum", cluster(Cluster::NotRead { why: "no answer".into() }), Without),

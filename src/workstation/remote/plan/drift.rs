@@ -7,14 +7,14 @@ use jiff::Timestamp;
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::Manifest;
-use quorate_model::pki::undone::Undone;
+use quorate_model::pki::undone::PendingWork;
 
 impl Plan {
     /// Returns whether the cluster differs from the file, or has unfinished work.
     pub fn has_drift(&self, manifest: &Manifest, cluster: &Cluster) -> bool {
         self.steps.iter().any(|step| !matches!(step, Step::Keep | Step::Deliver | Step::RecoveryKeys(_)))
             || cluster.hosts.iter().any(|host| host.recovery_key() == Some(None))
-            || self.undone.iter().any(|undone| !matches!(undone, Undone::Skipped(_)))
+            || self.undone.iter().any(|undone| !matches!(undone, PendingWork::Skipped(_)))
             || cluster.holders(manifest) < cluster.hosts.len()
             || !unconverged(manifest, cluster).is_empty()
     }

@@ -1,6 +1,6 @@
 //! The steps after a delivery, and the work that remains when some of them cannot be taken.
 
-use super::keys::{Supplies, Supply};
+use super::keys::{CertificateSource, Supplies};
 use super::{Folder, Step, supplied};
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::status::Summary;
@@ -9,7 +9,7 @@ use quorate_model::kubernetes::RESTART;
 use quorate_model::kubernetes::state::ClosedBy;
 use quorate_model::manifest::{EtcdPhase, Manifest, Master, api};
 use quorate_model::pki::retired::{Facts, Fate};
-use quorate_model::pki::undone::Undone;
+use quorate_model::pki::undone::PendingWork;
 use quorate_model::quorum::quorum;
 
 /// Returns the steps that the change needs.
@@ -108,19 +108,27 @@ fn lacks_voter(file: &Manifest, cluster: &Cluster) -> bool {
     skipped.any(|it| is_recovering || cluster.statuses().any(|status| status.lacks_member(it.name.as_str())))
 }
 
-pub(super) fn left_undone(taken: &[Step], omitted: &[Step], supplies: &Supplies, facts: &Facts<'_>) -> Vec<Undone> {
+pub(super) fn left_undone(
+    taken: &[Step],
+    omitted: &[Step],
+    supplies: &Supplies,
+    facts: &Facts<'_>,
+) -> Vec<PendingWork> {
     let skipped = facts.manifest.voters.iter().filter(|master| !supplies.contains_key(&master.name));
-    let mut undone: Vec<_> = skipped.map(|master| Undone::Skipped(master.name.clone())).collect();
-    undone.extend(supplied(supplies, &[Supply::NoCa]).into_iter().map(Undone::Certificates));
-    undone.extend(supplied(supplies, &[Supply::Enrol]).into_iter().map(Undone::Enrolment));
+    let mut undone: Vec<_> = skipped.map(|master| PendingWork::Skipped(master.name.clone())).collect();
+    undone.extend(supplied(supplies, &[CertificateSource::NoCa]).into_iter().map(PendingWork::Certificates));
+    undone.extend(supplied(supplies, &[CertificateSource::Enrol]).into_iter().map(PendingWork::Enrolment));
     let omitted = omitted.iter().filter(|step| matches!(step, Step::Configure | Step::Join(_)));
-    undone.extend(omitted.map(|step| Undone::Step(step.to_string())));
-    let is_planned = |work: &Undone| {
+    undone.extend(omitted.map(|step| PendingWork::Step(step.to_string())));
+    let is_planned = |work: &PendingWork| {
         taken.iter().any(|step| {
-            matches!((work, step), (Undone::Revocation(_), Step::Revoke(_)) | (Undone::Node(_), Step::RemoveNodes(_)))
+            matches!(
+                (work, step),
+                (PendingWork::Revocation(_), Step::Revoke(_)) | (PendingWork::Node(_), Step::RemoveNodes(_))
+            )
         })
     };
-    undone.extend(Undone::all(facts).into_iter().filter(|work| !is_planned(work)));
+    undone.extend(PendingWork::all(facts).into_iter().filter(|work| !is_planned(work)));
     undone
 }
 

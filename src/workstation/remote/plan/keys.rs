@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// The source of a master's next certificates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Supply {
+pub enum CertificateSource {
     /// It needs none.
     Nothing,
     /// It needs none, and the folder has a copy of its key. The master uses that only if it cannot open its own.
@@ -34,7 +34,7 @@ pub enum Supply {
     Enrol,
 }
 
-impl Supply {
+impl CertificateSource {
     /// Returns whether it takes the CA's key.
     pub fn issues(self) -> bool {
         matches!(self, Self::Reissue | Self::Certify | Self::NewKeys)
@@ -47,7 +47,7 @@ impl Supply {
 }
 
 /// The supply of each master.
-pub type Supplies = BTreeMap<NodeName, Supply>;
+pub type Supplies = BTreeMap<NodeName, CertificateSource>;
 
 /// The inputs of the decision.
 pub(super) struct Keys<'a> {
@@ -73,18 +73,19 @@ impl Keys<'_> {
         let mut usage = self.cluster.usage();
         for (name, supply) in supplies.iter().filter(|(_, supply)| supply.changes()) {
             let kept = match supply {
-                Supply::NewKeys => None,
-                Supply::Certify => self.cluster.installed(name),
+                CertificateSource::NewKeys => None,
+                CertificateSource::Certify => self.cluster.installed(name),
                 _ => self.folder.pki.bundles.get(name).map(|offer| &offer.set),
             };
-            let since = kept.filter(|_| *supply == Supply::Bundle).map_or(self.now, |set| set.node.not_before);
+            let since =
+                kept.filter(|_| *supply == CertificateSource::Bundle).map_or(self.now, |set| set.node.not_before);
             let certificates = kept.map(CertificateSet::issued).unwrap_or_default();
             usage.insert(name.clone(), Usage { since, has_client: self.api_of(name).is_some(), certificates });
         }
         usage
     }
 
-    fn supply(&self, host: &Host) -> Supply {
+    fn supply(&self, host: &Host) -> CertificateSource {
         let master = &host.master;
         let offer = self.folder.pki.bundles.get(&master.name);
         let installed = host.installed().filter(|_| !host.status().is_some_and(|status| status.lacks_key()));
@@ -106,24 +107,26 @@ impl Keys<'_> {
         };
         let is_kept = keeps_keys(defect, is_same) && (is_enrolled || !installed.is_some_and(|it| self.is_too_long(it)));
         let wanted = match defect {
-            _ if is_same && is_ready => Supply::Bundle,
-            None if is_same && offered.is_none() && offer.is_some_and(|it| it.is_acceptable) => Supply::Spare,
-            None => Supply::Nothing,
-            _ if is_kept && is_same && keeps_keys(offered, true) => Supply::Reissue,
-            _ if is_kept => Supply::Certify,
-            _ if is_ready => Supply::Bundle,
-            _ if installed.is_none() && keeps_keys(offered, true) => Supply::Reissue,
-            _ if is_enrolled => Supply::Enrol,
-            _ => Supply::NewKeys,
+            _ if is_same && is_ready => CertificateSource::Bundle,
+            None if is_same && offered.is_none() && offer.is_some_and(|it| it.is_acceptable) => {
+                CertificateSource::Spare
+            }
+            None => CertificateSource::Nothing,
+            _ if is_kept && is_same && keeps_keys(offered, true) => CertificateSource::Reissue,
+            _ if is_kept => CertificateSource::Certify,
+            _ if is_ready => CertificateSource::Bundle,
+            _ if installed.is_none() && keeps_keys(offered, true) => CertificateSource::Reissue,
+            _ if is_enrolled => CertificateSource::Enrol,
+            _ => CertificateSource::NewKeys,
         };
         // After 'pki issue' in a folder without its keys, even a run that only delivers certifies the installed ones.
-        let spares_keys = wanted == Supply::Certify && is_ready && self.folder.pki.ca == self.ca;
+        let spares_keys = wanted == CertificateSource::Certify && is_ready && self.folder.pki.ca == self.ca;
         if self.can_issue || spares_keys || !wanted.issues() {
             wanted
         } else if is_ready || (installed.is_none() && is_newer && keeps_keys(offered, true)) {
-            Supply::Bundle
+            CertificateSource::Bundle
         } else {
-            Supply::NoCa
+            CertificateSource::NoCa
         }
     }
 

@@ -82,7 +82,7 @@ fn plan(folder: &Folder<'_>, cluster: &Cluster) -> Result<Vec<Step>, Obstacle> {
     super::plan(folder, cluster, NOW.parse().unwrap()).map(|plan| plan.steps)
 }
 
-fn undone(folder: &Folder<'_>, cluster: &Cluster) -> Vec<Undone> {
+fn undone(folder: &Folder<'_>, cluster: &Cluster) -> Vec<PendingWork> {
     super::plan(folder, cluster, NOW.parse().unwrap()).unwrap().undone
 }
 
@@ -136,7 +136,7 @@ fn a_replacement_gets_a_seed_and_then_joins() {
     let mut booted = cluster(&file, [Some(&before), Some(&before), Some(&file)], &status);
     booted.hosts[2].answer.as_mut().unwrap().status.as_mut().unwrap().kubernetes = None;
     let m3 = before.voters[2].name.clone();
-    assert_eq!(undone(&folder(&file), &booted), [Undone::Unrecorded(m3)]);
+    assert_eq!(undone(&folder(&file), &booted), [PendingWork::Unrecorded(m3)]);
     booted.hosts[1]
         .answer
         .as_mut()
@@ -148,7 +148,7 @@ fn a_replacement_gets_a_seed_and_then_joins() {
     assert_eq!((plan(&folder(&file), &booted), undone(&folder(&file), &booted)), (Ok(all.clone()), vec![]));
     let skipped = booted.hosts.remove(0).master.name;
     assert_eq!(plan(&folder(&file), &booted), Ok(all));
-    assert_eq!(undone(&folder(&file), &booted), [Undone::Skipped(skipped)]);
+    assert_eq!(undone(&folder(&file), &booted), [PendingWork::Skipped(skipped)]);
 }
 
 #[test]

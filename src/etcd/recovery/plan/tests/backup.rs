@@ -3,7 +3,7 @@
 use super::super::{Turn, turn};
 use super::{at, directive, of_lost, survivor};
 use crate::cluster::PeerSeen;
-use crate::marker::Held;
+use crate::marker::MarkerState;
 use crate::plan::tests::{name, voter};
 use crate::{DataDirectory, Observed, RecoverySeen};
 use quorate_base::ident::Digest;
@@ -23,7 +23,7 @@ fn a_backup_is_not_restored_beside_a_master_that_may_have_done_so() {
     wanted.earlier = Earlier::Nothing;
     let blank = |m1: PeerSeen| Observed {
         data: DataDirectory::Absent,
-        held: Held::Nothing,
+        held: MarkerState::Nothing,
         unit: UnitState::Inactive,
         peers: [(name(1), m1), (name(2), PeerSeen::NotListening)].into(),
         recovery: Some(RecoverySeen {

@@ -34,7 +34,7 @@ fn a_master_that_has_seen_the_quorum_never_carries_the_order_out() {
         assert_eq!(outline(&order, &booted), "start REFUSE");
         assert_eq!(obstacle(&order, &booted), None, "it may hold the VIP");
     }
-    let blank = |is_refuted, view| with(Observed { view, ..wiped(Held::Nothing) }, is_refuted, None);
+    let blank = |is_refuted, view| with(Observed { view, ..wiped(MarkerState::Nothing) }, is_refuted, None);
     assert_eq!(outline(&directive(3, true), &blank(false, healthy().view)), "refute");
     assert_eq!(outline(&directive(3, true), &blank(true, None)), "REFUSE");
     let interrupted = Observed { held: begun(Stage::Affirmed), view: healthy().view, ..survivor() };
@@ -52,7 +52,7 @@ fn a_live_cluster_is_discarded_by_its_source_first_and_restored_once_it_takes_no
         (PeerSeen::NotListening, "stop WAIT"),
         (PeerSeen::Members { cluster: NEW, members: vec![voter(2)] }, "stop WAIT"),
     ] {
-        let view = healthy().view.map(|view| View { generation: Some(discarding(2).generation), ..view });
+        let view = healthy().view.map(|view| MemberList { generation: Some(discarding(2).generation), ..view });
         assert_eq!(outline(&discarding(2), &with(Observed { view, ..healthy() }, false, Some(port))), expected);
     }
     for (m1, m2, expected) in
@@ -66,7 +66,7 @@ fn a_live_cluster_is_discarded_by_its_source_first_and_restored_once_it_takes_no
 
 #[test]
 fn a_source_that_is_down_before_it_has_begun_stops_no_member() {
-    let view = healthy().view.map(|view| View { generation: None, ..view });
+    let view = healthy().view.map(|view| MemberList { generation: None, ..view });
     let seen = |is_refuted, view| with(Observed { view, ..healthy() }, is_refuted, Some(PeerSeen::NotListening));
     assert_eq!(outline(&discarding(2), &seen(false, view.clone())), "refute");
     assert_eq!(outline(&discarding(2), &seen(true, view.clone())), "REFUSE");
@@ -95,7 +95,7 @@ fn a_source_does_not_begin_while_it_is_cut_off_and_gives_up_once_another_master_
     let cut_off = Observed { peers: [(name(1), silent()), (name(2), silent())].into(), ..survivor() };
     assert!(why(&order, &cut_off).contains("reaches no majority") && !outline(&order, &cut_off).contains("affirm"));
     let edition = Some(Edition { generation: Generation(order.generation.0 + 1), ..order.edition() });
-    let view = healthy().view.map(|view| View { edition, ..view });
+    let view = healthy().view.map(|view| MemberList { edition, ..view });
     let waiting = Observed { held: restoring(Stage::Affirmed, &order), view, ..survivor() };
     assert_eq!(outline(&order, &waiting), "refute");
     assert!(matches!(written(&order, &with(waiting, true, None)), Marker::Formed { etcd: ETCD, .. }));
@@ -104,7 +104,7 @@ fn a_source_does_not_begin_while_it_is_cut_off_and_gives_up_once_another_master_
 #[test]
 fn a_begun_recovery_restores_the_data_that_the_latest_order_names() {
     let (order, seen) = (directive(3, true), wiped(begun(Stage::Aside)));
-    assert_eq!(Held::Marker(written(&order, &seen)), restoring(Stage::Aside, &order));
+    assert_eq!(MarkerState::Marker(written(&order, &seen)), restoring(Stage::Aside, &order));
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn of_two_clusters_that_meet_the_one_with_the_later_manifest_goes_on() {
     for (date, expected) in [("2026-11-22T00:00:00Z", ""), ("2026-11-24T00:00:00Z", "stop REFUSE")] {
         let edition = Some(Edition { issued_at: at(date), generation: Generation(3) });
         for other in [followed([voter(2)]), view([voter(2)])] {
-            let views = [healthy().view.unwrap(), View { cluster: NEW, edition, ..other.unwrap() }];
+            let views = [healthy().view.unwrap(), MemberList { cluster: NEW, edition, ..other.unwrap() }];
             let seen = Observed { view: choose(&desired, Some(ETCD), &views), ..healthy() };
             assert_eq!(outline(&desired, &seen), expected, "{date}");
         }

@@ -5,13 +5,13 @@ use crate::plan::reset::may_archive;
 use crate::recovery::current::choose;
 use quorate_base::code::Code;
 
-fn old() -> View {
+fn old() -> MemberList {
     healthy().view.unwrap()
 }
 
 /// Returns the cluster that generation 5 recovered.
-fn new() -> View {
-    View { generation: Some(Generation(5)), ..followed([voter(2)]).unwrap() }
+fn new() -> MemberList {
+    MemberList { generation: Some(Generation(5)), ..followed([voter(2)]).unwrap() }
 }
 
 fn follows(lost: u64) -> Desired {
@@ -19,7 +19,7 @@ fn follows(lost: u64) -> Desired {
 }
 
 /// Returns a running member of the old cluster that has read `views`.
-fn returned(desired: &Desired, views: &[View]) -> Observed {
+fn returned(desired: &Desired, views: &[MemberList]) -> Observed {
     Observed { view: choose(desired, Some(ETCD), views), ..healthy() }
 }
 
@@ -29,14 +29,14 @@ fn a_master_with_the_new_manifest_archives_its_data_despite_its_quorum() {
         for views in [[old(), new()], [new(), old()]] {
             assert_eq!(outline(&desired, &returned(&desired, &views)), "stop removed archive", "{desired:?}");
         }
-        let unreadable = View { unreadable: Some("torn".into()), ..new() };
+        let unreadable = MemberList { unreadable: Some("torn".into()), ..new() };
         assert_eq!(outline(&desired, &returned(&desired, &[old(), unreadable])), "stop");
     }
 }
 
 #[test]
 fn one_witness_of_the_recovery_stops_etcd_and_keeps_the_data() {
-    let unrecorded = View { recovered: None, ..new() };
+    let unrecorded = MemberList { recovered: None, ..new() };
     for (desired, views, hold, code) in [
         (sealed(ETCD), vec![old(), new()], "REFUSE", Code::ClusterReplaced),
         (desired(), vec![old(), new()], "REFUSE", Code::ClusterReplaced),
@@ -62,7 +62,7 @@ fn without_a_witness_follows_only_keeps_a_member_from_starting() {
 fn a_cancelled_recovery_an_unrelated_cluster_and_a_mistyped_id_stop_no_member() {
     let cancelled = Desired { generation: Generation(6), ..sealed(ETCD) };
     assert_eq!(outline(&cancelled, &returned(&cancelled, &[old(), new()])), "");
-    let unrelated = View { recovered: None, ..new() };
+    let unrelated = MemberList { recovered: None, ..new() };
     assert_eq!(outline(&sealed(ETCD), &returned(&sealed(ETCD), &[old(), unrelated])), "");
     assert_eq!(outline(&sealed(0xbad), &returned(&sealed(0xbad), &[old()])), "refute");
 }
