@@ -253,7 +253,8 @@ fn each_package_uses_only_those_below_it() {
         let crates = tree(&["--package", &format!("quorate-{package}"), "--edges", "normal"]);
         let ours = crates.iter().filter_map(|name| name.strip_prefix("quorate-")).filter(|name| *name != package);
         assert_eq!(ours.collect::<Vec<_>>().join(" "), allowed, "{package}");
-        assert!(package == "vrrp" || !crates.contains("clap"), "{package} reads arguments");
+        let direct = tree(&["--package", &format!("quorate-{package}"), "--edges", "normal", "--depth", "1"]);
+        assert_eq!(direct.contains("clap"), package == "vrrp", "only programs read arguments: {package}");
     }
 }
 

@@ -1,15 +1,7 @@
-//! The words that quorate and its daemon share, and the services under every driver.
+//! The types and small services that every package shares: names, [`code`]s, [`paths`], [`exit`] codes, [`durable`]
+//! writes, reading [`untrusted`] files, output, logging and the [`clock`].
 //!
-//! | module | what |
-//! |---|---|
-//! | [`ident`], [`plan`], [`mod@file`], [`paths`], [`message`], [`version`], [`foreign`] | words: they name things |
-//! | [`code`] | word: the stable codes of blocked items, findings and warnings |
-//! | [`record`] | word: how versions read each other's JSON |
-//! | [`durable`], [`untrusted`] | services: replacing a file whole; reading files that others may change |
-//! | [`journal`], [`notify`], [`out`] | services: log events, states for systemd, standard output |
-//! | [`tls`] | service: servers judged by a rule of ours |
-//!
-//! What a workstation needs of it builds on every system; the rest is for masters, which run Linux.
+//! It uses no other package of quorate. [`notify`] and [`untrusted`] build only on Linux.
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 

@@ -6,11 +6,11 @@ use quorate_base::exit::Exit;
 use quorate_base::{durable, sanitize, sayln, warnln};
 use quorate_model::manifest::{Manifest, change, signature_file};
 use quorate_model::trust::envelope::Envelope;
-use quorate_workstation::files::signed::Signed;
 use quorate_workstation::files::{effects, input};
 use quorate_workstation::remote::cluster::Cluster;
 use quorate_workstation::remote::listing::{Listing, list};
 use quorate_workstation::remote::ssh::Connection;
+use quorate_workstation::signed::Signed;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 

@@ -4,9 +4,9 @@ use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::sanitize;
-use quorate_workstation::files::signed::{Signed, Stale};
 use quorate_workstation::masters;
 use quorate_workstation::seed::write;
+use quorate_workstation::signed::{Signed, Stale};
 use std::path::PathBuf;
 
 /// Arguments of `quorate seed`.

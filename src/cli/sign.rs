@@ -60,7 +60,7 @@ pub fn run(args: &SignArgs) -> Result<Exit> {
         Ok(parsed) => parsed,
         Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
-    quorate_workstation::files::signed::refuse_placeholders(&parsed)?;
+    quorate_workstation::signed::refuse_placeholders(&parsed)?;
     let manifest = &parsed.manifest;
     refuse_dates(&args.file, manifest)?;
     let findings = parsed.remarks().to_json();

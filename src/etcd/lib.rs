@@ -24,7 +24,7 @@
 //! | [`service`] | what the unit starts with: environment, settings, key material, known versions |
 //! | [`genesis`] | how a cluster is formed, once |
 //! | [`recovery`] | how a cluster that lost its quorum is carried over, and the snapshots for it |
-//! | [`care`] | what keeps members well: restart, defragmentation, room, daily hashes, turns |
+//! | [`upkeep`] | what keeps members well: restart, defragmentation, room, daily hashes, turns |
 //! | [`measure`] | what this host's disk and its paths to the others were measured to be, before a member begins |
 //! | [`survey`] | the look from outside, for `quorate status` and `quorate etcd` |
 //! | [`task`] | what the driver of a step gets beside the step |

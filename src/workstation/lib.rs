@@ -17,3 +17,4 @@ pub mod recover;
 pub mod remote;
 pub mod seed;
 pub mod sign;
+pub mod signed;

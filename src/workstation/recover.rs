@@ -2,7 +2,7 @@
 
 use crate::files::decrypted::Decrypted;
 use crate::files::draft::Draft;
-use crate::files::{effects, signed};
+use crate::files::effects;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::recovery::draft::{inheriting_keys, next_steps, write};
 use crate::remote::plan::recovery::remains::Disk;
@@ -10,7 +10,7 @@ use crate::remote::plan::recovery::{Choice, Evidence, Request, Source, Stored, c
 use crate::remote::poll::{Poll, poll};
 use crate::remote::recovery::UNREAD_DISK;
 use crate::remote::ssh::Login;
-use crate::{masters, remote};
+use crate::{masters, remote, signed};
 use anyhow::{Context, Result, anyhow, ensure};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;

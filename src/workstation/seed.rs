@@ -1,6 +1,6 @@
 //! Writes the masters' seeds, as volumes or as cloud-init user-data.
 
-use crate::files::signed::Signed;
+use crate::signed::Signed;
 use anyhow::{Context, Result, anyhow, ensure};
 use base64ct::{Base64, Encoding as _};
 use quorate_base::exit::Exit;

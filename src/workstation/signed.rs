@@ -1,7 +1,7 @@
 //! Reads the files that `seed` and `apply` deliver, and refuses those that no master would accept.
 
-use super::input;
 use crate::ca::directory::CaDirectory;
+use crate::files::input;
 use crate::remote::cluster::Cluster;
 use crate::remote::requests::InForce;
 use anyhow::{Context, Result, anyhow, ensure};

@@ -44,7 +44,7 @@ pub const MUTANTS: &[Mutant] = &[
         "progress: a failed renewal keeps the lock",
         "src/master/downtime/mod.rs",
         "here.maintenance = self.host.is_working();",
-        "here.maintenance = self.host.is_working() || self.host.failure(Owner::KubernetesRenewal).is_some();",
+        "here.maintenance = self.host.is_working() || self.host.failure(Operation::KubernetesRenewal).is_some();",
         (MASTER, "progress::a_renewal_needs"),
     ),
     mutant(
@@ -114,8 +114,8 @@ pub const MUTANTS: &[Mutant] = &[
     mutant(
         "the turn is given back without proof",
         "src/master/downtime/release.rs",
-        "matches!(over, Over::GiveBack { .. })",
-        "over != Over::NotMine",
+        "matches!(over, ReleaseVerdict::GiveBack { .. })",
+        "over != ReleaseVerdict::NotMine",
         (MASTER, "simulation::tests::planned"),
     ),
     mutant(
@@ -136,14 +136,14 @@ pub const MUTANTS: &[Mutant] = &[
         "a member is stopped although the reboot lock is gone",
         "src/model/reboot_lock/permission.rs",
         "if is_held {",
-        "if is_held || list.held == Held::Free {",
+        "if is_held || list.held == LockState::Free {",
         (MASTER, "interrupted::a_migration_whose_lock_is_deleted"),
     ),
     mutant(
         "a migration takes a failed connection for a stopped member",
         "src/master/migration/stages.rs",
         "&& self.software.member_may_run()",
-        "&& crate::etcd::client::Endpoint::open(&self.absence.desired.me, self.absence.desired.address, &*self.absence.network).await.is_ok()",
+        "&& quorate_etcd::client::Endpoint::open(&self.absence.desired.me, self.absence.desired.address, &*self.absence.network).await.is_ok()",
         (MASTER, "interrupted::a_migration_that_cannot_read_its_member_keeps"),
     ),
     mutant(
@@ -378,8 +378,8 @@ pub const MUTANTS: &[Mutant] = &[
     mutant(
         "masters of a later generation form beside living data",
         "src/etcd/marker/formers.rs",
-        "Formers::NotSeen if generation == FIRST => Vouch::Same,",
-        "Formers::NotSeen if generation >= FIRST => Vouch::Same,",
+        "InitialMembers::NotSeen if generation == FIRST => Vouch::Same,",
+        "InitialMembers::NotSeen if generation >= FIRST => Vouch::Same,",
         (ETCD, ""),
     ),
     // What a disk proves

@@ -1,6 +1,6 @@
 //! One connection to one member, over which a request goes and its answer comes back.
 //!
-//! [`tonic`] does all that gRPC asks for; the messages are in [`messages`](super::messages).
+//! [`tonic`] does all that gRPC asks for; the messages are in [`messages`].
 
 use super::messages::{self, AuthDisableRequest, Done, SnapshotRequest, SnapshotResponse};
 use crate::service::material::TlsCredentials;
@@ -29,7 +29,7 @@ const CONNECT_DEADLINE: Duration = Duration::from_millis(700);
 /// The longest TLS handshake. Calls give up sooner; this closes the socket that a frozen member would keep open.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 
-/// One member of etcd: a real one behind a [`Connection`], or one of the simulator.
+/// One member of etcd: a real one behind a `Connection`, or one of the simulator.
 #[async_trait(?Send)]
 pub trait Server {
     /// Makes one call. After a time-out, a change may or may not have been made.

@@ -3,14 +3,14 @@
 use crate::client::Endpoint;
 use crate::marker::formers::InitialMembers;
 use crate::marker::round::Nonce;
-use crate::marker::{Marker, MarkerState, store};
+use crate::marker::{Marker, MarkerState, refuted, store};
 use crate::recovery::snapshot;
 use crate::task::node::Node;
 use crate::{DataDirectory, EtcdError, observe};
 use async_trait::async_trait;
 use quorate_base::ident::ClusterId;
 use quorate_base::paths::Paths;
-use quorate_model::manifest::{EtcdPhase, refuted};
+use quorate_model::manifest::EtcdPhase;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -5,6 +5,7 @@
 //! does not wipe them.
 
 pub mod formers;
+pub mod refuted;
 pub mod round;
 pub mod store;
 

@@ -1,11 +1,11 @@
 //! The orders in `spec.etcd` that this master has refuted: it read the given-up cluster with quorum while they were in
 //! force. Each is an empty file, so that no later partition or boot carries the order out.
 
-use super::EtcdPhase;
-use super::succession::MARKER;
 use quorate_base::durable;
 use quorate_base::durable::DurableError;
 use quorate_base::paths::Paths;
+use quorate_model::manifest::EtcdPhase;
+use quorate_model::manifest::succession::MARKER;
 use std::path::PathBuf;
 
 /// Returns the name of an order. It is the same in each generation that repeats the order.

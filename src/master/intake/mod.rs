@@ -264,7 +264,7 @@ fn criteria<'a>(
         clock,
         provisioning_awaited: false,
         kept_cluster: kept
-            .and_then(|kept| quorate_model::manifest::refuted::kept_cluster(paths, &kept.in_force.manifest.get().etcd)),
+            .and_then(|kept| quorate_etcd::marker::refuted::kept_cluster(paths, &kept.in_force.manifest.get().etcd)),
         has_marker: paths.markers().join(quorate_model::manifest::succession::MARKER).try_exists().unwrap_or(true),
     })
 }

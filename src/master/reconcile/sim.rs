@@ -94,6 +94,7 @@ pub struct SimHost {
 }
 
 impl SimHost {
+    #[expect(clippy::new_without_default, reason = "a fixture")]
     pub fn new() -> Self {
         let manifest = manifest(EXAMPLE, &[]);
         let authority = Authority::create(&profile::authority(now())).unwrap();

@@ -19,7 +19,6 @@ pub mod next;
 pub mod parse;
 pub mod ranges;
 pub mod refusal;
-pub mod refuted;
 pub mod role;
 pub mod scalar;
 pub mod schema;

@@ -2,13 +2,13 @@
 
 use crate::apply::Change;
 use crate::exit::retry;
-use crate::files::signed::Signed;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
 use crate::remote::progress::{Progress, progress, runs};
 use crate::remote::ssh::{Connection, in_parallel};
 use crate::remote::standstill::{STUCK_FOR, Standstill};
+use crate::signed::Signed;
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
 use quorate_base::code::Code;

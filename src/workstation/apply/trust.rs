@@ -2,9 +2,9 @@
 
 use crate::exit;
 use crate::files::input;
-use crate::files::signed::{covers, signature_of};
 use crate::remote::cluster::Cluster;
 use crate::remote::ssh::Connection;
+use crate::signed::{covers, signature_of};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln};

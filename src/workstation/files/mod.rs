@@ -6,4 +6,3 @@ pub mod effects;
 pub mod git;
 pub mod gitignore;
 pub mod input;
-pub mod signed;

@@ -5,8 +5,8 @@ pub mod key;
 
 use crate::files::draft::Draft;
 use crate::files::input;
-use crate::files::signed::{Signed, covers, signature_of};
 use crate::sign::key::Key;
+use crate::signed::{Signed, covers, signature_of};
 use anyhow::{Context, Result, anyhow, bail};
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln};
