@@ -113,7 +113,7 @@ mod tests {
 
     fn host() -> (tempfile::TempDir, Paths) {
         // Not in /tmp, which may be in memory.
-        let root = tempfile::tempdir_in("target").unwrap();
+        let root = tempfile::tempdir_in(concat!(env!("CARGO_MANIFEST_DIR"), "/../../target")).unwrap();
         let paths = Paths::below(root.path());
         for directory in [paths.etcd_data(), paths.own_etcd_data(), paths.state()] {
             fs::create_dir_all(directory).unwrap();

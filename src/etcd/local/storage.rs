@@ -247,7 +247,7 @@ mod tests {
     #[test]
     fn data_that_lay_on_a_partition_of_its_own_is_not_looked_for_elsewhere() {
         // Not in /tmp, which may be in memory.
-        let place = tempfile::tempdir_in("target").unwrap();
+        let place = tempfile::tempdir_in(concat!(env!("CARGO_MANIFEST_DIR"), "/../../target")).unwrap();
         let paths = Paths::below(place.path());
         assert_eq!(proven(&paths), Ok(()), "a host that was never a member has nothing to compare");
         note(&paths).unwrap();

@@ -200,7 +200,12 @@ mod tests {
     }
 
     fn three_masters() -> Manifest {
-        parse("m.yaml", &fs::read("spec/examples/three-masters.yaml").unwrap()).unwrap().manifest
+        parse(
+            "m.yaml",
+            &fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/../../spec/examples/three-masters.yaml")).unwrap(),
+        )
+        .unwrap()
+        .manifest
     }
 
     /// Returns a host with what it was given as m3 of three.

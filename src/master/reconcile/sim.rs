@@ -477,7 +477,7 @@ pub(crate) fn now() -> jiff::Timestamp {
 }
 
 /// The manifest that the host of these tests belongs to.
-pub(crate) const EXAMPLE: &str = "spec/examples/three-masters.yaml";
+pub(crate) const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../spec/examples/three-masters.yaml");
 
 /// Returns an example with some of its text replaced.
 pub(crate) fn manifest(path: &str, edits: &[(&str, &str)]) -> Verified<quorate_model::manifest::Manifest> {

@@ -288,9 +288,13 @@ fn what_stands_behind_a_secret_stays_too() {
 fn what_this_house_writes_stays_readable() {
     let read = |path: &std::path::Path| std::fs::read_to_string(path).unwrap();
     let all = |place: &str| std::fs::read_dir(place).unwrap().map(|entry| entry.unwrap().path());
-    let mut texts: Vec<_> =
-        all("spec/examples").filter(|path| path.extension().is_some_and(|end| end == "yaml")).collect();
-    texts.extend(all("tests/status/cases").flat_map(|case| all(case.to_str().unwrap())));
+    let mut texts: Vec<_> = all(concat!(env!("CARGO_MANIFEST_DIR"), "/../../spec/examples"))
+        .filter(|path| path.extension().is_some_and(|end| end == "yaml"))
+        .collect();
+    texts.extend(
+        all(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/status/cases"))
+            .flat_map(|case| all(case.to_str().unwrap())),
+    );
     assert!(texts.len() > 20, "{texts:?}");
     for path in texts {
         let text = read(&path);
