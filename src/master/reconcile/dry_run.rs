@@ -15,10 +15,7 @@ use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::plan::{Hold, Plan};
 
-/// Returns the JSON form, for who prints it elsewhere.
-///
-/// # Errors
-/// As the verb.
+/// Returns the plan as JSON.
 pub async fn as_json(paths: &Paths) -> Result<serde_json::Value> {
     let story = story(paths, Where::Host).await?;
     Ok(story::in_json(&story, &exit_of(&story).to_string()))
