@@ -1,6 +1,7 @@
 //! Secrets by their form alone, without a name.
 
 use super::{look, name};
+use base64ct::{Base64Unpadded, Encoding as _};
 use std::ops::Range;
 
 /// Returns every such secret in `text`.
@@ -123,24 +124,11 @@ fn basic(line: &str, start: usize, run: &str) -> bool {
     named && decoded(run).is_some_and(|text| text.contains(':') && !text.contains(char::is_control))
 }
 
-/// Returns what base64 stands for, when that is text.
+/// Decodes base64 of either alphabet, if it holds text. A log may have cut it anywhere, so it is filled up with zero bits.
 fn decoded(run: &str) -> Option<String> {
-    let (mut bytes, mut bits, mut have) = (Vec::new(), 0_u32, 0);
-    for letter in run.bytes() {
-        let six = match letter {
-            b'A'..=b'Z' => letter - b'A',
-            b'a'..=b'z' => letter - b'a' + 26,
-            b'0'..=b'9' => letter - b'0' + 52,
-            b'+' | b'-' => 62,
-            b'/' | b'_' => 63,
-            _ => return None,
-        };
-        (bits, have) = ((bits << 6 | u32::from(six)) & 0xffff, have + 6);
-        if have >= 8 {
-            have -= 8;
-            bytes.push(u8::try_from(bits >> have & 0xff).unwrap_or_default());
-        }
-    }
+    let filled = run.replace('-', "+").replace('_', "/") + &"A".repeat(run.len().next_multiple_of(4) - run.len());
+    let mut bytes = Base64Unpadded::decode_vec(&filled).ok()?;
+    bytes.truncate(run.len() * 6 / 8);
     String::from_utf8(bytes).ok()
 }
 

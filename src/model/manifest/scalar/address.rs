@@ -71,32 +71,14 @@ impl Cidr {
 
     /// Returns whether `address` lies in it.
     pub fn contains(&self, address: IpAddr) -> bool {
-        match (self.address, address) {
-            (IpAddr::V4(range), IpAddr::V4(address)) => {
-                let mask = u32::MAX.checked_shl(32 - u32::from(self.prefix)).unwrap_or(0);
-                u32::from(range) & mask == u32::from(address) & mask
-            }
-            (IpAddr::V6(range), IpAddr::V6(address)) => {
-                let mask = u128::MAX.checked_shl(128 - u32::from(self.prefix)).unwrap_or(0);
-                u128::from(range) & mask == u128::from(address) & mask
-            }
-            _ => false,
-        }
+        self.net().contains(&address)
     }
-}
 
-impl Cidr {
     /// Returns the address behind the first one: that of the service `kubernetes`, where it is a range of services.
     pub fn first_host(&self) -> IpAddr {
-        match self.address {
-            IpAddr::V4(range) => {
-                let mask = u32::MAX.checked_shl(32 - u32::from(self.prefix)).unwrap_or(0);
-                Ipv4Addr::from((u32::from(range) & mask).wrapping_add(1)).into()
-            }
-            IpAddr::V6(range) => {
-                let mask = u128::MAX.checked_shl(128 - u32::from(self.prefix)).unwrap_or(0);
-                Ipv6Addr::from((u128::from(range) & mask).wrapping_add(1)).into()
-            }
+        match self.net().network() {
+            IpAddr::V4(first) => Ipv4Addr::from_bits(first.to_bits().wrapping_add(1)).into(),
+            IpAddr::V6(first) => Ipv6Addr::from_bits(first.to_bits().wrapping_add(1)).into(),
         }
     }
 }
