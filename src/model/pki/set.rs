@@ -1,13 +1,10 @@
-//! One master's certificates without their keys, and the decision whether they serve a manifest.
+//! One master's certificates without their keys.
 
-use super::bundle::{Validity, common_name, covers, der, issuer_of, lacks, parsed, signs_others, validity};
-use super::keys::{PublicKey, Role};
+use super::bundle::{der, issuer_of, parsed, signs_others};
+use super::keys::PublicKey;
 use super::ledger::{Issued, issuer};
-use super::profile;
 use crate::manifest::authority::CaCertificate;
-use crate::manifest::{Manifest, Master};
-use jiff::Timestamp;
-use quorate_base::ident::{Digest, NodeName};
+use quorate_base::ident::NodeName;
 
 /// The certificates of a master's bundle, or of its installed files.
 #[derive(Debug, Clone)]
@@ -20,21 +17,8 @@ pub struct CertificateSet {
     pub ca: CaCertificate,
     /// The CA of its API server's serving certificate.
     pub serving_ca: Option<CaCertificate>,
-    /// The certificates in PEM, in the order of [`Role`].
-    texts: Vec<String>,
-}
-
-/// The worst difference between a set and a manifest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Defect {
-    /// A certificate lacks a name, or is due for renewal.
-    Outdated,
-    /// The API server lacks a key.
-    Incomplete,
-    /// The master has another address or CA.
-    Moved,
-    /// The keys must not be used.
-    Unusable,
+    /// The certificates in PEM, in the order of [`super::keys::Role`].
+    pub(super) texts: Vec<String>,
 }
 
 impl CertificateSet {
@@ -69,33 +53,8 @@ impl CertificateSet {
         std::iter::once(&self.node).chain(&self.client).cloned().collect()
     }
 
-    /// Returns their public keys, in the order of [`Role`].
+    /// Returns their public keys, in the order of [`super::keys::Role`].
     pub fn keys(&self) -> Vec<PublicKey> {
         self.texts.iter().map_while(|text| PublicKey::of(text).ok()).collect()
-    }
-
-    /// Returns why they do not serve `master` under the cluster CA `ca`.
-    pub fn defect(&self, manifest: &Manifest, master: &Master, ca: Option<Digest>, now: Timestamp) -> Option<Defect> {
-        let own = der(&self.texts[0]).unwrap_or_default();
-        let Ok(own) = parsed(&own) else { return Some(Defect::Unusable) };
-        let is_revoked = self.issued().iter().any(|it| manifest.settings.revoked.contains(&it.serial));
-        if is_revoked || common_name(&own) != master.name.as_str() {
-            return Some(Defect::Unusable);
-        }
-        if !covers(&own, master.address) || self.node.ca != ca {
-            return Some(Defect::Moved);
-        }
-        if self.texts.len() < Role::of(manifest, master).len() {
-            return Some(Defect::Incomplete);
-        }
-        let serving = profile::serving(manifest, master, now);
-        let ca_ends = validity(self.ca.pem()).map(|it| it.not_after).ok();
-        // A certificate that ends with its CA cannot be extended.
-        let is_due = |valid: Validity| valid.is_due(now) && Some(valid.not_after) < ca_ends;
-        let mut wanted = self.texts.iter().zip([Some(profile::node(manifest, master, now)), None, serving]);
-        let is_outdated = wanted.any(|(text, profile)| {
-            profile.is_some_and(|it| lacks(text, &it) != Ok(Vec::new()) || validity(text).is_ok_and(is_due))
-        });
-        is_outdated.then_some(Defect::Outdated)
     }
 }

@@ -13,9 +13,9 @@ use quorate_model::pki::profile::Profile;
 use std::path::{Path, PathBuf};
 
 /// Returns what the manifest asks of the certificates of `master`, each with the CA that signs it.
-fn wanted<'a>(desk: &'a Issuer, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
-    let ca = desk.authority.certificate();
-    let node = desk.node(manifest, master);
+fn wanted<'a>(issuer: &'a Issuer, manifest: &Manifest, master: &Master) -> Vec<(Profile, &'a str)> {
+    let ca = issuer.authority.certificate();
+    let node = issuer.node(manifest, master);
     let profiles = Role::of(manifest, master).iter().filter_map(|role| match role {
         Role::Node => Some((node.clone(), ca)),
         // A service renews it together with the master's own.
@@ -24,21 +24,21 @@ fn wanted<'a>(desk: &'a Issuer, manifest: &Manifest, master: &Master) -> Vec<(Pr
             ca,
         )),
         Role::ApiServer => {
-            profile::serving(manifest, master, now()).zip(desk.serving.as_ref().map(|it| it.authority.certificate()))
+            profile::serving(manifest, master, now()).zip(issuer.serving.as_ref().map(|it| it.authority.certificate()))
         }
     });
     profiles.collect()
 }
 
 /// Makes a certificate for each of `keys` that the manifest asks one for.
-pub fn certify(desk: &Issuer, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
+pub fn certify(issuer: &Issuer, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
     let mut certificates = Certificates::default();
     for ((profile, ca), (key, role)) in
-        wanted(desk, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest, master)))
+        wanted(issuer, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest, master)))
     {
-        let authority = match (role, &desk.serving) {
+        let authority = match (role, &issuer.serving) {
             (Role::ApiServer, Some(serving)) => &serving.authority,
-            _ => &desk.authority,
+            _ => &issuer.authority,
         };
         certificates.add(authority.certify(&profile, key)?)?;
         certificates.add(ca.to_owned())?;
@@ -49,37 +49,37 @@ pub fn certify(desk: &Issuer, manifest: &Manifest, master: &Master, keys: &[Publ
 /// Makes the certificates of an enrolled master anew where that is due, for the keys that it has, and says why. No
 /// request is needed: what it proved once stays true of the same key.
 pub fn renew(
-    desk: &Issuer,
+    issuer: &Issuer,
     manifest: &Manifest,
     master: &Master,
     certificates: Result<Certificates, Fault>,
     renew: bool,
 ) -> Result<Option<String>> {
-    let path = desk.ca_directory.bundle(&master.name);
+    let path = issuer.ca_directory.bundle(&master.name);
     let certificates = certificates.map_err(|fault| {
         anyhow!("'{}' cannot be used: {fault}; 'quorate enrol' on {} prints its request", path.display(), master.name)
     })?;
     let why = if renew {
         Some("asked for".into())
     } else {
-        certificates.due(&wanted(desk, manifest, master), desk.lifetime, now())
+        certificates.due(&wanted(issuer, manifest, master), issuer.lifetime, now())
     };
     if why.is_some() {
-        let anew = certify(desk, manifest, master, &certificates.keys())?;
-        desk.ca_directory.keep_certificates(&master.name, &anew)?;
+        let anew = certify(issuer, manifest, master, &certificates.keys())?;
+        issuer.ca_directory.keep_certificates(&master.name, &anew)?;
     }
     Ok(why)
 }
 
 /// Writes the certificates of all enrolled masters into one file; none where there are none.
-pub fn share(desk: &Issuer, manifest: &Manifest) -> Result<Option<PathBuf>> {
+pub fn share(issuer: &Issuer, manifest: &Manifest) -> Result<Option<PathBuf>> {
     let mut all = Certificates::default();
     for master in &manifest.voters {
-        if let Some(Ok(certificates)) = desk.ca_directory.enrolled(&master.name)? {
+        if let Some(Ok(certificates)) = issuer.ca_directory.enrolled(&master.name)? {
             all.add_all(&certificates)?;
         }
     }
-    Ok(if all.keys().is_empty() { None } else { Some(desk.ca_directory.keep_shared(&all)?) })
+    Ok(if all.keys().is_empty() { None } else { Some(issuer.ca_directory.keep_shared(&all)?) })
 }
 
 /// Says where the shared file goes.

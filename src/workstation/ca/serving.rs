@@ -1,17 +1,15 @@
-//! The certificates that API servers show to their clients, where the manifest has quorate make them: by a CA of its
-//! own.
+//! Opens or creates the separate CA of the API servers' serving certificates.
 
 use crate::ca::directory::{CaDirectory, CaKind};
 use anyhow::{Context, Result};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
-use quorate_model::manifest::{Manifest, Master};
-use quorate_model::pki::bundle::{Bundle, fingerprint};
+use quorate_model::manifest::Manifest;
 use quorate_model::pki::issue::Authority;
 use quorate_model::pki::keys::Role;
 use quorate_model::pki::profile;
 
-/// The certificates that API servers show to their clients, where the manifest has quorate make it.
+/// The API servers' CA.
 #[expect(missing_debug_implementations, reason = "it holds a private key")]
 pub struct Serving {
     pub(super) authority: Authority,
@@ -38,25 +36,5 @@ impl Serving {
         }
         let authority = ca_directory.authority(CaKind::ApiServers).context(Exit::Usage)?;
         Ok(Some(Self { authority }))
-    }
-
-    /// Returns why what a bundle holds of it has to be made anew.
-    pub(super) fn due(&self, bundle: &Bundle, manifest: &Manifest, master: &Master) -> Option<String> {
-        let wanted = profile::serving(manifest, master, now())?;
-        let Some(served) = bundle.server() else {
-            return Some("it has no serving certificate for the API server".into());
-        };
-        if let Some(fault) = bundle.server_fault() {
-            return Some(fault.to_string());
-        }
-        if fingerprint(served.ca) != fingerprint(self.authority.certificate()) {
-            return Some("its API server's certificate came from another CA".into());
-        }
-        let lacking = bundle.server_lacks(&wanted).unwrap_or_default();
-        if !lacking.is_empty() {
-            return Some(format!("its API server's certificate does not cover {}", lacking.join(", ")));
-        }
-        let ends = bundle.server_validity().filter(|validity| validity.is_due(now()))?;
-        Some(format!("its API server's certificate expires at {}", ends.not_after))
     }
 }

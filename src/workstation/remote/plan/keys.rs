@@ -7,10 +7,11 @@ use jiff::Timestamp;
 use quorate_base::ident::{Digest, NodeName};
 use quorate_model::manifest::authority::CaCertificate;
 use quorate_model::manifest::{Manifest, Master};
+use quorate_model::pki::fit::Defect;
 use quorate_model::pki::history::{History, Reason};
 use quorate_model::pki::profile::Lifetime;
 use quorate_model::pki::retired::Usage;
-use quorate_model::pki::set::{CertificateSet, Defect};
+use quorate_model::pki::set::CertificateSet;
 use std::collections::BTreeMap;
 
 /// The source of a master's next certificates.
