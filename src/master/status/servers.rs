@@ -2,6 +2,7 @@
 
 use super::{EtcdStatus, Health, MasterStatus, MemberRole, Status, VrrpRole};
 use quorate_base::ident::NodeName;
+use quorate_model::kubernetes::relief::Reported;
 use serde::Serialize;
 use std::fmt;
 
@@ -30,14 +31,13 @@ impl Servers {
 }
 
 fn is_fit(status: &Status, server: &MasterStatus) -> bool {
-    let passes = match status.host.as_ref() == Some(&server.name) {
+    let passes_probes = match status.host.as_ref() == Some(&server.name) {
         true => status.probes.iter().all(|probe| probe.health == Health::Healthy),
         false => !status.faults.contains_key(&server.name),
     };
-    passes
-        && server.health == Health::Healthy
-        && matches!(server.member, MemberRole::Leader | MemberRole::Voter)
-        && matches!(server.vrrp, VrrpRole::Active | VrrpRole::Backup)
+    let votes = matches!(server.member, MemberRole::Leader | MemberRole::Voter);
+    let can_hold_vip = matches!(server.vrrp, VrrpRole::Active | VrrpRole::Backup);
+    Reported { can_hold_vip, passes_probes }.is_fit(votes && server.health == Health::Healthy)
 }
 
 impl fmt::Display for Servers {

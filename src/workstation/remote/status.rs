@@ -4,6 +4,7 @@
 use jiff::Timestamp;
 use quorate_base::code::Code;
 use quorate_base::ident::Generation;
+use quorate_model::kubernetes::relief::Reported;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -147,8 +148,8 @@ impl Summary {
     /// Returns whether it can hold the VIP, and all its probes are known to pass.
     pub fn passes_probes(&self) -> bool {
         let own = self.masters.iter().find(|master| Some(&master.name) == self.host.as_ref());
-        own.is_some_and(|own| own.vrrp == "active" || own.vrrp == "backup")
-            && self.probes.iter().all(|it| it["health"] == "healthy")
+        let can_hold_vip = own.is_some_and(|own| own.vrrp == "active" || own.vrrp == "backup");
+        Reported { can_hold_vip, passes_probes: self.probes.iter().all(|it| it["health"] == "healthy") }.can_serve()
     }
 
     /// Returns whether it counts that server as fit. Only masters of a cluster with an arbiter judge this.
