@@ -1,6 +1,6 @@
 //! Finds the masters that a command is meant for, and refuses hosts of another cluster.
 
-use crate::remote::listing::{Listing, list};
+use crate::remote::plan::listing::{Listing, search};
 use crate::remote::ssh::Login;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
@@ -58,4 +58,9 @@ pub fn named<'a>(manifest: &'a Manifest, names: &[NodeName]) -> Result<Vec<&'a M
         return Err(anyhow!("the manifest has no master '{name}'; it has {known}")).context(Exit::Usage);
     }
     Ok(manifest.voters.iter().filter(|master| names.is_empty() || names.contains(&master.name)).collect())
+}
+
+/// Finds the present masters over SSH, starting from `file`.
+pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
+    search(file, skip, |master, _| Ok(login.to(master).in_force()?.map(|found| found.manifest)))
 }

@@ -4,6 +4,7 @@ mod search;
 
 use crate::files::input;
 use crate::masters;
+use crate::remote::plan::poweroff::{self as plan, Action, Answers, Group, Treatment};
 use crate::remote::poll::{Poll, poll};
 use crate::remote::ssh::{Connection, Kind, Login, in_parallel};
 use crate::remote::{self, HURRIED_LOGIN};
@@ -13,7 +14,7 @@ use quorate_base::{sayln, warnln};
 use quorate_model::kubernetes::{Node, Request, Step};
 use quorate_model::manifest::Manifest;
 use quorate_model::manifest::host::joined;
-use search::{Answers, Found};
+use search::Found;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -97,8 +98,7 @@ pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
         Err(error) if !found.armed.is_empty() => failures.add(error.root_cause()),
         compared => compared?,
     }
-    let all = found.listing.manifest.voters.iter().map(|master| login.to(master));
-    let (masters, late) = sort(all.collect(), &file, &found, &mut failures);
+    let (masters, late) = sort(login, &file, &found, &mut failures);
     let list = |masters: &[Connection], failures: &mut Failures| {
         if args.workers { workers(&found.listing.manifest, masters, failures) } else { Vec::new() }
     };
@@ -123,27 +123,20 @@ pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
 }
 
 /// Returns the masters that take part in the stages, and those that may be on but have not answered. Names all others.
-fn sort(
-    all: Vec<Connection>,
-    file: &Manifest,
-    found: &Found,
-    failures: &mut Failures,
-) -> (Vec<Connection>, Vec<Connection>) {
-    for address in found.armed.iter().filter(|address| all.iter().all(|host| host.address != **address)) {
+fn sort(login: &Login, file: &Manifest, found: &Found, failures: &mut Failures) -> (Vec<Connection>, Vec<Connection>) {
+    let all = &found.listing.manifest.voters;
+    for address in found.armed.iter().filter(|address| all.iter().all(|master| master.address != **address)) {
         failures.add(format!("the former master at {address} powers off too: the newer manifest was read too late"));
     }
     let (mut masters, mut late) = (Vec::new(), Vec::new());
-    for host in all {
-        // The file may be outdated, and an address reused.
-        let stays = |why| format!("the host at {} stays on: {why}, so it may not be {}", host.address, host.name);
-        match &found.answers[&host.address] {
-            Ok(None) => failures.add(stays("it has no manifest")),
-            Ok(Some(own)) if own.cluster_id != file.cluster_id => failures.add(stays("it is of another cluster")),
-            Err(error) if error.unreachable().is_some() => {
-                failures.add(error);
-                late.extend((error.unreachable() != Some(Kind::Other)).then_some(host));
+    for master in all {
+        match plan::treatment(file, master, &found.answers[&master.address]) {
+            Treatment::Stages => masters.push(login.to(master)),
+            Treatment::TimerOnly(why) => {
+                failures.add(why);
+                late.push(login.to(master));
             }
-            _ => masters.push(host),
+            Treatment::LeftOut(why) => failures.add(why),
         }
     }
     (masters, late)
@@ -161,9 +154,8 @@ fn arm(mut hosts: Vec<Connection>, found: &Found, deadline: Deadline, failures: 
 
 /// Sets the timer of a master that takes no part in the stages. If no other master has vouched for it, it has to do so.
 fn arm_late(host: &Connection, file: &Manifest, answers: &Answers, deadline: Deadline) {
-    let is_listed = answers.values().flatten().flatten().any(|it| it.cluster_id == file.cluster_id);
     let own = || Answers::from([(host.address, persist(|| host.manifest_after(LATE_LOGIN)))]);
-    if (is_listed || search::is_master(host.address, file, &own()))
+    if (plan::is_list_confirmed(file, answers) || plan::is_master(host.address, file, &own()))
         && persist(|| deadline.arm(host, LATE_LOGIN)).is_ok()
     {
         sayln!("{}  powers off in {} s, without the stages", host.name, deadline.left().as_secs());
@@ -188,35 +180,30 @@ fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures)
         failures.add(format!("the workers stay on, because the API does not list them: {error}"));
         None
     });
-    let is_worker =
-        |node: &Node| manifest.voters.iter().all(|it| !node.addresses.contains(&it.address)) && !node.is_master;
-    let connect = |node: &Node| {
-        let name = node.name.split('.').next()?.parse().or_else(|_| "worker".parse()).ok()?;
-        Some(Connection { name, address: *node.addresses.first()?, ..masters.first()?.clone() })
-    };
     let mut workers = Vec::new();
-    for node in nodes.into_iter().flatten().filter(is_worker) {
-        // The address of a silent kubelet may belong to another host by now.
-        match connect(&node).filter(|_| node.is_ready) {
-            Some(worker) => workers.push(worker),
-            None => failures.add(format!("the node {} is left out: it is not Ready, or has no address", node.name)),
+    for worker in plan::workers(manifest, &nodes.unwrap_or_default()) {
+        match worker {
+            Ok((name, address)) => workers.extend(masters.first().map(|it| Connection { name, address, ..it.clone() })),
+            Err(why) => failures.add(why),
         }
     }
     workers
 }
 
 fn shut_down(mut masters: Vec<Connection>, mut workers: Vec<Connection>, failures: &mut Failures) {
-    let power_off = |host: &Connection| host.power_off_after(MOMENT, HURRIED_LOGIN);
-    failures.stage(&mut masters, "stop reconciling", Connection::stop_reconciling);
-    failures.stage(&mut workers, "stop the pods", Connection::stop_pods);
-    failures.stage(&mut workers, "power off", power_off);
-    failures.stage(&mut masters, "stop the pods", Connection::stop_pods);
-    // The first master stops last, so that it has the newest data.
-    let mut others = masters.split_off(masters.len().min(1));
-    failures.stage(&mut others, "stop etcd", Connection::stop_member);
-    failures.stage(&mut masters, "stop etcd", Connection::stop_member);
-    masters.append(&mut others);
-    failures.stage(&mut masters, "power off", power_off);
+    for (group, action) in plan::STAGES {
+        let (what, act): (_, fn(&Connection) -> remote::Result) = match action {
+            Action::StopReconciling => ("stop reconciling", Connection::stop_reconciling),
+            Action::StopPods => ("stop the pods", Connection::stop_pods),
+            Action::StopEtcd => ("stop etcd", Connection::stop_member),
+            Action::PowerOff => ("power off", |host| host.power_off_after(MOMENT, HURRIED_LOGIN)),
+        };
+        let hosts = if group == Group::Workers { &mut workers } else { &mut masters };
+        let places = group.among(hosts.len());
+        let mut chosen = hosts.drain(places.clone()).collect();
+        failures.stage(&mut chosen, what, act);
+        hosts.splice(places.start..places.start, chosen);
+    }
     let all = [workers, masters].concat();
     for (host, is_silent) in all.iter().zip(in_parallel(&all, falls_silent)) {
         match is_silent {

@@ -91,8 +91,7 @@ impl Signed {
             return Ok(None);
         }
         let bytes = input::read(&path)?;
-        #[expect(clippy::disallowed_methods, reason = "a face: the bundle has to be valid now")]
-        let now = jiff::Timestamp::now();
+        let now = quorate_base::clock::now();
         if let Err(unfit) = fit::judge(&bytes, &self.manifest, master, now) {
             let (path, name) = (sanitize::path(&path), &master.name);
             let remedy = match CaDirectory::at(directory).fingerprint(self.manifest.ca)? == self.manifest.ca {

@@ -11,7 +11,7 @@ use quorate_model::pki::undone::PendingWork;
 use quorate_workstation::ca::observe;
 use quorate_workstation::files::input;
 use quorate_workstation::remote::cluster::Cluster;
-use quorate_workstation::remote::listing::Listing;
+use quorate_workstation::remote::plan::listing::Listing;
 use quorate_workstation::remote::poll::{Poll, poll};
 use quorate_workstation::remote::ssh::{Connection, in_parallel};
 use quorate_workstation::remote::status::Report;

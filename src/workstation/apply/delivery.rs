@@ -5,9 +5,9 @@ use crate::exit::retry;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
-use crate::remote::progress::{Progress, progress, runs};
+use crate::remote::progress::{Progress, Watch, progress, runs};
 use crate::remote::ssh::{Connection, in_parallel};
-use crate::remote::standstill::{STUCK_FOR, Standstill};
+use crate::remote::standstill::Standstill;
 use crate::signed::Signed;
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
@@ -25,8 +25,6 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_secs(2);
 /// A claim has to last until the masters have accepted the manifest. From then on, they refuse its rivals themselves.
 const CLAIM: Duration = Duration::from_secs(120);
-/// A skipped master that is only restarting is healthy again by then.
-const SKIPPED_FOR: Duration = Duration::from_secs(20);
 
 /// The `node.pem` of each master that gets one.
 pub(super) type Bundles = BTreeMap<NodeName, String>;
@@ -242,7 +240,7 @@ impl Target {
         if self.delivery.master.is_none() {
             return Exit::Fine;
         }
-        let (mut last_moved, mut last_free) = (Duration::ZERO, Duration::ZERO);
+        let mut watch = Watch::default();
         let mut standstill = Standstill::default();
         let ask = |elapsed: Duration| {
             let moved = self.moved.as_ref().and_then(|moved| moved.status().ok());
@@ -254,9 +252,7 @@ impl Target {
                     return Poll::Ready(Exit::Waiting);
                 }
             }
-            if !current.is_some_and(|it| it.summary.restarts_after(&change.skip, server_follows)) {
-                last_free = elapsed;
-            }
+            let is_held_up = current.is_some_and(|it| it.summary.restarts_after(&change.skip, server_follows));
             let refusal = standstill.observe(report.as_ref().ok(), manifest, delivered, elapsed);
             refusing[name].store(refusal.is_some(), Ordering::Relaxed);
             let all_refuse = refusing.values().all(|it| it.load(Ordering::Relaxed));
@@ -264,21 +260,13 @@ impl Target {
                 Ok(report) => progress(&report.summary, manifest, delivered),
                 Err(error) => (Progress::Pending, format!("no answer from {error}")),
             };
-            if state == Progress::Pending {
-                last_moved = elapsed;
-            }
-            let exit = match state {
-                Progress::Converged => Exit::Fine,
-                Progress::Reverted => Exit::Reverted,
-                Progress::Pending if elapsed.saturating_sub(last_free) >= SKIPPED_FOR => Exit::Pending,
-                Progress::Stuck if elapsed.saturating_sub(last_moved) >= STUCK_FOR => Exit::Failed,
-                Progress::Stuck | Progress::Pending => match refusal.filter(|_| all_refuse) {
-                    Some(refusal) => {
-                        line = refusal;
-                        Exit::Failed
-                    }
-                    None => return Poll::Pending(line, Exit::Waiting),
-                },
+            let exit = match (watch.verdict(state, is_held_up, elapsed), refusal.filter(|_| all_refuse)) {
+                (Some(exit), _) => exit,
+                (None, Some(refusal)) => {
+                    line = refusal;
+                    Exit::Failed
+                }
+                (None, None) => return Poll::Pending(line, Exit::Waiting),
             };
             refusing[name].store(exit == Exit::Failed, Ordering::Relaxed);
             sayln!("{name}  {line}");

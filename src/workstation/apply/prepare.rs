@@ -8,6 +8,7 @@ use crate::files::decrypted::Decrypted;
 use crate::files::draft::{Draft, refuse_outdated};
 use crate::files::effects;
 use crate::remote::cluster::Cluster;
+use crate::remote::plan::ca::needs_unused_directory;
 use crate::remote::plan::keys::{CertificateSource, is_unchanged};
 use crate::remote::plan::{Backup, Folder, Obstacle, Plan, Signature, Step, plan};
 use crate::signed::{Signed, Stale, covers, review, signature_of};
@@ -17,7 +18,7 @@ use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln, warnln};
 use quorate_model::manifest::change::Effect;
-use quorate_model::manifest::{EtcdPhase, Manifest, change};
+use quorate_model::manifest::{Manifest, change};
 use quorate_model::pki::history::{History, Retirement};
 use quorate_model::pki::issue::Authority;
 
@@ -53,9 +54,9 @@ impl Change {
             history: History::read(it.label.history.as_deref().unwrap_or_default()),
             has_keys: it.kubernetes_keys().is_some(),
         });
-        let is_new =
-            cluster.newest().is_none() && draft.manifest.ca.is_none() && folder.signature == Signature::Missing;
-        if is_new && draft.manifest.etcd == EtcdPhase::Genesis && directory.is_used()? && directory.owners()?.is_empty()
+        if needs_unused_directory(&draft.manifest, folder.signature, &cluster)
+            && directory.is_used()?
+            && directory.owners()?.is_empty()
         {
             let place = sanitize::path(&self.pki);
             let why = anyhow!(

@@ -3,7 +3,7 @@
 use crate::exit::retry;
 use crate::files::draft::Draft;
 use crate::remote::cluster::Cluster;
-use crate::remote::progress::has_only_listed_members;
+use crate::remote::plan::revoke as plan;
 use crate::remote::ssh::Connection;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
@@ -14,8 +14,7 @@ use quorate_model::manifest::host::joined;
 use quorate_model::manifest::next::revoking;
 use quorate_model::pki::history::History;
 use quorate_model::pki::ledger::Issued;
-use quorate_model::pki::retired::{Facts, Fate};
-use quorate_model::quorum::quorum;
+use quorate_model::pki::retired::Facts;
 use std::time::Duration;
 
 /// Long enough for two runs of a master's timer.
@@ -28,22 +27,7 @@ pub fn facts<'a>(history: &'a History, in_force: &'a Manifest, cluster: &Cluster
 
 /// Returns the certificates that the next generation can revoke. It ends as waiting while the members change.
 pub fn revocable(facts: &Facts<'_>, cluster: &Cluster) -> Result<Vec<Issued>> {
-    let in_force = facts.manifest;
-    let retired: Vec<_> = facts.retired().into_iter().filter(|it| it.1 == Fate::Revoke).map(|it| it.0).collect();
-    let members =
-        cluster.hosts.iter().filter(|host| host.answer.is_ok() && in_force.master(&host.master.name).is_some());
-    let (ready, others): (Vec<_>, Vec<_>) = members.partition(|host| {
-        host.installed().is_some() && host.status().is_some_and(|status| has_only_listed_members(status, in_force))
-    });
-    let why = match others.first().map(|host| &host.master.name) {
-        _ if retired.is_empty() => return Ok(retired),
-        Some(name) => {
-            anyhow!("{name} does not show the masters of generation {} as etcd's only voters", in_force.generation)
-        }
-        None if ready.len() < quorum(in_force.voters.len()) => anyhow!("too few masters answer"),
-        None => return Ok(retired),
-    };
-    Err(why).context(Exit::Waiting)
+    plan::revocable(facts.retired(), facts.manifest, cluster).map_err(|why| anyhow!(why)).context(Exit::Waiting)
 }
 
 /// Gives a former master time to see that it is out of etcd, and to archive its data. It cannot read the member list once

@@ -39,10 +39,6 @@ pub fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cluster) 
         let is_of_other_machine = !is_enrolled && directory.is_of_other_machine(master)?;
         pki.bundles.insert(master.name.clone(), Offer { set, is_acceptable, is_enrolled, is_of_other_machine });
     }
-    // Revoking a key that has never left this folder would restart the members for nothing.
-    pki.ledger.retain(|it| {
-        let mut orders = pki.orders.get(&it.master).into_iter().flatten();
-        !directory.is_by_product(it) || orders.any(|order| it.not_before < order.issued.not_before)
-    });
+    pki.forget_unused(|it| directory.is_by_product(it));
     Ok(pki)
 }

@@ -4,17 +4,15 @@ use super::git::Tracked;
 use super::input;
 use crate::files::effects;
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::origin::{self, Checkout, Origin};
+use crate::remote::plan::origin::{self, Checkout, NoSuccessor, Origin};
 use crate::remote::plan::{is_behind, says_the_same};
-use anyhow::{Context, Result, anyhow, ensure};
-use jiff::Timestamp;
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
-use quorate_base::ident::{Digest, Generation};
 use quorate_base::{durable, sanitize, sayln};
-use quorate_model::manifest::next::{inheriting, successor};
+use quorate_model::manifest::next::inheriting;
 use quorate_model::manifest::parse::parse;
-use quorate_model::manifest::{EtcdPhase, Manifest, change};
+use quorate_model::manifest::{Manifest, change};
 use quorate_model::pki::history::{Commit, History};
 use std::path::{Path, PathBuf};
 
@@ -85,36 +83,22 @@ impl Draft {
 
     /// Makes it the generation after the cluster's, with the id of the running etcd cluster.
     pub fn raise(&mut self, cluster: &Cluster) -> Result<()> {
-        let ids = cluster.etcd_ids();
-        if ids.len() > 1 {
-            let split = anyhow!("the masters run different etcd clusters; see 'quorate status --all'");
-            return Err(split).context(Exit::Refused);
-        }
-        let mut in_force = cluster.newest().map_or(&self.manifest, |(_, found)| &found.manifest).clone();
-        // 'supersedes' can name only one side of a fork, and masters check it only in the very next generation.
-        if cluster.is_forked() && self.manifest.supersedes.is_some() {
-            in_force.generation = Generation(in_force.generation.0.saturating_add(1));
-        }
-        // The date tells two operators' files of one generation apart, so it has milliseconds.
-        let now = Timestamp::from_millisecond(now().as_millisecond())?;
-        let dated = |date| successor(&self.text, &in_force, ids.first().copied(), date);
-        // With the date of an interrupted run, the same change has the same bytes, and so continues that delivery.
-        let claims = cluster.hosts.iter().filter_map(|host| host.answer.as_ref().ok()?.keys.claimed);
-        let mut recent = claims.filter(|(_, date)| (0..3600).contains(&now.duration_since(*date).as_secs()));
-        let resumed =
-            recent.find_map(|(digest, date)| dated(date).filter(|text| Digest::of(text.as_bytes()) == digest));
-        let next = resumed.or_else(|| dated(now)).with_context(|| {
-            let file = sanitize::path(&self.path);
-            match &self.manifest.etcd {
-                EtcdPhase::Recovery(order) if order.expires_at <= now => format!(
-                    "the recovery drafted in '{file}' has expired; discard it with 'quorate fetch {}', or if you still \
-                     need it, repeat 'quorate recover'",
-                    quorate_base::shell::word(&file)
-                ),
-                _ => format!("'{file}' would not be valid with today's date; correct its 'expiresAt'"),
+        let file = sanitize::path(&self.path);
+        match origin::next_generation(&self.text, &self.manifest, cluster, now()) {
+            Ok(next) => self.set(next),
+            Err(NoSuccessor::SplitCluster) => {
+                Err(anyhow!("the masters run different etcd clusters; see 'quorate status --all'"))
+                    .context(Exit::Refused)
             }
-        })?;
-        self.set(next)
+            Err(NoSuccessor::RecoveryExpired) => bail!(
+                "the recovery drafted in '{file}' has expired; discard it with 'quorate fetch {}', or if you still need it, \
+                 repeat 'quorate recover'",
+                quorate_base::shell::word(&file)
+            ),
+            Err(NoSuccessor::Invalid) => {
+                bail!("'{file}' would not be valid with today's date; correct its 'expiresAt'")
+            }
+        }
     }
 
     /// Prints the lines that the edits have changed.

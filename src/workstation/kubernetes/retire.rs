@@ -2,7 +2,8 @@
 
 use super::masters::Masters;
 use crate::exit;
-use crate::remote::{self, progress};
+use crate::remote;
+use crate::remote::plan::retire as plan;
 use anyhow::{Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
@@ -61,14 +62,12 @@ impl<'a> Nodes<'a> {
             sayln!("{name}  keeps its node: {why}; {remedy}");
             false
         };
-        let step = match host.map_or(Ok(false), |host| self.stop_containers(host)) {
-            Err(error) => return Ok(kept(&format!("cannot stop its containers: {error}"))),
-            Ok(false) if node.is_ready => return Ok(kept("it is still Ready")),
-            Ok(false) => Step::RemoveNodeIfOff,
-            Ok(true) => Step::RemoveNode,
+        let step = match plan::removal(node, &host.map_or(Ok(false), |host| self.stop_containers(host))) {
+            Ok(step) => step,
+            Err(why) => return Ok(kept(&why)),
         };
         sayln!("{name}  remove its node");
-        let Err(error) = self.masters.ask::<()>(self.asked, step(node.name.clone())) else { return Ok(true) };
+        let Err(error) = self.masters.ask::<()>(self.asked, step) else { return Ok(true) };
         match exit::of(&error) {
             Exit::Usage => Ok(kept(&format!("the release on {} cannot tell whether it is off", self.asked))),
             Exit::Refused => Ok(kept(&error.root_cause().to_string())),
@@ -93,15 +92,15 @@ impl<'a> Nodes<'a> {
     /// Returns false if the former master does not answer, or if its address leads to a host that must keep running.
     fn stop_containers(&self, host: &Master) -> remote::Result<bool> {
         let manifest = &self.masters.manifest;
-        if self.masters.skip.contains(&host.name) || self.addresses.contains(&host.address) {
+        if !plan::may_contact(host, manifest, &self.masters.skip) {
             return Ok(false);
         }
         let connection = self.masters.login.to(host);
-        let is_ours = match connection.in_force() {
-            Err(remote::Error::Unreachable(_)) => false,
-            found => found?.is_some_and(|found| found.manifest.cluster_id == manifest.cluster_id),
+        let in_force = match connection.in_force() {
+            Err(remote::Error::Unreachable(_)) => None,
+            found => found?.map(|found| found.manifest),
         };
-        if !is_ours || progress::is_master_of(&connection.status()?.summary, manifest) {
+        if !plan::is_former(manifest, in_force.as_ref(), || Ok(connection.status()?.summary))? {
             return Ok(false);
         }
         sayln!("{}  stop kubelet and its containers", host.name);
@@ -148,8 +147,7 @@ pub fn stop(masters: &Masters, host: &Master) -> Result<()> {
 pub(super) fn free_name(masters: &Masters, name: &NodeName) -> Result<()> {
     let Some(now) = masters.manifest.master(name) else { return Ok(()) };
     let earlier = earlier(masters)?;
-    let was = earlier.iter().filter_map(|it| it.master(name)).rfind(|was| was.address != now.address);
-    let Some(was) = was else { return Ok(()) };
+    let Some(was) = plan::predecessor(now, &earlier) else { return Ok(()) };
     let mut nodes = Nodes::list(masters)?;
     let has_control_plane = nodes.has_control_plane(was);
     nodes.find(was, has_control_plane).map_or(Ok(()), |node| nodes.free(was, &node))

@@ -2,9 +2,10 @@
 //! without waiting for those that hang.
 
 use super::{Deadline, persist};
-use crate::remote::listing::{self, Listing};
+use crate::remote::HURRIED_LOGIN;
+use crate::remote::plan::listing::{self, Listing};
+use crate::remote::plan::poweroff::{Answers, is_master};
 use crate::remote::ssh::{Connection, Login, in_parallel};
-use crate::remote::{HURRIED_LOGIN, Result};
 use quorate_model::manifest::{Manifest, Master};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,9 +14,6 @@ use std::time::Duration;
 
 /// The time that a timer waits for the other masters, whose manifests may show that its host is no master any more.
 const OTHERS_ANSWER_WITHIN: Duration = Duration::from_secs(3);
-
-/// The manifest in force at each address that was asked.
-pub(super) type Answers = BTreeMap<IpAddr, Result<Option<Manifest>>>;
 
 /// The result of the search.
 pub(super) struct Found {
@@ -72,10 +70,4 @@ impl Search<'_> {
         drop(answers);
         is_proved && self.deadline.is_some_and(|deadline| persist(|| deadline.arm(host, HURRIED_LOGIN)).is_ok())
     }
-}
-
-/// Returns whether the host at `address` has a manifest, and all manifests found are of this cluster and list it.
-pub(super) fn is_master(address: IpAddr, file: &Manifest, answers: &Answers) -> bool {
-    let lists_it = |it: &Manifest| it.cluster_id == file.cluster_id && it.voters.iter().any(|it| it.address == address);
-    matches!(answers.get(&address), Some(Ok(Some(_)))) && answers.values().flatten().flatten().all(lists_it)
 }

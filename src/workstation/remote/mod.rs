@@ -5,7 +5,6 @@
 pub mod cluster;
 pub mod disk;
 mod failure;
-pub mod listing;
 pub mod plan;
 pub mod poll;
 pub mod progress;

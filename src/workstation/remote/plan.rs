@@ -5,9 +5,13 @@ pub mod drift;
 pub mod folder;
 mod follow;
 pub mod keys;
+pub mod listing;
 pub mod origin;
+pub mod poweroff;
 pub mod recovery;
 mod restore;
+pub mod retire;
+pub mod revoke;
 pub mod wipe;
 
 use super::cluster::{Cluster, Host};

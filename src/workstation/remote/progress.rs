@@ -2,7 +2,14 @@
 
 use super::status::Summary;
 use jiff::Timestamp;
+use quorate_base::exit::Exit;
 use quorate_model::manifest::Manifest;
+use std::time::Duration;
+
+/// A master that is stuck for longer than a period of its timer has tried again in vain.
+pub const STUCK_FOR: Duration = Duration::from_secs(45);
+/// A skipped master that is only restarting is healthy again by then.
+const SKIPPED_FOR: Duration = Duration::from_secs(20);
 
 /// The progress of one master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,6 +22,32 @@ pub enum Progress {
     Reverted,
     /// A step failed or was refused; a later run may succeed.
     Stuck,
+}
+
+/// Decides when the wait for one master ends.
+#[derive(Debug, Default)]
+pub struct Watch {
+    last_pending: Duration,
+    last_free: Duration,
+}
+
+impl Watch {
+    /// Takes the master's `progress` at `now`, and returns none while the wait goes on. It `is_held_up` if only a restart
+    /// is left, which waits for a skipped master or a later step.
+    pub fn verdict(&mut self, progress: Progress, is_held_up: bool, now: Duration) -> Option<Exit> {
+        if !is_held_up {
+            self.last_free = now;
+        }
+        match progress {
+            Progress::Converged => Some(Exit::Fine),
+            Progress::Reverted => Some(Exit::Reverted),
+            Progress::Pending => {
+                self.last_pending = now;
+                (now.saturating_sub(self.last_free) >= SKIPPED_FOR).then_some(Exit::Pending)
+            }
+            Progress::Stuck => (now.saturating_sub(self.last_pending) >= STUCK_FOR).then_some(Exit::Failed),
+        }
+    }
 }
 
 /// Returns the progress and a line about it. A document from before `delivered` has not seen the node bundle.
@@ -86,6 +119,25 @@ mod tests {
     use super::*;
     use quorate_model::manifest::parse::parse;
     use serde_json::json;
+
+    #[test]
+    fn the_wait_ends_once_a_master_is_stuck_or_held_up_without_a_break() {
+        use Progress::{Converged, Pending, Reverted, Stuck};
+        for (looks, expected) in [
+            (&[(Converged, false, 0)][..], Some(Exit::Fine)),
+            (&[(Reverted, false, 0)], Some(Exit::Reverted)),
+            (&[(Pending, false, 600)], None),
+            (&[(Pending, false, 10), (Stuck, false, 54)], None),
+            (&[(Pending, false, 10), (Stuck, false, 30), (Stuck, false, 55)], Some(Exit::Failed)),
+            (&[(Stuck, false, 10), (Pending, false, 40), (Stuck, false, 55)], None),
+            (&[(Pending, false, 10), (Pending, true, 29)], None),
+            (&[(Pending, false, 10), (Pending, true, 20), (Pending, true, 30)], Some(Exit::Pending)),
+        ] {
+            let mut watch = Watch::default();
+            let verdicts = looks.iter().map(|&(it, held, at)| watch.verdict(it, held, Duration::from_secs(at)));
+            assert_eq!(verdicts.collect::<Vec<_>>().pop().unwrap(), expected, "{looks:?}");
+        }
+    }
 
     #[test]
     fn a_failing_probe_does_not_hide_why_a_master_waits() {

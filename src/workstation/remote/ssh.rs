@@ -179,7 +179,7 @@ impl Connection {
         }
     }
 
-    fn unreachable(&self, kind: Kind, cause: String) -> Unreachable {
+    pub(super) fn unreachable(&self, kind: Kind, cause: String) -> Unreachable {
         Unreachable { name: self.name.clone(), address: self.address, kind, cause }
     }
 }

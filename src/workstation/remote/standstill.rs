@@ -2,15 +2,12 @@
 //!
 //! Its phase does not show that: while it also waits for something, it is `converging` or `waiting`.
 
-use super::progress::runs;
+use super::progress::{STUCK_FOR, runs};
 use super::status::Report;
 use jiff::Timestamp;
 use quorate_model::manifest::Manifest;
 use serde_json::Value;
 use std::time::Duration;
-
-/// A master that is stuck for longer than a period of its timer has tried again in vain.
-pub const STUCK_FOR: Duration = Duration::from_secs(45);
 
 /// The refusal of one master, as its successive status documents show it.
 #[derive(Debug, Default)]

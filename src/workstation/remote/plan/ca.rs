@@ -1,5 +1,6 @@
-//! The rules for a change of the cluster CA.
+//! The rules for choosing and changing the cluster CA.
 
+use super::Signature;
 use crate::remote::cluster::{Cluster, Host};
 use quorate_base::ident::Digest;
 use quorate_model::manifest::authority::CaCertificate;
@@ -23,6 +24,15 @@ pub fn costs_quorum(manifest: &Manifest, cluster: &Cluster) -> bool {
     let cut_off = installed(cluster).filter(|ca| !is_kept(ca.fingerprint())).count();
     let skipped = manifest.voters.len() - cluster.hosts.len();
     cut_off > 0 && cut_off + skipped > tolerance(manifest.voters.len())
+}
+
+/// Returns whether nothing ties `manifest` to a CA yet. A directory that has issued certificates and names no owner may
+/// then be another cluster's.
+pub fn needs_unused_directory(manifest: &Manifest, signature: Signature, cluster: &Cluster) -> bool {
+    cluster.newest().is_none()
+        && manifest.ca.is_none()
+        && signature == Signature::Missing
+        && manifest.etcd == EtcdPhase::Genesis
 }
 
 /// The next edit of a replacement that keeps the quorum.
@@ -88,4 +98,26 @@ pub fn successor(manifest: &Manifest, earlier: &[Manifest]) -> Option<Digest> {
     let trusted = manifest.trust.iter().rev().map(CaCertificate::fingerprint);
     let pinned = manifest.ca.filter(|_| !manifest.trust.is_empty());
     trusted.chain(pinned).find(|ca| Some(*ca) != old).or(pinned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{FORMED, cluster, healthy, manifest};
+    use super::*;
+
+    #[test]
+    fn only_a_cluster_without_any_trace_of_a_ca_needs_an_unused_directory() {
+        let (new, formed) = (manifest(&[]), manifest(&[FORMED]));
+        let pinned = Manifest { ca: Some(Digest::of(b"ca")), ..new.clone() };
+        for (case, file, signature, in_force, expected) in [
+            ("new", &new, Signature::Missing, None, true),
+            ("signed before", &new, Signature::Outdated, None, false),
+            ("running", &new, Signature::Missing, Some(&new), false),
+            ("pinned", &pinned, Signature::Missing, None, false),
+            ("formed", &formed, Signature::Missing, None, false),
+        ] {
+            let cluster = cluster(file, [in_force, None, None], &healthy());
+            assert_eq!(needs_unused_directory(file, signature, &cluster), expected, "{case}");
+        }
+    }
 }

@@ -39,6 +39,15 @@ pub struct Offer {
 }
 
 impl Pki {
+    /// Drops the certificates that were issued only as a by-product, unless a later order retires them. Revoking a key that
+    /// has never left this folder would restart the members for nothing.
+    pub fn forget_unused(&mut self, is_by_product: impl Fn(&Issued) -> bool) {
+        self.ledger.retain(|it| {
+            let mut orders = self.orders.get(&it.master).into_iter().flatten();
+            !is_by_product(it) || orders.any(|order| it.not_before < order.issued.not_before)
+        });
+    }
+
     /// Returns the cluster's history with this folder's certificates and orders, and the masters that `file` removes.
     pub fn history(&self, file: &Manifest, cluster: &Cluster, now: Timestamp) -> History {
         let mut history = cluster.history(now);
@@ -85,5 +94,33 @@ impl Pki {
             history.0.extend(former.map(|was| Record::NodeLeft(was.name.clone(), before.generation)));
         }
         history
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{cluster, healthy, manifest};
+    use super::*;
+    use jiff::SignedDuration;
+
+    #[test]
+    fn a_by_product_counts_only_once_a_later_order_retires_it() {
+        let file = manifest(&[]);
+        let own = cluster(&file, [Some(&file); 3], &healthy()).hosts[0].installed().unwrap().node.clone();
+        for (is_by_product, order, counts) in [
+            (false, None, true),
+            (true, None, false),
+            (true, Some(("m1", 1)), true),
+            (true, Some(("m1", 0)), false),
+            (true, Some(("m2", 1)), false),
+        ] {
+            let orders = order.map(|(master, seconds)| {
+                let issued = Issued { not_before: own.not_before + SignedDuration::from_secs(seconds), ..own.clone() };
+                (master.parse().unwrap(), vec![Order { issued, reason: Reason::Renewed }])
+            });
+            let mut pki = Pki { ledger: vec![own.clone()], orders: orders.into_iter().collect(), ..Pki::default() };
+            pki.forget_unused(|_| is_by_product);
+            assert_eq!(pki.ledger.len(), usize::from(counts), "{is_by_product} {order:?}");
+        }
     }
 }

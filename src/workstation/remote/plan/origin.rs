@@ -1,10 +1,14 @@
-//! Decides whether a file with an old generation number still includes every change that the cluster has.
+//! Decides whether a file with an old generation number still includes every change that the cluster has, and which
+//! generation it becomes.
 //!
 //! A pipeline does not commit the files that it signs. The cluster records the commit of each generation instead.
 
 use super::{is_behind, says_the_same};
+use crate::remote::cluster::Cluster;
 use jiff::Timestamp;
-use quorate_model::manifest::Manifest;
+use quorate_base::ident::{Digest, Generation};
+use quorate_model::manifest::next::successor;
+use quorate_model::manifest::{EtcdPhase, Manifest};
 use quorate_model::pki::history::{Commit, History};
 
 /// The file in the checked-out commit.
@@ -87,12 +91,79 @@ impl Checkout<'_> {
     }
 }
 
+/// The reason why a file cannot become the next generation.
+#[derive(Debug, PartialEq, Eq)]
+pub enum NoSuccessor {
+    /// The masters run different etcd clusters.
+    SplitCluster,
+    RecoveryExpired,
+    /// It would not be valid with today's date.
+    Invalid,
+}
+
+/// Returns the `text` of `file` as the generation after the cluster's, with the id of the running etcd cluster.
+pub fn next_generation(text: &str, file: &Manifest, cluster: &Cluster, now: Timestamp) -> Result<String, NoSuccessor> {
+    let ids = cluster.etcd_ids();
+    if ids.len() > 1 {
+        return Err(NoSuccessor::SplitCluster);
+    }
+    let mut in_force = cluster.newest().map_or(file, |(_, found)| &found.manifest).clone();
+    // 'supersedes' can name only one side of a fork, and masters check it only in the very next generation.
+    if cluster.is_forked() && file.supersedes.is_some() {
+        in_force.generation = Generation(in_force.generation.0.saturating_add(1));
+    }
+    // The date tells two operators' files of one generation apart, so it has milliseconds.
+    let now = Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now);
+    let dated = |date| successor(text, &in_force, ids.first().copied(), date);
+    // With the date of an interrupted run, the same change has the same bytes, and so continues that delivery.
+    let claims = cluster.hosts.iter().filter_map(|host| host.answer.as_ref().ok()?.keys.claimed);
+    let mut recent = claims.filter(|(_, date)| (0..3600).contains(&now.duration_since(*date).as_secs()));
+    let resumed = recent.find_map(|(digest, date)| dated(date).filter(|text| Digest::of(text.as_bytes()) == digest));
+    resumed.or_else(|| dated(now)).ok_or(match &file.etcd {
+        EtcdPhase::Recovery(order) if order.expires_at <= now => NoSuccessor::RecoveryExpired,
+        _ => NoSuccessor::Invalid,
+    })
+}
+
 #[cfg(test)]
 mod tests {
+    use super::super::tests::{FORMED, NOW, SECOND, cluster, healthy, manifest, text};
     use super::*;
-    use quorate_base::ident::{Digest, Generation};
+    use jiff::SignedDuration;
     use quorate_model::manifest::host::testing::edited;
+    use quorate_model::manifest::parse::parse;
     use quorate_model::pki::history::Record;
+
+    #[test]
+    fn the_next_generation_follows_the_highest_and_skips_one_after_a_fork() {
+        let supersedes = format!("generation: 2\n  supersedes: \"{}\"", Digest::of(b""));
+        let (plain, chained) = ([FORMED, SECOND], [FORMED, ("generation: 1", supersedes.as_str())]);
+        let (first, second) = (manifest(&[FORMED]), manifest(&plain));
+        let rival = manifest(&[FORMED, SECOND, ("name: prod", "name: other")]);
+        for (edits, other, expected) in
+            [(plain, &first, 3), (chained, &first, 3), (plain, &rival, 3), (chained, &rival, 4)]
+        {
+            let cluster = cluster(&first, [Some(&second), Some(other), None], &healthy());
+            let next = next_generation(&text(&edits), &manifest(&edits), &cluster, NOW.parse().unwrap()).unwrap();
+            assert_eq!(parse("", next.as_bytes()).unwrap().manifest.generation, Generation(expected));
+        }
+    }
+
+    #[test]
+    fn an_interrupted_delivery_keeps_its_date_for_an_hour_and_a_split_cluster_gets_none() {
+        let (text, file, then) = (text(&[FORMED]), manifest(&[FORMED]), NOW.parse().unwrap());
+        let mut cluster = cluster(&file, [Some(&file); 3], &healthy());
+        let begun = next_generation(&text, &file, &cluster, then).unwrap();
+        let own = Digest::of(begun.as_bytes());
+        for (claimed, minutes, resumes) in [(own, 59, true), (own, 60, false), (Digest::of(b"other"), 1, false)] {
+            cluster.hosts[1].answer.as_mut().unwrap().keys.claimed = Some((claimed, then));
+            let next = next_generation(&text, &file, &cluster, then + SignedDuration::from_mins(minutes));
+            assert_eq!(next.unwrap() == begun, resumes, "after {minutes} minutes");
+        }
+        let other = serde_json::json!({ "etcd": { "clusterId": "00000000000000cd" } });
+        cluster.hosts[2].answer.as_mut().unwrap().status = Some(serde_json::from_value(other).unwrap());
+        assert_eq!(next_generation(&text, &file, &cluster, then), Err(NoSuccessor::SplitCluster));
+    }
 
     #[test]
     fn the_commit_in_force_is_found_behind_any_number_of_undelivered_ones() {

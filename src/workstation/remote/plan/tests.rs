@@ -1,9 +1,10 @@
 use super::Step::*;
 use super::ca::{Stage, costs_quorum, stage};
 use super::*;
+use crate::remote::Error;
 use crate::remote::cluster::Answer;
 use crate::remote::requests::{self, InForce};
-use crate::remote::ssh::Login;
+use crate::remote::ssh::{Kind, Login};
 use quorate_model::manifest::authority::CaCertificate;
 use quorate_model::manifest::parse::parse;
 use quorate_model::pki::issue::Authority;
@@ -13,12 +14,12 @@ use quorate_model::yaml::read::Scalar;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
-const NOW: &str = "2026-12-01T00:00:00Z";
+pub(super) const NOW: &str = "2026-12-01T00:00:00Z";
 pub(super) const FORMED: (&str, &str) = ("phase: genesis", "formed: { clusterId: \"00000000000000ab\" }");
-const SECOND: (&str, &str) = ("generation: 1", "generation: 2");
+pub(super) const SECOND: (&str, &str) = ("generation: 1", "generation: 2");
 const LATER: (&str, &str) = ("2026-11-22T20", "2026-11-23T20");
 const RENAMED: (&str, &str) = ("name: prod", "name: other");
-const REPLACED: [(&str, &str); 4] = [FORMED, ("m3", "m4"), ("10.20.0.13", "10.20.0.14"), ("00:03", "00:04")];
+pub(super) const REPLACED: [(&str, &str); 4] = [FORMED, ("m3", "m4"), ("10.20.0.13", "10.20.0.14"), ("00:03", "00:04")];
 
 pub(super) fn text(edits: &[(&str, &str)]) -> String {
     let text =
@@ -390,4 +391,9 @@ fn an_arbiter_is_never_joined_and_the_last_working_server_is_not_removed() {
         moving.hosts[0].answer.as_mut().unwrap().status = status("m1", health);
         assert_eq!(plan(&folder(&file), &moving).is_ok(), health == "healthy");
     }
+}
+
+pub(super) fn unreachable(master: &Master, kind: Kind) -> Error {
+    let login = Login { user: "root".into(), config: None, moves: Default::default() };
+    login.to(master).unreachable(kind, "no answer".into()).into()
 }

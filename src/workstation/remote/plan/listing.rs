@@ -1,6 +1,6 @@
 //! Finds the cluster's present masters, starting from a manifest file of any age.
 
-use super::ssh::Login;
+use crate::remote::{Error, Result};
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::{Manifest, Master};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -15,21 +15,17 @@ pub struct Listing {
     /// The newest manifest in force, with the masters that have yet to leave; the file if no master has one.
     pub manifest: Manifest,
     /// The error of each address that did not answer.
-    pub silent: BTreeMap<IpAddr, super::Error>,
+    pub silent: BTreeMap<IpAddr, Error>,
     /// The addresses at which another cluster's master answers.
     pub foreign: BTreeSet<IpAddr>,
 }
 
-/// Asks the masters of `file`, and those of each newer manifest that one of them has.
-pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
-    search(file, skip, |master, _| Ok(login.to(master).in_force()?.map(|found| found.manifest)))
-}
-
-/// Does the same with `ask`, which returns a master's manifest in force. It also gets the masters that come next.
+/// Asks the masters of `file`, and those of each newer manifest that one of them has. `ask` returns a master's manifest
+/// in force. It also gets the masters that come next.
 pub fn search(
     file: &Manifest,
     skip: &[NodeName],
-    mut ask: impl FnMut(&Master, &VecDeque<Master>) -> super::Result<Option<Manifest>>,
+    mut ask: impl FnMut(&Master, &VecDeque<Master>) -> Result<Option<Manifest>>,
 ) -> Listing {
     let (mut asked, mut foreign, mut silent) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
     let mut newest: Option<Manifest> = None;
@@ -75,4 +71,37 @@ pub fn search(
             moved.filter(|_| file.generation >= manifest.generation).map_or(master.address, |it| it.address);
     }
     Listing { manifest, silent, foreign }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{REPLACED, SECOND, manifest, names, unreachable};
+    use super::*;
+    use crate::remote::ssh::Kind;
+
+    #[test]
+    fn the_present_masters_are_those_that_the_hosts_list() {
+        let (old, new) = (manifest(&[]), manifest(&[&REPLACED[..], &[SECOND]].concat()));
+        let foreign = Manifest { cluster_id: "00000000-0000-4000-8000-000000000000".parse().unwrap(), ..new.clone() };
+        let (old, new, foreign) = (Some(&old), Some(&new), Some(&foreign));
+        for (case, hosts, skip, masters, silent, strangers) in [
+            ("the file is current", [old, old, old, None], "", "m1 m2 m3", 0, 0),
+            ("m3 was replaced", [new, new, None, new], "", "m1 m2 m4", 0, 0),
+            ("m2 lacks the replacement", [new, old, old, new], "", "m1 m2 m4 m3", 0, 0),
+            ("only a skipped master is newer", [new, old, old, new], "m1", "m1 m2 m3", 0, 0),
+            ("another cluster has an address", [foreign, old, old, None], "", "m1 m2 m3", 0, 1),
+            ("none answers", [None; 4], "", "m1 m2 m3", 3, 0),
+        ] {
+            let found = search(old.unwrap(), &names(skip), |master, _| {
+                let at = names("m1 m2 m3 m4").iter().position(|name| *name == master.name).unwrap();
+                hosts[at].cloned().map(Some).ok_or_else(|| unreachable(master, Kind::Other))
+            });
+            let listed: Vec<_> = found.manifest.voters.iter().map(|it| it.name.clone()).collect();
+            assert_eq!(
+                (listed, found.silent.len(), found.foreign.len()),
+                (names(masters), silent, strangers),
+                "{case}"
+            );
+        }
+    }
 }
