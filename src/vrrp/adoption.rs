@@ -34,13 +34,13 @@ pub struct Evidence {
 
 impl Evidence {
     /// Starts counting before the first tickles go to so many `clients`. Some of those have left since they were listed.
-    pub fn expect(clients: usize, now: Time) -> Self {
-        Self { enough: resets_sent().map(|sent| sent + clients as u64 / 2), began: now, spare: Some(clients) }
+    pub fn expect(clients: usize, resets_sent: Option<u64>, now: Time) -> Self {
+        Self { enough: resets_sent.map(|sent| sent + clients as u64 / 2), began: now, spare: Some(clients) }
     }
 
     /// Returns whether enough resets were sent.
-    pub fn is_in(self) -> bool {
-        self.enough.zip(resets_sent()).is_some_and(|(enough, sent)| sent >= enough)
+    pub fn is_in(self, resets_sent: Option<u64>) -> bool {
+        self.enough.zip(resets_sent).is_some_and(|(enough, sent)| sent >= enough)
     }
 
     /// Returns, once, how many further clients to tickle if the first ones seem lost. Those ignore another tickle for
@@ -53,13 +53,6 @@ impl Evidence {
     pub fn next_look(self, now: Time) -> Option<Time> {
         (now.since(self.began) < WAIT).then(|| now.after(LOOK_EVERY))
     }
-}
-
-/// Returns the TCP resets that this network namespace has sent, in both address families.
-fn resets_sent() -> Option<u64> {
-    let table = std::fs::read_to_string("/proc/self/net/snmp").ok()?;
-    let mut rows = table.lines().filter(|line| line.starts_with("Tcp:")).map(str::split_whitespace);
-    rows.next()?.zip(rows.next()?).find(|(name, _)| *name == "OutRsts")?.1.parse().ok()
 }
 
 /// Returns the chain that drops resets from an IPv6 VIP after its removal. Over IPv4, the kernel sends none.
@@ -92,5 +85,26 @@ impl Adopted {
 
     fn lock(&self) -> MutexGuard<'_, BTreeSet<Client>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tickles_are_proven_by_resets_for_half_of_the_clients() {
+        for (before, after, expected) in [
+            (Some(100), Some(110), true),
+            (Some(100), Some(109), false),
+            (None, Some(110), false),
+            (Some(100), None, false),
+        ] {
+            assert_eq!(
+                Evidence::expect(20, before, Time::from_nanos(0)).is_in(after),
+                expected,
+                "{before:?} to {after:?}"
+            );
+        }
     }
 }

@@ -287,7 +287,7 @@ impl ClientWorker {
         // This sends resets too, so it comes before the count.
         self.end(&clients.into_iter().collect());
         if let Some(known) = self.routers.get_mut(key) {
-            known.awaited = pace.map(|pace| Evidence::expect(pace.at_once(), now));
+            known.awaited = pace.map(|pace| Evidence::expect(pace.at_once(), resets_sent(), now));
         }
     }
 
@@ -331,7 +331,7 @@ impl ClientWorker {
         for known in self.routers.values_mut() {
             let Some(tickling) = &mut known.tickling else { continue };
             send_to(&tickling.due(now), known.position.index);
-            if known.awaited.take_if(|evidence| evidence.is_in()).is_some() {
+            if known.awaited.take_if(|evidence| evidence.is_in(resets_sent())).is_some() {
                 send_list(&self.ports, &known.position, tickling.waiting(now));
             } else if let Some(count) = known.awaited.as_mut().and_then(|evidence| evidence.second_sample(now)) {
                 tickling.hasten(count, now);
@@ -427,4 +427,11 @@ fn send_to(clients: &[Client], index: u32) {
             }
         }
     }
+}
+
+/// Returns the TCP resets that this network namespace has sent, in both address families.
+fn resets_sent() -> Option<u64> {
+    let table = std::fs::read_to_string("/proc/self/net/snmp").ok()?;
+    let mut rows = table.lines().filter(|line| line.starts_with("Tcp:")).map(str::split_whitespace);
+    rows.next()?.zip(rows.next()?).find(|(name, _)| *name == "OutRsts")?.1.parse().ok()
 }
