@@ -1,5 +1,7 @@
 //! Work on this master's control plane, for a request of the workstation or for the timer.
 
+mod plan;
+
 use crate::downtime::control_plane::is_renewal_due;
 use crate::downtime::host::Host as _;
 use crate::kubernetes::{Local, nodes, track_nodes, work};
@@ -7,6 +9,7 @@ use crate::reconcile::observe;
 use crate::status::document;
 use crate::{intake, runtime};
 use anyhow::{Context, Result, bail};
+use plan::{ServiceStep, only_reads, service_step};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln, warnln};
@@ -86,22 +89,19 @@ pub fn tend(paths: &Paths) -> Result<()> {
 
 /// Switches this master's API server if that is due, and keeps status informed.
 async fn tend_service(local: &Local<'_>, switches: Result<Plan, Error>) -> Result<()> {
-    let outcome = match switches {
-        Ok(Plan { restarts: true, .. }) if local.is_member()? => {
+    let is_member = switches.as_ref().is_ok_and(|plan| plan.restarts) && local.is_member()?;
+    let outcome = match service_step(switches, is_member, service_vip(local.site.manifest).is_some()) {
+        ServiceStep::Restart => {
             local.note_pending_service(Some("its API server restarts as soon as it has the reboot lock"))?;
             let switched = observe::absence(local.paths).await?.switch_service(local).await;
             switched.inspect(|()| sayln!("restarted the API server for 'spec.api.service'"))
         }
-        Ok(Plan { unheld: Some(vip), .. }) => Err(Error::Waiting(format!(
-            "the API does not answer at {vip}, so pods are not moved there; see 'quorate plan'"
-        ))),
-        Ok(_) => Ok(()),
-        // Nothing is known to be pending, and status has its own findings for a server that is down.
-        Err(error) if service_vip(local.site.manifest).is_none() => {
-            warnln!("cannot check the 'kubernetes' Service: {error}");
+        ServiceStep::Wait(why) => Err(Error::Waiting(why)),
+        ServiceStep::Done => Ok(()),
+        ServiceStep::Unknown(why) => {
+            warnln!("cannot check the 'kubernetes' Service: {why}");
             return Ok(());
         }
-        Err(error) => Err(Error::Waiting(error.to_string())),
     };
     local.note_pending_service(outcome.as_ref().err().map(ToString::to_string).as_deref())?;
     Ok(outcome?)
@@ -109,8 +109,7 @@ async fn tend_service(local: &Local<'_>, switches: Result<Plan, Error>) -> Resul
 
 async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
     let paths = local.paths;
-    let only_reads = matches!(step, Step::Survey | Step::Nodes | Step::Verify | Step::Validate | Step::Ready);
-    let _alone = if only_reads { None } else { Some(alone(paths).await?) };
+    let _alone = if only_reads(&step) { None } else { Some(alone(paths).await?) };
     match step {
         Step::Survey => {
             let holder = document::read(&paths.status()).ok().and_then(|status| status.vip?.active);

@@ -128,6 +128,30 @@ fn not_alone(seen: &Observed) -> Option<Blocked> {
     })
 }
 
+/// Evidence that a recovery is not needed.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct SignOfLife {
+    pub why: String,
+    /// The lost cluster itself has a quorum, so the order must never be carried out.
+    pub refutes_order: bool,
+}
+
+/// Judges one look at all masters. `reads` has the cluster of each member that reads with quorum.
+pub(super) fn sign_of_life(
+    desired: &Desired,
+    lost: u64,
+    reads: &[(&NodeName, u64)],
+    ports: &BTreeMap<NodeName, PeerSeen>,
+) -> Option<SignOfLife> {
+    if let Some((name, cluster)) = reads.first() {
+        let why = format!("{name} reads etcd cluster {cluster:x} with quorum");
+        return Some(SignOfLife { why, refutes_order: *cluster == lost });
+    }
+    let (up, voters) = running(desired, lost, ports.iter());
+    let why = format!("{up} of {voters} voters of etcd cluster {lost:x} run");
+    (up >= quorum(voters)).then_some(SignOfLife { why, refutes_order: false })
+}
+
 /// Returns how many voters of `lost` run and how many it has, as the peer ports of all masters show it.
 pub fn running<'a>(
     desired: &Desired,

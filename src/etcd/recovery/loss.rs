@@ -1,6 +1,6 @@
 //! The steps of a recovery that talk to other masters: affirming the loss, and recording the new cluster.
 
-use super::begin::{is_newest, renumbered, running};
+use super::begin::{is_newest, renumbered, sign_of_life};
 use crate::EtcdError;
 use crate::client::record::ChangeRecord;
 use crate::client::{ClientError, Endpoint, record};
@@ -11,7 +11,6 @@ use futures_util::future::join_all;
 use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_base::plan::Hold;
 use quorate_model::manifest::Recovery;
-use quorate_model::quorum::quorum;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -119,21 +118,16 @@ impl Task<'_> {
             let (read, port) = tokio::join!(read, self.network.members(name, *address));
             (name, read.ok(), port)
         });
-        let mut ports = BTreeMap::new();
+        let (mut reads, mut ports) = (Vec::new(), BTreeMap::new());
         for (name, read, port) in join_all(asked).await {
-            if let Some(view) = read {
-                if view.cluster == lost {
-                    self.node.refute(&self.desired.phase)?;
-                }
-                return Err(self.refused(format!("{name} reads etcd cluster {:x} with quorum", view.cluster)));
-            }
+            reads.extend(read.map(|view| (name, view.cluster)));
             ports.insert(name.clone(), port);
         }
-        let (up, voters) = running(self.desired, lost, ports.iter());
-        if up >= quorum(voters) {
-            return Err(self.refused(format!("{up} of {voters} voters of etcd cluster {lost:x} run")));
+        let Some(alive) = sign_of_life(self.desired, lost, &reads, &ports) else { return Ok(ports) };
+        if alive.refutes_order {
+            self.node.refute(&self.desired.phase)?;
         }
-        Ok(ports)
+        Err(self.refused(alive.why))
     }
 
     /// Records the recovery, in the cluster first: a run that is killed in between records the same once more.

@@ -414,3 +414,15 @@ fn another_cluster_at_a_peer_s_port_is_no_silence() {
         assert!(said.contains("m1 runs etcd cluster f0110"), "{said}");
     }
 }
+
+#[test]
+fn any_quorum_stops_a_recovery_and_only_that_of_the_lost_cluster_refutes_it() {
+    for (read, running, expected) in
+        [(None, 1, None), (None, 2, Some(false)), (Some(NEW), 1, Some(false)), (Some(ETCD), 1, Some(true))]
+    {
+        let (m1, ports) = (name(1), (1..=running).map(|master| (name(master), of_lost())).collect());
+        let reads = Vec::from_iter(read.map(|cluster| (&m1, cluster)));
+        let found = crate::recovery::begin::sign_of_life(&directive(3, false), ETCD, &reads, &ports);
+        assert_eq!(found.map(|it| it.refutes_order), expected, "{read:?}, {running} running");
+    }
+}
