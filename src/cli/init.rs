@@ -201,9 +201,8 @@ pub(super) fn random_uuid() -> Result<String> {
     Ok([&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"))
 }
 
-#[expect(clippy::disallowed_methods, reason = "a starter manifest is issued now")]
 pub(super) fn now() -> String {
-    let now = jiff::Timestamp::now();
+    let now = quorate_base::clock::now();
     jiff::Timestamp::from_second(now.as_second()).unwrap_or(now).to_string()
 }
 

@@ -79,8 +79,7 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
         );
     }
     let signature = String::from_utf8_lossy(&input::beginning(&signature, MOST_BYTES as u64)?).into_owned();
-    #[expect(clippy::disallowed_methods, reason = "the workstation judges whether a host would accept it now")]
-    let clock = Clock { now: jiff::Timestamp::now(), trusted: true };
+    let clock = Clock { now: quorate_base::clock::now(), trusted: true };
     let signed = match trust::verify(bytes, &signature, &keyring, Purpose::NewInput(&clock)) {
         Ok(signed) => signed,
         Err(error) => return not_trusted(args, &anyhow::Error::new(error).context(format!("'{file}'"))),

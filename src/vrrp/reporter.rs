@@ -128,7 +128,7 @@ impl Reporter {
             Note::ReadConfig => self.read_config(),
             Note::Moved { router, from, to, why } => {
                 let Some(record) = draft.records.get_mut(router) else { return };
-                record.moved(Transition { at: wall_clock(), from, to, why }, moment());
+                record.moved(Transition { at: quorate_base::clock::now(), from, to, why }, moment());
                 draft.changed = true;
                 let kind = format!("transitions of virtual router {} on {}", record.vrid, record.link);
                 let Some(more) = draft.limiter.admits(&kind, moment()) else { return };
@@ -147,7 +147,7 @@ impl Reporter {
                     if report.is_stranded && !record.report.is_stranded {
                         warning!(ProbeFailing, "unhealthy: this master's etcd member has lost its leader");
                     }
-                    record.reported(report, wall_clock(), moment());
+                    record.reported(report, quorate_base::clock::now(), moment());
                     draft.changed = true;
                 }
             }
@@ -309,7 +309,7 @@ impl Reporter {
         for (router, counters) in config.routers.iter().zip(counters) {
             let record = match old.iter().position(|record| record.is_of(router)) {
                 Some(same) => old.swap_remove(same).reconfigured(router, counters),
-                None => Record::new(router, counters, wall_clock()),
+                None => Record::new(router, counters, quorate_base::clock::now()),
             };
             draft.records.push(record);
         }
@@ -345,7 +345,7 @@ impl Reporter {
         let (fence, fence_problem) = draft.fence.clone().unwrap_or((Fence::LifetimeOnly, None));
         let state = State {
             config_digest,
-            updated: wall_clock(),
+            updated: quorate_base::clock::now(),
             fence,
             fence_problem,
             firewall: draft.firewall.clone().map(|Report { firewall, problem }| FirewallState {
@@ -403,7 +403,7 @@ impl Draft {
     /// and again.
     fn stranger(&mut self, link: String, found: Found, removed: bool, error: Option<&NetlinkError>) {
         let Found { address, prefix, .. } = found;
-        let foreign = Foreign { address, prefix, link, last: wall_clock(), removed };
+        let foreign = Foreign { address, prefix, link, last: quorate_base::clock::now(), removed };
         let same = |known: &Foreign| {
             (known.address, known.prefix, &known.link) == (address, prefix, &foreign.link) && known.removed == removed
         };
@@ -438,7 +438,7 @@ impl Draft {
             warning!(NftablesRestored, times, "the {what} was damaged and is restored: {damage}");
             *told = Some(Instant::now());
         }
-        *known = Some(Restored { times, last: wall_clock(), damage });
+        *known = Some(Restored { times, last: quorate_base::clock::now(), damage });
     }
 }
 
@@ -469,9 +469,4 @@ fn notify(states: &[ForSystemd<'_>]) {
 #[expect(clippy::disallowed_methods, reason = "a driver: it counts lines by the clock")]
 fn moment() -> Instant {
     Instant::now()
-}
-
-#[expect(clippy::disallowed_methods, reason = "a driver: the document says when, by the wall clock, for people")]
-fn wall_clock() -> jiff::Timestamp {
-    jiff::Timestamp::now()
 }

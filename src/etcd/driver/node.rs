@@ -16,9 +16,8 @@ use std::time::Duration;
 
 #[async_trait(?Send)]
 impl Node for Paths {
-    #[expect(clippy::disallowed_methods, reason = "the drivers' clock")]
     fn now(&self) -> jiff::Timestamp {
-        jiff::Timestamp::now()
+        quorate_base::clock::now()
     }
 
     fn nonce(&self) -> Result<Nonce, EtcdError> {

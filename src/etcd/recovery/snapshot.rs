@@ -167,9 +167,8 @@ fn forget(place: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-#[expect(clippy::disallowed_methods, reason = "a driver: it dates what it keeps")]
 fn unix_s() -> i64 {
-    jiff::Timestamp::now().as_second()
+    quorate_base::clock::now().as_second()
 }
 
 #[cfg(test)]

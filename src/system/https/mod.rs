@@ -9,7 +9,6 @@ pub mod trust;
 pub use fault::FetchError;
 
 use hyper::body::Bytes;
-use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use quorate_base::paths::Paths;
 use reqwest::header::{self, HeaderMap};
@@ -174,14 +173,13 @@ impl Answer {
 }
 
 /// Returns the pause that `Retry-After` asks for, at most a day. A date counts from the server's own clock.
-#[expect(clippy::disallowed_methods, reason = "a driver: a server may send no date")]
 pub fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let text = |name| headers.get::<header::HeaderName>(name)?.to_str().ok();
     let date = |name| DateTimeParser::new().parse_timestamp(text(name)?).ok();
     let pause = match text(header::RETRY_AFTER)?.parse() {
         Ok(seconds) => Duration::from_secs(seconds),
         Err(_) => {
-            let now = date(header::DATE).unwrap_or_else(Timestamp::now);
+            let now = date(header::DATE).unwrap_or_else(quorate_base::clock::now);
             date(header::RETRY_AFTER)?.duration_since(now).try_into().unwrap_or_default()
         }
     };

@@ -6,7 +6,6 @@ use super::transport::{ANSWERS_WITHIN, Transport};
 use crate::backup::paced::Paced;
 use crate::intake::source;
 use crate::intake::source::Origin;
-use jiff::Timestamp;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
 use object_store::multipart::MultipartStore as _;
 use object_store::path::Path as Object;
@@ -111,10 +110,9 @@ impl Bucket {
     ///
     /// # Errors
     /// No CA vouches for the server, or its address is no URL.
-    #[expect(clippy::disallowed_methods, reason = "a driver: certificates are checked as of now")]
     pub fn open(place: &Place, folder: &str, access: Access) -> Result<Self, BucketError> {
         let failed = |fault| BucketError { store: place.to_string(), fault };
-        let trust = trust::certificates(&access.authorities, Timestamp::now());
+        let trust = trust::certificates(&access.authorities, quorate_base::clock::now());
         let tls =
             trust.ok_or_else(|| failed(Fault::Authority("no certificate is there".into())))?.with_no_client_auth();
         let client = Client::new(tls, Redirects::Refuse).map_err(|error| failed(error.into()))?;

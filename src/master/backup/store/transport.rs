@@ -7,7 +7,6 @@ use super::answer::{self, Refusal};
 use super::fault::Fault;
 use base64ct::{Base64, Encoding as _};
 use http_body_util::BodyExt as _;
-use jiff::Timestamp;
 use object_store::ClientOptions;
 use object_store::aws::{AwsAuthorizer, AwsCredential};
 use object_store::client::{
@@ -77,12 +76,11 @@ impl Transport {
         Ok(response)
     }
 
-    #[expect(clippy::disallowed_methods, reason = "a driver: the message shows both clocks")]
     fn fault(&self, refusal: Refusal, path: &str, headers: &HeaderMap) -> Fault {
         let theirs = headers.get(header::DATE).and_then(|date| date.to_str().ok()).unwrap_or("unknown");
         match refusal {
             Refusal::Missing => Fault::Missing(path.to_owned()),
-            Refusal::Clocks => Fault::Clocks { ours: Timestamp::now(), theirs: theirs.to_owned() },
+            Refusal::Clocks => Fault::Clocks { ours: quorate_base::clock::now(), theirs: theirs.to_owned() },
             Refusal::Full => Fault::Full,
             Refusal::Denied(said) => Fault::Denied { id: self.key.key_id.clone(), said },
             Refusal::Unable(said) => Fault::Unable(said),
