@@ -35,6 +35,7 @@
 
 mod action;
 pub mod arbiter;
+pub mod capacity;
 pub mod change;
 pub mod client;
 pub mod cluster;

@@ -518,7 +518,7 @@ fn render_start(plan: &mut Plan<Action>, desired: &Desired, seen: &Observed, sta
     variables.extend(seen.programs.variables());
     render(plan, seen, [environment(&desired.me, desired.address, &seen.places, start, variables)], why);
     if matches!(seen.unit, UnitState::Inactive | UnitState::Failed { .. }) {
-        let quota = settings::quota_bytes(desired.settings.quota, seen.disk_bytes);
+        let quota = crate::capacity::quota_bytes(desired.settings.quota, seen.disk_bytes);
         let versioned = super::service::memory::file(desired.settings.pageable, quota, &seen.programs, &seen.places);
         let exists = matches!(seen.files.get(&versioned.path), Some(quorate_base::file::ObservedFile::Present { .. }));
         if exists || !versioned.content.is_empty() {

@@ -10,6 +10,7 @@ use super::wal::damage::{Damage, Examiner, Place};
 use super::wal::requests::Requests;
 use super::wal::{MOST_SEGMENT_BYTES, MOST_SEGMENTS};
 use crate::DataDirectory;
+use crate::capacity::ROOM_MIB;
 use nix::sys::statfs::{self, FsType};
 use nix::sys::statvfs::{self, FsFlags, Statvfs};
 use quorate_base::durable::DurableError;
@@ -21,10 +22,6 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
-
-/// A new member writes a log segment of 64 MB at once and takes a snapshot of the others' data (M: megabytes of 2^20
-/// bytes). With less it would fail in the middle of joining, as a learner that blocks all others.
-pub const ROOM_MIB: u64 = 128;
 
 /// The note that is made when this master becomes a member.
 #[derive(Debug, Serialize, Deserialize)]

@@ -6,6 +6,7 @@
 //! the quota is left out of it: a file system that grows is no reason to restart a member.
 
 use super::material::TlsCredentials;
+use crate::capacity::quota_bytes;
 use crate::{METRICS_PORT, Places, metrics_url};
 use quorate_base::file::{Owner, RenderedFile};
 use quorate_model::manifest::scalar::{Keeping, Size};
@@ -15,37 +16,6 @@ use std::net::{IpAddr, SocketAddr};
 
 /// The name of the record.
 pub const RECORD: &str = "settings";
-
-const MIB: u64 = 1 << 20;
-
-/// etcd's documentation calls more than this unusual.
-const QUOTA: Size = Size(8 << 30);
-/// The quota that etcd takes by itself, in bytes. No disk that holds it twice gets less: a database may have grown to
-/// it.
-const OF_ETCD: u64 = 2 << 30;
-/// Part of the file system that the database may fill where the manifest names no quota. Beside it lie its log, its
-/// copy while it is defragmented, and the snapshots and archives of quorate.
-const SHARE: u64 = 4;
-/// Part of the file system that no database may exceed: defragmentation writes it anew beside the old one.
-const COPIES: u64 = 2;
-
-/// Returns how large the database may grow, in bytes, on a file system of `disk_bytes`; of an unknown one, no more than
-/// etcd takes by itself. What the disk decides is a power of two of mebibytes: no file system changes its size that
-/// often.
-pub fn quota_bytes(wanted: Option<Size>, disk_bytes: Option<u64>) -> u64 {
-    let Some(disk_bytes) = disk_bytes else { return wanted.unwrap_or(Size(OF_ETCD)).0.min(OF_ETCD) };
-    let half = stepped(disk_bytes / COPIES);
-    match wanted {
-        Some(Size(wanted)) => wanted.min(half),
-        None => QUOTA.0.min(stepped(disk_bytes / SHARE).max(OF_ETCD.min(half))),
-    }
-}
-
-/// Returns the largest power of two of mebibytes that is not above `bytes`, at least 16.
-fn stepped(bytes: u64) -> u64 {
-    let mebibytes = (bytes / MIB).max(16);
-    (1 << mebibytes.ilog2()) * MIB
-}
 
 /// Returns the settings in the environment of a member.
 pub fn variables(settings: &EtcdSettings, disk_bytes: Option<u64>) -> Vec<(&'static str, String)> {
@@ -106,42 +76,6 @@ mod tests {
     use std::time::Duration;
 
     const GIB: u64 = 1 << 30;
-
-    #[test]
-    fn the_quota_is_what_the_manifest_says_and_no_more_than_half_the_disk() {
-        // Wanted, the file system, what comes of it; all in gibibytes.
-        let table = [
-            (None, Some(500), 8),
-            (None, Some(32), 8),
-            (None, Some(31), 4),
-            (None, Some(8), 2),
-            // A database may have grown to etcd's own 2 GiB there.
-            (None, Some(5), 2),
-            (None, Some(3), 1),
-            (None, None, 2),
-            (Some(4), Some(500), 4),
-            (Some(16), Some(500), 16),
-            (Some(16), Some(20), 8),
-            (Some(3), Some(10), 3),
-            (Some(3), None, 2),
-            (Some(1), None, 1),
-        ];
-        for (wanted, disk, expected) in table {
-            let quota = quota_bytes(wanted.map(|size: u64| Size(size * GIB)), disk.map(|size: u64| size * GIB));
-            assert_eq!(quota, expected * GIB, "{wanted:?} on {disk:?}");
-        }
-        for disk_mib in [0, 1, 31, 32, 100, 200, 1000, 5000, 40_000, 1 << 30] {
-            let quota = quota_bytes(None, Some(disk_mib * MIB));
-            assert!(quota >= 16 * MIB && (quota <= disk_mib * MIB / 2 || disk_mib < 32), "{disk_mib}: {quota}");
-        }
-    }
-
-    #[test]
-    fn a_file_system_that_grows_a_little_changes_nothing() {
-        let quotas: std::collections::BTreeSet<u64> =
-            (0..1000).map(|step| quota_bytes(None, Some(18 * GIB + step * MIB))).collect();
-        assert_eq!(quotas.len(), 1);
-    }
 
     #[test]
     fn each_setting_has_its_variable_and_its_line_in_the_record() {

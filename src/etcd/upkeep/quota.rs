@@ -2,9 +2,9 @@
 //! operator orders these restarts, one at a time, until a quorum has room. The remaining members restart by themselves.
 
 use super::{restart, space};
+use crate::capacity::{self, quota_bytes};
 use crate::cluster::MemberList;
 use crate::cluster::fit::{Fit, fit};
-use crate::service::settings::quota_bytes;
 use crate::{Action, CareStep, Desired, Local, LocalStatus, Observed, Role};
 use quorate_base::code::Code;
 use quorate_base::plan::Plan;
@@ -21,11 +21,11 @@ pub fn is_raised(desired: &Desired, seen: &Observed) -> bool {
 
 /// Returns whether a peer runs with a larger `quota` than this member, and has room below it.
 pub fn is_roomy(seen: &Observed, peer: &LocalStatus, quota: u64) -> bool {
-    seen.running_quota.is_some_and(|own| own < quota) && !space::is_nearly_full(peer.database_bytes, quota)
+    seen.running_quota.is_some_and(|own| own < quota) && !capacity::is_nearly_full(peer.database_bytes, quota)
 }
 
 fn is_nearly_full(seen: &Observed, status: &LocalStatus) -> bool {
-    seen.running_quota.is_some_and(|quota| space::is_nearly_full(status.database_bytes, quota))
+    seen.running_quota.is_some_and(|quota| capacity::is_nearly_full(status.database_bytes, quota))
 }
 
 fn voters(view: &MemberList) -> usize {

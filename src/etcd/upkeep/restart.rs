@@ -2,11 +2,12 @@
 //! them healthy before and between. Pure.
 
 use super::may_begin;
+use crate::capacity::quota_bytes;
 use crate::change::{Facts, successor};
 use crate::cluster::claim::{Claim, Work};
 use crate::cluster::fit::own;
 use crate::cluster::{Condition, MemberList};
-use crate::service::settings::{quota_bytes, record};
+use crate::service::settings::record;
 use crate::{CareStep, Desired, Observed};
 use quorate_base::code::Code;
 use quorate_base::plan::Plan;

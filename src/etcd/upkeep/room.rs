@@ -2,10 +2,10 @@
 
 use super::space::{self, behind, compacted_up_to, has_room, largest, order, prefix_of};
 use crate::EtcdError;
+use crate::capacity::{self, quota_bytes};
 use crate::client::{ClientError, Endpoint, poll};
 use crate::cluster::MemberList;
 use crate::local::storage;
-use crate::service::settings::quota_bytes;
 use crate::task::{PAUSE, Task};
 use quorate_base::sanitize;
 use std::time::Duration;
@@ -37,8 +37,8 @@ impl Task<'_> {
         for (name, id, endpoint) in &members {
             let before = endpoint.status().await.map_err(failed)?;
             // After a raised quota there is nothing to gain.
-            if !space::is_nearly_full(before.database_bytes, quota)
-                && space::is_nearly_full(before.in_use_bytes, before.database_bytes)
+            if !capacity::is_nearly_full(before.database_bytes, quota)
+                && capacity::is_nearly_full(before.in_use_bytes, before.database_bytes)
             {
                 continue;
             }

@@ -2,6 +2,7 @@
 //! does it for all. Nothing can be claimed meanwhile, for a claim is a write; the lowest-named master that serves is
 //! known to all. Pure.
 
+use crate::capacity::is_nearly_full;
 use crate::cluster::MemberList;
 use crate::cluster::alarm::{Alarm, Kind};
 use crate::cluster::fit::{Fit, fit};
@@ -16,9 +17,6 @@ use std::collections::BTreeSet;
 /// Revisions that a compaction leaves: a watch that is this little behind goes on, and one that is further behind
 /// begins anew, as after each compaction of an API server.
 pub const MARGIN_REVISIONS: i64 = 100;
-/// Part of the quota that has to be free after a compaction for the defragmentation to be worth it: with less it would
-/// be full again in a moment.
-const ROOM: u64 = 10;
 
 /// Returns the alarms of kind NOSPACE among what a member shows.
 pub fn full(status: &LocalStatus) -> Vec<Alarm> {
@@ -54,11 +52,6 @@ fn actor<'a>(desired: &Desired, voters: impl Iterator<Item = &'a Listed>) -> Opt
 /// when there are not that many.
 pub fn compacted_up_to(newest: i64, margin: i64) -> Option<i64> {
     Some(newest - margin).filter(|revision| *revision > 2)
-}
-
-/// Returns whether a database of this size would be full again in a moment.
-pub fn is_nearly_full(bytes: u64, quota_bytes: u64) -> bool {
-    bytes >= quota_bytes - quota_bytes / ROOM
 }
 
 /// Judges whether the members have room, after a compaction, by what of their databases is in use.

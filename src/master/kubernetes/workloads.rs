@@ -2,7 +2,7 @@
 
 use super::kubelet::{Kubelet, flags_file};
 use super::{Local, certificates, eviction, files, nodes, programs};
-use quorate_etcd::service::settings::quota_bytes;
+use quorate_etcd::capacity::quota_bytes;
 use quorate_model::kubernetes::marks::{CONTROL_PLANE, NO_BALANCER};
 use quorate_model::kubernetes::settings::Settings;
 use quorate_model::kubernetes::{Error, Result, items, marks, workloads};

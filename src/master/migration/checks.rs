@@ -7,9 +7,9 @@ use super::{Error, Result, admission, data, kubeadm, listen, old_etcd, pod, serv
 use crate::preflight;
 use crate::process::{self, Process};
 use crate::vip::derive;
+use quorate_etcd::capacity::quota_bytes;
 use quorate_etcd::client::poll;
 use quorate_etcd::local::{programs, storage};
-use quorate_etcd::service::settings::quota_bytes;
 use quorate_model::manifest::migration::{Migration, Service};
 use std::collections::BTreeSet;
 use std::net::IpAddr;

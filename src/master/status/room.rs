@@ -1,11 +1,9 @@
 //! The room on a file system in a word, and the directories that explain where it went. Pure: what was counted goes in.
 
 use super::{Taken, Volume};
+use quorate_etcd::capacity;
+pub use quorate_etcd::capacity::Room;
 
-/// With less than this left a file system is as good as full: etcd's logs alone are 64 MB each.
-const FULL_BELOW_BYTES: u64 = 64_000_000;
-/// From here on the screen reminds: an etcd snapshot and a night of logs still fit.
-const LOW_BELOW_PERCENT: u64 = 10;
 /// The most directories that are named.
 pub const SHOWN: usize = 3;
 /// A directory below another one that holds so much of it is named in its place.
@@ -13,26 +11,9 @@ const MOST_OF_IT_PERCENT: u64 = 80;
 /// Less than this share of all that was counted explains nothing.
 const WORTH_NAMING_PERCENT: u64 = 5;
 
-/// The room that is left.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Room {
-    /// Enough.
-    Enough,
-    /// Enough for now.
-    Low,
-    /// etcd stops, or will at its next log.
-    Full,
-}
-
 /// Returns what is left on `volume`, in a word.
 pub fn room(volume: &Volume) -> Room {
-    let Volume { size_bytes, available_bytes, .. } = volume;
-    let full = *available_bytes < FULL_BELOW_BYTES.min(size_bytes / 50) || out_of_files(volume);
-    match available_bytes.saturating_mul(100) / size_bytes.max(&1) {
-        _ if full => Room::Full,
-        ..LOW_BELOW_PERCENT => Room::Low,
-        _ => Room::Enough,
-    }
+    if out_of_files(volume) { Room::Full } else { capacity::room(volume.size_bytes, volume.available_bytes) }
 }
 
 /// Returns whether it has no room for another file, however many bytes are left.

@@ -68,6 +68,14 @@ mod tests {
     }
 
     #[test]
+    fn the_image_leaves_out_the_same_services() {
+        let script = include_str!("../../../image/mkosi.finalize");
+        let excluded: Vec<_> = script.split("! -name '").skip(1).filter_map(|rest| rest.split("*'").next()).collect();
+        assert_eq!(excluded, UNLISTED);
+        assert!(script.contains(&format!("echo \"{KEY}=")));
+    }
+
+    #[test]
     fn only_running_services_count_and_no_remedy_stops_kubelet() {
         let running = ["ssh", "kubelet", "iscsid", "systemd-udevd", "quorate-etcd"].map(|it| format!("{it}.service"));
         assert!(lacking(&running, "iscsid kubelet rpcbind ssh").is_empty());

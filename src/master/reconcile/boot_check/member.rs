@@ -4,6 +4,7 @@ use crate::status::{EtcdStatus, Status};
 use anyhow::{Result, ensure};
 use quorate_base::code::Code;
 use quorate_base::paths::Paths;
+use quorate_etcd::capacity::ROOM_MIB;
 use quorate_etcd::local::storage;
 use quorate_system::systemd::bus::Bus;
 use quorate_system::systemd::{Unit, UnitSeen, UnitState};
@@ -15,8 +16,6 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 const LOOKS: usize = 24;
 /// One restart changes the unit up to twice.
 const CRASH_LOOP_CHANGES: usize = 3;
-/// etcd allocates two files of its log, of 64 MB each.
-const FULL_BELOW_MIB: u64 = 128;
 
 /// The reasons outside the image for a member that does not run.
 #[derive(Debug, Clone, Copy, Default)]
@@ -50,7 +49,7 @@ pub async fn check(paths: &Paths, status: &Status, is_rollout: bool) -> Result<(
     }
     let is_refused = status.warnings.iter().any(|warning| warning.code == Code::EtcdUnknown);
     let lacks_peers = is_refused || (status.masters.len() > 1 && matches!(status.etcd, EtcdStatus::NoQuorum { .. }));
-    let is_full = storage::free_mib(paths).is_some_and(|free| free < FULL_BELOW_MIB);
+    let is_full = storage::free_mib(paths).is_some_and(|free| free < ROOM_MIB);
     let excuses = Excuses { may_be_stopped: !is_rollout, lacks_peers, is_full };
     let (bus, mut looks) = (Bus::connect().await?, Vec::new());
     loop {
