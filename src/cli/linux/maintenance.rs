@@ -1,6 +1,6 @@
 //! `quorate maintenance begin|end`: this master stays away from VIP and leadership, over any number of boots.
 
-use super::turn::{exit_of, in_words, with_exit_code};
+use super::turn::{exit_of, in_words};
 use crate::cli::duration;
 use anyhow::Result;
 use quorate_base::exit::Exit;
@@ -8,6 +8,7 @@ use quorate_base::paths::Paths;
 use quorate_base::{sayln, warnln};
 use quorate_master::downtime::LockOutcome;
 use quorate_master::downtime::host::end_maintenance;
+use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
 use quorate_master::runtime;
 use quorate_model::reboot_lock::Operation;

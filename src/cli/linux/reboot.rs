@@ -1,12 +1,13 @@
 //! `quorate reboot`: waits until this master may be away, takes the turn, and reboots.
 
-use super::turn::{exit_of, in_words, with_exit_code};
+use super::turn::{exit_of, in_words};
 use crate::cli::duration;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::sayln;
 use quorate_master::downtime::LockOutcome;
+use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
 use quorate_master::runtime;
 use quorate_model::reboot_lock::Operation;

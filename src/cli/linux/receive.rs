@@ -1,22 +1,10 @@
-//! `quorate receive`: the master's side of `quorate apply`. It judges a delivery and puts it into a drop directory.
+//! `quorate receive`, which `quorate apply` runs on each master.
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
-use quorate_base::ident::Digest;
-use quorate_base::paths::Paths;
-use quorate_base::{durable, out};
-use quorate_etcd::local::storage;
-use quorate_master::intake::source::{DROPPED_MANIFEST, Origin, Where};
-use quorate_master::intake::{Class, Mode, Verdict, in_force, intake_from, rehearse};
-use quorate_master::reconcile::exit::exit_of_refused;
-use quorate_master::reconcile::{admission, observe};
-use quorate_master::vip::link;
-use quorate_master::{intake, runtime};
-use quorate_model::manifest::identity::HostFacts;
-use quorate_model::manifest::{DROPPED_BUNDLE, Manifest, Master, identity, signature_file};
-use quorate_model::protocol::{Delivery, Receipt};
+use quorate_base::out;
+use quorate_master::receive::{Purpose, receive};
 use std::io::Read;
-use std::path::Path;
 
 /// More than the largest manifest, signature file and bundle as JSON.
 const MOST_BYTES: u64 = 4 << 20;
@@ -35,82 +23,15 @@ pub struct ReceiveArgs {
     root: std::path::PathBuf,
 }
 
-/// Reads a delivery from standard input.
-///
-/// # Errors
-/// This host would refuse the manifest, or is not the master that the delivery is for.
+/// Reads a delivery from standard input, and prints the receipt.
 pub fn run(args: &ReceiveArgs) -> Result<Exit> {
-    let paths = Paths::below(&args.root);
     let input = std::io::stdin().lock().take(MOST_BYTES);
-    let delivery: Delivery =
-        serde_json::from_reader(input).context("the input is not a delivery from 'quorate apply'")?;
-    let staged = tempfile::tempdir_in(paths.run()).context("quorate is not turned on here")?;
-    let verdict = if args.unsigned {
-        rehearse(
-            &delivery.manifest,
-            delivery.signers.as_deref().unwrap_or_default(),
-            &paths,
-            intake::trust_files::clock(&paths),
-        )?
-    } else {
-        judge(&delivery, &staged.path().join(DROPPED_MANIFEST), &paths)?
+    let delivery = serde_json::from_reader(input).context("the input is not a delivery from 'quorate apply'")?;
+    let purpose = match (args.check, args.unsigned) {
+        (_, true) => Purpose::CheckUnsigned,
+        (true, false) => Purpose::Check,
+        (false, false) => Purpose::Store,
     };
-    let manifest = verdict.map_err(|(class, why)| {
-        anyhow!("it refuses the manifest: {why}").context(exit_of_refused([class].into_iter()).unwrap_or(Exit::Refused))
-    })?;
-    if let Some(expected) = &delivery.master {
-        let runtime = runtime::start()?;
-        let facts = runtime.block_on(observe::facts(&paths));
-        let me = identity::which(&manifest, &facts).context(Exit::Refused)?;
-        let found = &me.name;
-        if found != expected {
-            let other = anyhow!("the host at this address is {found}; correct 'address' or 'identity' of {expected}");
-            return Err(other).context(Exit::Refused);
-        }
-        // The links of the running system are not those of another root.
-        if args.check && args.root == Path::new("/") {
-            runtime.block_on(admit(&manifest, me, &facts, &paths))?;
-        }
-    }
-    let progress = quorate_master::migration::store::progress(&paths)?;
-    if progress.is_midway() && manifest.migration.is_none() {
-        return Err(anyhow!("{progress}; run 'quorate migrate --all' before you remove 'spec.migration'"))
-            .context(Exit::Refused);
-    }
-    let receipt = Receipt { at: quorate_base::clock::now() };
-    if !args.check {
-        if let Some(bundle) = &delivery.bundle {
-            durable::replace(&paths.run_drop().join(DROPPED_BUNDLE), bundle.as_bytes(), 0o600, None)?;
-        }
-        write(&paths.run_drop().join(DROPPED_MANIFEST), &delivery)?;
-    }
-    out::json(&receipt);
+    out::json(&receive(&args.root, &delivery, purpose)?);
     Ok(Exit::Fine)
-}
-
-/// Fails if reconcile would refuse a part of `manifest` that it does not refuse now.
-async fn admit(manifest: &Manifest, me: &Master, identity: &HostFacts, paths: &Paths) -> Result<()> {
-    let facts = admission::Facts {
-        links: link::kernel::observe().await,
-        sources: observe::sources(manifest, me),
-        database_bytes: storage::database_bytes(paths),
-    };
-    let before = in_force(paths)?.map(|found| found.manifest.get().clone());
-    let before = before.as_ref().and_then(|before| Some((before, identity::which(before, identity).ok()?)));
-    let Some(why) = admission::refusal(manifest, me, before, &facts) else { return Ok(()) };
-    Err(anyhow!("it refuses the manifest: {why}")).context(Exit::Refused)
-}
-
-fn judge(delivery: &Delivery, file: &Path, paths: &Paths) -> Result<Verdict> {
-    write(file, delivery)?;
-    let intake = intake_from(Where::Named(file), paths, intake::trust_files::clock(paths), Mode::DryRun)?;
-    let accepted = intake.in_force.map(|found| found.manifest.get().clone());
-    let refused = intake.refused.into_iter().find(|refused| matches!(refused.origin, Origin::Named(_)));
-    let why = refused.map_or((Class::Unsafe, "see 'quorate status' there".into()), |it| (it.class, it.why));
-    Ok(accepted.filter(|it| it.digest == Digest::of(delivery.manifest.as_bytes())).ok_or(why))
-}
-
-fn write(file: &Path, delivery: &Delivery) -> Result<()> {
-    durable::replace(&signature_file(file), delivery.signature.as_bytes(), 0o600, None)?;
-    Ok(durable::replace(file, delivery.manifest.as_bytes(), 0o600, None)?)
 }

@@ -1,15 +1,14 @@
 //! `quorate turn`: who is away on purpose, whether this master may go now, and taking away a turn that its master does
 //! not give back.
 
-mod unit;
-
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln};
-use quorate_master::downtime::{DowntimeError, TurnAccount};
+use quorate_master::downtime::TurnAccount;
+use quorate_master::lock_service::{self, with_exit_code};
 use quorate_master::reconcile::observe;
 use quorate_master::runtime;
 use quorate_master::status::document;
@@ -74,24 +73,12 @@ pub fn run(args: &TurnArgs) -> Result<Exit> {
         match &args.act {
             None => show(&paths, args.json).await,
             Some(Act::Release { name, .. }) => release(&paths, name).await,
-            Some(Act::HandOver) => unit::hand_over(&paths).await,
-            Some(Act::AwaitShutdown) => unit::await_shutdown(&paths).await,
-            Some(Act::HoldBack) => unit::bring_in_step(&paths).await,
-            Some(Act::FleetLock) => unit::serve(&paths).await,
+            Some(Act::HandOver) => lock_service::hand_over(&paths).await,
+            Some(Act::AwaitShutdown) => lock_service::await_shutdown(&paths).await,
+            Some(Act::HoldBack) => lock_service::bring_in_step(&paths).await,
+            Some(Act::FleetLock) => lock_service::serve(&paths).await,
         }
     })
-}
-
-/// Returns the exit code of an error, beside its words.
-pub(super) fn with_exit_code(error: DowntimeError) -> anyhow::Error {
-    let exit = match &error {
-        DowntimeError::NotAMaster { .. } | DowntimeError::Unknown { .. } | DowntimeError::Refused { .. } => {
-            Exit::Refused
-        }
-        _ if error.is_transient() => Exit::Waiting,
-        _ => Exit::Failed,
-    };
-    anyhow!(error).context(exit)
 }
 
 /// Returns how a ruling ends the process.

@@ -1,7 +1,7 @@
 //! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`, or back.
 
 use crate::cli::duration;
-use crate::cli::linux::turn::{exit_of, in_words, with_exit_code};
+use crate::cli::linux::turn::{exit_of, in_words};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
@@ -9,6 +9,7 @@ use quorate_base::{out, sayln, warnln};
 use quorate_etcd::local::location::Move;
 use quorate_etcd::local::storage;
 use quorate_master::downtime::{LockOutcome, member};
+use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
 use quorate_master::update::here;
 use quorate_model::reboot_lock::Operation;

@@ -1,7 +1,6 @@
 //! `quorate etcd get`, `defrag`, `raise-quota` and `snapshot`.
 
 use super::mib;
-use crate::cli::linux::turn::with_exit_code;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
@@ -9,6 +8,7 @@ use quorate_base::{out, sayln};
 use quorate_etcd::recovery::snapshot;
 use quorate_etcd::survey::inspect::Inspector;
 use quorate_etcd::upkeep::defragment;
+use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
 use quorate_system::systemd::bus::Bus;
 use serde_json::json;

@@ -1,17 +1,18 @@
-//! The parts of `quorate turn` that units run: handing over at a shutdown, holding one back, and a FleetLock request.
+//! The work of the units around the reboot lock: the hand-over at a shutdown, the inhibitor, and FleetLock requests.
 
-use super::{Exit, with_exit_code};
-use anyhow::{Context, Result};
+use crate::downtime::DowntimeError;
+use crate::downtime::fleetlock;
+use crate::downtime::inhibitor::{HoldBackError, inhibit_shutdown};
+use crate::downtime::system::System as _;
+use crate::reconcile::follow::follow;
+use crate::reconcile::observe;
+use crate::runtime;
+use anyhow::{Context, Result, anyhow};
 use futures_util::StreamExt as _;
+use quorate_base::exit::Exit;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::sayln;
-use quorate_master::downtime::fleetlock;
-use quorate_master::downtime::inhibitor::{HoldBackError, inhibit_shutdown};
-use quorate_master::downtime::system::System as _;
-use quorate_master::reconcile::follow::follow;
-use quorate_master::reconcile::observe;
-use quorate_master::runtime;
 use quorate_model::reboot_lock::fleetlock::Answer;
 use quorate_model::reboot_lock::shutdown::Inhibitor;
 use quorate_system::systemd::bus::Bus;
@@ -19,7 +20,7 @@ use std::os::fd::AsFd;
 use tokio::net::TcpStream;
 
 /// Hands over at a shutdown. A failed step does not fail the unit, for the host goes down whatever comes of it.
-pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
+pub async fn hand_over(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
     if !bus.is_stopping().await.context("cannot ask systemd")? {
         sayln!("this host is not going down: nothing is handed over");
@@ -40,7 +41,7 @@ pub(super) async fn hand_over(paths: &Paths) -> Result<Exit> {
 /// time, before any unit stops. Without a delay [`hand_over`] comes early enough, and serves while it waits for the turn.
 ///
 /// This is the only resident process that may start units, so it also starts a run when the cluster changes.
-pub(super) async fn await_shutdown(paths: &Paths) -> Result<Exit> {
+pub async fn await_shutdown(paths: &Paths) -> Result<Exit> {
     let runtime = runtime::start()?;
     let paths = paths.clone();
     // In a thread of its own: it reads files, and a stalled disk must not delay the handover.
@@ -58,7 +59,7 @@ pub(super) async fn await_shutdown(paths: &Paths) -> Result<Exit> {
 
 /// Holds a shutdown back, or lets it go. What cannot be judged or held is logged and fails nothing: a unit that failed
 /// to reload would look like one that cannot hand over.
-pub(super) async fn bring_in_step(paths: &Paths) -> Result<Exit> {
+pub async fn bring_in_step(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
     match inhibit_shutdown(observe::absence(paths).await, &bus).await {
         Ok(Inhibitor::Needless) => sayln!("this host needs no shutdown inhibitor"),
@@ -70,7 +71,7 @@ pub(super) async fn bring_in_step(paths: &Paths) -> Result<Exit> {
 }
 
 /// Serves the connection that systemd accepted and passed as standard input.
-pub(super) async fn serve(paths: &Paths) -> Result<Exit> {
+pub async fn serve(paths: &Paths) -> Result<Exit> {
     let socket = std::io::stdin().as_fd().try_clone_to_owned().context("cannot use standard input")?;
     let stream = std::net::TcpStream::from(socket);
     stream.set_nonblocking(true).context("cannot use standard input")?;
@@ -78,7 +79,7 @@ pub(super) async fn serve(paths: &Paths) -> Result<Exit> {
     let served = fleetlock::serve(stream, async |ask, client| {
         let answer = match Bus::connect().await {
             Ok(bus) => {
-                let account = quorate_master::status::document::read(&paths.status()).ok();
+                let account = crate::status::document::read(&paths.status()).ok();
                 fleetlock::answer(observe::absence(paths).await, &bus, account.as_ref(), ask, &client).await
             }
             Err(error) => Answer::no(503, "not_asked", chain(&error)),
@@ -94,4 +95,16 @@ pub(super) async fn serve(paths: &Paths) -> Result<Exit> {
         sayln!("a FleetLock request failed: {error}");
     }
     Ok(Exit::Fine)
+}
+
+/// Attaches its exit code to an error of work under the reboot lock.
+pub fn with_exit_code(error: DowntimeError) -> anyhow::Error {
+    let exit = match &error {
+        DowntimeError::NotAMaster { .. } | DowntimeError::Unknown { .. } | DowntimeError::Refused { .. } => {
+            Exit::Refused
+        }
+        _ if error.is_transient() => Exit::Waiting,
+        _ => Exit::Failed,
+    };
+    anyhow!(error).context(exit)
 }
