@@ -13,7 +13,7 @@ use quorate_base::exit::Exit;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::sayln;
-use quorate_model::reboot_lock::fleetlock::Answer;
+use quorate_model::reboot_lock::fleetlock::FleetLockResponse;
 use quorate_model::reboot_lock::shutdown::Inhibitor;
 use quorate_system::systemd::bus::Bus;
 use std::os::fd::AsFd;
@@ -82,7 +82,7 @@ pub async fn serve(paths: &Paths) -> Result<Exit> {
                 let account = crate::status::document::read(&paths.status()).ok();
                 fleetlock::answer(observe::absence(paths).await, &bus, account.as_ref(), ask, &client).await
             }
-            Err(error) => Answer::no(503, "not_asked", chain(&error)),
+            Err(error) => FleetLockResponse::no(503, "not_asked", chain(&error)),
         };
         match &answer.failure {
             None => sayln!("{ask:?} of {} is answered with yes", client.reason()),

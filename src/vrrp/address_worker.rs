@@ -11,7 +11,7 @@ use super::announce;
 use super::client_worker::{Key, News, NewsQueue};
 use super::departure::Departure;
 use super::departures::{Clients, Departures, Waiting};
-use super::fact::{Answer, EventQueue, Fact};
+use super::fact::{Acceptance, EventQueue, Fact};
 use super::machine::Reason;
 use super::netlink::{NetlinkError, Route};
 use super::pace::Pace;
@@ -162,14 +162,14 @@ impl AddressWorker {
         if *task == Task::Announce && refused.contains(&key) {
             return;
         }
-        let mut answer = Answer::Accepted;
+        let mut answer = Acceptance::Accepted;
         for address in addresses.iter() {
             let done = match task {
                 Task::Install { lifetime } => address::install(&mut self.route, place.index, *address, *lifetime),
                 Task::Announce => announce(sockets, *place, *address),
             };
             let Err(error) = done else { continue };
-            answer = Answer::Refused;
+            answer = Acceptance::Refused;
             // Said once: the daemon asks again many times a second.
             if !(matches!(task, Task::Install { .. }) && refused.contains(&key)) {
                 self.notes.tell(Note::AddressCommandFailed { vrid: *vrid, address: *address, error });
@@ -177,11 +177,11 @@ impl AddressWorker {
         }
         if let Task::Install { .. } = task {
             let news = match answer {
-                Answer::Refused => {
+                Acceptance::Refused => {
                     refused.insert(key);
                     true
                 }
-                Answer::Accepted => refused.remove(&key),
+                Acceptance::Accepted => refused.remove(&key),
             };
             if news {
                 self.event_queue.tell(Fact::Vip { vrid: *vrid, index: place.index, answer });

@@ -9,7 +9,7 @@
 use super::admission;
 use super::adoption::{Adopted, Evidence};
 use super::client_list::{self, Client, ClientTable, Terms};
-use super::fact::Answer;
+use super::fact::Acceptance;
 use super::fence::LOOPBACK;
 use super::inet_diag::Diag;
 use super::machine::{Reason, State};
@@ -109,13 +109,13 @@ impl NewsQueue {
     }
 
     /// Tells without waiting. Refused when the thread does not keep up.
-    pub fn tell(&self, news: News) -> Answer {
+    pub fn tell(&self, news: News) -> Acceptance {
         if self.news.try_send(news).is_err() {
-            return Answer::Refused;
+            return Acceptance::Refused;
         }
         // Only a full counter is refused, and then the wake-up is pending already.
         let _ = self.wake_up.write(1);
-        Answer::Accepted
+        Acceptance::Accepted
     }
 }
 

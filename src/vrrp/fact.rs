@@ -38,7 +38,7 @@ impl LinkView {
 
 /// The answer of the kernel when it is given addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Answer {
+pub enum Acceptance {
     /// All of them are on the link.
     Accepted,
     /// At least one is not.
@@ -86,7 +86,7 @@ pub enum Fact {
         /// The link.
         index: u32,
         /// The answer.
-        answer: Answer,
+        answer: Acceptance,
     },
     /// A configuration was read after SIGHUP.
     Config {

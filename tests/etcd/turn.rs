@@ -16,7 +16,7 @@ use quorate_master::downtime::{DowntimeError, LockOutcome, PlannedDowntime};
 use quorate_master::status::Status;
 use quorate_master::status::notice::Notice;
 use quorate_model::quorum::membership::Safety;
-use quorate_model::reboot_lock::fleetlock::{Answer, client};
+use quorate_model::reboot_lock::fleetlock::{FleetLockResponse, client};
 use quorate_model::reboot_lock::proof::ReleaseVerdict;
 use quorate_model::reboot_lock::shutdown::{Inhibitor, inhibitor, may_go_in_passing};
 use quorate_model::reboot_lock::{BootId, LockState, Operation, Purpose};
@@ -264,13 +264,15 @@ fn who_speaks_fleetlock_takes_the_same_turn_and_gives_it_back_by_the_same_proof(
         let mut hosts = formed(&world).await;
         let zincati = br#"{ "client_params": { "id": "e0f3745b108f471cbd4883c6fbed8cdd", "group": "mock-workers" } }"#;
         let zincati = client(zincati).unwrap();
-        let no = |answer: Answer| (answer.status, answer.failure.map(|failure| failure.value).unwrap_or_default());
+        let no = |answer: FleetLockResponse| {
+            (answer.status, answer.failure.map(|failure| failure.value).unwrap_or_default())
+        };
         // Both at once: one goes. Asking again changes nothing.
         let (first, second) = (absence(&hosts[0], 1), absence(&hosts[1], 1));
         let (one, two) = tokio::join!(pre_reboot(&first, &zincati), pre_reboot(&second, &zincati));
-        let (goes, other) = if one == Answer::YES { (0, 1) } else { (1, 0) };
-        assert!((one == Answer::YES) != (two == Answer::YES), "{one:?} {two:?}");
-        assert_eq!(pre_reboot(&absence(&hosts[goes], 1), &zincati).await, Answer::YES);
+        let (goes, other) = if one == FleetLockResponse::YES { (0, 1) } else { (1, 0) };
+        assert!((one == FleetLockResponse::YES) != (two == FleetLockResponse::YES), "{one:?} {two:?}");
+        assert_eq!(pre_reboot(&absence(&hosts[goes], 1), &zincati).await, FleetLockResponse::YES);
         assert!(held(&hosts[other]).await.turn().unwrap().reason.contains("FleetLock: mock-workers"));
         let (status, why) = no(pre_reboot(&absence(&hosts[other], 1), &zincati).await);
         assert!(status == 409 && why.contains(" holds the reboot lock"), "{status}: {why}");
@@ -291,14 +293,21 @@ fn who_speaks_fleetlock_takes_the_same_turn_and_gives_it_back_by_the_same_proof(
         let waiting = Status { phase: quorate_master::status::Phase::Waiting, ..account(&hosts[goes]) };
         let (status, why) = no(steady_state(&back, Some(&waiting), false).await);
         assert!(status == 409 && why.contains("it waits for"), "{status}: {why}");
-        assert_eq!(steady_state(&back, Some(&account(&hosts[goes])), false).await, Answer::YES);
+        assert_eq!(steady_state(&back, Some(&account(&hosts[goes])), false).await, FleetLockResponse::YES);
         assert_eq!(held(&hosts[other]).await, LockState::Free);
         // One that does not go after all says so, and need not wait for two minutes. It ends no other one's turn.
         tell(&hosts, |notice| notice).await;
-        assert_eq!(pre_reboot(&absence(&hosts[other], 1), &zincati).await, Answer::YES);
-        assert_eq!(steady_state(&back, Some(&account(&hosts[goes])), false).await, Answer::YES, "not its turn");
+        assert_eq!(pre_reboot(&absence(&hosts[other], 1), &zincati).await, FleetLockResponse::YES);
+        assert_eq!(
+            steady_state(&back, Some(&account(&hosts[goes])), false).await,
+            FleetLockResponse::YES,
+            "not its turn"
+        );
         assert!(held(&hosts[goes]).await.turn().is_some());
-        assert_eq!(steady_state(&absence(&hosts[other], 1), Some(&account(&hosts[other])), false).await, Answer::YES);
+        assert_eq!(
+            steady_state(&absence(&hosts[other], 1), Some(&account(&hosts[other])), false).await,
+            FleetLockResponse::YES
+        );
         assert_eq!(held(&hosts[goes]).await, LockState::Free);
         // What an administrator took with 'quorate reboot' is not for a client to end.
         tell(&hosts, |notice| notice).await;

@@ -365,7 +365,7 @@ pub const MUTANTS: &[Mutant] = &[
         "a second round replaces the one that is prepared for",
         "src/etcd/genesis/machine.rs",
         "refuse(\"this master is prepared for another bootstrap round\")",
-        "Answer::Persist(Marker::Prepared { round: request.round.clone() })",
+        "PrepareReply::Persist(Marker::Prepared { round: request.round.clone() })",
         (ETCD, "genesis"),
     ),
     mutant(

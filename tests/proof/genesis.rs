@@ -7,7 +7,7 @@
 
 use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_etcd::genesis::Attestation;
-use quorate_etcd::genesis::machine::{Answer, Heard, Move, Prepare, next, prepare};
+use quorate_etcd::genesis::machine::{Heard, Move, Prepare, PrepareReply, next, prepare};
 use quorate_etcd::marker::formers::{InitialMembers, is_to_be_noted};
 use quorate_etcd::marker::round::{Nonce, Round};
 use quorate_etcd::marker::{Marker, MarkerState};
@@ -282,7 +282,7 @@ impl Model for Formation {
                     round: self.round(request.round),
                 };
                 let own = self.attestation(request.to, *disk);
-                if let Answer::Persist(marker) = prepare(&desired, &own, &Self::name(request.from), &asks) {
+                if let PrepareReply::Persist(marker) = prepare(&desired, &own, &Self::name(request.from), &asks) {
                     disk.held = self.kept(&marker);
                 }
             }

@@ -3,7 +3,7 @@
 //! A terminal that hangs up, a session that is closed and Ctrl-C all mean the same: take it back.
 
 use anyhow::{Context, Result};
-use quorate_master::reconcile::trial::{Answer, Asked};
+use quorate_master::reconcile::trial::{Asked, TrialDecision};
 use std::io::{BufRead, IsTerminal};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use tokio::signal::unix::{SignalKind, signal};
@@ -15,7 +15,7 @@ pub struct Confirmation {
     /// The way in which a person can answer, if there is one.
     pub asked: Asked,
     /// The answers so far.
-    pub answers: Receiver<Answer>,
+    pub answers: Receiver<TrialDecision>,
     /// A second signal: whoever sends it does not want to wait for the way back.
     pub impatient: oneshot::Receiver<()>,
 }
@@ -43,15 +43,15 @@ pub fn listen() -> Result<Confirmation> {
 }
 
 /// Returns what a line means; without one the terminal is gone.
-fn meaning(there: bool, line: &str) -> Answer {
+fn meaning(there: bool, line: &str) -> TrialDecision {
     match line.trim().to_ascii_lowercase().as_str() {
-        "" | "y" | "yes" if there => Answer::Keep,
-        _ if there => Answer::TakeBack("the answer at the terminal was no".into()),
-        _ => Answer::TakeBack("the terminal was closed".into()),
+        "" | "y" | "yes" if there => TrialDecision::Keep,
+        _ if there => TrialDecision::TakeBack("the answer at the terminal was no".into()),
+        _ => TrialDecision::TakeBack("the terminal was closed".into()),
     }
 }
 
-fn signals(tell: Sender<Answer>, hurry: oneshot::Sender<()>) -> Result<()> {
+fn signals(tell: Sender<TrialDecision>, hurry: oneshot::Sender<()>) -> Result<()> {
     let listen = |kind| signal(kind).context("cannot wait for signals");
     let (mut interrupt, mut terminate, mut hangup) =
         (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?, listen(SignalKind::hangup())?);
@@ -63,7 +63,7 @@ fn signals(tell: Sender<Answer>, hurry: oneshot::Sender<()>) -> Result<()> {
                 _ = hangup.recv() => "the session was lost",
             }
         };
-        let _ = tell.send(Answer::TakeBack(next().await.into()));
+        let _ = tell.send(TrialDecision::TakeBack(next().await.into()));
         next().await;
         let _ = hurry.send(());
     });
@@ -84,7 +84,7 @@ mod tests {
             (false, "", false),
         ];
         for (there, line, kept) in table {
-            assert_eq!(meaning(there, line) == Answer::Keep, kept, "{line:?}");
+            assert_eq!(meaning(there, line) == TrialDecision::Keep, kept, "{line:?}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{ClientError, Endpoint};
 use crate::client::network::Network;
-use crate::cluster::condition::{Answer, Read, judge, unhealthy};
+use crate::cluster::condition::{MemberReport, Read, judge, unhealthy};
 use crate::cluster::list::Listed;
 use crate::cluster::{ClusterHealth, Condition, MemberList};
 use crate::{LocalStatus, Role};
@@ -24,14 +24,14 @@ pub struct Poll {
 
 impl Poll {
     /// Judges the `answers` of members of `view`, each given with its member id.
-    pub fn of(view: &MemberList, answers: impl IntoIterator<Item = (u64, Result<Answer, String>)>) -> Self {
+    pub fn of(view: &MemberList, answers: impl IntoIterator<Item = (u64, Result<MemberReport, String>)>) -> Self {
         let mut poll = Self::default();
         for (member, answer) in answers {
             let listed = view.member(member);
             let condition =
                 listed.map_or_else(|| unhealthy("it is not listed"), |listed| judge(Some((view, listed)), &answer));
             poll.conditions.insert(member, condition);
-            let serves = |answer: &Answer| answer.status.leader == Some(view.leader) && answer.is_current();
+            let serves = |answer: &MemberReport| answer.status.leader == Some(view.leader) && answer.is_current();
             poll.serving.extend(answer.as_ref().is_ok_and(serves).then_some(member));
             poll.answers.extend(answer.ok().map(|answer| (member, answer.status)));
         }
@@ -57,7 +57,7 @@ pub async fn poll(view: &MemberList, network: &dyn Network) -> Poll {
     Poll::of(view, join_all(asked).await)
 }
 
-async fn ask(listed: &Listed, network: &dyn Network) -> Result<Answer, String> {
+async fn ask(listed: &Listed, network: &dyn Network) -> Result<MemberReport, String> {
     let (name, address) = endpoint_of(listed).ok_or("it has never started")?;
     let answer = ask_at(&name, address, network).await;
     answer.map(|(_, answer)| answer).map_err(|error| error.to_string())
@@ -68,14 +68,14 @@ pub(crate) async fn ask_at(
     name: &NodeName,
     address: IpAddr,
     network: &dyn Network,
-) -> Result<(Endpoint, Answer), ClientError> {
+) -> Result<(Endpoint, MemberReport), ClientError> {
     let endpoint = Endpoint::open(name, address, network).await?;
     let status = endpoint.status().await?;
     let reads = status.role == Role::Voter && status.leader.is_some();
     let read = if reads { endpoint.read_as(status.member).await } else { Read::NotAsked };
     // A learner serves no list.
     let members = if status.role == Role::Voter { Some(endpoint.members().await?) } else { None };
-    Ok((endpoint, Answer { status, members, read }))
+    Ok((endpoint, MemberReport { status, members, read }))
 }
 
 /// Returns where a listed member serves its clients, if it has ever run.

@@ -4,7 +4,7 @@ use super::network::Network;
 use super::patience::while_running;
 use super::{ClientError, Endpoint};
 use crate::Role;
-use crate::cluster::condition::{Answer, Read};
+use crate::cluster::condition::{MemberReport, Read};
 use crate::cluster::sample::Sample;
 use futures_util::future::join_all;
 use quorate_base::ident::NodeName;
@@ -48,7 +48,7 @@ impl Connections {
         network: &dyn Network,
     ) -> Result<Sample, ClientError> {
         let mut sample = Sample::default();
-        let read = async |endpoint: &Endpoint, answer: Answer, deadline| {
+        let read = async |endpoint: &Endpoint, answer: MemberReport, deadline| {
             endpoint.check_cluster(&answer.status, cluster)?;
             with_read(endpoint, answer, deadline).await
         };
@@ -59,7 +59,7 @@ impl Connections {
             };
         }
         let has_read = |name: &NodeName| {
-            matches!(sample.answers.get(name), Some(Ok(Answer { read: Read::Current | Read::FilesGone, .. })))
+            matches!(sample.answers.get(name), Some(Ok(MemberReport { read: Read::Current | Read::FilesGone, .. })))
         };
         if let Some((_, endpoint)) = self.open.iter().find(|((name, _), _)| has_read(name)) {
             let (view, notices) = tokio::join!(endpoint.view(), endpoint.notices());
@@ -73,8 +73,8 @@ impl Connections {
         &mut self,
         masters: &[Target],
         network: &dyn Network,
-        more: impl AsyncFn(&Endpoint, Answer, Instant) -> Result<Answer, ClientError>,
-    ) -> Vec<(NodeName, Result<Answer, ClientError>)> {
+        more: impl AsyncFn(&Endpoint, MemberReport, Instant) -> Result<MemberReport, ClientError>,
+    ) -> Vec<(NodeName, Result<MemberReport, ClientError>)> {
         let (open, start) = (std::mem::take(&mut self.open), Instant::now());
         let ask = async |target: &Target| {
             let endpoint = match open.get(target) {
@@ -85,11 +85,12 @@ impl Connections {
             let status = while_running(address, start + DEADLINE, endpoint.status_within(SLOW_DEADLINE)).await;
             let status = status.ok_or(ClientError::TimedOut { call: "status", address })??;
             let deadline = start + DEADLINE.max(start.elapsed() * SLOW_READ);
-            let answer = more(&endpoint, Answer { status, members: None, read: Read::NotAsked }, deadline).await?;
+            let answer =
+                more(&endpoint, MemberReport { status, members: None, read: Read::NotAsked }, deadline).await?;
             Ok((endpoint, answer))
         };
         let asked = masters.iter().zip(join_all(masters.iter().map(ask)).await);
-        let keep = |(target, asked): (&Target, Result<(Endpoint, Answer), ClientError>)| {
+        let keep = |(target, asked): (&Target, Result<(Endpoint, MemberReport), ClientError>)| {
             let answer = asked.map(|(endpoint, answer)| {
                 self.open.insert(target.clone(), endpoint);
                 answer
@@ -101,12 +102,12 @@ impl Connections {
 }
 
 /// Adds a voter's linearizable read and member list to its answer.
-async fn with_read(endpoint: &Endpoint, answer: Answer, deadline: Instant) -> Result<Answer, ClientError> {
+async fn with_read(endpoint: &Endpoint, answer: MemberReport, deadline: Instant) -> Result<MemberReport, ClientError> {
     if answer.status.role != Role::Voter || answer.status.leader.is_none() {
         return Ok(answer);
     }
     let read = timeout_at(deadline, endpoint.read_as(answer.status.member)).await.unwrap_or(Read::Behind);
     // The read may have waited for an election, so the first status may name the old leader.
     let (status, members) = tokio::try_join!(endpoint.status(), endpoint.members())?;
-    Ok(Answer { status, members: Some(members), read })
+    Ok(MemberReport { status, members: Some(members), read })
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 /// The answer of a member about itself and, if it votes, about the others.
 #[derive(Debug, Clone)]
-pub struct Answer {
+pub struct MemberReport {
     /// Its own status.
     pub status: LocalStatus,
     /// The member list as it has it; a learner serves none.
@@ -36,7 +36,7 @@ pub enum Read {
     Failed(String),
 }
 
-impl Answer {
+impl MemberReport {
     /// Returns whether the member is up to date and has its files, as far as it could be asked.
     pub fn is_current(&self) -> bool {
         self.by_its_read() == Condition::Healthy
@@ -62,7 +62,7 @@ pub(crate) fn unhealthy(why: &str) -> Condition {
 
 /// Returns how a member is, from what it said or why it said nothing. `place` is its entry in the list that was read
 /// with quorum; without one, a member that knows a leader and raised no alarm is healthy.
-pub(crate) fn judge(place: Option<(&MemberList, &Listed)>, answer: &Result<Answer, String>) -> Condition {
+pub(crate) fn judge(place: Option<(&MemberList, &Listed)>, answer: &Result<MemberReport, String>) -> Condition {
     let Some((view, listed)) = place else { return judge_alone(answer) };
     let seat = |listed: &Listed| (listed.id, listed.role, listed.peer_urls.clone());
     let seats = |members: &[Listed]| members.iter().map(seat).collect::<BTreeSet<_>>();
@@ -76,11 +76,11 @@ pub(crate) fn judge(place: Option<(&MemberList, &Listed)>, answer: &Result<Answe
         // A member that was removed and is there again, or a voter that is a learner again (fault 18); and for a moment
         // one that has not applied the last change.
         Ok((_, Some(members))) if seats(members) != seats(&view.members) => unhealthy("its member list differs"),
-        Ok(_) => answer.as_ref().map_or_else(|why| unhealthy(why), Answer::by_its_read),
+        Ok(_) => answer.as_ref().map_or_else(|why| unhealthy(why), MemberReport::by_its_read),
     }
 }
 
-fn judge_alone(answer: &Result<Answer, String>) -> Condition {
+fn judge_alone(answer: &Result<MemberReport, String>) -> Condition {
     match answer.as_ref().map(|answer| &answer.status) {
         Err(why) => unhealthy(why),
         Ok(status) if status.leader.is_none() => unhealthy("it knows no leader"),
@@ -123,13 +123,13 @@ mod tests {
         let judged = |members: Option<Vec<Listed>>| {
             judge(
                 Some((&view, &listed(2, Role::Voter))),
-                &Ok(Answer { status: status.clone(), members, read: Read::Current }),
+                &Ok(MemberReport { status: status.clone(), members, read: Read::Current }),
             )
         };
         for (read, says) in
             [(Read::Behind, "MTU"), (Read::FilesGone, "deleted"), (Read::Failed("reset".into()), "reset")]
         {
-            let answer = Ok(Answer { status: status.clone(), members: Some(members.clone()), read });
+            let answer = Ok(MemberReport { status: status.clone(), members: Some(members.clone()), read });
             let found = judge(Some((&view, &members[1])), &answer);
             assert!(matches!(&found, Condition::Unhealthy { why } if why.contains(says)), "{found:?}");
         }

@@ -1,7 +1,7 @@
 //! The answers of all members to one quick round of questions, outside a reconcile run.
 
 use super::MemberList;
-use super::condition::Answer;
+use super::condition::MemberReport;
 use quorate_base::ident::NodeName;
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Default)]
 pub struct Sample {
     /// The answer of each member, or the reason why there is none.
-    pub answers: BTreeMap<NodeName, Result<Answer, String>>,
+    pub answers: BTreeMap<NodeName, Result<MemberReport, String>>,
     /// The member list, if a member read with quorum in time.
     pub view: Option<MemberList>,
     /// The notices that the same member has.

@@ -73,7 +73,7 @@ pub struct Prepare {
 
 /// The answer to a [`Prepare`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Answer {
+pub enum PrepareReply {
     /// Make this marker durable, then acknowledge.
     Persist(Marker),
     /// It is noted already: acknowledge.
@@ -208,8 +208,8 @@ fn no_correction<'a>(
 }
 
 /// Returns how this master answers a request to prepare from `from`, whose name its certificate proved.
-pub fn prepare(desired: &Desired, own: &Attestation, from: &NodeName, request: &Prepare) -> Answer {
-    let refuse = |why: &str| Answer::Refuse(why.to_owned());
+pub fn prepare(desired: &Desired, own: &Attestation, from: &NodeName, request: &Prepare) -> PrepareReply {
+    let refuse = |why: &str| PrepareReply::Refuse(why.to_owned());
     if from != leader(desired) {
         return refuse("only the lowest-named master leads the bootstrap");
     }
@@ -220,22 +220,22 @@ pub fn prepare(desired: &Desired, own: &Attestation, from: &NodeName, request: &
         return refuse("the bootstrap round is not for the masters of this manifest");
     }
     if let Some(obstacle) = data_obstacle(&own.data) {
-        return Answer::Refuse(format!("the data directory {obstacle}"));
+        return PrepareReply::Refuse(format!("the data directory {obstacle}"));
     }
     if let Vouch::Against { why } = vouch(&own.formers, desired.generation, &desired.members) {
-        return Answer::Refuse(format!("this master {why}"));
+        return PrepareReply::Refuse(format!("this master {why}"));
     }
     match &own.held {
-        MarkerState::Marker(Marker::Prepared { round }) if *round == request.round => Answer::Held,
+        MarkerState::Marker(Marker::Prepared { round }) if *round == request.round => PrepareReply::Held,
         MarkerState::Marker(Marker::Prepared { round }) if round.fits(&desired.cluster, &desired.members) => {
             refuse("this master is prepared for another bootstrap round")
         }
         MarkerState::Marker(Marker::Prepared { round }) => {
-            Answer::Refuse(format!("this master {}", other_round(round)))
+            PrepareReply::Refuse(format!("this master {}", other_round(round)))
         }
-        MarkerState::Nothing => Answer::Persist(Marker::Prepared { round: request.round.clone() }),
-        MarkerState::Marker(marker) => Answer::Refuse(format!("this master is {marker}")),
-        MarkerState::Unknown { why } => Answer::Refuse(format!("the marker of this master is unreadable: {why}")),
+        MarkerState::Nothing => PrepareReply::Persist(Marker::Prepared { round: request.round.clone() }),
+        MarkerState::Marker(marker) => PrepareReply::Refuse(format!("this master is {marker}")),
+        MarkerState::Unknown { why } => PrepareReply::Refuse(format!("the marker of this master is unreadable: {why}")),
     }
 }
 

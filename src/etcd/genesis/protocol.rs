@@ -3,7 +3,7 @@
 //! The loop may be dropped at any await point: a decision is durable by then, or was not made.
 
 use super::Attestation;
-use super::machine::{self, Answer, Heard, Move, Prepare};
+use super::machine::{self, Heard, Move, Prepare, PrepareReply};
 use crate::client::network::Reply;
 use crate::cluster::{Evidence, PeerSeen, evidence};
 use crate::marker::round::Round;
@@ -138,12 +138,12 @@ pub fn answer(desired: &Desired, node: &dyn Node, from: &NodeName, request: &Req
         (&Method::POST, "/prepare") => {
             match quorate_base::record::read(request.body()).map(|asked| machine::prepare(desired, &own, from, &asked))
             {
-                Ok(Answer::Persist(marker)) => match node.write_marker(&marker) {
+                Ok(PrepareReply::Persist(marker)) => match node.write_marker(&marker) {
                     Ok(()) => reply(StatusCode::NO_CONTENT, ""),
                     Err(error) => reply(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
                 },
-                Ok(Answer::Held) => reply(StatusCode::NO_CONTENT, ""),
-                Ok(Answer::Refuse(why)) => reply(StatusCode::CONFLICT, why),
+                Ok(PrepareReply::Held) => reply(StatusCode::NO_CONTENT, ""),
+                Ok(PrepareReply::Refuse(why)) => reply(StatusCode::CONFLICT, why),
                 Err(error) => reply(StatusCode::BAD_REQUEST, error.to_string()),
             }
         }

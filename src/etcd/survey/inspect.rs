@@ -5,7 +5,7 @@ use crate::LocalStatus;
 use crate::client::{ClientError, Endpoint, poll};
 use crate::cluster::claim::Claimed;
 use crate::cluster::compare::Comparison;
-use crate::cluster::condition::{Answer, judge, unhealthy};
+use crate::cluster::condition::{MemberReport, judge, unhealthy};
 use crate::cluster::list::Listed;
 use crate::cluster::{Condition, compare};
 use crate::observe::read_material;
@@ -103,7 +103,7 @@ impl Inspector {
             }
         };
         let asked = listed.into_iter().map(|listed| async {
-            let answer: Result<Answer, String> = match poll::endpoint_of(&listed) {
+            let answer: Result<MemberReport, String> = match poll::endpoint_of(&listed) {
                 None => Err("it has never started".into()),
                 Some((name, address)) => poll::ask_at(&name, address, &self.material)
                     .await
@@ -118,7 +118,7 @@ impl Inspector {
             };
             Found {
                 condition,
-                current: answer.as_ref().is_ok_and(Answer::is_current),
+                current: answer.as_ref().is_ok_and(MemberReport::is_current),
                 status: answer.ok().map(|answer| answer.status),
                 listed,
             }

@@ -3,7 +3,7 @@
 use crate::cluster::advice::Advice;
 use crate::cluster::alarm::Alarm;
 use crate::cluster::compare::Comparison;
-use crate::cluster::condition::{Answer, judge};
+use crate::cluster::condition::{MemberReport, judge};
 use crate::cluster::list::Listed;
 use crate::cluster::{Condition, Evidence, MemberList, evidence};
 use crate::marker::{Marker, MarkerState};
@@ -56,7 +56,7 @@ impl MemberSummary {
         name: String,
         view: Option<&MemberList>,
         entry: Option<&Listed>,
-        answer: &Result<Answer, String>,
+        answer: &Result<MemberReport, String>,
     ) -> Self {
         let said = answer.as_ref().ok().map(|answer| &answer.status);
         let leads = view.zip(entry).is_some_and(|(view, entry)| entry.id == view.leader);
@@ -118,7 +118,7 @@ pub struct Summary {
 pub struct Answers {
     /// The answer of each one, or the reason why there is none, by the name of its master. A master without an entry
     /// was not asked.
-    pub members: BTreeMap<NodeName, Result<Answer, String>>,
+    pub members: BTreeMap<NodeName, Result<MemberReport, String>>,
     /// The reason why this master could ask none of them.
     pub not_asked: Option<String>,
     /// The milliseconds that the others' clocks are ahead of this master's.
@@ -202,7 +202,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         Evidence::Forming | Evidence::None => (None, Quorum::Unformed),
         Evidence::Unknown => (None, Quorum::Unknown),
     };
-    let line = |name: String, entry: Option<&Listed>, answer: Option<&Result<Answer, String>>| {
+    let line = |name: String, entry: Option<&Listed>, answer: Option<&Result<MemberReport, String>>| {
         let why = answers.not_asked.as_deref().unwrap_or("quorate asks only masters of the manifest");
         let line = MemberSummary::judged(name, seen.view.as_ref(), entry, answer.unwrap_or(&Err(why.into())));
         if answer.is_some() { line } else { MemberSummary { health: Condition::NotAsked { why: why.into() }, ..line } }
@@ -293,8 +293,8 @@ mod tests {
     use crate::cluster::condition::Read;
     use crate::plan::tests::{ETCD, answers, desired, formed, fresh, healthy, name};
 
-    fn said(status: LocalStatus) -> Result<Answer, String> {
-        Ok(Answer { status, members: None, read: Read::Current })
+    fn said(status: LocalStatus) -> Result<MemberReport, String> {
+        Ok(MemberReport { status, members: None, read: Read::Current })
     }
 
     #[test]

@@ -10,7 +10,9 @@ use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use quorate_model::reboot_lock::Operation;
-use quorate_model::reboot_lock::fleetlock::{Answer, Ask, BODY_LIMIT_BYTES, Client, HEADER, Head, ask, client, ruled};
+use quorate_model::reboot_lock::fleetlock::{
+    Ask, BODY_LIMIT_BYTES, Client, FleetLockResponse, HEADER, Head, ask, client, ruled,
+};
 use quorate_model::reboot_lock::proof::ReleaseVerdict;
 use quorate_system::run_lock::LockError;
 use quorate_system::systemd::bus::Bus;
@@ -29,7 +31,7 @@ const HEAD_LIMIT_BYTES: usize = 8192;
 ///
 /// # Errors
 /// The connection ended before the answer.
-pub async fn serve(stream: TcpStream, respond: impl AsyncFn(Ask, Client) -> Answer) -> Result<(), String> {
+pub async fn serve(stream: TcpStream, respond: impl AsyncFn(Ask, Client) -> FleetLockResponse) -> Result<(), String> {
     // This host itself asks: for the reboot of another one its turn would mean nothing.
     let is_local = stream.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
     let arrived = Cell::new(false);
@@ -61,9 +63,9 @@ pub async fn serve(stream: TcpStream, respond: impl AsyncFn(Ask, Client) -> Answ
     }
 }
 
-async fn read(request: Request<Incoming>, is_local: bool) -> Result<(Ask, Client), Answer> {
+async fn read(request: Request<Incoming>, is_local: bool) -> Result<(Ask, Client), FleetLockResponse> {
     if !is_local {
-        return Err(Answer::no(403, "not_local", "a master answers for itself, on loopback only"));
+        return Err(FleetLockResponse::no(403, "not_local", "a master answers for itself, on loopback only"));
     }
     let header = request.headers().get(HEADER).map(|value| value.as_bytes().to_vec());
     let head = Head { method: request.method().as_str(), path: request.uri().path(), header: header.as_deref() };
@@ -71,13 +73,13 @@ async fn read(request: Request<Incoming>, is_local: bool) -> Result<(Ask, Client
     let body = Limited::new(request.into_body(), BODY_LIMIT_BYTES).collect();
     let body = match timeout(READ_WITHIN, body).await {
         Ok(Ok(body)) => body.to_bytes(),
-        Ok(Err(error)) => return Err(Answer::no(413, "bad_body", error.to_string())),
-        Err(_) => return Err(Answer::no(408, "bad_body", "the body did not come")),
+        Ok(Err(error)) => return Err(FleetLockResponse::no(413, "bad_body", error.to_string())),
+        Err(_) => return Err(FleetLockResponse::no(408, "bad_body", "the body did not come")),
     };
     Ok((ask, client(&body)?))
 }
 
-fn reply(answer: &Answer) -> Response<Full<Bytes>> {
+fn reply(answer: &FleetLockResponse) -> Response<Full<Bytes>> {
     let body = answer.failure.as_ref().map(|failure| serde_json::to_vec(failure).unwrap_or_default());
     let mut response = Response::new(Full::new(body.unwrap_or_default().into()));
     *response.status_mut() = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -91,7 +93,7 @@ pub async fn answer(
     account: Option<&Status>,
     ask: Ask,
     client: &Client,
-) -> Answer {
+) -> FleetLockResponse {
     let absence = match absence {
         Ok(absence) => absence,
         Err(error) => return failed(&error),
@@ -99,10 +101,12 @@ pub async fn answer(
     match ask {
         Ask::PreReboot => match pre_reboot(&absence, client).await {
             // What stood was judged before the turn was taken, and would keep the client's reboot back.
-            Answer::YES => match let_pass(bus).await {
-                Ok(true) => Answer::YES,
-                Ok(false) => Answer::no(409, "not_now", "a shutdown is still held back: 'systemd-inhibit --list'"),
-                Err(error) => Answer::no(503, "not_asked", error.to_string()),
+            FleetLockResponse::YES => match let_pass(bus).await {
+                Ok(true) => FleetLockResponse::YES,
+                Ok(false) => {
+                    FleetLockResponse::no(409, "not_now", "a shutdown is still held back: 'systemd-inhibit --list'")
+                }
+                Err(error) => FleetLockResponse::no(503, "not_asked", error.to_string()),
             },
             no => no,
         },
@@ -114,18 +118,22 @@ pub async fn answer(
 }
 
 /// Takes the turn if it is free now.
-pub async fn pre_reboot(absence: &PlannedDowntime<impl Host>, client: &Client) -> Answer {
+pub async fn pre_reboot(absence: &PlannedDowntime<impl Host>, client: &Client) -> FleetLockResponse {
     match absence.ask(Operation::FleetLock, &client.reason(), Duration::ZERO, &mut |_| {}).await {
-        Ok(LockOutcome::Taken(..)) => Answer::YES,
+        Ok(LockOutcome::Taken(..)) => FleetLockResponse::YES,
         Ok(LockOutcome::Ruled(ruling)) => ruled(&ruling),
         Err(error) => failed(&error),
     }
 }
 
 /// Gives the turn back, if that is proved, or if the client took it in this boot and does not go after all.
-pub async fn steady_state(absence: &PlannedDowntime<impl Host>, account: Option<&Status>, stopping: bool) -> Answer {
+pub async fn steady_state(
+    absence: &PlannedDowntime<impl Host>,
+    account: Option<&Status>,
+    stopping: bool,
+) -> FleetLockResponse {
     let Some(account) = account else {
-        return Answer::no(409, "not_back", "reconcile has not run in this boot yet");
+        return FleetLockResponse::no(409, "not_back", "reconcile has not run in this boot yet");
     };
     let turn = match absence.account(Some(account), stopping).await {
         Ok(turn) => turn,
@@ -143,18 +151,18 @@ pub async fn steady_state(absence: &PlannedDowntime<impl Host>, account: Option<
         })
     };
     match ended {
-        Ok(None) => Answer::YES,
+        Ok(None) => FleetLockResponse::YES,
         Ok(Some(until)) => {
-            Answer::no(409, "not_back", format!("this master keeps the reboot lock; it waits for {until}"))
+            FleetLockResponse::no(409, "not_back", format!("this master keeps the reboot lock; it waits for {until}"))
         }
         Err(error) => failed(&error),
     }
 }
 
-fn failed(error: &DowntimeError) -> Answer {
+fn failed(error: &DowntimeError) -> FleetLockResponse {
     match error {
-        DowntimeError::NotAMaster { .. } => Answer::no(403, "no_master", error.to_string()),
-        DowntimeError::Locked(LockError::Held { .. }) => Answer::no(409, "not_now", error.to_string()),
-        _ => Answer::no(503, "not_asked", error.to_string()),
+        DowntimeError::NotAMaster { .. } => FleetLockResponse::no(403, "no_master", error.to_string()),
+        DowntimeError::Locked(LockError::Held { .. }) => FleetLockResponse::no(409, "not_now", error.to_string()),
+        _ => FleetLockResponse::no(503, "not_asked", error.to_string()),
     }
 }

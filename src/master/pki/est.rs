@@ -135,7 +135,7 @@ async fn post(renewal: &Renewal, question: &Question, now: Timestamp) -> Result<
 }
 
 /// Returns the body of an answer that holds certificates.
-async fn read(answer: https::Answer) -> Result<Vec<u8>, EstError> {
+async fn read(answer: https::HttpResponse) -> Result<Vec<u8>, EstError> {
     let (status, retry_after) = (answer.status(), https::retry_after(answer.headers()));
     if status == StatusCode::ACCEPTED {
         return Err(EstError::Undecided(retry_after));

@@ -7,7 +7,7 @@ use super::host::Host;
 use super::machine::LinuxHost;
 use super::observe::{asked_of, facts};
 use super::run::{RunError, RunEvent};
-use super::trial::{self, Answer, Asked, Decision, Look, Trial};
+use super::trial::{self, Asked, Decision, Look, Trial, TrialDecision};
 use super::{Desired, Observed, plan};
 use crate::intake;
 use crate::intake::source::Where;
@@ -37,7 +37,7 @@ pub struct Try {
     /// The way in which a person at a terminal can answer, if there is one.
     pub asked: Asked,
     /// The source of answers, each since the last call.
-    pub answer: Box<dyn FnMut() -> Option<Answer>>,
+    pub answer: Box<dyn FnMut() -> Option<TrialDecision>>,
 }
 
 impl fmt::Debug for Try {

@@ -167,7 +167,7 @@ impl Trial {
 
 /// The answer of the person at the terminal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Answer {
+pub enum TrialDecision {
     /// Keep it.
     Keep,
     /// Take it back, for this reason.
@@ -195,10 +195,10 @@ pub enum Decision {
 }
 
 /// Decides, from the latest look and answer, with `left` of the time.
-pub fn decide(judgement: &Judgement, asked: Asked, answer: Option<&Answer>, left: Duration) -> Decision {
-    let confirmed = asked == Asked::NoPerson || answer == Some(&Answer::Keep);
+pub fn decide(judgement: &Judgement, asked: Asked, answer: Option<&TrialDecision>, left: Duration) -> Decision {
+    let confirmed = asked == Asked::NoPerson || answer == Some(&TrialDecision::Keep);
     match (judgement, answer) {
-        (_, Some(Answer::TakeBack(why))) => Decision::TakeBack(why.clone()),
+        (_, Some(TrialDecision::TakeBack(why))) => Decision::TakeBack(why.clone()),
         (Judgement::Broken(why), _) => Decision::TakeBack(why.clone()),
         (Judgement::Sound, _) if confirmed => Decision::Keep,
         (Judgement::Sound, _) if left.is_zero() => {

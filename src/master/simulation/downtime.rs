@@ -22,7 +22,7 @@ use quorate_model::kubernetes::pod::API_SERVER;
 use quorate_model::kubernetes::presence::Presence;
 use quorate_model::kubernetes::{Error, Upgrade, Work};
 use quorate_model::reboot_lock::Operation;
-use quorate_model::reboot_lock::fleetlock::{Answer, Client};
+use quorate_model::reboot_lock::fleetlock::{Client, FleetLockResponse};
 use quorate_model::reboot_lock::rollout::Next;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -169,9 +169,9 @@ async fn go(seat: &Seat, owner: Operation, for_ms: u64) -> Option<()> {
         Operation::FleetLock => {
             // An updater reports its steady state first, and reboots a while after it may.
             let status = seat.with(|machine| machine.status.clone());
-            (fleetlock::steady_state(&absence, status.as_ref(), false).await == Answer::YES).then_some(())?;
+            (fleetlock::steady_state(&absence, status.as_ref(), false).await == FleetLockResponse::YES).then_some(())?;
             let client = Client { id: "id".into(), group: "default".into() };
-            (fleetlock::pre_reboot(&absence, &client).await == Answer::YES).then_some(())?;
+            (fleetlock::pre_reboot(&absence, &client).await == FleetLockResponse::YES).then_some(())?;
             world.pause(me, 10_000, 20_000).await;
             seat.begin_reboot().await.ok()
         }

@@ -10,7 +10,7 @@ use quorate_model::manifest::next::{successor, with_phase};
 use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use quorate_model::pki::history::History;
 use quorate_testkit::etcd as model;
-use quorate_workstation::remote::cluster::{Answer, Cluster, Host};
+use quorate_workstation::remote::cluster::{Cluster, Host, MasterState};
 use quorate_workstation::remote::plan::folder::Pki;
 use quorate_workstation::remote::plan::origin::{File, Origin};
 use quorate_workstation::remote::plan::recovery::age::Age;
@@ -87,13 +87,13 @@ impl Workstation {
         Cluster { hosts, former: Vec::new() }
     }
 
-    async fn ask(&self, master: &Master) -> Result<Answer, String> {
+    async fn ask(&self, master: &Master) -> Result<MasterState, String> {
         let me = self.world.with(|state| state.machine_of(&master.name)).unwrap();
         let seat = Seat::new(self.world.clone(), me);
         if !seat.with(|machine| machine.on) {
             return Err(format!("{} is off", master.name));
         }
-        let Some(desired) = self.world.desired(me) else { return Ok(Answer::default()) };
+        let Some(desired) = self.world.desired(me) else { return Ok(MasterState::default()) };
         let before = seat.with(|machine| machine.host.clone()).observe(&desired).await;
         let seen = seat.look(&desired.etcd(), before.etcd).await;
         let blocked = quorate_etcd::plan::plan(&desired.etcd(), &seen).blocked;
@@ -101,7 +101,7 @@ impl Workstation {
         let status: Summary = serde_json::from_value(json!({ "etcd": etcd, "blocked": blocked })).unwrap();
         let manifest = desired.manifest().clone();
         let text = self.signed.get(&manifest.digest).cloned().unwrap_or_default();
-        Ok(Answer { in_force: Some(InForce { manifest, text }), status: Some(status), ..Answer::default() })
+        Ok(MasterState { in_force: Some(InForce { manifest, text }), status: Some(status), ..MasterState::default() })
     }
 
     fn disks(&self, cluster: &Cluster) -> Vec<Disk> {

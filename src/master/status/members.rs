@@ -4,7 +4,7 @@ use super::compose::{faults, line, shown};
 use super::{Asked, Certificate, EtcdStatus, MasterStatus, Status};
 use jiff::Timestamp;
 use quorate_base::ident::NodeName;
-use quorate_etcd::cluster::condition::Answer;
+use quorate_etcd::cluster::condition::MemberReport;
 use quorate_etcd::cluster::sample::Sample;
 use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_etcd::survey::summary::{MemberSummary, Quorum, Summary};
@@ -72,7 +72,7 @@ fn summary(status: &Status, sample: &Sample) -> Result<Summary, String> {
     if status.masters.iter().filter_map(entry).count() < listed.len() {
         return Err("etcd has a member that is not in the manifest".into());
     }
-    let unasked: Result<Answer, String> = Err("it was not asked".into());
+    let unasked: Result<MemberReport, String> = Err("it was not asked".into());
     let member = |master: &MasterStatus| {
         let answer = sample.answers.get(&master.name).unwrap_or(&unasked);
         MemberSummary::judged(master.name.to_string(), view, entry(master), answer)

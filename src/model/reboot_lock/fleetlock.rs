@@ -54,7 +54,7 @@ impl Client {
 
 /// An answer: an HTTP status, and for a failure its body.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct FleetLockResponse {
     /// The HTTP status code.
     pub status: u16,
     /// None is success.
@@ -70,9 +70,9 @@ pub struct Failure {
     pub value: String,
 }
 
-impl Answer {
+impl FleetLockResponse {
     /// It may go, or it is back.
-    pub const YES: Answer = Answer { status: 200, failure: None };
+    pub const YES: FleetLockResponse = FleetLockResponse { status: 200, failure: None };
 
     /// Returns a failure.
     pub fn no(status: u16, kind: &str, value: impl Into<String>) -> Self {
@@ -84,17 +84,19 @@ impl Answer {
 ///
 /// # Errors
 /// The answer to one that asks for nothing there is.
-pub fn ask(head: Head<'_>) -> Result<Ask, Answer> {
+pub fn ask(head: Head<'_>) -> Result<Ask, FleetLockResponse> {
     let ask = match head.path {
         "/v1/pre-reboot" => Ask::PreReboot,
         "/v1/steady-state" => Ask::SteadyState,
-        _ => return Err(Answer::no(404, "unknown_path", "there is '/v1/pre-reboot' and '/v1/steady-state'")),
+        _ => {
+            return Err(FleetLockResponse::no(404, "unknown_path", "there is '/v1/pre-reboot' and '/v1/steady-state'"));
+        }
     };
     if head.method != "POST" {
-        return Err(Answer::no(405, "unknown_method", "both take POST only"));
+        return Err(FleetLockResponse::no(405, "unknown_method", "both take POST only"));
     }
     if head.header != Some(b"true") {
-        return Err(Answer::no(400, "missing_header", format!("the header '{HEADER}: true' is missing")));
+        return Err(FleetLockResponse::no(400, "missing_header", format!("the header '{HEADER}: true' is missing")));
     }
     Ok(ask)
 }
@@ -103,7 +105,7 @@ pub fn ask(head: Head<'_>) -> Result<Ask, Answer> {
 ///
 /// # Errors
 /// The answer to one that is no such document.
-pub fn client(body: &[u8]) -> Result<Client, Answer> {
+pub fn client(body: &[u8]) -> Result<Client, FleetLockResponse> {
     #[derive(Deserialize)]
     struct Body {
         client_params: Params,
@@ -113,7 +115,7 @@ pub fn client(body: &[u8]) -> Result<Client, Answer> {
         id: String,
         group: String,
     }
-    let wrong = |why: String| Answer::no(400, "bad_body", why);
+    let wrong = |why: String| FleetLockResponse::no(400, "bad_body", why);
     let Body { client_params: Params { id, group } } =
         serde_json::from_slice(body).map_err(|error| wrong(format!("the body is no FleetLock document: {error}")))?;
     for (name, word) in [("id", &id), ("group", &group)] {
@@ -126,12 +128,14 @@ pub fn client(body: &[u8]) -> Result<Client, Answer> {
 }
 
 /// Returns the answer to whoever asks to reboot and is ruled so.
-pub fn ruled(ruling: &Safety) -> Answer {
+pub fn ruled(ruling: &Safety) -> FleetLockResponse {
     match ruling {
-        Safety::Safe => Answer::YES,
+        Safety::Safe => FleetLockResponse::YES,
         // The protocol's own way to say "another time": the client comes back.
-        Safety::NotNow { why, until } => Answer::no(409, "not_now", format!("{why}; this waits for {until}")),
-        Safety::Never { why, instead } => Answer::no(403, "never", format!("{why}; instead: {instead}")),
+        Safety::NotNow { why, until } => {
+            FleetLockResponse::no(409, "not_now", format!("{why}; this waits for {until}"))
+        }
+        Safety::Never { why, instead } => FleetLockResponse::no(403, "never", format!("{why}; instead: {instead}")),
     }
 }
 

@@ -71,18 +71,18 @@ impl Client {
         url: &str,
         within: Duration,
         complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
-    ) -> Result<Answer, FetchError> {
+    ) -> Result<HttpResponse, FetchError> {
         let url = Url::parse(url).map_err(|_| FetchError::Url(url.to_owned()))?;
         let sent = timeout(within, complete(self.0.request(method, url.clone())).send()).await;
         let sent = sent.map_err(|_| FetchError::Slow(url.to_string(), within))?;
-        Ok(Answer { response: sent.map_err(|error| FetchError::of(&url, &error))?, url })
+        Ok(HttpResponse { response: sent.map_err(|error| FetchError::of(&url, &error))?, url })
     }
 
     /// Requests a file from byte `from` on. A server without ranges answers 200 with the whole file.
     ///
     /// # Errors
     /// No response came, or it is not the file as it is.
-    pub async fn get(&self, url: &str, from: u64) -> Result<Answer, FetchError> {
+    pub async fn get(&self, url: &str, from: u64) -> Result<HttpResponse, FetchError> {
         let complete = |request: RequestBuilder| {
             let request = request.header(header::ACCEPT_ENCODING, "identity");
             if from > 0 { request.header(header::RANGE, format!("bytes={from}-")) } else { request }
@@ -125,13 +125,13 @@ fn site_proxy(paths: &Paths) -> Result<Option<Proxy>, FetchError> {
 
 /// A response whose body is still to be read.
 #[derive(Debug)]
-pub struct Answer {
+pub struct HttpResponse {
     /// The URL before any redirect.
     url: Url,
     response: Response,
 }
 
-impl Answer {
+impl HttpResponse {
     /// Returns its status.
     pub fn status(&self) -> StatusCode {
         self.response.status()

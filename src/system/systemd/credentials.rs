@@ -88,7 +88,7 @@ enum Question<'a> {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct VarlinkReply {
     error: Option<String>,
     #[serde(default)]
     parameters: Content,
@@ -125,7 +125,7 @@ pub fn open(socket: &Path, name: &str, blob: &str) -> Result<Zeroizing<Vec<u8>>,
 fn ask(socket: &Path, call: &Call<'_>) -> Result<Content, CredentialError> {
     let silent = |source| CredentialError::Silent { place: socket.display().to_string(), source };
     let answer = exchange(socket, call).map_err(silent)?;
-    let answer: Answer = serde_json::from_slice(&answer).map_err(|error| silent(error.into()))?;
+    let answer: VarlinkReply = serde_json::from_slice(&answer).map_err(|error| silent(error.into()))?;
     match answer.error {
         None => Ok(answer.parameters),
         Some(error) => Err(judge(&error, answer.parameters.errno.map(Errno::from_raw))),

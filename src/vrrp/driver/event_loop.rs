@@ -16,7 +16,7 @@ use crate::address_worker::Work;
 use crate::client_worker::NewsQueue;
 use crate::config::{Fence, Probe};
 use crate::counters::Counters;
-use crate::fact::{Answer, EventQueue, Fact, LinkView};
+use crate::fact::{Acceptance, EventQueue, Fact, LinkView};
 use crate::firewall::Firewall;
 use crate::health::{ProbeTable, prober::Prober};
 use crate::lease::Claim;
@@ -300,8 +300,8 @@ impl Loop {
                     };
                     if let Some(at) = self.routers.iter().position(of) {
                         let event = match answer {
-                            Answer::Accepted => Event::VipAccepted,
-                            Answer::Refused => Event::VipRefused,
+                            Acceptance::Accepted => Event::VipAccepted,
+                            Acceptance::Refused => Event::VipRefused,
                         };
                         self.routers[at].handle(event, now);
                         self.perform(at);

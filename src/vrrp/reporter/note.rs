@@ -3,7 +3,7 @@
 use crate::address::Found;
 use crate::config::{Config, Fence};
 use crate::counters::Counters;
-use crate::fact::Answer;
+use crate::fact::Acceptance;
 use crate::firewall::keeper::Report;
 use crate::machine::{self, Obstacle, Reason, VoteView};
 use crate::netlink::NetlinkError;
@@ -230,18 +230,18 @@ impl Notes {
 
     /// Drops a note without waiting.
     pub fn tell(&self, note: Note) {
-        if self.offer(note) == Answer::Refused {
+        if self.offer(note) == Acceptance::Refused {
             self.backlog.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 
     /// Queues a note if there is room, for a caller that repeats it otherwise.
-    pub fn offer(&self, note: Note) -> Answer {
+    pub fn offer(&self, note: Note) -> Acceptance {
         let ahead = self.backlog.waiting.fetch_add(1, Ordering::Relaxed);
         if (ahead < QUEUE || note.is_unrepeated()) && self.notes.try_send(note).is_ok() {
-            return Answer::Accepted;
+            return Acceptance::Accepted;
         }
         self.backlog.waiting.fetch_sub(1, Ordering::Relaxed);
-        Answer::Refused
+        Acceptance::Refused
     }
 }

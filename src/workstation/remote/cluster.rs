@@ -31,12 +31,12 @@ pub struct Host {
     /// The connection after the change, if the manifest gives it another address.
     pub moved: Option<Connection>,
     /// Its state, or the reason why that is unknown.
-    pub answer: std::result::Result<Answer, String>,
+    pub answer: std::result::Result<MasterState, String>,
 }
 
 /// The state of one master.
 #[derive(Debug, Default)]
-pub struct Answer {
+pub struct MasterState {
     /// Its manifest, if that is of this cluster.
     pub in_force: Option<InForce>,
     /// Its status; none without such a manifest, or before the first run after a boot.
@@ -45,20 +45,20 @@ pub struct Answer {
     pub keys: Keys,
 }
 
-fn ask(master: &Connection, manifest: &Manifest) -> Result<Answer> {
+fn ask(master: &Connection, manifest: &Manifest) -> Result<MasterState> {
     let in_force = master.in_force()?;
     if in_force.as_ref().is_some_and(|found| found.manifest.cluster_id != manifest.cluster_id) {
-        return Ok(Answer::default());
+        return Ok(MasterState::default());
     }
     if in_force.is_none() {
         let keys = Keys { recovery_key: master.keys()?.recovery_key, ..Keys::default() };
-        return Ok(Answer { keys, ..Answer::default() });
+        return Ok(MasterState { keys, ..MasterState::default() });
     }
     let status = match master.status() {
         Err(Error::Failed { .. }) => None,
         report => Some(report?.summary),
     };
-    Ok(Answer { in_force, status, keys: master.keys()? })
+    Ok(MasterState { in_force, status, keys: master.keys()? })
 }
 
 impl Cluster {
@@ -100,7 +100,7 @@ impl Cluster {
     /// Returns the union of the masters' histories, with their installed certificates.
     pub fn history(&self, now: Timestamp) -> History {
         let mut history = History::default();
-        for Answer { keys, status, .. } in
+        for MasterState { keys, status, .. } in
             self.hosts.iter().chain(&self.former).filter_map(|host| host.answer.as_ref().ok())
         {
             history.0.extend(keys.history.0.iter().cloned());

@@ -165,9 +165,9 @@ fn only_the_leader_with_the_same_manifest_and_masters_is_obeyed() {
     let me = desired(2, &[1, 2, 3]);
     let request = Prepare { generation: me.generation, digest: me.digest, round: round(7) };
     let own = |held| attest(&me, DataDirectory::Empty, held);
-    let accepted = Answer::Persist(Marker::Prepared { round: round(7) });
+    let accepted = PrepareReply::Persist(Marker::Prepared { round: round(7) });
     assert_eq!(prepare(&me, &own(MarkerState::Nothing), &name(1), &request), accepted);
-    assert_eq!(prepare(&me, &own(prepared(7)), &name(1), &request), Answer::Held);
+    assert_eq!(prepare(&me, &own(prepared(7)), &name(1), &request), PrepareReply::Held);
     let former = Round { members: desired(1, &[1, 2, 4]).members, ..round(3) };
     let against = InitialMembers::Of { masters: desired(1, &[1, 2, 4]).members };
     let foreign = Round { members: desired(1, &[1, 2]).members, ..round(7) };
@@ -184,7 +184,7 @@ fn only_the_leader_with_the_same_manifest_and_masters_is_obeyed() {
         prepare(&me, &attest(&me, DataDirectory::HasWal, MarkerState::Nothing), &name(1), &request),
     ];
     for (row, answer) in refused.iter().enumerate() {
-        assert!(matches!(answer, Answer::Refuse(_)), "row {row}: {answer:?}");
+        assert!(matches!(answer, PrepareReply::Refuse(_)), "row {row}: {answer:?}");
     }
 }
 
@@ -273,7 +273,7 @@ impl World {
                         let request = Prepare { generation: own.generation, digest: own.digest, round };
                         for other in (0..count).filter(|other| to.contains(&name(other + 1)) && reaches(reach, *other))
                         {
-                            if let Answer::Persist(marker) =
+                            if let PrepareReply::Persist(marker) =
                                 prepare(&self.desired(other), &self.attest(other), &name(me + 1), &request)
                             {
                                 self.persist(other, marker);
@@ -476,7 +476,7 @@ proptest! {
                         Move::Ask { round, to } => for other in (0..3).filter(|other| to.contains(&name(other + 1))) {
                             let request = Prepare { generation: own.generation, digest: own.digest, round: round.clone() };
                             let answer = prepare(&world.desired(other), &world.attest(other), &own.me, &request);
-                            if let (Answer::Persist(marker), true) = (answer, other != hostile) {
+                            if let (PrepareReply::Persist(marker), true) = (answer, other != hostile) {
                                 world.held[other] = MarkerState::Marker(marker);
                             }
                         },
@@ -486,7 +486,7 @@ proptest! {
                 Lie::Ask { to, round: seed } => {
                     let own = world.desired(to);
                     let request = Prepare { generation: own.generation, digest: own.digest, round: round(seed) };
-                    if let Answer::Persist(marker) = prepare(&own, &world.attest(to), &name(hostile + 1), &request) {
+                    if let PrepareReply::Persist(marker) = prepare(&own, &world.attest(to), &name(hostile + 1), &request) {
                         world.held[to] = MarkerState::Marker(marker);
                     }
                 }

@@ -29,7 +29,7 @@ async fn back(host: &mut SimHost) {
     assert_eq!(host.vrrpd_runs, Some(in_force), "the daemon runs the manifest in force");
 }
 
-async fn held(host: &mut SimHost, asked: Asked, answer: Option<Answer>) -> Result<(), String> {
+async fn held(host: &mut SimHost, asked: Asked, answer: Option<TrialDecision>) -> Result<(), String> {
     let answer = Box::new(move || answer.clone());
     let mut asked_for = Try { manifest: "candidate.yaml".into(), limit: LIMIT, asked, answer };
     match hold(host, &sim::desired(&EDITS), &mut asked_for, &mut |_| {}).await {
@@ -44,7 +44,7 @@ async fn what_verifies_is_kept_and_runs() {
     let mut host = converged().await;
     assert_eq!(held(&mut host, Asked::NoPerson, None).await, Ok(()));
     assert_eq!(host.vrrpd_runs, Some(sim::desired(&EDITS).vrrp("eth0", None, Vec::new()).config.digest()));
-    assert_eq!(held(&mut host, Asked::Person, Some(Answer::Keep)).await, Ok(()), "again, and confirmed");
+    assert_eq!(held(&mut host, Asked::Person, Some(TrialDecision::Keep)).await, Ok(()), "again, and confirmed");
 }
 
 #[tokio::test(start_paused = true)]

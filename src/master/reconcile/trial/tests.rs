@@ -79,7 +79,7 @@ fn the_only_master_of_a_test_cluster_asks_nobody() {
 fn it_is_kept_only_when_it_verifies_and_whoever_is_asked_confirms() {
     use Asked::{NoPerson, Person};
     let (open, broken) = (Judgement::Open("m2 is silent".into()), Judgement::Broken("two hold it".into()));
-    let (yes, no) = (Answer::Keep, Answer::TakeBack("no".into()));
+    let (yes, no) = (TrialDecision::Keep, TrialDecision::TakeBack("no".into()));
     let back = |why: &str| Decision::TakeBack(why.into());
     let wait = |why: &str| Decision::Wait(why.into());
     let confirm = "verified; it waits for your confirmation";

@@ -44,7 +44,7 @@ fn sample(answering: &[u64], leader: u64, read: &Read) -> Sample {
             in_use_bytes: 0,
             alarms: Vec::new(),
         };
-        let answer = Answer { status, members: None, read: read.clone() };
+        let answer = MemberReport { status, members: None, read: read.clone() };
         (name(member), if answering.contains(&member) { Ok(answer) } else { Err("no answer".to_owned()) })
     };
     let notice = |id: u64| {

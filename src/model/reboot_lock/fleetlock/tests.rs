@@ -21,7 +21,7 @@ fn the_two_requests_are_understood_and_any_other_is_answered_in_the_words_of_the
         (Head { header: Some(b""), ..POST }, 400),
     ];
     for (head, status) in table {
-        let Err(Answer { status: seen, failure: Some(failure) }) = ask(head) else { panic!("{head:?}") };
+        let Err(FleetLockResponse { status: seen, failure: Some(failure) }) = ask(head) else { panic!("{head:?}") };
         assert_eq!(seen, status, "{head:?}");
         assert!(!failure.kind.is_empty() && !failure.value.is_empty(), "{head:?}");
     }
@@ -61,7 +61,7 @@ fn a_body_is_what_zincati_sends_or_nothing() {
         format!(r#"{{"client_params":{}"#, "{\"id\":".repeat(500)),
     ];
     for body in hostile {
-        let Err(Answer { status: 400, failure: Some(failure) }) = client(body.as_bytes()) else {
+        let Err(FleetLockResponse { status: 400, failure: Some(failure) }) = client(body.as_bytes()) else {
             panic!("taken: {body}");
         };
         assert_eq!(failure.kind, "bad_body");
@@ -72,7 +72,7 @@ fn a_body_is_what_zincati_sends_or_nothing() {
 
 #[test]
 fn a_ruling_is_told_as_kind_and_value() {
-    assert_eq!(ruled(&Safety::Safe), Answer::YES);
+    assert_eq!(ruled(&Safety::Safe), FleetLockResponse::YES);
     let not_now = ruled(&Safety::NotNow { why: "m2 is away".into(), until: "m2 being back".into() });
     assert_eq!(not_now.status, 409);
     let text = serde_json::to_string(&not_now.failure.unwrap()).unwrap();

@@ -6,7 +6,7 @@ use crate::address_worker::{AddressCommand, Leave, Patience, Task, Work};
 use crate::client_worker::{Key, News};
 use crate::config::{Fence, Router};
 use crate::departure;
-use crate::fact::Answer;
+use crate::fact::Acceptance;
 use crate::lease::Claim;
 use crate::machine::{self, Action, Event, Reason, State, WITNESS};
 use crate::reporter::Note;
@@ -64,13 +64,13 @@ impl Loop {
             }
         }
         if let Some(report) = self.routers[at].news()
-            && self.notes.offer(Note::Reported { router: at, report }) == Answer::Refused
+            && self.notes.offer(Note::Reported { router: at, report }) == Acceptance::Refused
         {
             // `ask_again` comes back here within a second.
             self.routers[at].unreported();
         }
         if let Some(position) = self.routers[at].position()
-            && self.news.tell(News::Stands(Box::new(position))) == Answer::Refused
+            && self.news.tell(News::Stands(Box::new(position))) == Acceptance::Refused
         {
             self.routers[at].untold();
         }

@@ -2,7 +2,7 @@ use super::Step::*;
 use super::ca::{Stage, costs_quorum, stage};
 use super::*;
 use crate::remote::Error;
-use crate::remote::cluster::Answer;
+use crate::remote::cluster::MasterState;
 use crate::remote::requests::{self, InForce};
 use crate::remote::ssh::{Kind, Login};
 use quorate_model::manifest::authority::CaCertificate;
@@ -46,7 +46,7 @@ pub(super) fn healthy() -> Value {
 pub(super) fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) -> Cluster {
     let login = Login { user: "root".into(), config: None, moves: Default::default() };
     let host = |(master, found): (&Master, Option<&Manifest>)| {
-        let answer = found.map(|manifest| Answer {
+        let answer = found.map(|manifest| MasterState {
             in_force: Some(InForce { manifest: manifest.clone(), text: String::new() }),
             status: Some(serde_json::from_value(status.clone()).unwrap()),
             keys: requests::Keys { installed: Some(issued(&CA, manifest, master)), ..Default::default() },
@@ -233,7 +233,7 @@ fn a_restore_on_blank_masters_replaces_a_lost_ca_and_revokes_the_lost_keys() {
     let mut backup = Backup { has_keys: true, ..Backup::default() };
     file.voters.iter().for_each(|master| backup.history.add_installed(issued(&CA, &file, master).issued()));
     let mut blank = cluster(&file, [None; 3], &healthy());
-    blank.hosts.iter_mut().for_each(|host| host.answer = Ok(Answer::default()));
+    blank.hosts.iter_mut().for_each(|host| host.answer = Ok(MasterState::default()));
     let with_ca = Folder { backup: Some(backup), signature: Signature::Missing, ..folder(&file) };
     let steps = [Sign, NewKeys(all.clone()), CopyBackup(names("m1")), Deliver, Seal, RestoreKubernetes];
     assert_eq!(plan(&with_ca, &blank), Ok([&steps[..], &[Revoke(all)]].concat()));
