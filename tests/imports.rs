@@ -1,5 +1,5 @@
-//! Finds import cycles between the top modules of each package. Cargo allows none between packages. Test code may
-//! import anything.
+//! Finds import cycles between the top modules of each package, and imports that a folder's header does not allow. Cargo
+//! checks the imports between packages. Test code may import anything.
 
 #![allow(clippy::unwrap_used)]
 
@@ -73,15 +73,36 @@ fn cycles(sources: &Sources) -> Vec<String> {
     edges.iter().map(|((_, to), module)| format!("{module} imports {to}")).collect()
 }
 
-#[test]
-fn imports_form_no_cycle() {
-    for package in ["etcd", "master", "model", "system", "workstation"] {
+fn packages() -> [(&'static str, Sources); 5] {
+    ["etcd", "master", "model", "system", "workstation"].map(|package| {
         let (folder, mut sources) = (Path::new("src").join(package), Sources::new());
         read(&folder, &folder, &mut sources);
         assert!(sources.len() > 1, "{package} has no modules");
+        (package, sources)
+    })
+}
+
+#[test]
+fn imports_form_no_cycle() {
+    for (package, mut sources) in packages() {
         // It wraps the errors of the modules that use it.
         sources.retain(|module, _| (package, module.as_str()) != ("etcd", "error"));
         assert_eq!(cycles(&sources), [""; 0], "{package}");
+    }
+}
+
+#[test]
+fn a_top_folder_imports_only_the_folders_that_its_header_names() {
+    for (package, sources) in packages() {
+        let folders: BTreeSet<_> = sources.keys().filter_map(|module| Some(module.split_once('/')?.0)).collect();
+        for (module, text) in &sources {
+            let Some(own) = module.split('/').next().filter(|top| folders.contains(top)) else { continue };
+            let allowed = sources[own].split("//! It may use ").nth(1).and_then(|rest| rest.split('.').next());
+            let allowed = allowed.unwrap_or_else(|| panic!("the header of {package}/{own} lacks 'It may use'"));
+            for used in paths(module, text).iter().filter(|it| *it != own && folders.contains(it.as_str())) {
+                assert!(allowed.contains(&format!("`{used}`")), "{package}/{module} imports {used}");
+            }
+        }
     }
 }
 

@@ -1,11 +1,8 @@
-//! Text that others wrote, made harmless where it enters.
+//! Makes untrusted text safe to show.
 //!
-//! A certificate's name, a peer's answer, a volume's label, a file's name or a key of a YAML document may hold
-//! anything: escapes that drive a terminal, a newline that forges a second line for systemd or the journal, characters
-//! that reorder or hide what stands beside them, a megabyte. Whoever reads such text passes it through [`line()`] (or
-//! [`bytes`], [`path`]) before it becomes part of a value; what shows values then need not ask where they came from.
-//!
-//! What is dangerous stays readable: it is written as `\u{1b}`, so that an administrator sees that something was there.
+//! A certificate's name, a peer's answer, a label, a file name or a YAML key may hold terminal escapes, newlines that forge a
+//! line for systemd or the journal, characters that reorder or hide text, or a megabyte. Pass such text through [`line()`],
+//! [`bytes`] or [`path`] where it is read. Dangerous characters stay visible, as in `\u{1b}`.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,8 +1,7 @@
-//! The command line: one file per verb, one exit code per kind of answer.
+//! The command line, with one file for each verb. It reads arguments and prints, and may use every package.
 //!
-//! A verb is a struct of arguments and `run(args) -> Result<Exit>`. It prints its own report (for people, or with
-//! `--json` for programs) and returns how it ended; an error travels up to `main`, the only place that prints an
-//! error chain and the only place that exits.
+//! A verb is a struct of arguments and `run(args) -> Result<Exit>`. It prints its own report, as text or with `--json`.
+//! Errors go up to `main`, the only place that prints an error chain or exits.
 
 mod apply;
 pub mod check;

@@ -1,33 +1,14 @@
-//! The etcd member of this master: what the manifest asks for, what was found, and the next safe step.
+//! Manages this master's etcd member: formation, membership, recovery and upkeep (spec/etcd.md).
 //!
-//! etcd trusts whoever configures it. It starts `new` on a wiped disk, it lets a majority of wiped members
-//! re-form the old cluster id, and it never says that acknowledged writes are gone (E2, E2c, E3). quorate
-//! owns the decisions that etcd leaves open: [`plan`] is the one pure function that takes them, row by row
-//! (spec/etcd.md), [`genesis`] forms a cluster once, by unanimity, [`driver`] executes.
+//! A run goes from [`observe`] through [`plan`] to [`driver`]. What it finds is an [`Observed`], and a step is an
+//! [`Action`]. [`capacity`] has the thresholds of disk space.
 //!
-//! An existing data directory is started without waiting for peers. An empty one is never started `new`
-//! outside genesis. A listed member is never removed for being unreachable. Data directories are archived by
-//! rename, never deleted. Without a quorum read nothing is changed.
+//! etcd trusts its configuration: it forms a cluster on a wiped disk, even with the old id, and never reports lost writes
+//! (E2, E2c, E3). So these rules hold:
 //!
-//! # Where to look
-//!
-//! A run goes [`observe`] → [`plan`] → [`driver`]; what was found is an [`Observed`], a step is an [`Action`]. Each
-//! folder has one subject, and none imports another that imports it (`tests/imports.rs`):
-//!
-//! | folder | subject |
-//! |---|---|
-//! | [`local`] | this host: the data directory, its disk, its log, how far its member has come |
-//! | [`marker`] | what this master durably knows of its own membership |
-//! | [`cluster`] | the cluster beyond this host, in words: member list, conditions, alarms, claim, hashes |
-//! | [`change`] | whether the member list may be changed, and by which master |
-//! | [`client`] | etcd's own interface, and asking members and peers |
-//! | [`service`] | what the unit starts with: environment, settings, key material, known versions |
-//! | [`genesis`] | how a cluster is formed, once |
-//! | [`recovery`] | how a cluster that lost its quorum is carried over, and the snapshots for it |
-//! | [`upkeep`] | what keeps members well: restart, defragmentation, room, daily hashes, turns |
-//! | [`measure`] | what this host's disk and its paths to the others were measured to be, before a member begins |
-//! | [`survey`] | the look from outside, for `quorate status` and `quorate etcd` |
-//! | [`task`] | what the driver of a step gets beside the step |
+//! - A member with data starts without waiting for peers. An empty one starts as `new` only through [`genesis`].
+//! - A member is never removed for being unreachable, and nothing changes without a quorum read.
+//! - Data directories are archived by a rename, and never deleted.
 //!
 //! It may use `base`, `model` and `system`, and builds only on Linux.
 

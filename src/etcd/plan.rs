@@ -2,6 +2,9 @@
 //!
 //! Pure: no clock, no I/O. A row that would have to guess is `Blocked`. What a step needs to be safe at the
 //! moment of execution (lock, fresh list) is the driver's; whether it is taken is decided here alone.
+//!
+//! It may use the folders `action`, `change`, `cluster`, `local`, `marker`, `measure`, `recovery`, `service` and
+//! `upkeep`.
 
 mod empty;
 mod leave;

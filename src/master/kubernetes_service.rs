@@ -1,4 +1,6 @@
 //! Work on this master's control plane, for a request of the workstation or for the timer.
+//!
+//! It may use the folders `downtime`, `intake`, `kubernetes`, `reconcile` and `status`.
 
 mod plan;
 

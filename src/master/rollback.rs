@@ -1,6 +1,8 @@
 //! `quorate image check-rollback PROGRAM`: would an earlier version keep this master running?
 //!
 //! Only that version knows what it can read. It plans on this host, which changes nothing, and the two plans are compared.
+//!
+//! It may use the folders `intake`, `kubernetes`, `reconcile` and `status`.
 
 mod plan;
 

@@ -36,12 +36,10 @@ impl LinkView {
     }
 }
 
-/// The answer of the kernel when it is given addresses.
+/// Whether the kernel has taken all addresses, or a queue has taken a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acceptance {
-    /// All of them are on the link.
     Accepted,
-    /// At least one is not.
     Refused,
 }
 

@@ -1,8 +1,8 @@
 //! The virtual router that holds the VIP: RFC 9568 (VRRPv3), RFC 3768 (VRRPv2), and what keeps two hosts from answering
 //! for one address.
 //!
-//! A package of its own, so that the daemon links neither an async runtime nor etcd, D-Bus or YAML. What the reconciler
-//! decides about it lives in the root package, in `virtual_router`.
+//! It may use only `base`, so that the daemon links no async runtime, etcd, D-Bus or YAML. The master's `vip` writes its
+//! configuration.
 //!
 //! | file | what |
 //! |---|---|
@@ -15,14 +15,12 @@
 //! | [`departure`], [`departures`], [`inet_diag`] | the clients of an address that is let go, and when they are reset |
 //! | [`pace`], [`adoption`], [`admission`] | the rate at which clients return after a takeover |
 //! | [`lull`] | the moment of a planned hand-over |
-//! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor
-//! makes them find out |
+//! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor makes them find out |
 //! | [`conflict`], [`conflict_worker`] | other hosts that answer for a virtual address |
 //! | [`firewall`] | who may connect to the ports that the manifest guards |
 //! | [`health`] | whether this master is fit to hold the VIP |
 //! | [`socket`], [`netlink`], [`nft`], [`address`] | the kernel |
-//! | [`address_worker`], [`lease`], [`watch`], [`reporter`], [`fact`] | the threads beside the loop, and how they talk
-//! |
+//! | [`address_worker`], [`lease`], [`watch`], [`reporter`], [`fact`] | the threads beside the loop, and how they talk |
 //! | [`claim`] | one daemon per host |
 //! | [`recording`] | what happened to the routers of a daemon, decided again |
 //! | [`release`], [`guard`] | the work that is left when the daemon dies, and the process that does it at once |

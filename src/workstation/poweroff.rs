@@ -1,4 +1,6 @@
 //! Shuts a whole site down in order: workers, the masters' pods, etcd, the masters.
+//!
+//! It may use the folders `files` and `remote`.
 
 mod search;
 

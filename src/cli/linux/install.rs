@@ -131,7 +131,7 @@ fn manuals() -> anyhow::Result<Vec<(PathBuf, Vec<u8>)>> {
     Ok(manuals)
 }
 
-/// Classes an error: what was named on the command line cannot be used, or is refused for its kind.
+/// Attaches its exit code to an error of the installation.
 fn with_exit_code(error: InstallError) -> anyhow::Error {
     let exit = match error {
         InstallError::RunningSystem { .. }

@@ -1,4 +1,6 @@
-//! The steps on this host's member, concrete and one at a time.
+//! The actions that a plan can contain for this host's member.
+//!
+//! It may use the folders `change`, `cluster` and `marker`.
 
 pub mod aside;
 mod care;

@@ -1,7 +1,9 @@
-//! The judgement whether the member list may be changed, and by which master (M1 to M7 of spec/etcd.md).
+//! Decides whether the member list may be changed, and by which master (M1 to M7 of spec/etcd.md).
 //!
-//! Pure. This file knows whose an entry is and whose turn it is; `permit` is the rule that every change goes through,
-//! asked by the planner and again by the driver; `quorum::membership` knows the counts.
+//! Every change goes through `permit`, once in the plan and again in the driver. The model's `quorum::membership` has the
+//! rules for the counts.
+//!
+//! It may use the folder `cluster`.
 
 mod next;
 mod permit;

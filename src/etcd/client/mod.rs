@@ -1,8 +1,9 @@
-//! etcd's own interface, one endpoint at a time, with a deadline on every call.
+//! The client of etcd's gRPC and HTTP interfaces. Each connection goes to one member, and each call has a deadline.
 //!
-//! A member list need not be linearizable: 3.4 cannot make it so. [`Endpoint::view`] makes a linearizable read first:
-//! what the same endpoint lists afterwards is at least that fresh (M2). So there is one connection per member, and none
-//! that chooses among them.
+//! etcd 3.4 cannot list its members linearizably. [`Endpoint::view`] therefore makes a linearizable read first, and then
+//! asks the same endpoint for the list (M2).
+//!
+//! It may use the folders `change`, `cluster`, `local`, `marker` and `service`.
 
 pub mod away;
 mod claim;

@@ -9,7 +9,7 @@ use super::{Condition, MemberList};
 use crate::LocalStatus;
 use std::collections::BTreeSet;
 
-/// The answer of a member about itself and, if it votes, about the others.
+/// What a member reports about itself and, if it votes, about the others.
 #[derive(Debug, Clone)]
 pub struct MemberReport {
     /// Its own status.

@@ -1,7 +1,9 @@
-//! The cluster beyond this host, in words: a member list, how it was read, and what peers showed.
+//! The types that describe the cluster: its member list, alarms and hashes, and what the peers' ports show.
 //!
-//! A list that a peer port shows ([`PeerSeen::Members`]) is evidence that a cluster exists and may be stale;
-//! only a [`MemberList`], read behind a linearizable read on the same endpoint, is a ground for changing anything (M2).
+//! A list from a peer port ([`PeerSeen::Members`]) proves that a cluster exists, but may be stale. Changes rest only on a
+//! [`MemberList`] (M2).
+//!
+//! It may use the folders `local` and `marker`.
 
 pub mod advice;
 pub mod alarm;
@@ -65,7 +67,7 @@ pub enum PeerSeen {
     },
 }
 
-/// A member list behind a quorum read.
+/// etcd's member list, read after a linearizable read at the same endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberList {
     /// The etcd cluster id.
@@ -122,7 +124,7 @@ pub struct Edition {
     pub generation: Generation,
 }
 
-/// The whole cluster in one look with quorum: what the turn is judged by.
+/// The health of all members, read with quorum. The rules of the reboot lock use it.
 #[derive(Debug, Clone)]
 pub struct ClusterHealth {
     /// The member list.

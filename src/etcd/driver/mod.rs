@@ -1,8 +1,10 @@
-//! Carrying out one action on this host's member.
+//! Carries out one action on this host's member.
 //!
-//! Decides nothing but how long to go on: every action is bounded by the caller's deadline, and every await point may
-//! be the last one, since what matters is durable or in etcd before it. The agent of genesis lives here, from
-//! its first use to the end of the run, so that slow masters hear of a commitment while etcd starts.
+//! Every action has the caller's deadline, and may be killed at any await point: its state is on disk or in etcd by then.
+//! The genesis server runs here until the end of the run, so that slow masters learn of a commit while etcd starts.
+//!
+//! It may use the folders `change`, `client`, `cluster`, `genesis`, `local`, `marker`, `observe`, `recovery`, `service`
+//! and `task`.
 
 mod membership;
 mod node;

@@ -1,21 +1,19 @@
-//! Genesis: the one time a cluster is formed, by unanimity.
+//! Forms a new cluster, once, with the agreement of all masters.
 //!
-//! An empty master that reaches no other one cannot tell first boot from reinstall, and neither can etcd: a master that
-//! starts `new` on an empty disk loses acknowledged writes in E2, E2c and E3. So `new` is allowed only after
-//! every listed master has attested, in one round, that it holds nothing, and has made a durable note of it.
+//! An empty master cannot tell a first boot from a reinstallation, and starting etcd as `new` after the latter loses
+//! acknowledged writes (E2, E2c, E3). So every listed master has to confirm in one round that it holds no data:
 //!
-//! - *Attest*: every master tells what it holds ([`Attestation`]), read from disk at the moment of asking.
-//! - *Prepare*: the lowest-named master draws a nonce and asks all to note it ([`Marker::Prepared`]).
-//! - *Commit*: once all attest that note, it notes [`Marker::Committed`]. The others read that from its
-//!   attestation, and each notes the same once it has seen every master attest that very round. There is no commit
-//!   message to be lost, and no master has to be believed about another one.
+//! - *Attest*: each master reports what is on its disk ([`Attestation`]).
+//! - *Prepare*: the lowest-named master draws a nonce, and all store it ([`Marker::Prepared`]).
+//! - *Commit*: each master stores [`Marker::Committed`] once it has seen all attest that round, the lowest-named first.
+//!   There is no commit message that could be lost, and no master relies on another's report about a third.
 //!
-//! The decision is [`machine`]; [`marker`] keeps the notes, [`peer`] carries the conversation over mTLS.
-//! Nothing here ever starts etcd, and nothing here treats an unanswered question as an empty master.
+//! [`machine`] decides, and [`peer`] talks over mTLS. Nothing here starts etcd, and a silent master never counts as empty.
+//!
+//! It may use the folders `client`, `cluster`, `marker`, `service` and `task`.
 //!
 //! [`Marker::Prepared`]: super::marker::Marker::Prepared
 //! [`Marker::Committed`]: super::marker::Marker::Committed
-//! [`marker`]: super::marker
 
 pub mod admission;
 pub mod machine;

@@ -1,4 +1,6 @@
-//! The etcd of this host: the data directory, and the member that answers at its own endpoint.
+//! Reads this host's etcd: its programs, data directory, disk and write-ahead log.
+//!
+//! It may use no other folder.
 
 pub(super) mod boot;
 pub mod highwater;

@@ -1,8 +1,9 @@
-//! The durable knowledge of this master about its own membership: the marker, and the note of who may form the cluster.
+//! The marker file, which records this master's membership, and the list of the cluster's initial members.
 //!
-//! Every deed on the membership has a marker that is written before it, so that a run that was killed anywhere is
-//! understood by the next one. [`store`] keeps both as files outside the etcd data directory; a wiped data directory
-//! does not wipe them.
+//! The marker is written before each change of the membership, so the next run can finish a killed one. [`store`] keeps both
+//! files outside etcd's data directory, where they survive a wipe of it.
+//!
+//! It may use no other folder.
 
 pub mod formers;
 pub mod refuted;
@@ -117,7 +118,7 @@ impl fmt::Display for Marker {
     }
 }
 
-/// The content that was found where the marker belongs.
+/// The result of reading the marker file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum MarkerState {

@@ -1,12 +1,10 @@
-//! The judgement whether this host can carry a member: by its disk and its paths to the other masters, measured before
-//! the first start. Pure; [`take`] measures.
+//! Decides whether this host's disk and network are fast enough for etcd, before its first start. [`take`] measures.
 //!
-//! etcd acknowledges nothing before its log is on disk (`fdatasync`), and elects anew when a leader's heartbeat does
-//! not come in time. Its tuning page asks for a 99th percentile below 10 ms, and for an election timeout of ten round
-//! trips.
+//! etcd's tuning page asks for a 99th percentile of `fdatasync` below 10 ms, and for an election timeout of ten round trips.
+//! A busy machine stalls only some writes of some rounds. So the quietest round counts, and a disk is refused or reported
+//! only if half of that round's writes are slow too.
 //!
-//! A busy machine is no slow disk: its stalls reach the slowest writes of a round, and seldom each round. So the
-//! quietest round counts, and a disk is refused, or named, only where half of that round's writes are slow as well.
+//! It may use the folders `client`, `cluster`, `local` and `task`.
 
 pub mod disk;
 pub mod stalls;

@@ -1,8 +1,9 @@
-//! Recovery of a cluster that lost its quorum for good, by a signed directive and only once (spec/etcd.md).
+//! Recovers a cluster that has lost its quorum for good, on a signed order and only once (spec/etcd.md).
 //!
-//! One master carries the data of the lost cluster over into a new one with another etcd id; the others put theirs
-//! aside and join. [`plan`] decides from the directive, the marker and what is seen; [`restore`] carries it out.
-//! Nothing here begins without a directive that names the lost cluster, and nothing is deleted.
+//! One master turns the lost cluster's data into a new cluster with another id. The others archive their data and join.
+//! [`plan`] decides from the order, the marker and the observations, and [`restore`] does the work.
+//!
+//! It may use the folders `action`, `client`, `cluster`, `local`, `marker` and `task`.
 
 pub mod begin;
 pub mod current;

@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 pub use quorate_model::pki::{CA, CERTIFICATE, KEY};
 
-/// Key material in PEM, as it lies on the host.
+/// This master's key, certificate and CAs, in PEM.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TlsCredentials {
     /// Never written down: what is read back has [`STAND_IN`].

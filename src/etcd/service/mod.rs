@@ -1,9 +1,9 @@
-//! The files that `quorate-etcd.service` gets for one start: its environment and its key material.
+//! Renders the environment and the TLS files of `quorate-etcd.service`, under /run and for each start (M10).
 //!
-//! Rendered anew for every start, under /run (M10): what etcd needs to begin a membership (`new` or `existing`,
-//! token, initial members) is there for that one start and is taken out again once a write-ahead log
-//! exists. A unit that systemd restarts over a data directory that vanished then finds `existing` without
-//! peers, which etcd refuses, instead of an old `new`, which it would obey (E2).
+//! The settings that begin a membership (`new` or `existing`, the token, the initial members) are removed once a write-ahead
+//! log exists. If the data directory then vanishes, a restarted etcd refuses to run instead of forming a new cluster (E2).
+//!
+//! It may use the folder `marker`.
 
 pub mod material;
 pub mod memory;

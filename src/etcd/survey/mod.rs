@@ -1,4 +1,6 @@
-//! Asking every member how it is, for status and the shutdown inhibitor. No plan rests on it.
+//! Asks all members for their health, for status and the shutdown inhibitor. No plan depends on it.
+//!
+//! It may use the folders `client`, `cluster`, `local`, `marker`, `measure`, `observe`, `service` and `upkeep`.
 
 pub mod inspect;
 pub mod meeting;

@@ -1,8 +1,8 @@
-//! The tools that the driver of a step gets beside the step.
+//! [`Task`] holds what the driver of one step needs: the desired state, the network, the host and a deadline.
 //!
-//! Each kind of step adds its own acts to [`Task`] in its own file: changes of the member list in `driver::membership`,
-//! care of this master's member in `care::attend`, room in a full database in `care::room`. A recovery holds one and
-//! the owner of etcd's data (`recovery::restore`).
+//! `driver`, `upkeep` and `recovery` add their own methods to it.
+//!
+//! It may use the folders `client` and `marker`.
 
 pub mod node;
 pub mod patience;

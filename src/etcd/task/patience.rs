@@ -1,8 +1,8 @@
-//! Until when an action may go on.
+//! The deadline of an action.
 
 use tokio::time::Instant;
 
-/// Until when an action may go on, and who hears what it waits for.
+/// The time limit of an action, and the callback that reports what it waits for.
 #[derive(Clone, Copy)]
 pub struct Deadline<'a> {
     /// The action ends with `EtcdError::Waiting` by then.

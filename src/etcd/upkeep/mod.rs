@@ -1,12 +1,10 @@
-//! The care that keeps a cluster well over the years and takes a member away for a moment: one master at a time, by a
-//! claim.
+//! Routine work on members: restarts, defragmentation, freeing a full database, and daily hash comparisons.
 //!
-//! The *claim* is a key in etcd that says which master is at work on its own member. It has no lease: one that ended by
-//! time would let the second master begin while the first is still away. Its holder gives it back when its member is
-//! healthy again; a run that was killed goes on where it was, for the claim and this host tell how far that is. The
-//! claim of a master that the manifest no longer names is void.
+//! A master that pauses its member first takes the *claim*, a key in etcd. The claim has no lease, or a second master could
+//! begin while the first is still down. Its holder releases it when its member is healthy, and a killed run resumes from it.
+//! The claim of a master that the manifest no longer lists is void. [`attend`] takes and releases it.
 //!
-//! Pure; `etcd/client/claim` is the key, [`attend`] takes and gives it.
+//! It may use the folders `change`, `client`, `cluster`, `local`, `service` and `task`.
 
 pub mod attend;
 pub mod daily;

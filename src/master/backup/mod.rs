@@ -1,8 +1,10 @@
-//! Backups of etcd outside the masters (spec/etcd.md, "Backup"): who takes one, what counts, what is kept.
+//! Takes backups of etcd and stores them outside the masters (spec/etcd.md, "Backup").
 //!
-//! `turn`, `keep` and `proof` decide. `take` carries one out: a snapshot streams from this master's member through the
-//! encryption into the store (`sealed`, `store`), is read back, decrypted by this master's own key and restored
-//! (`scratch`). Only what was restored counts. The store's own records are all that the masters share.
+//! `turn` decides who takes one, `proof` whether it is good, and `keep` which ones stay. `take` streams a snapshot through
+//! the encryption (`sealed`) into the `store`, reads it back, and restores it (`scratch`). Only a restored backup counts.
+//! The masters share nothing but the store's records.
+//!
+//! It may use the folders `intake` and `kubernetes`.
 
 pub mod context;
 pub mod keep;

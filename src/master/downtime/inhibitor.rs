@@ -58,10 +58,10 @@ async fn look(absence: Option<&PlannedDowntime>, bus: &Bus) -> Result<(Inhibitor
     Ok((wanted, due))
 }
 
-/// Brings the inhibitors in step, in a process of quorate-handover.service. Returns what holds a shutdown back.
+/// Updates logind's inhibitors from a process of quorate-handover.service, and returns the one in force.
 ///
 /// # Errors
-/// This host cannot be judged, or there is no logind; nothing is changed then.
+/// This host's state is unknown, or there is no logind. Nothing has changed then.
 pub async fn inhibit_shutdown(
     absence: Result<PlannedDowntime, DowntimeError>,
     bus: &Bus,

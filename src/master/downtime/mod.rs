@@ -1,4 +1,6 @@
 //! Planned downtime of one master, from asking for the reboot lock to releasing it. [`cycle`] has the states.
+//!
+//! It may use the folders `host`, `intake`, `kubernetes`, `status` and `update`.
 
 pub mod api_server;
 mod cluster;
@@ -40,7 +42,7 @@ use std::collections::BTreeSet;
 
 const WORKING: &str = "a renewal, restart or upgrade of Kubernetes runs on this master";
 
-/// The reason why planned downtime does not go on.
+/// The reason why planned downtime cannot begin or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum DowntimeError {
     /// This host is no master of a manifest in force.
@@ -126,7 +128,7 @@ impl From<Safety> for DowntimeError {
     }
 }
 
-/// The result of a request.
+/// The result of asking for the reboot lock.
 #[derive(Debug)]
 pub enum LockOutcome<L = Lock> {
     /// The turn is this master's. No run of reconcile begins before the lock is dropped.
@@ -135,7 +137,7 @@ pub enum LockOutcome<L = Lock> {
     Ruled(Safety),
 }
 
-/// One master's way out of service and back.
+/// Takes one master out of service under the reboot lock, and returns it.
 #[derive(Debug)]
 pub struct PlannedDowntime<H = Paths> {
     pub(crate) host: H,

@@ -2,6 +2,8 @@
 //!
 //! Host name, DNS, NTP, proxy and SSH keys apply at once. A network change is a trial: it lives in `/run` until the peers and
 //! the gateway have answered over it, so that a crash or a power cut returns to the last network that worked.
+//!
+//! It may use the folder `vip`.
 
 pub mod change;
 pub mod chrony;

@@ -2,6 +2,8 @@
 //!
 //! [`layout`] lists every file, [`tree`] writes or compares them, and [`needs`] checks what the units require. They run
 //! no program of the tree, so it may be of another architecture. They touch `/` only if the user names it as the tree.
+//!
+//! It may use no other folder.
 
 pub mod elf;
 pub mod layout;

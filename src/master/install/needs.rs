@@ -33,7 +33,7 @@ pub enum Program {
     Built(Machine),
 }
 
-/// The facts that were read of a tree.
+/// The programs, units and settings that were found in an operating system tree.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImageInventory {
     /// The kind of the tree.

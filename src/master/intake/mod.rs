@@ -1,12 +1,12 @@
-//! The intake: from everything that was dropped to the one manifest in force, and a reason for everything refused.
+//! Finds manifests, verifies them, and stores the one that comes into force.
 //!
-//! Discover, verify, parse, judge, keep. The manifest in force is read back from the store and verified again before
-//! anything parses it; each candidate takes the same way and is then held against it. The highest acceptable
-//! generation wins, wherever it lay. A candidate that is refused changes nothing: the last good manifest stays in
-//! force.
+//! The stored manifest is verified again before it is parsed. The highest acceptable generation wins, whatever its source.
+//! A refused candidate gets a reason, and leaves the last good manifest in force.
 //!
-//! `choice` is the decision, pure; `rotate` settles before it whom to trust, and `mark` what was accepted so far;
-//! [`intake`] reads and, in [`Mode::Store`], keeps what was chosen.
+//! `rotate` decides which signers are trusted, `mark` what was accepted before, and `choice` the winner. [`intake`] reads
+//! the sources and, in [`Mode::Store`], stores the result.
+//!
+//! It may use no other folder.
 
 mod choice;
 mod fallback;

@@ -109,7 +109,7 @@ pub fn roots(paths: &Paths) -> Result<Roots, ImageError> {
     }
 }
 
-/// A manifest that a master accepted, as it was signed: what it tells the others.
+/// An accepted manifest with its signature, as a master passes it to the others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedManifest {
     /// The document.

@@ -1,4 +1,6 @@
-//! The part of `quorate kubernetes` that runs on a master.
+//! Runs kubeadm and kubectl on this master, and reads and edits the control plane's files. The model plans these steps.
+//!
+//! It may use the folders `intake` and `pki`.
 
 pub mod api_server;
 pub mod certificates;

@@ -1,6 +1,8 @@
 //! Takes a running cluster over from other software, and gives it back (spec/migration.md).
 //!
 //! [`plan`] orders the steps and [`admission`] judges the cluster; `stages` drives them on one master.
+//!
+//! It may use the folders `downtime`, `preflight` and `vip`.
 
 pub mod admission;
 mod checks;

@@ -1,4 +1,6 @@
-//! Key material on a master: what was dropped, what is installed, and putting a bundle in force.
+//! Reads a master's dropped and installed keys and certificates, installs new ones, and renews them over EST.
+//!
+//! It may use the folders `intake` and `update`.
 
 pub mod archive;
 pub mod at_rest;

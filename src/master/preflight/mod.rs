@@ -1,4 +1,6 @@
 //! Tests whether the masters reach each other, before quorate depends on that.
+//!
+//! It may use the folder `vip`.
 
 mod datagrams;
 pub mod render;

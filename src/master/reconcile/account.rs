@@ -22,7 +22,7 @@ use quorate_system::systemd::UnitState;
 /// Readable by all users: it names hosts and reasons, and no secret.
 const MODE: u32 = 0o644;
 
-/// The destination of the account, and its words on the intake.
+/// Writes the status document and the metrics of a run.
 #[derive(Debug)]
 pub struct StatusWriter<'a> {
     /// The table of paths.

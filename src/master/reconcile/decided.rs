@@ -32,7 +32,7 @@ pub struct Decided {
     plan: Plan<Json>,
 }
 
-/// Another decision than the one that was written down.
+/// A replayed decision that differs from the recorded one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplayMismatch {
     /// The time of the one that was written down.

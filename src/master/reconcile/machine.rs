@@ -50,7 +50,7 @@ const TRIAL_TOLD_WITHIN: Duration = Duration::from_secs(2);
 const ETCD_USER: &str = "etcd";
 const VRRPD_GROUP: &str = "quorate-vrrpd";
 
-/// This host.
+/// The real host: its kernel, systemd, files and etcd.
 #[derive(Debug)]
 pub struct LinuxHost {
     paths: Paths,
@@ -137,10 +137,10 @@ impl LinuxHost {
         }
     }
 
-    /// Keeps what holds a shutdown of this host back in step with what may be.
+    /// Sets or removes the shutdown inhibitor, according to whether this master may reboot.
     ///
     /// # Errors
-    /// Why it stays as it is; nothing depends on it.
+    /// The inhibitor is unchanged. The run goes on.
     pub async fn inhibit_shutdown(&self, desired: Option<&Desired>) -> Result<(), HoldBackError> {
         match &self.bus {
             Ok(bus) if !bus.is_stopping().await.unwrap_or(true) => {

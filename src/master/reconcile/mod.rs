@@ -1,7 +1,10 @@
-//! One run: observe, plan, apply, and plan again until nothing is left to do.
+//! One run of reconcile: observe, plan and apply, until the plan is empty.
 //!
-//! The folder joins the subjects (pki, network, vrrp, etcd) without knowing what any of them decides. It owns the
-//! order, the lock, the deadline and the status document. It never carries out anything that is not in a plan.
+//! It joins the subjects' plans, and owns their order, the run lock, the deadline and the status document. It carries out
+//! nothing that is not in a plan.
+//!
+//! It may use the folders `backup`, `downtime`, `host`, `intake`, `kubernetes`, `migration`, `pki`, `status`, `update`
+//! and `vip`.
 
 pub mod account;
 pub mod admission;

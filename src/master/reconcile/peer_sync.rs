@@ -1,9 +1,7 @@
-//! The manifests that the other masters accepted, fetched by a host that has accepted nothing yet, and
-//! with `spec.peerSync` by every run.
+//! Fetches the manifests that the other masters have accepted: on a host that has none, and with `spec.peerSync` in every run.
 //!
-//! A host that is installed anew remembers no generation and no key that was taken away; the others do. Their documents
-//! are laid beside what was dropped, with their signatures, before the first manifest is judged. When no master answers
-//! the host goes on with what it has: the first formation looks the same.
+//! A reinstalled host has forgotten the generation and the revoked keys, so the others' manifests are judged together with the
+//! dropped one. If no master answers, the host goes on with what it has, as at the first formation.
 
 use super::observe;
 use crate::intake::source::collected::{Collection, Slot};

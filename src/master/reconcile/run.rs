@@ -51,7 +51,7 @@ pub struct Options {
 /// Between two looks for the proof that gives the turn back.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
-/// An event of a run, for whoever follows it.
+/// An event of a run, for its caller to print.
 #[derive(Debug)]
 pub enum RunEvent<'a> {
     /// Another run has the lock.
@@ -343,7 +343,7 @@ async fn pass(
     Ok(status.map(|status| Passed { status, faults, knows_its_units, unproven }))
 }
 
-/// Nothing depends on it; `quorate turn` says so on a host without logind.
+/// A failure does not stop the run. `quorate turn` reports a host without logind.
 async fn inhibit_shutdown(machine: &LinuxHost, desired: Option<&Desired>, tell: &mut dyn FnMut(RunEvent<'_>)) {
     match machine.inhibit_shutdown(desired).await {
         Ok(()) | Err(HoldBackError::Logind(LogindError::Absent)) => {}

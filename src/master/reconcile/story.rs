@@ -17,7 +17,7 @@ use std::fmt::{self, Write};
 /// The version of the JSON form.
 pub const SCHEMA: &str = "quorate/plan/v1";
 
-/// The steps that are to be done, told as a story.
+/// A plan in the form that `quorate plan` prints.
 #[derive(Debug)]
 pub struct PlanReport {
     /// The master that this host is; none without a manifest that names it.

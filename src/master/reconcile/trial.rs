@@ -165,7 +165,7 @@ impl Trial {
     }
 }
 
-/// The answer of the person at the terminal.
+/// The operator's decision on a trial.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialDecision {
     /// Keep it.

@@ -1,6 +1,6 @@
-//! The deterministic world: some masters, each with the real loop ([`crate::reconcile::apply::converge`]) and the drivers that
-//! ship, over simulated disks, clocks, links and etcd ([`quorate_testkit::etcd`]). All chance comes from one seed, and
-//! time is tokio's paused clock: the same seed is the same world, byte for byte.
+//! The cluster simulator. Its masters run the real loop ([`crate::reconcile::apply::converge`]) and the shipped drivers over
+//! simulated disks, clocks, links and etcd ([`quorate_testkit::etcd`]). Time is tokio's paused clock, and one seed decides
+//! everything else, so a run can be repeated exactly. It is built only for tests, and may use every folder.
 //!
 //! | file | what it has |
 //! |---|---|

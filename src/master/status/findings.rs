@@ -181,8 +181,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     first
 }
 
-/// Finds the first thing that is wrong with the host itself, whatever the cluster does: with it this master should not
-/// be the one that the others count on.
+/// Returns the first fault of this host itself. The other masters do not count on a host that has one.
 pub fn local_fault(status: &Status, now: Timestamp) -> Option<String> {
     let mut found = Vec::new();
     host::storage(status, &mut found);

@@ -1,4 +1,4 @@
-//! The hindrances that keep this host from asking the other masters. Their silence then says nothing about them. Pure.
+//! Finds local faults that keep this host from asking the other masters. Their silence then says nothing about them.
 
 use super::compose::Seen;
 use crate::vip::link::{Carrier, Link, Observed};
@@ -10,7 +10,7 @@ use quorate_model::pki::Installed;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// The reason why this host cannot ask the others: a cause on this host, to be shown before all that follows from it.
+/// A fault of this host that keeps it from asking the other masters. Status shows it before its consequences.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LocalFault {

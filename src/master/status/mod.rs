@@ -1,10 +1,9 @@
-//! The status document: one account of this host and of the cluster as seen from it.
+//! The status document: the state of this host, and of the cluster as this host sees it.
 //!
-//! `reconcile` is its only writer and replaces it once per round; `quorate status`, the metrics and the tests read it.
-//! It says what was seen, when, and what is not known; it never guesses a peer's state from silence.
+//! Reconcile replaces it in each round. It holds facts with their times, and marks what is unknown. [`findings`] derives the
+//! severity, cause and remedy from it, for the text, the page, the exit code and `--json` alike.
 //!
-//! The document holds facts. What they mean on call (how bad, why, what to do) is computed from it by
-//! [`findings`], once, for the screen, the page, the exit code and `--json` alike.
+//! It may use the folders `backup`, `host` and `vip`.
 
 mod api_server;
 pub mod changes;

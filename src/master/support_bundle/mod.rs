@@ -2,6 +2,8 @@
 //!
 //! [`gather`] reads only what its table names, which excludes keys. Each file becomes an [`Entry`] through one
 //! constructor, which applies [`redact`]. The bundle also names what could not be collected, and why.
+//!
+//! It may use the folder `kubernetes`.
 
 pub mod gather;
 pub mod journal;

@@ -2,6 +2,8 @@
 //!
 //! The model's rollout decides when. `fetch` copies the files from a `source` into `staging`, and checks their `sums`
 //! against the manifest. `install` checks them again, and has systemd-sysupdate write them. `here` reads the slots.
+//!
+//! It may use the folder `intake`.
 
 pub mod fetch;
 pub mod here;

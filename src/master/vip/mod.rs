@@ -1,5 +1,7 @@
 //! Configures the VRRP daemon from the manifest, and decides whether its unit runs. [`link`] chooses and checks the
 //! VIP's network link. The daemon itself is the package `quorate-vrrp`.
+//!
+//! It may use no other folder.
 
 pub mod derive;
 pub mod link;

@@ -1,4 +1,7 @@
-//! Drafts a manifest from the software that runs a cluster so far.
+//! Drafts a manifest from the configuration of keepalived or another VIP manager. [`files`] is the only part of this package
+//! that reads files, because the workstation and the masters both follow keepalived's includes.
+//!
+//! It may use the folder `manifest`.
 
 pub mod files;
 pub mod keepalived;

@@ -2,6 +2,8 @@
 //!
 //! The workstation collects a [`Survey`] from each master, decides in [`plan`], and sends one [`Request`] at a time over
 //! SSH. The master package carries it out with kubeadm and kubectl.
+//!
+//! It may use the folders `manifest`, `pki`, `reboot_lock` and `yaml`.
 
 pub mod change;
 pub mod cni;

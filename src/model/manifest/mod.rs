@@ -2,6 +2,8 @@
 //! [`Manifest`], and reports all errors at once. [`identity`] tells which of its masters a host is.
 //!
 //! Every value here is valid by construction. The master's `intake` finds and stores manifests.
+//!
+//! It may use the folders `quorum`, `trust` and `yaml`.
 
 pub mod api;
 pub mod authority;

@@ -5,6 +5,8 @@
 //!
 //! A master without a key makes its own [`keys`] and a [`request`], as [`enrol`] decides, and gets [`certificates`] back.
 //! A service of the site can do the [`renewal`]. The CA's private key stays in the workstation's `ca`.
+//!
+//! It may use the folders `manifest` and `trust`.
 
 pub mod bundle;
 pub mod certificates;

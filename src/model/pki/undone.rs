@@ -5,7 +5,7 @@ use super::retired::{Facts, Fate};
 use quorate_base::ident::NodeName;
 use std::fmt;
 
-/// One piece of work.
+/// Work on keys or certificates that a change has left to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PendingWork {
     /// A retired certificate is not revoked.

@@ -52,7 +52,7 @@ impl Client {
     }
 }
 
-/// An answer: an HTTP status, and for a failure its body.
+/// An HTTP status, with a body if the request has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FleetLockResponse {
     /// The HTTP status code.

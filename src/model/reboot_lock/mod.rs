@@ -1,9 +1,11 @@
-//! The turn: the right to be away on purpose, which one master has at a time (spec/turns.md).
+//! The rules of the reboot lock, which lets one master at a time go down on purpose (spec/turns.md). Commands and stored
+//! keys call it the turn.
 //!
-//! A turn is no lease. A host that reboots renews nothing, and a turn that ended by time alone would let the second
-//! master go while the first one is broken. It ends by proof: its holder is back and in order ([`proof`]), or an
-//! administrator says by name that it is over. Whether a master may take it is [`permission`], what that means for a
-//! shutdown that comes from elsewhere is [`shutdown`]. All are pure; `downtime` carries them out.
+//! The lock has no lease: if it expired, a second master could go down while the first is broken. It is released when its
+//! holder is healthy again ([`proof`]), or by an administrator. [`permission`] decides who may take it, [`rollout`] orders an
+//! image update, and [`shutdown`] covers shutdowns that quorate did not start. The master's `downtime` does the work.
+//!
+//! It may use the folder `quorum`.
 
 pub mod backoff;
 pub mod fleetlock;
@@ -60,7 +62,7 @@ impl fmt::Display for Purpose {
     }
 }
 
-/// The master that is away on purpose, as the cluster remembers it.
+/// The reboot lock as etcd stores it: its holder, and the reason for the downtime.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RebootLock {
@@ -114,7 +116,7 @@ impl fmt::Display for RebootLock {
     }
 }
 
-/// The value under the key of the turn.
+/// The content of the reboot lock's key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum LockState {

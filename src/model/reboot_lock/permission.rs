@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use quorate_base::ident::{Generation, NodeName};
 use std::collections::BTreeSet;
 
-/// The seat of a member in the list that was read with quorum.
+/// A master's state in a member list that was read with quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Membership {
     /// It votes.

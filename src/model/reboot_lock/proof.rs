@@ -24,7 +24,7 @@ const PROVEN_WITHIN: Duration = Duration::from_secs(15);
 pub const UPGRADE_ENDS: &str = "the end of the upgrade; if it has stopped, repeat 'quorate kubernetes upgrade' on the \
                                 workstation, or run 'quorate maintenance end' on this host";
 
-/// The knowledge of this host about itself.
+/// The facts about the lock's holder that decide whether it may release the lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReleaseFacts {
     /// This master.
@@ -51,7 +51,7 @@ pub struct ReleaseFacts {
     pub ails: Option<String>,
 }
 
-/// The answer to whether the turn is over.
+/// Whether the holder may release the reboot lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReleaseVerdict {
     /// It is not this master's.

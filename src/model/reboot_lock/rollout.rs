@@ -1,9 +1,8 @@
-//! The roll of an image: does this master restart now for the version that the manifest asks for? Who is next, and what
-//! stops it. Whether any master may be away at all is [`super::permission`]'s to say.
+//! Decides which master reboots next into the manifest's image, and what stops the rollout. [`super::permission`] decides
+//! whether any master may go down.
 //!
-//! What each master runs and has in its other slot is what it told at the end of its last run; that two never go at
-//! once rests on the turn alone. A version that failed anywhere is remembered by the cluster before the master that
-//! tried it gives its turn back, and whoever takes the turn next reads that again: so no second master tries it.
+//! Each master's versions come from its last run; only the reboot lock keeps two from rebooting at once. A master records a
+//! failed version in etcd before it releases the lock, and the next holder reads that, so no second master tries it.
 
 pub mod delivery;
 pub mod rolled;

@@ -3,6 +3,8 @@
 //! [`envelope`] reads signatures, [`keyring`] has the trusted keys and their threshold, and [`rotation`] changes them.
 //! [`rollback`] decides which generation may follow which, and [`clock`] gives a lower bound of the time. The master's
 //! `intake` stores all of these.
+//!
+//! It may use the folder `yaml`.
 
 mod allowed_signers;
 pub mod armour;

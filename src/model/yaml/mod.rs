@@ -1,13 +1,12 @@
-//! YAML as people write it, read so that every mistake can be pointed at.
+//! Reads YAML that people write, and reports all mistakes with their positions.
 //!
-//! [`Node`] is a document with the place of every key and value; [`read`] and [`object`] turn it into typed structs and
-//! collect
-//! *all* mistakes instead of stopping at the first; a [`finding`] is one of them, worded for the person who has to
-//! repair it. Serde's derived structs stop at their first error, so they are not used for documents that people write.
+//! [`Node`] is a document with the position of every key and value. [`read`] and [`object`] turn it into typed structs, and
+//! collect a [`finding`] for each mistake. Serde's derived readers would stop at the first.
 //!
-//! This file is the only one that imports serde-saphyr. It is strict where YAML is generous: no anchors, aliases,
-//! merge keys, custom tags or second document, bounded depth and size, and text is taken as it was written, so
-//! that a machine id such as `1e10…` is not a number. Repeated keys are all kept in the [`Node`]: reading reports each.
+//! Only this file uses serde-saphyr. It refuses anchors, aliases, merge keys, custom tags and a second document, and limits
+//! depth and size. Scalars keep their text, so a machine id such as `1e10…` is no number. Repeated keys are all reported.
+//!
+//! It may use no other folder.
 
 pub mod finding;
 pub mod object;

@@ -2,6 +2,8 @@
 //!
 //! The caller names the CAs to [`trust`]. The manifest's proxy applies, or else `HTTPS_PROXY` and `NO_PROXY`.
 //! Every wait has a limit.
+//!
+//! It may use no other folder.
 
 mod fault;
 pub mod trust;

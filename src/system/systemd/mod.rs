@@ -1,4 +1,6 @@
-//! Units as plans speak of them: which ones quorate keeps, what state they were seen in, what is done to them.
+//! The client of systemd and logind over D-Bus, and of systemd's credentials. It names quorate's units and their states.
+//!
+//! It may use the folder `tpm`.
 
 pub mod bus;
 pub mod credentials;

@@ -1,8 +1,9 @@
-//! A counter in this machine's TPM, and the TPM's lockout. The counter only goes up, so no copy of a disk brings an
-//! earlier count back.
+//! A monotonic counter in the TPM, which a restored copy of the disk cannot roll back, and the TPM's lockout.
 //!
-//! The commands as bytes, after the TPM 2.0 Library, Part 3: six of them need no stack beside the kernel's device
-//! (spec/decisions/013). Pure; [`counter`] and [`lockout`] use the device.
+//! This file encodes the six commands (TPM 2.0 Library, Part 3; spec/decisions/013). [`counter`] and [`lockout`] send them
+//! to the kernel's device.
+//!
+//! It may use no other folder.
 
 pub mod counter;
 mod device;

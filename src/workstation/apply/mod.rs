@@ -1,4 +1,6 @@
 //! `apply`: observes the folder and the masters, and takes the steps that [`crate::remote::plan`] decides.
+//!
+//! It may use the folders `ca`, `files`, `kubernetes`, `remote` and `sign`.
 
 pub mod delivery;
 pub mod dry_run;

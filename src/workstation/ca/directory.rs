@@ -94,7 +94,7 @@ pub enum CaDirectoryError {
     Durable(#[from] DurableError),
 }
 
-/// A CA, by what it signs.
+/// Which of the directory's two CAs is meant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CaKind {
     /// Masters, and clients of etcd.

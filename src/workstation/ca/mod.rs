@@ -1,5 +1,7 @@
 //! The CA directory, `pki/`, and the issuing of the masters' certificates from it. The rules for a certificate are in
 //! the model.
+//!
+//! It may use the folders `files` and `remote`.
 
 pub mod bundle;
 pub mod directory;

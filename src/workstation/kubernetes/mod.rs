@@ -1,4 +1,6 @@
 //! Sends the steps of kubeadm's life cycle to the masters, one master at a time. The model plans them.
+//!
+//! It may use the folders `files` and `remote`.
 
 pub mod config;
 pub mod configure;

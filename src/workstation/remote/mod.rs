@@ -1,6 +1,8 @@
-//! The workstation's client of the cluster, over the user's own `ssh`.
+//! Reaches the masters over the user's own `ssh`, and decides what the operator's commands do.
 //!
-//! [`cluster`] observes and [`plan`] decides. Every command that a master runs is spelled in `requests`.
+//! [`cluster`] observes, and [`plan`] has the decisions. `requests` and `shutdown` spell every command that a host runs.
+//!
+//! It may use no other folder.
 
 pub mod cluster;
 pub mod disk;

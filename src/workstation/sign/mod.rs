@@ -1,4 +1,6 @@
 //! Signs manifests with a key file or through ssh-agent. The model verifies the signatures.
+//!
+//! It may use the folder `files`.
 
 pub mod agent;
 pub mod key;

@@ -1,8 +1,6 @@
-//! The network as quorate needs it: one link that can carry the VIP, and this master's own address.
+//! Finds the link that the manifest names for the VIP, and checks it and this master's own address.
 //!
-//! The host's network service configures links, by its own files or those of `host`. This part finds the link that the
-//! manifest's label means, and says why it cannot carry the VIP. It never adds or removes an address; the VIP
-//! has one writer, `quorate-vrrpd`.
+//! The host's network service configures links, and only `quorate-vrrpd` adds or removes the VIP.
 
 pub mod kernel;
 pub mod plan;

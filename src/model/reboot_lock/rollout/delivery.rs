@@ -11,7 +11,7 @@ use std::fmt;
 /// take half a gigabyte.
 const REST: SignedDuration = SignedDuration::from_mins(5);
 
-/// The errand: which version, from where, and what the manifest vouches for.
+/// The image to download: its version, its source and the manifest's checksum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DownloadRequest {
