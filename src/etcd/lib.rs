@@ -4,7 +4,7 @@
 //! [`Action`]. [`capacity`] has the thresholds of disk space.
 //!
 //! etcd trusts its configuration: it forms a cluster on a wiped disk, even with the old id, and never reports lost writes
-//! (E2, E2c, E3). So these rules hold:
+//! (experiments E2, E2c and E3 in tests/rules). So these rules hold:
 //!
 //! - A member with data starts without waiting for peers. An empty one starts as `new` only through [`genesis`].
 //! - A member is never removed for being unreachable, and nothing changes without a quorum read.

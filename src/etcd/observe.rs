@@ -1,5 +1,5 @@
-//! Looking at this host's member and, as far as needed, at the others. Changes nothing but its own memory of what stood
-//! still ([`super::change::watch`]).
+//! Observes this host's member and, where needed, the others. It writes only the record of how long a learner has made no
+//! progress ([`super::change::watch`]).
 //!
 //! It may use the folders `change`, `client`, `cluster`, `local`, `marker`, `measure`, `plan`, `recovery`, `service`,
 //! `task` and `upkeep`.

@@ -1,6 +1,6 @@
 //! The daemon's configuration: a JSON document that the reconciler renders and `quorate-vrrpd --check` explains.
 //!
-//! Everything that follows from the manifest's order is already in it (`virtual_router::derive` of the root package):
+//! Everything that follows from the manifest's order is already in it (the master's `vip::derive`):
 //! the daemon knows no manifest. [`Config::parse`] reports every problem at once; a document with one is not run.
 
 use super::firewall::{Admitted, Firewall};

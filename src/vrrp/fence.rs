@@ -8,12 +8,9 @@
 //!
 //! | table | hooks | why |
 //! |---|---|---|
-//! | `arp` | input, output | Linux answers ARP for any address of the host on any link; no link can be left out or lost
-//! |
-//! | `inet` | input, output | the same for neighbour solicitations and for packets; what is only forwarded, such as a
-//! container's, is let through |
-//! | `netdev` | ingress, egress of the VIP's links | before address translation and routing, so that a Backup forwards
-//! nothing to the VIP (D6) |
+//! | `arp` | input, output | Linux answers ARP for any address of the host on any link; no link can be left out or lost |
+//! | `inet` | input, output | the same for neighbour solicitations and for packets; what is only forwarded, such as a container's, is let through |
+//! | `netdev` | ingress, egress of the VIP's links | before address translation and routing, so that a Backup forwards nothing to the VIP (D6) |
 //!
 //! An ARP packet *from* a fenced address is let in: it is the Active's announcement, and a Backup is a neighbour like
 //! any other.

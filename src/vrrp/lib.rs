@@ -21,9 +21,13 @@
 //! | [`health`] | whether this master is fit to hold the VIP |
 //! | [`socket`], [`netlink`], [`nft`], [`address`] | the kernel |
 //! | [`address_worker`], [`lease`], [`watch`], [`reporter`], [`fact`] | the threads beside the loop, and how they talk |
+//! | [`shedding`] | resets the clients of a failing API server |
+//! | [`process`], [`rescue`], [`reload`] | scheduling and locked memory; leaving a stuck processor; `ExecReload=` |
 //! | [`claim`] | one daemon per host |
-//! | [`recording`] | what happened to the routers of a daemon, decided again |
+//! | [`recording`] | records the routers' events, and replays them |
 //! | [`release`], [`guard`] | the work that is left when the daemon dies, and the process that does it at once |
+//!
+//! Codes such as R13 refer to tests/rules/vrrp.md.
 //!
 //! Invariants: a datagram that fails a check changes no state and no timer. The loop waits for nothing but epoll. The
 //! VIP has one writer, this daemon. `unsafe` is in [`socket`] and [`process`] alone.

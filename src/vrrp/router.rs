@@ -1,4 +1,4 @@
-//! One virtual router as the daemon runs it: its machine, and what the machine does not need to know.
+//! One virtual router as the daemon runs it: its state machine, link, health and counters.
 
 mod fitness;
 mod reports;

@@ -1,4 +1,4 @@
-//! Shuts a whole site down in order: workers, the masters' pods, etcd, the masters.
+//! Shuts a whole site down. [`crate::remote::plan::poweroff`] chooses the hosts and their order.
 //!
 //! It may use the folders `files` and `remote`.
 

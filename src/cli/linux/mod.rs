@@ -1,4 +1,5 @@
-//! The verbs that need Linux: those of a master, and those of the workstation that show a master's documents.
+//! The verbs that need Linux: those of a master, and those of the workstation that need the master's package, such
+//! as `status --all` and `backup decrypt`.
 
 pub mod backup;
 pub mod bundle;

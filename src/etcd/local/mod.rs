@@ -1,4 +1,4 @@
-//! Reads this host's etcd: its programs, data directory, disk and write-ahead log.
+//! This host's etcd: its programs, its disk, its write-ahead log, and the location of its data.
 //!
 //! It may use no other folder.
 

@@ -1,4 +1,4 @@
-//! Asks all members for their health, for status and the shutdown inhibitor. No plan depends on it.
+//! Asks all members for their health and records, and publishes this master's notice. The etcd plan does not use it.
 //!
 //! It may use the folders `client`, `cluster`, `local`, `marker`, `measure`, `observe`, `service` and `upkeep`.
 

@@ -17,14 +17,14 @@
 //! | [`workstation`], [`mistakes`] | the shipped decisions of `recover` and `apply`, and an operator who errs with them |
 //! | [`returned`] | lost masters that return with their disks after the recovery |
 //! | [`pairs`], [`database`] | two troubles at once, and a full database as one of them |
-//! | [`faults`] | what happens to them; each seed draws which kinds there are |
+//! | [`faults`] | the injected faults; each seed chooses some kinds |
 //! | [`laws`] | what must never be |
 //! | [`explored`] | few masters, and every order of what happens to them |
 //! | [`wire`] | the virtual router of each, on their link |
 //! | [`story`] | one seed from beginning to end, and the shortest one that breaks the same law |
 //!
-//! Not simulated: signatures, corruption, a raised quota. A host whose last look has changed nothing looks again once
-//! something did, or later and later: that is how a month passes in a second.
+//! Not simulated: signatures, corruption, a raised quota. An idle host runs again after a change, or after growing
+//! pauses, so a month takes about a second.
 
 #![allow(clippy::unwrap_used, clippy::panic, clippy::disallowed_methods)]
 

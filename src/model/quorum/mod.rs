@@ -6,7 +6,7 @@
 //!
 //! [`policy`] judges a count as a manifest lists it; [`membership`] judges one change to a running member list, and
 //! the step from one manifest's list to the next. Both are pure; the same two functions decide on the workstation,
-//! at the drop, and before every membership call.
+//! when a master accepts a manifest, and before every membership call.
 //!
 //! It may use no other folder.
 

@@ -3,7 +3,7 @@
 //! [`Node`] is a document with the position of every key and value. [`read`] and [`object`] turn it into typed structs, and
 //! collect a [`finding`] for each mistake. Serde's derived readers would stop at the first.
 //!
-//! Only this file uses serde-saphyr. It refuses anchors, aliases, merge keys, custom tags and a second document, and limits
+//! The reader builds on serde-saphyr. It refuses anchors, aliases, merge keys, custom tags and a second document, and limits
 //! depth and size. Scalars keep their text, so a machine id such as `1e10…` is no number. Repeated keys are all reported.
 //!
 //! It may use no other folder.

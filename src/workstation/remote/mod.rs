@@ -1,6 +1,6 @@
 //! Reaches the masters over the user's own `ssh`, and decides what the operator's commands do.
 //!
-//! [`cluster`] observes, and [`plan`] has the decisions. `requests` and `shutdown` spell every command that a host runs.
+//! [`cluster`] observes, and [`plan`] has the decisions. Each command that a host runs is a method of [`ssh::Connection`].
 //!
 //! It may use no other folder.
 
