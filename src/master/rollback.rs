@@ -110,12 +110,13 @@ fn unreadable_generations(paths: &Paths, is_too_new: impl Fn(&Path) -> Result<bo
 fn observe(paths: &Paths) -> Result<HostState> {
     let in_force = intake::in_force(paths)?;
     let manifest = in_force.as_ref().map(|it| it.manifest.get());
+    let wants_vip = manifest.and_then(service_vip).is_some();
     Ok(HostState {
         has_moved_data: storage::directory(paths) != paths.etcd_data(),
         arbiter: manifest.and_then(|it| Some(it.arbiter()?.name.clone())),
         is_api_stopped: api_server::presence(paths) == Presence::Stopped,
-        wants_vip: manifest.and_then(service_vip).is_some(),
-        is_switched: api_server::is_switched(paths),
+        // The second check asks the API, which may hang.
+        must_switch_back: !wants_vip && api_server::is_switched(paths),
         is_configuring: work::has_begun(paths, Work::Configure)?,
         is_ahead: paths.kubernetes_ahead().try_exists()?,
         needs_restart: paths.kubernetes_stale().try_exists()?,

@@ -26,10 +26,8 @@ pub(super) struct HostState {
     pub arbiter: Option<NodeName>,
     /// Planned work has stopped the API server.
     pub is_api_stopped: bool,
-    /// The manifest points the `kubernetes` Service at the VIP.
-    pub wants_vip: bool,
-    /// The API server does not list itself in that Service.
-    pub is_switched: bool,
+    /// The API server does not list itself in the `kubernetes` Service, although the manifest no longer asks for that.
+    pub must_switch_back: bool,
     pub is_configuring: bool,
     /// A change has reached this master, but not kubeadm's stored settings.
     pub is_ahead: bool,
@@ -64,7 +62,7 @@ pub(super) fn unfinished(state: &HostState) -> Vec<String> {
              end it:\n    quorate maintenance end",
         ),
         (
-            !state.wants_vip && state.is_switched,
+            state.must_switch_back,
             "- The API server does not list itself in the 'kubernetes' Service, and an earlier version never switches that \
              back. With 'spec.api' in the manifest, wait until this master has done it, or start it now:\n    \
              systemctl start quorate-kubernetes",
