@@ -62,7 +62,8 @@ pub fn three_masters_enrol_with_keys_of_their_own_and_form_the_cluster(lab: &mut
     // As a quorate that sealed nothing left it.
     let key = "/var/lib/quorate/pki/node.key";
     lab.masters[0].must("sh", &["-c", &format!("cat /run/quorate/etcd/node.key >{key}")])?;
-    lab.masters[0].must("systemctl", &["start", "quorate-reconcile.service"])?;
+    // The first start may only join a run that has read the key already.
+    lab.masters[0].must("sh", &["-ec", "systemctl start quorate-reconcile; systemctl start quorate-reconcile"])?;
     lies_nowhere_in_clear(&lab.masters[0])
 }
 
