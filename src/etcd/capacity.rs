@@ -1,4 +1,4 @@
-//! All thresholds of disk space: the database's quota, the room that a member needs, and when status warns.
+//! The thresholds of disk space for etcd: the database's quota, the room that a member needs, and when status warns.
 
 use quorate_model::manifest::scalar::Size;
 

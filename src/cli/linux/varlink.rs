@@ -4,8 +4,6 @@
 //! lies readable in /run as well. Plan, turn and asking etcd's members take this master's key, so they are for root:
 //! the kernel says who is at the other end.
 
-#![expect(missing_docs, reason = "the macro of zlink writes public types")]
-
 use super::turn;
 use anyhow::{Context, Result};
 use nix::sys::socket::getsockopt;

@@ -30,7 +30,6 @@ pub enum InstallError {
     Root {
         /// As named on the command line.
         root: PathBuf,
-        #[allow(missing_docs)]
         source: io::Error,
     },
     /// `/` was named without consent.
@@ -56,7 +55,6 @@ pub enum InstallError {
         what: &'static str,
         /// The place where it was looked for.
         path: PathBuf,
-        #[allow(missing_docs)]
         source: io::Error,
     },
     /// A file that is to be placed as a program is none, or another one.
@@ -97,7 +95,6 @@ pub enum InstallError {
         attempt: &'static str,
         /// Relative to the root of the tree.
         path: PathBuf,
-        #[allow(missing_docs)]
         source: io::Error,
     },
     /// Something of another kind lies where an entry belongs.

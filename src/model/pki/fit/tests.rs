@@ -54,5 +54,10 @@ fn the_three_rules_side_by_side() {
             Reissue { .. } => "certificates",
         };
         assert_eq!((delivery, set(bundle).defect(manifest, master, manifest.ca, now), issued), expected, "{case}");
+        for issuing in
+            [Issuing { has_revoked_client: true, ..issuing }, Issuing { is_of_other_machine: true, ..issuing }]
+        {
+            assert!(!issuing.judge(bundle).unwrap().keeps_keys, "{case}");
+        }
     }
 }

@@ -135,7 +135,9 @@ mod tests {
     fn a_master_gets_its_timer_only_if_every_manifest_lists_it() {
         let (file, replaced) = (manifest(&[]), manifest(&REPLACED));
         let [m1, m3] = [0, 2].map(|at| file.voters[at].address);
+        let foreign = Manifest { cluster_id: "00000000-0000-4000-8000-000000000000".parse().unwrap(), ..file.clone() };
         for (at_m1, at_m3, expected) in [
+            (Some(&foreign), Some(&file), false),
             (Some(&file), Some(&file), true),
             (None, Some(&file), true),
             (Some(&file), None, false),
@@ -145,7 +147,7 @@ mod tests {
             assert_eq!(is_master(m3, &file, &answers), expected);
             assert!(is_list_confirmed(&file, &answers));
         }
-        assert!(!is_list_confirmed(&file, &Answers::from([(m1, Ok(None))])));
+        assert!(!is_list_confirmed(&file, &Answers::from([(m1, Ok(None)), (m3, Ok(Some(foreign)))])));
     }
 
     #[test]
@@ -161,6 +163,21 @@ mod tests {
             let node = Node { name: name.into(), kubelet: None, is_master, is_ready, addresses };
             let found = workers(&manifest(&[]), &[node]).pop();
             assert_eq!(found.as_ref().map(|it| it.as_ref().map(|it| it.0.as_str()).map_err(drop)), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn pods_stop_before_their_host_and_workers_before_the_api() {
+        use {Action::*, Group::*};
+        let at = |stage| STAGES.iter().position(|it| *it == stage).unwrap();
+        for (earlier, later) in [
+            ((Masters, StopReconciling), (Workers, StopPods)),
+            ((Workers, StopPods), (Workers, PowerOff)),
+            ((Workers, StopPods), (Masters, StopPods)),
+            ((Masters, StopPods), (OtherMasters, StopEtcd)),
+            ((FirstMaster, StopEtcd), (Masters, PowerOff)),
+        ] {
+            assert!(at(earlier) < at(later), "{earlier:?} comes before {later:?}");
         }
     }
 

@@ -48,8 +48,9 @@ mod tests {
             let status =
                 json!({ "manifest": { "digest": file.digest }, "masters": masters, "etcd": { "voters": voters } });
             let cluster = cluster(&file, [0, 1, 2].map(|at| Some(&file).filter(|_| at < answering)), &status);
-            let certificate = (cluster.hosts[0].installed().unwrap().node.clone(), Fate::Revoke);
-            match (revocable(vec![certificate; retired], &file, &cluster), expected) {
+            let fates = [vec![Fate::InUse, Fate::ByHand], vec![Fate::Revoke; retired]].concat();
+            let all = fates.into_iter().map(|fate| (cluster.hosts[0].installed().unwrap().node.clone(), fate));
+            match (revocable(all.collect(), &file, &cluster), expected) {
                 (Ok(found), Ok(count)) => assert_eq!(found.len(), count),
                 (Err(why), Err(words)) => assert!(why.starts_with(words), "{why}"),
                 (found, _) => panic!("{found:?} instead of {expected:?}"),
