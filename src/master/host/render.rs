@@ -3,7 +3,6 @@
 use quorate_base::paths::Paths;
 use quorate_model::manifest::host::{Host, joined};
 use quorate_model::manifest::{Manifest, api};
-use std::collections::BTreeSet;
 
 /// Returns the drop-in of systemd-resolved.
 pub fn resolved(host: &Host) -> Option<String> {
@@ -24,17 +23,7 @@ pub fn environment(manifest: &Manifest) -> Option<String> {
     let host = manifest.host.as_ref()?;
     let mut text = String::new();
     if let Some(proxy) = &host.proxy {
-        let mut direct =
-            BTreeSet::from(["localhost", "127.0.0.0/8", "::1", ".svc", ".cluster.local"].map(String::from));
-        direct.extend(api::names(manifest, manifest.servers()).into_iter().chain(proxy.bypass.iter().cloned()));
-        direct.extend(api::own_names(manifest, manifest.arbiter().cloned().as_slice()));
-        direct.extend(manifest.routers.iter().flat_map(|router| &router.vip.addresses).map(ToString::to_string));
-        let links = host.networks.values().flat_map(|network| &network.links);
-        direct.extend(links.flat_map(|link| &link.addresses).map(|net| net.addr().to_string()));
-        let default = manifest.voters.first().filter(|_| manifest.api.is_some() && manifest.service_ranges.is_empty());
-        let default = default.map(|master| api::default_services(master.address));
-        let ranges = manifest.pod_ranges.iter().chain(&manifest.service_ranges).chain(&default);
-        direct.extend(ranges.map(|range| range.net().trunc().to_string()));
+        let direct = api::direct_destinations(manifest);
         text = format!("HTTP_PROXY={0}\nHTTPS_PROXY={0}\nNO_PROXY={1}\n", proxy.url, joined(direct, ","));
     }
     if host.ca.is_some() {

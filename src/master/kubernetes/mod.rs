@@ -17,6 +17,7 @@ pub mod logs;
 mod pods;
 mod probe;
 mod programs;
+mod proxy;
 mod publish;
 mod renew;
 mod retire;

@@ -1,5 +1,6 @@
 //! Runs kubeadm, kubectl and kubelet. Arguments never hold a secret.
 
+use super::proxy;
 use quorate_base::durable::failed;
 use quorate_base::paths::Paths;
 use quorate_base::sanitize;
@@ -24,7 +25,7 @@ fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Resul
     let mut command = Command::new(program);
     // From 1.34 on, root's ~/.kube/kuberc changes kubectl's defaults, and can make it cancel a deletion without an
     // error.
-    command.env_remove("KUBECONFIG").env("KUBERC", "off");
+    command.env_remove("KUBECONFIG").env("KUBERC", "off").envs(proxy::environment());
     let output = command.args(words).envs(variables.iter().copied()).output().map_err(|error| {
         Error::Failed(format!(
             "cannot run '{program}': {error}; install its package, or build the image with KUBERNETES=RELEASE"

@@ -3,6 +3,7 @@
 use super::role::Server;
 use super::scalar::Cidr;
 use super::{ApiService, Manifest, Master};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Returns the service range for a master at `address` if the manifest names none. For IPv4 it is kubeadm's default; an
@@ -65,4 +66,22 @@ pub fn service_vips(manifest: &Manifest) -> impl Iterator<Item = IpAddr> {
     let is_wanted = manifest.api.as_ref().is_some_and(|api| api.service == ApiService::Vip);
     let is_ipv4 = manifest.voters.first().filter(|_| is_wanted).map(|master| master.address.is_ipv4());
     manifest.vip.addresses.iter().copied().filter(move |vip| Some(vip.is_ipv4()) == is_ipv4)
+}
+
+/// Returns the entries of `NO_PROXY` that keep the cluster's own traffic away from a proxy.
+pub fn direct_destinations(manifest: &Manifest) -> BTreeSet<String> {
+    let mut direct = BTreeSet::from(["localhost", "127.0.0.0/8", "::1", ".svc", ".cluster.local"].map(String::from));
+    direct.extend(names(manifest, manifest.servers()));
+    direct.extend(own_names(manifest, manifest.arbiter().cloned().as_slice()));
+    direct.extend(manifest.routers.iter().flat_map(|router| &router.vip.addresses).map(ToString::to_string));
+    if let Some(host) = &manifest.host {
+        direct.extend(host.proxy.iter().flat_map(|proxy| proxy.bypass.clone()));
+        let links = host.networks.values().flat_map(|network| &network.links);
+        direct.extend(links.flat_map(|link| &link.addresses).map(|net| net.addr().to_string()));
+    }
+    let default = manifest.voters.first().filter(|_| manifest.api.is_some() && manifest.service_ranges.is_empty());
+    let default = default.map(|master| default_services(master.address));
+    let ranges = manifest.pod_ranges.iter().chain(&manifest.service_ranges).chain(&default);
+    direct.extend(ranges.map(|range| range.net().trunc().to_string()));
+    direct
 }
