@@ -33,7 +33,9 @@ fn certificate(installed: &Installed, at: Timestamp) -> Option<String> {
         Installed::Broken(_) => return Some("this master's key or certificate cannot be used".into()),
         Installed::Present(bundle) => bundle,
     };
-    // A clock that is behind and a certificate of tomorrow look the same: the others refuse both.
+    if bundle.validity().is_ok_and(|validity| at < validity.not_before) {
+        return Some("this master's clock is behind the start of its certificate".into());
+    }
     let expired = |validity: &quorate_model::pki::bundle::Validity| validity.not_after < at;
     let own = bundle.validity().ok().filter(expired).map(|_| "this master's certificate has expired");
     let authority = || bundle.authority_validity().ok().filter(expired).map(|_| "the cluster CA has expired");
@@ -85,6 +87,16 @@ mod tests {
         let lost = "no link holds this master's address 10.20.0.11";
         assert_eq!(seen_on(Carrier::Present, None).as_deref(), Some(lost));
         assert_eq!(seen_on(Carrier::Present, Some("10.20.0.99/24")).as_deref(), Some(lost));
+    }
+
+    #[test]
+    fn a_clock_before_the_certificate_is_the_cause() {
+        use quorate_model::pki::{issue::Authority, profile};
+        let then: Timestamp = "2026-12-01T00:00:00Z".parse().unwrap();
+        let bundle = Authority::create(&profile::authority(then)).unwrap().issue(&profile::etcd_client(then)).unwrap();
+        let installed = Installed::Present(bundle.into());
+        assert_eq!(certificate(&installed, then), None);
+        assert!(certificate(&installed, then - jiff::SignedDuration::from_hours(10)).unwrap().contains("clock"));
     }
 
     #[test]

@@ -256,7 +256,8 @@ fn install(
 fn nothing_usable(installed: &Fitness, judged: &[(&Dropped, Fitness)]) -> Vec<Blocked> {
     let mut blocked: Vec<Blocked> = judged.iter().filter_map(|(dropped, fitness)| refused(dropped, fitness)).collect();
     if let Fitness::Faulty { faults, .. } = installed {
-        blocked.push(Code::CertificateUnusable.refused(headline(faults), words(faults), DROP_A_GOOD_ONE));
+        let remedy = if is_early(faults) { SET_THE_CLOCK } else { DROP_A_GOOD_ONE };
+        blocked.push(Code::CertificateUnusable.refused(headline(faults), words(faults), remedy));
     }
     blocked
 }
@@ -272,6 +273,13 @@ fn headline(faults: &[Fault]) -> &'static str {
     }
 }
 
+/// Returns whether a wrong clock explains all `faults`.
+fn is_early(faults: &[Fault]) -> bool {
+    faults.iter().all(|fault| matches!(fault, Fault::NotYet(_)))
+}
+
+const SET_THE_CLOCK: &str = "correct the clock here ('timedatectl' shows it), or on the workstation if that one is ahead; \
+                             quorate then resumes by itself";
 const DROP_A_GOOD_ONE: &str =
     "copy this master's new 'node.pem' to /run/quorate/drop; 'quorate pki issue' makes it on the workstation";
 /// In place of the file, for it would be refused at every run.
@@ -286,6 +294,7 @@ fn refused(dropped: &Dropped, fitness: &Fitness) -> Option<Blocked> {
     }
     let unblock = match faults.as_slice() {
         [Fault::OtherKey(_), ..] => "'quorate enrol' on this host prints the request that has to be signed",
+        faults if is_early(faults) => SET_THE_CLOCK,
         _ => PUT_THE_OWN_ONE,
     };
     Some(Code::BundleRefused.refused(&format!("'{}' is not used", dropped.origin.display()), words(faults), unblock))
