@@ -181,6 +181,20 @@ fn locate(path: &Path, mountinfo: &str) -> Option<PathBuf> {
     Some(root.join(path.strip_prefix(point).ok()?))
 }
 
+/// Returns whether the file system below `path` refuses all writes. A read-only bind mount of a sandbox does not count.
+pub fn is_read_only(path: &Path) -> bool {
+    let found = existing(path).canonicalize().ok().zip(fs::read_to_string("/proc/thread-self/mountinfo").ok());
+    found.is_some_and(|(path, mountinfo)| refuses_writes(&path, &mountinfo))
+}
+
+/// The last field has the superblock's options. After an error, ext4 of Linux 6.15 stays `rw` and adds `emergency_ro`.
+fn refuses_writes(path: &Path, mountinfo: &str) -> bool {
+    let mounts =
+        mountinfo.lines().filter_map(|line| Some((unescaped(line.split(' ').nth(4)?), line.rsplit(' ').next()?)));
+    let own = mounts.filter(|(point, _)| path.starts_with(point)).max_by_key(|(point, _)| point.components().count());
+    own.is_some_and(|(_, options)| options.split(',').any(|it| ["ro", "emergency_ro", "shutdown"].contains(&it)))
+}
+
 /// Returns a path of mountinfo as it is: the kernel writes blank, tab, line break and backslash as a backslash and
 /// three octal digits (`mangle_path` of fs/seq_file.c).
 pub fn unescaped(field: &str) -> PathBuf {
@@ -224,6 +238,19 @@ mod tests {
         assert_eq!(locate(data, unit).unwrap(), Path::new("/lib/etcd"));
         assert_eq!(locate(data, partition).unwrap(), Path::new("/"));
         assert_eq!(locate(data, ""), None);
+    }
+
+    #[test]
+    fn a_file_system_is_read_only_by_its_superblock() {
+        for (mount, superblock, expected) in [
+            ("rw", "rw,errors=remount-ro", false),
+            ("ro", "rw", false),
+            ("rw", "ro,errors=remount-ro", true),
+            ("rw", "rw,errors=remount-ro,emergency_ro", true),
+        ] {
+            let mounts = format!("1 0 8:1 / / ro - erofs /dev/a ro\n2 1 8:2 / /var {mount} - ext4 /dev/b {superblock}");
+            assert_eq!(refuses_writes(Path::new("/var/lib/etcd"), &mounts), expected, "{mounts}");
+        }
     }
 
     #[test]

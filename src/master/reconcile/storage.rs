@@ -48,10 +48,11 @@ pub fn storage(paths: &Paths, bounds: Option<Bounds>) -> Vec<Volume> {
     let volume = |path: PathBuf| {
         let there = path.ancestors().find(|path| path.exists())?;
         let device = fs::metadata(there).ok()?.dev();
-        if !seen.insert(device) {
+        let linked = path == storage::directory(paths) && path.is_symlink();
+        if !seen.insert(device) && !linked {
             return None;
         }
-        let mut volume = measured(&path, there)?;
+        let mut volume = Volume { linked, ..measured(&path, there)? };
         let mount = mount_point(there, device);
         volume.mount = Some(sanitize::path(&mount));
         if let Some((entries, until)) = until.filter(|_| room(&volume) == Room::Full) {
@@ -89,6 +90,8 @@ fn measured(path: &Path, there: &Path) -> Option<Volume> {
         available_files: (found.files() > 0).then(|| found.files_available()),
         mount: None,
         usage: None,
+        read_only: storage::is_read_only(there),
+        linked: false,
     })
 }
 

@@ -49,8 +49,16 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
     let (seat, mut status) = (Seat::new(world.clone(), me), status(world, desired, &seen, phase, blocked));
     if seat.with(|machine| machine.work.disk_full) {
         let (path, size_bytes) = ("/var/lib/etcd".into(), 1 << 40);
-        status.storage =
-            vec![Volume { path, size_bytes, available_bytes: 0, available_files: None, mount: None, usage: None }];
+        status.storage = vec![Volume {
+            path,
+            size_bytes,
+            available_bytes: 0,
+            available_files: None,
+            mount: None,
+            usage: None,
+            read_only: false,
+            linked: false,
+        }];
     }
     let Some(notice) = Notice::of(&status).filter(|_| !desired.is_leaving()) else { return };
     let fresh = world.with(|state| [state.chance.draw(); 4]).map(u64::to_be_bytes).concat();

@@ -12,6 +12,7 @@ mod host;
 mod image;
 mod kubernetes;
 mod settings;
+mod storage;
 mod turn;
 mod units;
 mod vote;

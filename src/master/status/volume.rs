@@ -21,6 +21,12 @@ pub struct Volume {
     /// The directories that take its room; looked at only when it is full.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<Usage>,
+    /// True if it refuses all writes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_only: bool,
+    /// True if `path` is etcd's data directory and a symbolic link.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub linked: bool,
 }
 
 /// The directories that take the room of a file system.

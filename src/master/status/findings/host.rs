@@ -105,12 +105,13 @@ pub(super) fn not_asked(status: &Status, now: Timestamp) -> Option<Finding> {
 
 pub(super) fn storage(status: &Status, found: &mut Vec<Finding>) {
     for volume in &status.storage {
+        found.extend(super::storage::fault(status, volume));
         let (code, verdict, word) = match room(volume) {
             Room::Full => (Code::DiskFull, Verdict::Failed, "is full"),
             Room::Low => (Code::DiskLow, Verdict::Fine, "is nearly full"),
             Room::Enough => continue,
         };
-        let Volume { path, size_bytes, available_bytes, available_files, mount, usage } = volume;
+        let Volume { path, size_bytes, available_bytes, available_files, mount, usage, .. } = volume;
         let place = mount.clone().unwrap_or_else(|| path.display().to_string());
         let mib = |bytes: &u64| bytes >> 20;
         let files = available_files.map_or_else(String::new, |files| format!(" and {files} files"));
