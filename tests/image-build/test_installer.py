@@ -1,5 +1,6 @@
 """Runs the installer's choice of a disk on surveys, and its test for a blank disk on files."""
 
+import os
 import subprocess
 import tempfile
 import unittest
@@ -43,6 +44,19 @@ class Choice(unittest.TestCase):
             code, said = call("choose", selector, "40", survey=survey)
             self.assertEqual(code, 1, said)
             self.assertIn(reason, said)
+
+    def test_an_erased_disk_is_blank_unless_it_looks_encrypted(self):
+        size, ends = 32 << 20, bytes(8_000_000)
+        noise = os.urandom(size)
+        for content, expected in [(b"\xff" * size, "blank"), (ends + noise[: size - 16_000_000] + ends, "blank"), (noise, "data")]:
+            with tempfile.NamedTemporaryFile(buffering=0) as file:
+                file.write(content)
+                self.assertEqual(call("content", file.name, str(size)), (0, expected))
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(noise)
+            remedy = call("choose", "auto", "40", survey="\n")[1].split("'")[1]
+            subprocess.run(remedy.replace("DEVICE", file.name).split(), check=True)
+            self.assertEqual(call("content", file.name, str(size)), (0, "blank"))
 
     def test_data_without_a_signature_counts_at_both_ends(self):
         size = 64 << 20

@@ -23,13 +23,15 @@ installations() {
     lsblk --noheadings --raw --output PKNAME,PARTLABEL | sed -nE "s/ (quorate-var|bareos_.*)$//p" | sort --unique
 }
 
-# content DEVICE BYTES: prints 'blank', 'data' or 'unreadable'. Data without a signature that wipefs knows counts too.
+# content DEVICE BYTES: prints 'blank', 'data' or 'unreadable'. A disk is blank if both ends hold only zeros or only ones.
+# RAID controllers initialise 8 MB there. Random bytes count as data, because a volume may be encrypted without a header.
 content() {
-    local signatures start edge=$(($2 < 16 << 20 ? $2 : 16 << 20))
+    local signatures start edge=$(($2 < 8000000 ? $2 : 8000000))
     signatures=$(wipefs --no-act "$1") || { echo unreadable && return; }
     [ -z "$signatures" ] || { echo data && return; }
     for start in 0 $(($2 - edge)); do
-        cmp --silent --bytes=$edge --ignore-initial=$start:0 "$1" /dev/zero || case $? in
+        cmp --silent --bytes=$edge --ignore-initial=$start:0 "$1" /dev/zero ||
+            cmp --silent --bytes=$edge --ignore-initial=$start:0 "$1" <(tr '\0' '\377' </dev/zero) || case $? in
         1) echo data && return ;;
         *) echo unreadable && return ;;
         esac
@@ -67,11 +69,11 @@ choose() {
         names+=("$name") size=$bytes found=$holds
     done
     case ${#names[@]},$1 in
-    0,auto) echo "No blank disk has at least $2 GiB. Add one, or erase one from the BMC." ;;
+    0,auto) echo "No blank disk has at least $2 GiB. Add one, or zero one: a RAID initialisation, or 'shred -n 0 -z DEVICE'." ;;
     0,*) echo "No disk matches $1. Build the medium with another UNATTENDED." ;;
     1,*)
         [ "$found" != unreadable ] || { echo "${names[0]} cannot be read. Replace it." && return 1; }
-        [ "$found" = blank ] || { echo "${names[0]} holds data. Erase it from the BMC." && return 1; }
+        [ "$found" = blank ] || { echo "${names[0]} holds data. Zero it: a RAID initialisation, or 'shred -n 0 -z DEVICE'." && return 1; }
         [ "$size" -ge $(($2 << 30)) ] || { echo "${names[0]} is smaller than $2 GiB. Select a larger disk." && return 1; }
         echo "${names[0]}" && return
         ;;
