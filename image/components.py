@@ -58,6 +58,10 @@ def go(report: str, kubernetes: str) -> dict[str, list[Component]]:
                 if program.startswith("kube") and name.startswith("k8s.io/"):
                     version = kubernetes if name == "k8s.io/kubernetes" else kubernetes.replace("v1.", "v0.", 1)
             modules.append(library("golang", name, version))
+    for modules in programs.values():
+        # GitHub files etcd's advisories under its root module, which no program links, and Trivy compares names.
+        servers = [module for module in modules if module["name"] == "go.etcd.io/etcd/server/v3"]
+        modules += [library("golang", "go.etcd.io/etcd/v3", server.get("version", "")) for server in servers]
     return programs
 
 
