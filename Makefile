@@ -1,14 +1,15 @@
 # Everything a newcomer needs, as root on Debian 12 or newer with a Rust toolchain.
 
-.PHONY: help install demo lab cluster check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
+.PHONY: help install packages demo lab cluster check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
 
 help:
 	@echo "make install         install both programs into ~/.cargo/bin (PREFIX=/usr/local)"
 	@echo "make demo            watch three masters form a cluster and lose one"
 	@echo "make lab             start three masters to practise on"
 	@echo "make cluster         the same with Kubernetes, a worker, flannel and pods"
+	@echo "make packages        build what 'quorate apply --packages' installs (docs/packages.md)"
 	@echo "make image TRUST=F   build the BareOS disk image (docs/image.md)"
-	@echo "make dist            build packages and archives (docs/packages.md)"
+	@echo "make dist            build a whole release, for both architectures (docs/packages.md)"
 	@echo "make site            build the manual as a site, in target/site"
 	@echo
 	@echo "make check           run the linters and the quick tests"
@@ -44,9 +45,20 @@ install image: export QUORATE_COMMIT = $(shell dist/version --commit)
 PREFIX ?= $(or $(CARGO_HOME),$(HOME)/.cargo)
 PROGRAMS_HERE := quorate $(if $(filter Linux,$(shell uname)),quorate-vrrpd)
 install:
+ifeq ($(filter packages,$(MAKECMDGOALS)),)
 	cargo build --locked --release $(PROGRAMS_HERE:%=--bin %)
 	install -d "$(PREFIX)/bin"
 	install $(PROGRAMS_HERE:%="$(or $(CARGO_TARGET_DIR),target)/release/%") "$(PREFIX)/bin"
+else
+# It takes the packages' programs, so that nothing is compiled twice.
+	@dist/prepare --packages
+	@programs=$${PROGRAMS:-$$(dist/programs "$$(dist/machine)")} && \
+		install -Dt "$(PREFIX)/bin" "$$programs/quorate" "$$programs/quorate-vrrpd"
+endif
+
+packages:
+	@dist/prepare --packages
+	@dist/packages
 
 check: prepare
 	@tests/run check
