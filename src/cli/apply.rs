@@ -4,6 +4,7 @@ use super::cluster::LoginArgs;
 use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
+use quorate_workstation::apply::hosts::Packages;
 use quorate_workstation::apply::trust::TrustFile;
 use quorate_workstation::apply::{Accepts, Change, Mode, dry_run};
 use std::path::PathBuf;
@@ -49,6 +50,12 @@ pub struct ApplyArgs {
     /// Deliver this signed trust file first
     #[arg(long, value_name = "FILE")]
     trust: Option<PathBuf>,
+    /// Install quorate from this folder on the hosts that lack it, and upgrade the others one at a time
+    #[arg(long, value_name = "DIR", requires = "key", conflicts_with_all = ["json", "unsigned"])]
+    packages: Option<PathBuf>,
+    /// For new hosts: let ufw and firewalld accept the other masters, pods, and the API's clients
+    #[arg(long, requires = "packages")]
+    open_firewall: bool,
     /// Go on without this master, which is down; may be repeated
     #[arg(long, value_name = "NAME")]
     skip: Vec<NodeName>,
@@ -81,6 +88,7 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
         trust: args.trust.as_deref().map(TrustFile::read).transpose()?,
         base: args.base.clone(),
         backup: args.backup.clone(),
+        packages: args.packages.clone().map(|folder| Packages { folder, opens_firewall: args.open_firewall }),
         accepts: Accepts { risks: args.yes, overwriting: args.overwrite, ca_outage: args.accept_ca_outage },
         ..Change::confirmed(args.manifest.clone(), args.login.login(), args.skip.clone(), args.wait)
     };

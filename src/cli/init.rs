@@ -1,8 +1,7 @@
 //! `quorate init --masters 3`: a commented starter manifest on stdout, valid as it is.
 //!
-//! Without `--master`, its addresses and host names are examples to be replaced;
-//! the cluster id is drawn anew each time, because two
-//! clusters with one id would accept each other's manifests.
+//! Without `--hosts` or `--master`, its addresses and host names are examples. The cluster id is drawn anew each time,
+//! because two clusters with one id would accept each other's manifests.
 
 mod advice;
 mod keys;
@@ -50,6 +49,8 @@ pub struct InitArgs {
     kubernetes: bool,
     #[command(flatten)]
     site: site::Site,
+    #[command(flatten, next_help_heading = "With --hosts")]
+    login: super::cluster::LoginArgs,
 }
 
 /// Prints the starter manifest.
@@ -59,7 +60,8 @@ pub struct InitArgs {
 pub fn run(args: &InitArgs) -> Result<Exit> {
     let name: quorate_base::ident::ClusterName = args.name.parse().context(Exit::Usage)?;
     let environment = if args.test { Environment::Test } else { Environment::Production };
-    let masters = if args.site.master.is_empty() { args.masters } else { args.site.master.len() };
+    let named = args.site.master.len() + args.site.hosts.len();
+    let masters = if named == 0 { args.masters } else { named };
     if let Ruling::Refused { why, instead } =
         policy::judge(masters, environment, Generation(1), &Acknowledgements::default())
     {
@@ -72,9 +74,12 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
         return Err(anyhow::anyhow!("{why}: {instead}")).context(Exit::Refused);
     }
     let ca = pinned(CaDirectory::at(&args.dir))?;
-    let spec = args.site.spec(args.kubernetes)?;
+    let spec = args.site.spec(args.kubernetes, &args.login.login())?;
     let api = site::api(None).filter(|_| args.kubernetes && spec.is_none());
     let mut text = starter(name.as_str(), masters, spec, environment, ca, &random_uuid()?, &now());
+    if !args.site.hosts.is_empty() {
+        text = text.replacen("id_ed25519\n", "id_ed25519 --packages packages\n", 1);
+    }
     text.extend(
         api.map(|api| format!("  {api}\n  networks: {{ pods: [10.244.0.0/16] }}   # as in your CNI plugin's file\n")),
     );

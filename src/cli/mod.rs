@@ -7,6 +7,7 @@ mod apply;
 pub mod check;
 mod cluster;
 pub mod completions;
+mod destroy;
 mod diff;
 mod fetch;
 mod groups;
@@ -65,6 +66,8 @@ pub enum Verb {
     Poweroff(poweroff::PoweroffArgs),
     /// Destroy the keys and data on a server that has left the cluster
     Wipe(wipe::WipeArgs),
+    /// Remove a whole trial cluster from its hosts
+    Destroy(destroy::DestroyArgs),
     /// Print the manifest of an existing cluster, or of its keepalived.conf; changes nothing
     Import(import::ImportArgs),
     /// Validate a manifest offline
@@ -152,6 +155,7 @@ impl Cli {
             Verb::Recover(args) => recover::run(&args),
             Verb::Poweroff(args) => poweroff::run(&args),
             Verb::Wipe(args) => wipe::run(&args),
+            Verb::Destroy(args) => destroy::run(&args),
             Verb::Schema(args) => schema::run(&args),
             Verb::Pki(args) => pki::run(&args),
             Verb::Kubeadm(args) => kubeadm::run(&args),

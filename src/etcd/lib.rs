@@ -49,12 +49,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-/// The port at which members serve clients.
-pub const CLIENT_PORT: u16 = 2379;
-/// The port at which members speak to each other.
-pub const PEER_PORT: u16 = 2380;
-/// The port at which the genesis agent attests while the cluster is unformed. Next to etcd's own ports, and unassigned.
-pub const AGENT_PORT: u16 = 2382;
+pub use quorate_model::protocol::{AGENT_PORT, CLIENT_PORT, PEER_PORT};
 
 /// The role of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

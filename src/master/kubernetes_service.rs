@@ -6,7 +6,7 @@ mod plan;
 
 use crate::downtime::control_plane::is_renewal_due;
 use crate::downtime::host::Host as _;
-use crate::kubernetes::{Local, nodes, track_nodes, work};
+use crate::kubernetes::{Local, nodes, roll, track_nodes, work};
 use crate::reconcile::observe;
 use crate::status::document;
 use crate::{intake, runtime};
@@ -140,6 +140,7 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
         Step::Apply(objects) => local.apply(&objects)?,
         Step::Restart => return Ok(restart(local).await?.into()),
         Step::Drain(name) => local.drain(&name)?,
+        Step::DrainFor(kubelet) => roll::leave(paths, &roll::plan(paths, Some(kubelet))?)?,
         Step::RemoveNode(name) => local.remove_node(&name, true).await?,
         Step::RemoveNodeIfOff(name) => local.remove_node(&name, false).await?,
         Step::Ready => local.check_ready()?,

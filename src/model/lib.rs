@@ -5,10 +5,12 @@
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
+pub mod etcd_version;
 pub mod import;
 pub mod kubernetes;
 pub mod manifest;
 pub mod pki;
+pub mod preflight;
 pub mod protocol;
 pub mod quorum;
 pub mod reboot_lock;

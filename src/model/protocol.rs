@@ -108,6 +108,15 @@ pub struct Consent {
     pub accepted: BTreeSet<String>,
 }
 
+/// The port at which etcd serves clients.
+pub const CLIENT_PORT: u16 = 2379;
+/// The port at which etcd's members speak to each other.
+pub const PEER_PORT: u16 = 2380;
+/// The port of the genesis agent. It is next to etcd's, and unassigned.
+pub const AGENT_PORT: u16 = 2382;
+/// The port at which API servers reach a kubelet.
+pub const KUBELET_PORT: u16 = 10250;
+
 /// A kind of traffic between masters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

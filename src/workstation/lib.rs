@@ -8,11 +8,13 @@
 pub mod apply;
 pub mod ca;
 pub mod consent;
+pub mod destroy;
 pub mod exit;
 pub mod files;
 pub mod kubernetes;
 pub mod masters;
 pub mod poweroff;
+pub mod preflight;
 pub mod recover;
 pub mod remote;
 pub mod seed;

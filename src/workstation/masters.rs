@@ -1,13 +1,15 @@
 //! Finds the masters that a command is meant for, and refuses hosts of another cluster.
 
 use crate::remote::plan::listing::{Listing, search};
-use crate::remote::ssh::Login;
+use crate::remote::plan::site::{Entry, describe};
+use crate::remote::ssh::{Connection, Login};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::warnln;
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::{Manifest, Master};
+use std::net::IpAddr;
 
 /// Finds the masters that the cluster of `file` has now.
 pub fn listing(file: &Manifest, login: &Login, skip: &[NodeName]) -> Result<Listing> {
@@ -33,7 +35,7 @@ pub fn compare(file: &Manifest, listing: &Listing) -> Result<()> {
 }
 
 /// Returns the connection to one master, which may be in the cluster, in `file`, or in both.
-pub fn one(file: &Manifest, login: &Login, name: &NodeName) -> Result<crate::remote::ssh::Connection> {
+pub fn one(file: &Manifest, login: &Login, name: &NodeName) -> Result<Connection> {
     if let Some(listed) = file.master(name) {
         let is_it = |found: &Manifest| {
             let is_other = |it: &Master| it.address == listed.address && it.name != *name;
@@ -63,4 +65,24 @@ pub fn named<'a>(manifest: &'a Manifest, names: &[NodeName]) -> Result<Vec<&'a M
 /// Finds the present masters over SSH, starting from `file`.
 pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
     search(file, skip, |master, _| Ok(login.to(master).in_force()?.map(|found| found.manifest)))
+}
+
+/// Asks running hosts for their entries in a new manifest with these `vips`. It changes nothing on them.
+pub fn discover(login: &Login, addresses: &[IpAddr], vips: &[IpAddr]) -> Result<Vec<Entry>> {
+    let name: NodeName = "host".parse()?;
+    let to = |address| Connection { login: login.clone(), name: name.clone(), address, known_as: None };
+    // One after the other, because ssh may ask questions.
+    let hosts = addresses.iter().map(|address| Ok((*address, to(*address).facts()?))).collect::<Result<Vec<_>>>()?;
+    if let Some((address, _)) = hosts.iter().find(|(_, facts)| facts.has_manifest) {
+        warnln!("warning: {address} belongs to a cluster already; 'quorate destroy' in that one's folder removes it");
+    }
+    let site = describe(&hosts, vips).map_err(|why| anyhow!(why)).context(Exit::Refused)?;
+    for (vip, first) in vips.iter().filter_map(|vip| Some((vip, addresses.first()?))) {
+        if to(*first).sees_neighbour(*vip)? {
+            return Err(anyhow!("another host on the link answers at {vip}; give --vip a free address"))
+                .context(Exit::Refused);
+        }
+    }
+    site.warnings.iter().for_each(|warning| warnln!("warning: {warning}"));
+    Ok(site.masters)
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// The remedy for each field, by the start of its path.
 const REMEDIES: [(&str, &str); 14] = [
     ("spec.vip", "correct --vip; it is a free address in the subnet of each --master"),
-    ("spec.masters", "correct --master"),
+    ("spec.masters", "correct --master or --hosts"),
     ("spec.host.network.bond", "add '--bond active-backup' or '--bond 802.3ad'"),
     (
         "spec.host.network.gateways",

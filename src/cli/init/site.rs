@@ -8,6 +8,9 @@ use quorate_model::manifest::host::proxy::ProxyUrl;
 use quorate_model::manifest::host::scalar::Server;
 use quorate_model::manifest::scalar::{Cidr, HostName};
 use quorate_model::yaml::read::Scalar;
+use quorate_workstation::masters;
+use quorate_workstation::remote::plan::site::Entry;
+use quorate_workstation::remote::ssh::Login;
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -15,14 +18,20 @@ use std::path::PathBuf;
 /// The servers and their network.
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "A manifest that needs no editing")]
-#[group(requires_all = ["vip", "master", "ssh_key"], conflicts_with = "masters")]
+#[group(requires_all = ["vip", "servers"], conflicts_with = "masters")]
+#[command(group = clap::ArgGroup::new("servers").args(["hosts", "master"]))]
 pub(super) struct Site {
-    /// The VIP, with the prefix length of the masters' subnet: 10.20.0.100/24. For dual stack, one of each family
+    /// Running Linux hosts: ask them over SSH for their names and links, and leave their network as it is
+    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', value_parser = scalar::<IpAddr>, conflicts_with_all = [
+        "ssh_key", "gateway", "dns", "search", "ntp", "dhcp", "bond", "vlan", "mtu",
+    ])]
+    pub(super) hosts: Vec<IpAddr>,
+    /// The VIP; with --master, add the prefix length of the subnet: 10.20.0.100/24. For dual stack, one of each family
     #[arg(long, value_name = "ADDRESS/LENGTH", value_delimiter = ',', value_parser = address)]
     vip: Vec<Address>,
-    /// A master, with its address (two for dual stack) and the MAC address of its port, or of each port of its bond;
+    /// A server for the image, with its address (two for dual stack) and the MAC address of its port, or of each port of its bond;
     /// once for each master
-    #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master)]
+    #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master, requires = "ssh_key")]
     pub(super) master: Vec<Master>,
     /// A file with public keys that may log in as root; may be repeated
     #[arg(long, value_name = "FILE")]
@@ -134,11 +143,29 @@ fn mapping<const N: usize>(key: &str, entries: [Option<String>; N]) -> Option<St
 
 impl Site {
     /// Returns the lines of `spec` for these servers; none when no flag was given.
-    pub(super) fn spec(&self, kubernetes: bool) -> Result<Option<String>> {
-        let Some(first) = self.master.first().map(|master| master.addresses[0].ip) else { return Ok(None) };
+    pub(super) fn spec(&self, kubernetes: bool, login: &Login) -> Result<Option<String>> {
         let vips = list(self.vip.iter().map(|vip| vip.ip));
         let mut lines = vec![format!("vip: {{ addresses: {vips}, interface: auto }}")];
         lines.push("masters:   # in order of preference for the VIP".into());
+        match self.master.first() {
+            Some(first) => lines.extend(self.for_image(first.addresses[0].ip)?),
+            None if self.hosts.is_empty() => return Ok(None),
+            None => lines.extend(self.for_hosts(login)?),
+        }
+        lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
+        if kubernetes {
+            lines.extend(api(self.api_endpoint.as_ref()));
+            lines.push(format!("health: [{}]", super::API_PROBE));
+        }
+        let is_default = kubernetes && self.pods.is_empty() && self.hosts.first().is_some_and(IpAddr::is_ipv4);
+        let pods = if is_default { entry("pods", ["10.244.0.0/16"]) } else { entry("pods", &self.pods) };
+        lines.extend(mapping("networks", [pods, entry("services", &self.services)]));
+        Ok(Some(lines.iter().map(|line| format!("  {line}\n")).collect()))
+    }
+
+    /// Returns the masters and the settings of their operating system.
+    fn for_image(&self, first: IpAddr) -> Result<Vec<String>> {
+        let mut lines = Vec::new();
         for master in &self.master {
             lines.push(self.master_line(master)?);
         }
@@ -159,13 +186,20 @@ impl Site {
         for file in &self.ssh_key {
             lines.extend(super::keys::read(file)?.iter().map(|key| format!("    - {}", json!(key))));
         }
-        lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
-        if kubernetes {
-            lines.extend(api(self.api_endpoint.as_ref()));
-            lines.push(format!("health: [{}]", super::API_PROBE));
-        }
-        lines.extend(mapping("networks", [entry("pods", &self.pods), entry("services", &self.services)]));
-        Ok(Some(lines.iter().map(|line| format!("  {line}\n")).collect()))
+        Ok(lines)
+    }
+
+    /// Returns the masters as the running hosts describe themselves.
+    fn for_hosts(&self, login: &Login) -> Result<Vec<String>> {
+        let vips: Vec<_> = self.vip.iter().map(|vip| vip.ip).collect();
+        let line = |Entry { name, address, identity: (key, value), hostname }| {
+            // With 'spec.host', quorate would set the host name to the master's.
+            let kept = hostname.filter(|_| self.proxy.is_some()).map(|name: String| format!("name: {}", json!(name)));
+            let host = mapping(", host", [kept]).unwrap_or_default();
+            format!(r#"  - {{ name: "{name}", address: "{address}", identity: {{ {key}: "{value}" }}{host} }}"#)
+        };
+        let proxy = self.proxy.iter().map(|proxy| format!("host: {{ proxy: {{ url: {} }} }}", json!(proxy.url)));
+        Ok(masters::discover(login, &self.hosts, &vips)?.into_iter().map(line).chain(proxy).collect())
     }
 
     fn master_line(&self, Master { name, addresses, ports }: &Master) -> Result<String> {

@@ -2,14 +2,13 @@
 
 use super::options::CommonArgs;
 use anyhow::{Context, Result};
-use quorate_base::exit::Exit;
 use quorate_base::{durable, sanitize, say, sayln, warnln};
 use quorate_model::kubernetes::kubeconfig::Kept;
 use quorate_model::kubernetes::{Step, endpoint, kubeconfig};
 use quorate_model::pki::bundle::validity;
-use quorate_workstation::kubernetes::masters::read;
-use std::path::{Path, PathBuf};
-use std::{env, fs};
+use quorate_workstation::kubernetes::kubeconfigs::{Existing, is_stream, listed, resolved};
+use std::fs;
+use std::path::PathBuf;
 
 /// Arguments of `quorate kubernetes kubeconfig`.
 #[derive(Debug, clap::Args)]
@@ -75,48 +74,6 @@ pub(super) fn run(args: &KubeconfigArgs) -> Result<()> {
         sayln!("An earlier file of KUBECONFIG selects another context; run 'kubectl config use-context {name}'.");
     }
     Ok(())
-}
-
-/// A kubeconfig that may not exist yet.
-struct Existing {
-    path: PathBuf,
-    shown: String,
-    text: String,
-}
-
-impl Existing {
-    fn read(file: PathBuf) -> Result<Self> {
-        let (shown, path) = (sanitize::path(&file), resolved(&file));
-        let bytes = if path.try_exists().unwrap_or(true) { read(&path)? } else { Vec::new() };
-        let text = String::from_utf8(bytes).with_context(|| format!("save '{shown}' as UTF-8")).context(Exit::Usage)?;
-        Ok(Self { path, shown, text })
-    }
-}
-
-/// Follows a symbolic link, so that it stays one.
-fn resolved(file: &Path) -> PathBuf {
-    fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
-}
-
-/// Returns whether `output` is standard output, a pipe or a device. Nothing is read from those.
-fn is_stream(output: &Path) -> bool {
-    output == "-" || fs::metadata(output).is_ok_and(|found| !found.is_file() && !found.is_dir())
-}
-
-/// Returns the files that kubectl reads together with `output`.
-fn listed(output: Option<&Path>) -> Result<Vec<PathBuf>> {
-    let variable = env::var_os("KUBECONFIG").unwrap_or_default();
-    let all: Vec<_> =
-        env::split_paths(&variable).filter(|path| !path.as_os_str().is_empty() && !is_stream(path)).collect();
-    match output {
-        Some(output) if all.iter().all(|file| resolved(file) != resolved(output)) => Ok(vec![output.to_owned()]),
-        None if all.is_empty() => {
-            let home =
-                env::home_dir().context("there is no home directory; add '--output FILE'").context(Exit::Usage)?;
-            Ok(vec![home.join(".kube").join("config")])
-        }
-        _ => Ok(all),
-    }
 }
 
 fn works(server: &str, issued: &str) -> bool {

@@ -86,8 +86,12 @@ fn advise(nodes: &[Node], to: Version) {
     if older > 0 {
         sayln!("{older} of {} nodes have an older kubelet. Next:", nodes.len());
         sayln!("  - Masters on the image: build an image with {to} and apply its 'spec.image'; that drains them.");
-        sayln!("  - Masters with packages, one at a time: 'kubectl drain NAME --ignore-daemonsets', install the new");
-        sayln!("    kubeadm, kubelet and kubectl, 'quorate reboot --on NAME', 'kubectl uncordon NAME'.");
+        sayln!("  - Masters with quorate-kubernetes: 'make packages KUBERNETES={to}', then 'quorate apply --key KEY");
+        sayln!("    --packages DIR'; that drains them.");
+        sayln!(
+            "  - Masters with your own kubelet, one at a time: 'kubectl drain NAME --ignore-daemonsets', install the"
+        );
+        sayln!("    new kubeadm, kubelet and kubectl, 'quorate reboot --on NAME', 'kubectl uncordon NAME'.");
         sayln!("  - Workers: 'kubeadm upgrade node', then drain, install and restart kubelet, and uncordon.");
     }
 }

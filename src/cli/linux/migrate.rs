@@ -75,7 +75,7 @@ pub fn run(args: &MigrateArgs) -> Result<Exit> {
         return finish::run(args);
     }
     if args.all && !args.back && progress(args)?.iter().all(|(_, progress)| progress.touched().is_none()) {
-        preflight::on_all(&args.manifest, &args.without, &args.login)?;
+        preflight::before_migration(&args.manifest, &args.without, &args.login)?;
     }
     migrate(args)
 }

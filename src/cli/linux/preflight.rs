@@ -6,13 +6,12 @@ use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::sayln;
 use quorate_master::preflight;
-use quorate_master::preflight::render;
 use quorate_master::vip::link;
 use quorate_model::manifest::Manifest;
 use quorate_model::protocol::Problem;
 use quorate_workstation::files::input;
 use quorate_workstation::masters;
-use quorate_workstation::remote::ssh::{Connection, in_parallel};
+use quorate_workstation::preflight::{between, from_workstation, verdict};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate preflight`.
@@ -23,7 +22,7 @@ pub struct PreflightArgs {
     /// The manifest; it need not be signed or in force
     #[arg(value_name = "MANIFEST", default_value = "manifest.yaml")]
     manifest: PathBuf,
-    /// From the workstation: run on every master, over SSH
+    /// From the workstation: run on every master over SSH, and test the API's port as a client
     #[arg(long)]
     all: bool,
     /// Leave out this master, which is down; may be repeated
@@ -42,7 +41,9 @@ pub struct PreflightArgs {
 /// Traffic is blocked, or a master cannot run the test.
 pub fn run(args: &PreflightArgs) -> Result<Exit> {
     if args.all {
-        return on_all(&args.manifest, &args.skip, &args.login).map(|()| Exit::Fine);
+        let (manifest, mut problems) = on_all(&args.manifest, &args.skip, &args.login)?;
+        problems.extend(from_workstation(&manifest, &args.skip));
+        return verdict(&manifest, &problems).map(|()| Exit::Fine);
     }
     let manifest = input::valid_manifest(&args.manifest)?.1;
     let problems = here(&manifest, &args.skip)?;
@@ -54,26 +55,19 @@ pub fn run(args: &PreflightArgs) -> Result<Exit> {
     verdict(&manifest, &problems).inspect_err(hint).map(|()| Exit::Fine)
 }
 
-/// Runs the test on all masters at once.
-pub(super) fn on_all(file: &Path, skip: &[NodeName], login: &LoginArgs) -> Result<()> {
-    let (text, manifest) = input::valid_manifest(file)?;
-    masters::named(&manifest, skip)?;
-    let masters: Vec<_> =
-        manifest.voters.iter().filter(|it| !skip.contains(&it.name)).map(|it| login.login().to(it)).collect();
-    // One after the other first, because ssh may ask questions.
-    masters.iter().try_for_each(Connection::log_in)?;
-    let problems = in_parallel(&masters, |master| master.preflight(&text, skip));
-    let problems = problems.into_iter().collect::<Result<Vec<_>, _>>()?;
-    verdict(&manifest, &problems.concat())
+/// Tests the ports that a migration needs. The cluster runs already, so its clients reach it.
+pub(super) fn before_migration(file: &Path, skip: &[NodeName], login: &LoginArgs) -> Result<()> {
+    let (manifest, problems) = on_all(file, skip, login)?;
+    verdict(&manifest, &problems)
 }
 
-fn verdict(manifest: &Manifest, problems: &[Problem]) -> Result<()> {
-    if problems.is_empty() {
-        sayln!("The masters reach each other's ports and hear each other's VRRP.");
-        return Ok(());
-    }
-    sayln!("{}.", render::problems(manifest, problems));
-    Err(anyhow!("traffic between the masters is blocked")).context(Exit::Refused)
+fn on_all(file: &Path, skip: &[NodeName], login: &LoginArgs) -> Result<(Manifest, Vec<Problem>)> {
+    let (text, manifest) = input::valid_manifest(file)?;
+    masters::named(&manifest, skip)?;
+    let masters = manifest.voters.iter().filter(|it| !skip.contains(&it.name));
+    let masters: Vec<_> = masters.map(|it| (login.login().to(it), "quorate")).collect();
+    let problems = between(&masters, &text, skip)?;
+    Ok((manifest, problems))
 }
 
 #[tokio::main(flavor = "current_thread")]

@@ -10,7 +10,8 @@ pub mod memory;
 pub mod revoked;
 pub mod settings;
 pub mod step;
-pub mod version;
+
+pub use quorate_model::etcd_version as version;
 
 use super::marker::round::Round;
 use super::{Places, client_url, metrics_url, peer_url};

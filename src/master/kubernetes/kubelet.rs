@@ -11,7 +11,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-pub(super) const PORT: u16 = 10250;
+pub(super) const PORT: u16 = quorate_model::protocol::KUBELET_PORT;
 const CONTAINERD: &str = "/run/containerd/containerd.sock";
 
 /// kubelet's settings.

@@ -25,7 +25,7 @@ impl Master<'_> {
         let peers = self.desired.peers().filter(|(name, _)| !self.consent.without.contains(name));
         let problems =
             preflight::ports(self.manifest, self.desired.address, peers.map(|(_, at)| *at)).await.map_err(failure)?;
-        require(problems.is_empty(), &preflight::render::problems(self.manifest, &problems))?;
+        require(problems.is_empty(), &quorate_model::preflight::problems(self.manifest, &problems))?;
         Ok(notes)
     }
 

@@ -3,7 +3,6 @@
 //! It may use the folder `vip`.
 
 mod datagrams;
-pub mod render;
 mod tcp;
 
 pub use datagrams::exchange;

@@ -4,7 +4,7 @@ use futures_util::future::try_join_all;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 use quorate_etcd::{AGENT_PORT, CLIENT_PORT, PEER_PORT};
 use quorate_model::manifest::Manifest;
-use quorate_model::protocol::{Problem, Traffic};
+use quorate_model::protocol::{KUBELET_PORT, Problem, Traffic};
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd};
@@ -21,7 +21,9 @@ const PATIENCE: Duration = Duration::from_millis(3500);
 pub async fn ports(manifest: &Manifest, own: IpAddr, peers: impl Iterator<Item = IpAddr>) -> io::Result<Vec<Problem>> {
     let serves = |address| manifest.servers().any(|server| server.address == address);
     let api = |to| manifest.api.as_ref().filter(|_| serves(own) && serves(to)).map(|api| api.port);
-    let ports = |to| [CLIENT_PORT, PEER_PORT, AGENT_PORT].into_iter().chain(api(to));
+    // A cluster that is migrated runs already, and may use another port or a tunnel.
+    let kubelet = |to| api(to).and(Some(KUBELET_PORT)).filter(|_| manifest.migration.is_none());
+    let ports = |to| [CLIENT_PORT, PEER_PORT, AGENT_PORT].into_iter().chain(api(to)).chain(kubelet(to));
     let test = async |to, port| {
         let blocked = Problem::Blocked { to, traffic: Traffic::Tcp(port), from: own };
         arrives(own, to, port).await.map(|arrives| (!arrives).then_some(blocked))

@@ -86,6 +86,31 @@ pub fn merged(
     Ok((yaml(&config)?, kept))
 }
 
+/// Returns `existing` with the entries of the cluster `name` under a `new` one. None unless it has that cluster with
+/// this `ca`, which is in PEM.
+pub fn renamed(existing: &str, name: &str, ca: &str, new: &str) -> Option<String> {
+    let mut config = document(existing).ok()?;
+    let own = named(&config, "clusters", name)?["cluster"]["certificate-authority-data"].as_str()?;
+    (Base64::decode_vec(own).ok()?.trim_ascii() == ca.trim().as_bytes()).then_some(())?;
+    let rename = |value: Option<&mut Value>, suffix: &str| {
+        if let Some(value) = value.filter(|it| **it == format!("{name}{suffix}")) {
+            *value = format!("{new}{suffix}").into();
+        }
+    };
+    rename(config.get_mut("current-context"), "");
+    for (list, field, suffix) in [
+        ("clusters", "/name", ""),
+        ("users", "/name", "-admin"),
+        ("contexts", "/name", ""),
+        ("contexts", "/context/cluster", ""),
+        ("contexts", "/context/user", "-admin"),
+    ] {
+        let entries = config.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        entries.for_each(|entry| rename(entry.pointer_mut(field), suffix));
+    }
+    yaml(&config).ok()
+}
+
 /// Lays `new` on the entry of its name, or adds it. Returns that entry.
 fn entry<'a>(config: &'a mut Value, list: &str, new: Value) -> &'a mut Value {
     let found = items(&config[list]).position(|old| old["name"] == new["name"]);
@@ -119,4 +144,23 @@ pub fn authority(text: &str) -> Option<String> {
 
 fn decoded(text: &str, field: &str) -> Option<String> {
     String::from_utf8(Base64::decode_vec(document(text).ok()?.pointer(field)?.as_str()?).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_renamed_cluster_leaves_its_name_to_the_next() {
+        let issued = |ca: &str| {
+            let cluster = json!({ "server": "https://10.20.0.100:6443", "certificate-authority-data": Base64::encode_string(ca.as_bytes()) });
+            json!({ "clusters": [{ "cluster": cluster }], "users": [{ "user": {} }] }).to_string()
+        };
+        let (existing, _) = merged("", &issued("first\n"), "trial", || true).unwrap();
+        assert!(has(&existing, &issued("second"), "trial", false).is_err());
+        assert_eq!(renamed(&existing, "trial", "another", "old"), None);
+        let existing = renamed(&existing, "trial", "first", "old").unwrap();
+        assert_eq!(has(&existing, &issued("second"), "trial", false), Ok(false));
+        assert_eq!(has(&existing, &issued("first\n"), "old", false), Ok(true));
+    }
 }

@@ -201,6 +201,8 @@ pub enum Step {
     Restart,
     /// Evict the pods from the Node of a master that is about to leave.
     Drain(String),
+    /// Drains this master's node for that kubelet. The node takes pods again when the master releases the reboot lock.
+    DrainFor(Version),
     /// Archive and delete the Node of a former master whose containers the workstation has stopped.
     RemoveNode(String),
     /// Do the same for any other former master, if its host is off. Releases up to 0.6.0 lack this step.

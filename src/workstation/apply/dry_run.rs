@@ -1,6 +1,7 @@
 //! `quorate apply --dry-run`: has the masters judge the plan, without a signature or a write.
 
 use super::delivery;
+use super::hosts::Hosts;
 use super::prepare::Prepared;
 use crate::apply::{Change, Mode};
 use crate::ca::issuer;
@@ -26,8 +27,16 @@ pub fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Re
     }
     let mut document = json!({});
     let drift = change.prepare(mode).and_then(|prepared| {
+        let packages = Hosts::plan(change, prepared.manifest(), &prepared.cluster)?;
         prepared.show();
-        let has_drift = prepared.plan.has_drift(prepared.manifest(), &prepared.cluster);
+        packages.iter().for_each(Hosts::show);
+        if packages.as_ref().is_some_and(|it| !it.plan.installs.is_empty()) {
+            warnln!("not checked: the signer lists, the ports and the manifest, because some hosts lack quorate");
+            sayln!("nothing was changed");
+            return Ok(true);
+        }
+        let has_drift =
+            prepared.plan.has_drift(prepared.manifest(), &prepared.cluster) || packages.is_some_and(|it| it.has_work());
         document = describe(&prepared, has_drift);
         for (name, why) in drift::unconverged(prepared.manifest(), &prepared.cluster) {
             sayln!("{name}  has not converged: {why}");

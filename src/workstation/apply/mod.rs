@@ -4,12 +4,14 @@
 
 pub mod delivery;
 pub mod dry_run;
+pub mod hosts;
 pub mod prepare;
 pub mod recovery;
 pub mod recovery_keys;
 pub mod revoke;
 pub mod steps;
 pub mod trust;
+mod upgrade;
 
 use crate::apply::trust::TrustFile;
 use crate::remote::ssh::Login;
@@ -29,6 +31,7 @@ pub struct Change {
     pub trust: Option<TrustFile>,
     pub base: Option<PathBuf>,
     pub backup: Option<PathBuf>,
+    pub packages: Option<hosts::Packages>,
     pub accepts: Accepts,
 }
 
@@ -55,6 +58,18 @@ impl Change {
     /// Returns a change whose risks the operator has accepted by another command.
     pub fn confirmed(file: PathBuf, login: Login, skip: Vec<NodeName>, wait: Duration) -> Self {
         let accepts = Accepts { risks: true, ..Accepts::default() };
-        Self { file, pki: "pki".into(), login, skip, wait, days: None, trust: None, base: None, backup: None, accepts }
+        Self {
+            file,
+            pki: "pki".into(),
+            login,
+            skip,
+            wait,
+            days: None,
+            trust: None,
+            base: None,
+            backup: None,
+            packages: None,
+            accepts,
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Carries out a plan. The folder changes only once the masters would accept the manifest.
 
 use super::delivery::{self, Bundles, Claim};
+use super::hosts::Hosts;
 use super::prepare::Prepared;
 use super::recovery;
 use crate::apply::{Change, Mode, recovery_keys, revoke};
@@ -37,14 +38,25 @@ impl Change {
 
     fn run(&self, mode: Mode, signer: &mut Signer<'_>) -> Result<()> {
         let mut state = self.prepare(mode).inspect_err(|_| warnln!("quorate: nothing was delivered"))?;
+        let packages = Hosts::plan(self, state.manifest(), &state.cluster)?;
         state.show();
-        if state.needs_consent() && !self.accepts.risks {
+        packages.iter().for_each(Hosts::show);
+        let is_risky = state.needs_consent() || packages.as_ref().is_some_and(|it| it.plan.risk.is_some());
+        if is_risky && !self.accepts.risks {
             confirm()?;
         }
         if state.needs_ca() {
             state.directory = issuer::unlock(state.directory.clone(), state.manifest())?;
         }
         let signed = state.signed.take().map_or_else(|| signer.sign(&state.draft), Ok)?;
+        let mut upgrades_later = None;
+        if let Some(packages) = &packages {
+            packages.install(&signed)?;
+            match packages.plan.upgrades_first {
+                true => packages.upgrade(&signed.manifest)?,
+                false => upgrades_later = (!packages.plan.upgrades.is_empty()).then(|| signed.manifest.clone()),
+            }
+        }
         let hosts = state.cluster.hosts.iter();
         let moves = hosts.filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
         let login = Login { moves: moves.collect(), ..self.login.clone() };
@@ -63,7 +75,10 @@ impl Change {
             awaits_restart: false,
             server_follows: false,
         }
-        .finish()
+        .finish()?;
+        let Some(manifest) = upgrades_later else { return Ok(()) };
+        let cluster = Cluster::observe(&self.login, &manifest, &self.skip);
+        Hosts::plan(self, &manifest, &cluster)?.map_or(Ok(()), |packages| packages.upgrade(&manifest))
     }
 }
 

@@ -8,3 +8,4 @@ pub mod effects;
 pub mod git;
 pub mod gitignore;
 pub mod input;
+pub mod packages;

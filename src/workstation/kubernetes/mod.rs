@@ -6,6 +6,7 @@ pub mod config;
 pub mod configure;
 pub mod endpoint;
 pub mod follow;
+pub mod kubeconfigs;
 pub mod masters;
 pub mod retire;
 pub mod up;

@@ -6,7 +6,9 @@
 
 pub mod cluster;
 pub mod disk;
+pub mod facts;
 mod failure;
+pub mod packages;
 pub mod plan;
 pub mod poll;
 pub mod progress;

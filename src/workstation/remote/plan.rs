@@ -1,17 +1,22 @@
 //! Decides from the operator's folder and the masters' answers what `quorate apply --key` does.
 
 pub mod ca;
+pub mod destroy;
 pub mod drift;
 pub mod folder;
 mod follow;
+pub mod hosts;
 pub mod keys;
 pub mod listing;
 pub mod origin;
+pub mod packages;
 pub mod poweroff;
 pub mod recovery;
 mod restore;
 pub mod retire;
 pub mod revoke;
+pub mod signers;
+pub mod site;
 pub mod wipe;
 
 use super::cluster::{Cluster, Host};

@@ -109,6 +109,11 @@ impl Connection {
         Ok(self.read(&format!("{IN_FORCE}.sig"))?.unwrap_or_default())
     }
 
+    /// Returns the certificate of Kubernetes' CA, if the host has one.
+    pub fn kubernetes_ca(&self) -> Result<Option<String>> {
+        self.read("/etc/kubernetes/pki/ca.crt")
+    }
+
     /// Returns the status.
     pub fn status(&self) -> Result<Report> {
         let reply = self.run(Limit::of(ORDINARY), &["quorate", "status", "--json"], std::io::empty())?;
@@ -309,14 +314,17 @@ impl Connection {
         Ok(serde_json::from_slice(&answer).is_ok_and(|it: serde_json::Value| it["taken"].is_object()))
     }
 
-    /// Tests the traffic to the other masters of the manifest `text`.
+    /// Tests the traffic to the other masters of the manifest `text`. `program` is the path of quorate there.
     pub fn preflight(
         &self,
+        program: &str,
         text: &str,
         skip: &[quorate_base::ident::NodeName],
     ) -> Result<Vec<quorate_model::protocol::Problem>> {
         let flags: Vec<_> = skip.iter().map(|name| format!("--skip={name}")).collect();
-        self.answer_within(Limit::of(SLOW), &command(&["preflight", "--raw", "-"], &flags), text.as_bytes())
+        let mut words = command(&["preflight", "--raw", "-"], &flags);
+        words[0] = program;
+        self.answer_within(Limit::of(SLOW), &words, text.as_bytes())
     }
 
     /// Returns the progress of the migration.
@@ -375,7 +383,7 @@ impl Connection {
         self.succeeded(self.run(Limit::of(SLOW), words, input)?).map(drop)
     }
 
-    fn succeeded(&self, Reply { code, output, errors }: Reply) -> Result<Vec<u8>> {
+    pub(super) fn succeeded(&self, Reply { code, output, errors }: Reply) -> Result<Vec<u8>> {
         match errors.trim_start_matches("quorate: ") {
             _ if code == 0 => Ok(output),
             cause if cause.contains("unrecognized subcommand") => Err(Error::TooOld(self.name.clone())),

@@ -13,7 +13,7 @@ if ids=$(crictl ps --quiet 2>/dev/null); then
     grace=1
 fi
 
-export CONTAINERD_NAMESPACE=k8s.io
+export CONTAINERD_NAMESPACE=k8s.io CONTAINERD_SUPPRESS_DEPRECATION_WARNINGS=1
 ids=$(ctr containers list --quiet 'labels."io.cri-containerd.kind"==container')
 [ -n "$ids" ] || { echo "neither crictl nor ctr finds the containers of its pods" >&2 && exit 1; }
 

@@ -23,7 +23,7 @@ pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
     let (mut draft, file) = (Draft::read(&args.manifest)?, sanitize::path(&args.manifest));
     if draft.manifest.migration.is_some() {
         // From here on, masters that do not hear each other would both hold the VIP.
-        preflight::on_all(&args.manifest, &args.without, &args.login)?;
+        preflight::before_migration(&args.manifest, &args.without, &args.login)?;
         let text = without_migration(&draft.text).with_context(|| {
             format!("cannot edit '{file}'; run 'quorate next', remove 'spec.migration', and run this command again")
         })?;

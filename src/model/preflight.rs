@@ -1,9 +1,8 @@
 //! Describes blocked traffic, with the commands that open it.
 
-use quorate_etcd::AGENT_PORT;
-use quorate_model::manifest::Manifest;
-use quorate_model::manifest::host::joined;
-use quorate_model::protocol::{Problem, Traffic};
+use crate::manifest::Manifest;
+use crate::manifest::host::joined;
+use crate::protocol::{AGENT_PORT, Problem, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -25,6 +24,13 @@ pub fn problems(manifest: &Manifest, problems: &[Problem]) -> String {
     for ((to, traffic), senders) in blocked {
         let (receiver, names) = (name(to), joined(senders.iter().map(|at| name(at)), ", "));
         let (heading, firewalld, ufw) = match traffic {
+            Traffic::Tcp(port) if manifest.api.as_ref().is_some_and(|api| api.port == *port) => (
+                format!(
+                    "the API's port {port}/tcp of {receiver} is blocked for clients such as {names}. Run on {receiver}:"
+                ),
+                format!("--add-port={port}/tcp"),
+                format!("ufw prepend allow {port}/tcp"),
+            ),
             Traffic::Tcp(port) | Traffic::Udp(port) => {
                 let protocol = if matches!(traffic, Traffic::Tcp(_)) { "tcp" } else { "udp" };
                 let rule = |from| format!("ufw prepend allow from {from} to any port {port} proto {protocol}");

@@ -1,0 +1,212 @@
+//! `apply --packages`: checks all hosts, and installs quorate on the new ones. [`super::upgrade`] does the running ones.
+
+use super::Change;
+use crate::files::{input, packages};
+use crate::preflight;
+use crate::remote::cluster::{Cluster, Host};
+use crate::remote::facts::TrustFiles;
+use crate::remote::packages::STAGED_PROGRAM;
+use crate::remote::plan::hosts::{self, Job, Plan, Standing, Target};
+use crate::remote::plan::packages::Kind;
+use crate::remote::plan::signers::{self, LIST};
+use crate::remote::ssh::{Connection, in_parallel};
+use crate::signed::Signed;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::{durable, sanitize, sayln, warnln};
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::host::joined;
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::envelope::Envelope;
+use std::path::PathBuf;
+
+/// The options `--packages` and `--open-firewall`.
+#[derive(Debug, Clone)]
+pub struct Packages {
+    pub folder: PathBuf,
+    pub opens_firewall: bool,
+}
+
+/// The hosts of a manifest, and the plan for their packages.
+pub(super) struct Hosts<'a> {
+    pub change: &'a Change,
+    pub options: &'a Packages,
+    pub targets: Vec<Target>,
+    connections: Vec<Connection>,
+    pub plan: Plan,
+}
+
+fn observe(host: &Host) -> Result<Target> {
+    let name = &host.master.name;
+    let down = |why| anyhow!("{why}; --packages needs every host, unless you add '--skip {name}'");
+    let standing = match &host.answer.as_ref().map_err(down)?.in_force {
+        None => Standing::Outside,
+        Some(own) if own.manifest.master(name).is_some() => Standing::Member,
+        Some(_) => Standing::Former,
+    };
+    let holds_vip = host.status().is_some_and(|status| status.sees_serving(name.as_str()));
+    Ok(Target { master: host.master.clone(), facts: host.connection.facts()?, standing, holds_vip })
+}
+
+fn refuse(refusals: &[String]) -> Result<()> {
+    if refusals.is_empty() {
+        return Ok(());
+    }
+    refusals.iter().for_each(|why| warnln!("{why}"));
+    Err(anyhow!("no host was changed; fix the causes above, and repeat this command")).context(Exit::Refused)
+}
+
+impl<'a> Hosts<'a> {
+    /// Asks every host for its facts, and plans. It changes nothing. None without `--packages`.
+    pub fn plan(change: &'a Change, manifest: &Manifest, cluster: &Cluster) -> Result<Option<Self>> {
+        let Some(options) = &change.packages else { return Ok(None) };
+        let folder = packages::list(&options.folder)?;
+        let targets = in_parallel(&cluster.hosts, observe).into_iter().collect::<Result<Vec<_>>>()?;
+        let plan = hosts::plan(manifest, &folder, &targets).or_else(|why| refuse(&why).map(|()| Plan::default()))?;
+        let is_used =
+            |package: &&_| plan.installs.iter().chain(&plan.upgrades).any(|job| job.packages.contains(package));
+        folder.iter().filter(is_used).try_for_each(|package| packages::verify(&options.folder, package))?;
+        let connections = cluster.hosts.iter().map(|host| host.connection.clone()).collect();
+        Ok(Some(Self { change, options, targets, connections, plan }))
+    }
+
+    pub fn has_work(&self) -> bool {
+        !self.plan.installs.is_empty() || !self.plan.upgrades.is_empty()
+    }
+
+    pub fn show(&self) {
+        let Plan { installs, upgrades, risk, notes, .. } = &self.plan;
+        sayln!("packages:{}", if self.has_work() { "" } else { " nothing to do" });
+        for target in self.targets.iter().filter(|_| self.opens_firewalls()) {
+            target.facts.firewall.iter().for_each(|firewall| sayln!("  - open {firewall} on {}", target.master.name));
+        }
+        installs.iter().chain(upgrades).for_each(|job| sayln!("  - {job}"));
+        risk.iter().for_each(|risk| sayln!("  risk: {risk}"));
+        notes.iter().for_each(|note| sayln!("  note: {note}"));
+        sayln!("");
+    }
+
+    fn opens_firewalls(&self) -> bool {
+        self.options.opens_firewall && !self.plan.installs.is_empty()
+    }
+
+    pub fn to(&self, target: &Target) -> &Connection {
+        let at = self.targets.iter().position(|it| it.master.name == target.master.name);
+        &self.connections[at.unwrap_or_default()]
+    }
+
+    /// Runs `act` on all `jobs` at once, and names each failure.
+    fn on_all(&self, jobs: &[Job], what: &str, act: impl Fn(&Job, &Connection) -> Result<()> + Sync) -> Result<()> {
+        sayln!("{}  {what}", joined(jobs.iter().map(|job| &job.target.master.name), ", "));
+        let errors = in_parallel(jobs, |job| act(job, self.to(&job.target))).into_iter().filter_map(Result::err);
+        match errors.inspect(|error| warnln!("quorate: {error:#}")).count() {
+            0 => Ok(()),
+            _ => Err(anyhow!("could not {what}; fix the cause above, and repeat this command")).context(Exit::Failed),
+        }
+    }
+
+    /// Uploads the packages, and has each host fetch their dependencies. Nothing is installed.
+    pub fn stage(&self, jobs: &[Job]) -> Result<()> {
+        self.on_all(jobs, "upload the packages and download their dependencies", |job, host| {
+            for package in &job.packages {
+                host.upload_package(package, packages::open(&self.options.folder, package)?)?;
+            }
+            Ok(host.download_dependencies(&job.packages, job.replaces_etcd())?)
+        })
+    }
+
+    /// Installs the new hosts, once all of them have passed every check.
+    pub fn install(&self, signed: &Signed) -> Result<()> {
+        let jobs = &self.plan.installs;
+        if jobs.is_empty() {
+            return Ok(());
+        }
+        let trust = self.trust(signed)?;
+        self.stage(jobs)?;
+        self.check_traffic(signed)?;
+        self.on_all(jobs, "install the packages", |job, host| {
+            host.install(&job.packages, job.replaces_etcd())?;
+            if job.has_kubernetes {
+                host.check_runtime()?;
+            }
+            if !job.target.facts.trust.contains_key(LIST) {
+                host.add_trust(&trust)?;
+            }
+            Ok(host.turn_on()?)
+        })
+    }
+
+    /// Returns the files that new hosts get: the cluster's, the folder's, or a new list with the signing key.
+    fn trust(&self, signed: &Signed) -> Result<TrustFiles> {
+        let envelopes = Envelope::read_all(&signed.signature)?;
+        let place = |name: &str| self.change.file.with_file_name(name);
+        let is_new = signers::of_cluster(&self.targets).is_none() && !place(LIST).try_exists()?;
+        let files = match signers::of_cluster(&self.targets) {
+            Some(files) => files.clone(),
+            None if is_new => {
+                let own = envelopes.last().context("the manifest has no signature")?;
+                signers::of_key(&ssh_key::PublicKey::from(own.key().clone()).to_openssh()?)
+            }
+            None => {
+                let present = [LIST, "policy.yaml", "https-ca.pem"].into_iter().filter(|name| place(name).exists());
+                present.map(|name| Ok((name.into(), input::read(&place(name))?))).collect::<Result<_>>()?
+            }
+        };
+        let (keys, clock) =
+            (envelopes.iter().map(Envelope::fingerprint).collect::<Vec<_>>(), Clock { now: now(), trusted: true });
+        let objection = |Job { target, .. }: &Job| {
+            Some(format!(
+                "{}: {}",
+                target.master.name,
+                signers::objection(target, &self.targets, &files, &keys, &clock)?
+            ))
+        };
+        refuse(&self.plan.installs.iter().filter_map(objection).collect::<Vec<_>>())?;
+        if is_new {
+            durable::replace(&place(LIST), &files[LIST], 0o644, None)?;
+            sayln!("wrote '{}' with your key", sanitize::path(&place(LIST)));
+        }
+        for Job { target, .. } in &self.plan.installs {
+            let own = Some(&target.facts.trust).filter(|own| own.contains_key(LIST));
+            let keyring = signers::keyring(own.unwrap_or(&files)).map_err(|why| anyhow!(why))?;
+            let keys = joined(keyring.signers().iter().map(|it| it.fingerprint()), ", ");
+            sayln!(
+                "{}  {} {keys}",
+                target.master.name,
+                if own.is_some() { "keeps its trust in" } else { "will trust" }
+            );
+        }
+        Ok(files)
+    }
+
+    fn check_traffic(&self, Signed { manifest, text, .. }: &Signed) -> Result<()> {
+        let guarded: Vec<_> = self.targets.iter().filter_map(|it| Some((it, it.facts.firewall.as_ref()?))).collect();
+        for (target, firewall) in guarded.iter().filter(|_| self.opens_firewalls()) {
+            let others = manifest.voters.iter().map(|it| it.address).filter(|it| *it != target.master.address);
+            let pods = manifest.pod_ranges.iter().map(|range| range.net().trunc().to_string());
+            let sources: Vec<_> = others.map(|it| it.to_string()).chain(pods).collect();
+            sayln!("{}  open {firewall}", target.master.name);
+            self.to(target).open_firewall(firewall, manifest.api_of(&target.master).map(|api| api.port), &sources)?;
+        }
+        let program = |target: &Target| {
+            let job = self.plan.installs.iter().find(|job| job.target.master.name == target.master.name);
+            (self.to(target).clone(), job.and_then(|job| job.gets(Kind::Program)).map_or("quorate", |_| STAGED_PROGRAM))
+        };
+        let (masters, skip): (Vec<_>, _) = (self.targets.iter().map(program).collect(), &self.change.skip);
+        let skip: Vec<_> = skip.iter().filter(|name| manifest.master(name).is_some()).cloned().collect();
+        let problems =
+            [preflight::between(&masters, text, &skip)?, preflight::from_workstation(manifest, &skip)].concat();
+        let is_closed = !guarded.is_empty() && !self.options.opens_firewall;
+        preflight::verdict(manifest, &hosts::blocking(manifest, &self.targets, problems)).inspect_err(|_| {
+            if is_closed {
+                sayln!("Or add --open-firewall, which admits the other masters, pods and the API's clients.");
+            }
+            warnln!("quorate: nothing was installed");
+        })?;
+        if is_closed && manifest.api.is_some() {
+            warnln!("note: pods also need your CNI plugin's ports between the hosts, which this does not test");
+        }
+        Ok(())
+    }
+}

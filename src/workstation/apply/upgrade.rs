@@ -1,0 +1,81 @@
+//! Upgrades the packages of running masters, one at a time. Each is in maintenance meanwhile, so the rules of the reboot
+//! lock decide when it may stop.
+
+use super::hosts::Hosts;
+use crate::exit::retry;
+use crate::kubernetes::masters::Masters;
+use crate::remote::plan::hosts::{Job, Target, unproven_kubelet};
+use crate::remote::plan::packages::Kind;
+use anyhow::{Context, Result, anyhow};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::warnln;
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::{Node, Step};
+use quorate_model::manifest::Manifest;
+
+impl Hosts<'_> {
+    /// Carries out the plan's upgrades, and stops at the first failure.
+    pub fn upgrade(&self, manifest: &Manifest) -> Result<()> {
+        let Some(first) = self.plan.upgrades.first() else { return Ok(()) };
+        let masters = Masters::of(manifest, &self.change.login, self.change.wait, &[]);
+        self.stage(&self.plan.upgrades)?;
+        if self.plan.risk.is_some() && first.target.facts.maintenance.is_none() {
+            let file = format!("/var/lib/quorate/before-upgrade-{}.db", now().strftime("%Y%m%dT%H%M%SZ"));
+            let snapshot = || Ok(self.to(&first.target).snapshot(&file)?);
+            masters.change(&first.target.master.name, &format!("save a snapshot of etcd as {file}"), snapshot)?;
+        }
+        // An earlier run may have stopped at a kubelet that does not work.
+        let is_done = |it: &&Target| self.plan.upgrades.iter().all(|job| job.target.master.name != it.master.name);
+        self.targets.iter().filter(is_done).try_for_each(|done| self.await_kubelet(&masters, done))?;
+        for job in &self.plan.upgrades {
+            let name = &job.target.master.name;
+            masters.change(name, "upgrade its packages", || self.upgrade_one(&masters, job))?;
+        }
+        Ok(())
+    }
+
+    fn upgrade_one(&self, masters: &Masters, job: &Job) -> Result<()> {
+        let (host, name, wait) = (self.to(&job.target), &job.target.master.name, self.change.wait);
+        let work = || {
+            retry(wait, || Ok(host.begin_upgrade()?))?;
+            let kubelet = job.gets(Kind::Kubernetes).and_then(|it| Version::within(it.upstream()));
+            if let Some(next) = kubelet.filter(|_| job.changes_kubelet_series()) {
+                masters.ask::<()>(name, Step::DrainFor(next))?;
+            }
+            host.install(&job.packages, job.replaces_etcd()).context(Exit::Failed)?;
+            if job.has_kubernetes {
+                host.check_runtime().context(Exit::Failed)?;
+            }
+            retry(wait, || Ok(host.finish_upgrade(&job.restarts())?))
+        };
+        work().inspect_err(|_| {
+            warnln!("quorate: {name} may be in maintenance; to give up, run 'quorate maintenance end --on {name}'")
+        })?;
+        retry(wait, || {
+            let why = match host.reboot_lock() {
+                Ok((lock, _)) if lock.turn().is_none_or(|it| it.holder != *name) => return Ok(()),
+                Ok((_, awaits)) => format!("waits for {}", awaits.as_deref().unwrap_or("its next run")),
+                Err(error) => format!("is not back yet ({error})"),
+            };
+            Err(anyhow!("{name}  {why}")).context(Exit::Waiting)
+        })?;
+        let after = Target { facts: host.facts()?, ..job.target.clone() };
+        if !job.is_done(&after.facts) {
+            return Err(anyhow!("{name} does not run its new packages; see 'quorate status --on {name}'"))
+                .context(Exit::Failed);
+        }
+        self.await_kubelet(masters, &after)
+    }
+
+    /// Waits until Kubernetes has heard from the kubelet of the host's package.
+    fn await_kubelet(&self, masters: &Masters, target: &Target) -> Result<()> {
+        if target.facts.control_plane.is_empty() || !target.facts.packages.contains_key("quorate-kubernetes") {
+            return Ok(());
+        }
+        retry(self.change.wait, || {
+            let nodes: Vec<Node> = masters.ask(&target.master.name, Step::Nodes).context(Exit::Waiting)?;
+            unproven_kubelet(target, &nodes).map_or(Ok(()), |why| Err(anyhow!(why)).context(Exit::Waiting))
+        })
+    }
+}

@@ -1,0 +1,147 @@
+//! The requests that install, upgrade and remove quorate's packages. They need only a shell on the host.
+
+use super::Result;
+use super::facts::{Facts, Format, TrustFiles};
+use super::plan::packages::Package;
+use super::ssh::{Connection, LONG, Limit, SLOW};
+use quorate_base::clock::now;
+use quorate_model::reboot_lock::LockState;
+use serde::Deserialize;
+use std::io::Read;
+use std::net::IpAddr;
+
+/// The program of an uploaded package that is not installed yet.
+pub const STAGED_PROGRAM: &str = "/var/cache/quorate-packages/root/usr/bin/quorate";
+/// The reason of an upgrade's maintenance. A repeated upgrade recognises its own by this text.
+pub const UPGRADE_REASON: &str = "package upgrade; if it was interrupted, repeat 'quorate apply --packages'";
+
+const HAS_FILE: &str =
+    r#"echo "$1  /var/cache/quorate-packages/$0" | sha256sum --check --status 2>/dev/null && echo true || echo false"#;
+/// Syncs each block, so that etcd's log does not wait behind the whole file.
+const UPLOAD: &str = r#"umask 022; mkdir -p /var/cache/quorate-packages; cd /var/cache/quorate-packages
+    dd of="$0.$$" bs=2M iflag=fullblock oflag=dsync status=none && echo "$1  $0.$$" | sha256sum --check --status &&
+        exec mv "$0.$$" "$0"
+    rm -f "$0.$$"; echo "$0 did not arrive whole; check the free space in /var/cache" >&2; exit 1"#;
+/// `ln` fails if the file exists.
+const ADD_TRUST: &str = r#"umask 022; mkdir -p /etc/quorate/trust; cd /etc/quorate/trust
+    cat >"$0.new"; sync "$0.new"; [ -e "$0" ] || ln "$0.new" "$0"; rm "$0.new"; sync ."#;
+const CHECK_RUNTIME: &str = r#"systemctl start containerd || { echo "containerd does not start; see 'journalctl -u containerd'" >&2; exit 1; }
+    grep -qx 1 /proc/sys/net/ipv4/ip_forward || { echo "net.ipv4.ip_forward is 0; remove that setting from /etc/sysctl.d, and run 'sysctl --system'" >&2; exit 1; }"#;
+/// Its arguments are the command that takes the lock. That runs again, to confirm that the other members are still healthy.
+const RESTART: &str = r#"exec 9>/run/quorate-upgrade; flock 9
+    for unit in $0; do systemctl try-restart "$unit"; done
+    "$@" >/dev/null; systemctl stop quorate-etcd; quorate maintenance end >/dev/null"#;
+/// bash tries a connection, which makes the kernel ask the link for the address.
+const IS_TAKEN: &str = r#"timeout 3 bash -c ': </dev/tcp/$0/9' "$0" 2>/dev/null
+    ip neighbour show "$0" | grep -q REACHABLE && echo true || echo false"#;
+
+impl Connection {
+    /// Returns the host's facts.
+    pub fn facts(&self) -> Result<Facts> {
+        let began = now().as_second();
+        let output = self.output(&["sh", "-c", include_str!("probe.sh")], &[])?;
+        Ok(Facts::read(&String::from_utf8_lossy(&output), [began, now().as_second()]))
+    }
+
+    /// Returns whether another host on the link has `address`.
+    pub fn sees_neighbour(&self, address: IpAddr) -> Result<bool> {
+        self.answer(&["sh", "-c", IS_TAKEN, &address.to_string()], &[])
+    }
+
+    /// Uploads `package` unless the host has it, and verifies its checksum there.
+    pub fn upload_package(&self, package: &Package, content: impl Read + Send) -> Result {
+        let digest = package.digest.to_string();
+        if self.answer_within(Limit::of(SLOW), &["sh", "-c", HAS_FILE, &package.file, &digest], &[])? {
+            return Ok(());
+        }
+        self.upload(&["sh", "-c", UPLOAD, &package.file, &digest], content)
+    }
+
+    /// Downloads what the uploaded `packages` need from the distribution, and unpacks [`STAGED_PROGRAM`].
+    pub fn download_dependencies(&self, packages: &[Package], replaces_etcd: bool) -> Result {
+        self.package_manager("download", packages, replaces_etcd)
+    }
+
+    /// Installs the uploaded `packages`.
+    pub fn install(&self, packages: &[Package], replaces_etcd: bool) -> Result {
+        self.package_manager("install", packages, replaces_etcd)
+    }
+
+    fn package_manager(&self, step: &str, packages: &[Package], replaces_etcd: bool) -> Result {
+        let Some(first) = packages.first() else { return Ok(()) };
+        let format = if first.format == Format::Deb { "deb" } else { "rpm" };
+        let others = if replaces_etcd { "replace" } else { "keep" };
+        let files: Vec<_> = packages.iter().map(|it| format!("./{}", it.file)).collect();
+        let words = ["sh", "-c", include_str!("packages.sh"), "sh", step, format, others];
+        let words: Vec<_> = words.into_iter().chain(files.iter().map(String::as_str)).collect();
+        self.output_within(Limit::of(LONG), &words, &[]).map(drop)
+    }
+
+    /// Adds the trust files. It replaces none, and writes the signer list last.
+    pub fn add_trust(&self, files: &TrustFiles) -> Result {
+        files
+            .iter()
+            .rev()
+            .try_for_each(|(name, content)| self.output(&["sh", "-ec", ADD_TRUST, name], content).map(drop))
+    }
+
+    /// Fails unless the container runtime runs and the host forwards packets.
+    pub fn check_runtime(&self) -> Result {
+        self.output_within(Limit::of(SLOW), &["sh", "-c", CHECK_RUNTIME], &[]).map(drop)
+    }
+
+    /// Starts quorate, now and at each boot.
+    pub fn turn_on(&self) -> Result {
+        self.output_within(Limit::of(SLOW), &["systemctl", "--quiet", "enable", "--now", "quorate.target"], &[])
+            .map(drop)
+    }
+
+    /// Lets `firewall` accept everything from `sources`, and the API's clients.
+    pub fn open_firewall(&self, firewall: &str, api_port: Option<u16>, sources: &[String]) -> Result {
+        let port = api_port.map_or("none".into(), |port| port.to_string());
+        let words = ["sh", "-c", include_str!("open-firewall.sh"), "sh", firewall, &port];
+        let words: Vec<_> = words.into_iter().chain(sources.iter().map(String::as_str)).collect();
+        self.output_within(Limit::of(SLOW), &words, &[]).map(drop)
+    }
+
+    /// Takes the reboot lock for an upgrade, and moves the VIP and the clients away.
+    pub fn begin_upgrade(&self) -> Result {
+        self.output_within(Limit::of(SLOW), &BEGIN_UPGRADE, &[]).map(drop)
+    }
+
+    /// Restarts `units` and etcd, and returns the master to service. The next run of reconcile starts etcd.
+    pub fn finish_upgrade(&self, units: &[&str]) -> Result {
+        let units = units.join(" ");
+        let words = [&["sh", "-ec", RESTART, &units][..], &BEGIN_UPGRADE].concat();
+        self.output_within(Limit::of(SLOW), &words, &[]).map(drop)
+    }
+
+    /// Returns the reboot lock as etcd has it now, and what this master's own lock waits for.
+    pub fn reboot_lock(&self) -> Result<(LockState, Option<String>)> {
+        #[derive(Deserialize)]
+        struct Account {
+            held: LockState,
+            awaits: Option<String>,
+        }
+        let reply = self.run(Limit::of(SLOW), &["quorate", "turn", "--json"], std::io::empty())?;
+        match serde_json::from_slice(&reply.output) {
+            Ok(Account { held, awaits }) => Ok((held, awaits)),
+            Err(why) => self.succeeded(reply).and_then(|_| Err(self.unreadable(why))),
+        }
+    }
+
+    /// Removes the packages, and moves the cluster's files to places with `suffix`, which it returns.
+    pub fn remove_cluster(&self, is_master: bool, suffix: &str) -> Result<Vec<String>> {
+        let words = ["sh", "-c", include_str!("destroy.sh"), "sh", if is_master { "master" } else { "blank" }, suffix];
+        let output = self.output_within(Limit::of(LONG), &words, &[])?;
+        let text = String::from_utf8_lossy(&output);
+        Ok(text.lines().filter_map(|it| it.strip_prefix("archived ")).map(quorate_base::sanitize::line).collect())
+    }
+
+    /// Ends quorate's own work on a host whose cluster is about to be removed.
+    pub fn stop_reconciling_patiently(&self) -> Result {
+        self.stop_reconciling_within(None, 120)
+    }
+}
+
+const BEGIN_UPGRADE: [&str; 6] = ["quorate", "maintenance", "begin", "--wait=20s", "--reason", UPGRADE_REASON];

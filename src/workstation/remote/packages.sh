@@ -1,0 +1,42 @@
+#!/bin/sh
+# Installs the packages that the workstation has uploaded: packages.sh download|install deb|rpm keep|replace FILE...
+# With 'replace', another series of our etcd package may be removed.
+set -eu
+step=$1 format=$2 others=$3
+shift 3
+cd /var/cache/quorate-packages
+export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+
+# The output goes to a file, so that the package manager outlives a lost connection.
+logged() { "$@" </dev/null >log 2>&1 || { grep -E '^(E:|Error|dpkg|Err:)|Depends|Conflicts' log | tail -n 8 >&2; echo "(see $PWD/log)" >&2; false; }; }
+manager() {
+    case $format,$others in
+    deb,keep) set -- --no-remove "$@" ;;
+    rpm,replace) set -- --allowerasing "$@" ;;
+    esac
+    case $format in
+    deb) apt-get -qy -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold --no-install-recommends install "$@" ;;
+    rpm) dnf -y install "$@" ;;
+    esac
+}
+
+exec 9>lock
+flock 9
+# A power cut during our own installation leaves dpkg midway.
+[ "$format" != deb ] || [ ! -e installing ] || dpkg --configure --pending >log 2>&1 || true
+case $step,$format in
+download,deb)
+    # A new host's package lists are often missing or outdated.
+    manager --download-only "$@" >log 2>&1 || { apt-get -q update >log 2>&1 || true; logged manager --download-only "$@"; }
+    for file; do case $file in ./quorate_*) dpkg-deb --extract "$file" root ;; esac; done
+    ;;
+download,rpm)
+    logged manager --downloadonly "$@"
+    for file; do case $file in ./quorate-[0-9]*) mkdir -p root && rpm2archive - <"$file" | tar -xzC root ;; esac; done
+    ;;
+install,*)
+    touch installing && sync installing .
+    logged manager "$@" 9>&-
+    rm -rf installing root ./*.deb ./*.rpm
+    ;;
+esac

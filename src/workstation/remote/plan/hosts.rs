@@ -1,0 +1,202 @@
+//! Decides which hosts `apply --packages` installs or upgrades, and in what order. It refuses all if one is unfit.
+
+mod fitness;
+mod versions;
+
+use super::packages::{Kind, Package, choose, kubelet_on};
+use crate::remote::facts::Facts;
+use crate::remote::packages::UPGRADE_REASON;
+use quorate_model::kubernetes::Node;
+use quorate_model::kubernetes::version::Version;
+use quorate_model::manifest::host::joined;
+use quorate_model::manifest::{EtcdPhase, Manifest, Master};
+use quorate_model::protocol::{AGENT_PORT, CLIENT_PORT, PEER_PORT, Problem, Traffic};
+use std::fmt;
+
+/// A host's relation to the cluster, by its manifest in force.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// It has none of this cluster.
+    Outside,
+    /// It has one that does not list it.
+    Former,
+    Member,
+}
+
+/// One host of the manifest.
+#[derive(Debug, Clone)]
+pub struct Target {
+    pub master: Master,
+    pub facts: Facts,
+    pub standing: Standing,
+    pub holds_vip: bool,
+}
+
+impl Target {
+    /// Returns whether quorate runs a member here, so that packages change only under the reboot lock.
+    pub fn is_running(&self) -> bool {
+        self.standing == Standing::Member
+            && (self.facts.packages.contains_key("quorate-master") || self.facts.is_unmanaged())
+    }
+
+    fn is_midway(&self) -> bool {
+        self.facts.maintenance.as_deref() == Some(UPGRADE_REASON)
+    }
+}
+
+/// The work on one host.
+#[derive(Debug, Clone)]
+pub struct Job {
+    pub target: Target,
+    /// The packages that it lacks.
+    pub packages: Vec<Package>,
+    /// It has or gets our Kubernetes package.
+    pub has_kubernetes: bool,
+}
+
+impl Job {
+    /// Returns its package of this kind, if it gets one.
+    pub fn gets(&self, kind: Kind) -> Option<&Package> {
+        self.packages.iter().find(|it| it.kind == kind)
+    }
+
+    /// Returns whether our etcd package of another series has to go.
+    pub fn replaces_etcd(&self) -> bool {
+        let mut installed = self.target.facts.packages.keys().filter(|name| Kind::of(name) == Some(Kind::Etcd));
+        self.gets(Kind::Etcd).is_some_and(|new| installed.any(|name| *name != new.name))
+    }
+
+    /// Returns whether a node gets another minor version of kubelet, for which its pods have to leave.
+    pub fn changes_kubelet_series(&self) -> bool {
+        let (facts, next) =
+            (&self.target.facts, self.gets(Kind::Kubernetes).and_then(|it| Version::within(it.upstream())));
+        !facts.control_plane.is_empty()
+            && kubelet_on(facts).zip(next).is_some_and(|(own, next)| own.minor != next.minor)
+    }
+
+    /// Returns whether the host, with the facts `after` its upgrade, runs the new programs.
+    pub fn is_done(&self, after: &Facts) -> bool {
+        let is_stale = |unit: &&str| after.stale.contains(*unit);
+        self.packages.iter().all(|it| it.is_on(after)) && !self.restarts().iter().chain(&["quorate-etcd"]).any(is_stale)
+    }
+
+    /// Returns the units beside etcd that are restarted. A runtime or kubelet of the operator's own is left alone.
+    pub fn restarts(&self) -> Vec<&'static str> {
+        let is_due = |unit: &&str| self.gets(Kind::Kubernetes).is_some() || self.target.facts.stale.contains(*unit);
+        ["containerd", "kubelet"].into_iter().filter(|unit| self.has_kubernetes && is_due(unit)).collect()
+    }
+}
+
+impl fmt::Display for Job {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let packages = joined(self.packages.iter().map(|it| format!("{} {}", it.name, it.upstream())), ", ");
+        let name = &self.target.master.name;
+        match (self.target.is_running(), self.packages.is_empty()) {
+            (false, false) => write!(f, "install on {name}: {packages}"),
+            (false, true) => write!(f, "turn quorate on, on {name}"),
+            (true, false) => write!(f, "upgrade {name} under the reboot lock: {packages}"),
+            (true, true) => write!(f, "finish the upgrade of {name} under the reboot lock"),
+        }
+    }
+}
+
+/// The work on all hosts.
+#[derive(Debug, Default)]
+pub struct Plan {
+    pub installs: Vec<Job>,
+    /// In order: an interrupted one first, and the VIP's holder last.
+    pub upgrades: Vec<Job>,
+    /// The upgrades come before the delivery, because the manifest may need the new release. While a master is missing,
+    /// they come after it, because the lock is not to be had.
+    pub upgrades_first: bool,
+    /// The step that cannot be undone.
+    pub risk: Option<String>,
+    pub notes: Vec<String>,
+}
+
+/// Plans for the `targets`, which lack the masters that the operator skips.
+///
+/// # Errors
+/// All reasons against it, each with its host and remedy.
+pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Result<Plan, Vec<String>> {
+    let (mut plan, mut refusals) = (Plan::default(), Vec::new());
+    for target in targets {
+        let name = &target.master.name;
+        if target.facts.is_unmanaged() {
+            plan.notes.push(format!("{name} is left as it is: its quorate does not come from a package"));
+            continue;
+        }
+        let job = match job(manifest, folder, target) {
+            Ok(job) => job,
+            Err(why) => {
+                refusals.push(format!("{name}: {why}"));
+                continue;
+            }
+        };
+        let objections = [fitness::objections(manifest, &job), versions::objections(&job, targets)].concat();
+        let is_due =
+            !job.packages.is_empty() || !job.restarts().is_empty() || target.facts.stale.contains("quorate-etcd");
+        if !target.is_running() {
+            plan.installs.push(job);
+        } else if !is_due && !target.is_midway() {
+            continue;
+        } else if targets.len() < manifest.voters.len() {
+            plan.notes.push(format!("{name} is not upgraded, because that needs every master"));
+            continue;
+        } else {
+            plan.risk = plan.risk.or_else(|| versions::risk(&job));
+            plan.upgrades.push(job);
+        }
+        refusals.extend(objections.iter().map(|why| format!("{name}: {why}")));
+    }
+    plan.upgrades.sort_by_key(|job| (!job.target.is_midway(), job.target.holds_vip));
+    plan.upgrades_first = matches!(manifest.etcd, EtcdPhase::Formed { .. }) && targets.iter().all(Target::is_running);
+    if refusals.is_empty() { Ok(plan) } else { Err(refusals) }
+}
+
+fn job(manifest: &Manifest, folder: &[Package], target: &Target) -> Result<Job, String> {
+    let facts = &target.facts;
+    facts.format.ok_or("it needs systemd, and apt or dnf; install a supported distribution, or the BareOS image")?;
+    let has_ours = facts.packages.contains_key("quorate-kubernetes");
+    let keeps_own = target.standing != Standing::Outside && facts.programs.contains_key("kubelet") && !has_ours;
+    let wants_kubernetes = manifest.api_of(&target.master).is_some() && !keeps_own;
+    let mut packages = Vec::new();
+    for kind in
+        [Kind::Program, Kind::Master, Kind::Etcd].into_iter().chain(wants_kubernetes.then_some(Kind::Kubernetes))
+    {
+        packages.extend(choose(folder, kind, facts)?.filter(|it| !it.is_on(facts)).cloned());
+    }
+    let has_kubernetes = has_ours || packages.iter().any(|it| it.kind == Kind::Kubernetes);
+    Ok(Job { target: target.clone(), packages, has_kubernetes })
+}
+
+/// Returns why the kubelet of the host's package is not known to work. Without a CNI plugin, no node is Ready.
+pub fn unproven_kubelet(target: &Target, nodes: &[Node]) -> Option<String> {
+    let (name, installed) = (&target.master.name, kubelet_on(&target.facts)?);
+    let node = nodes.iter().find(|it| it.addresses.contains(&target.master.address) || it.name == name.as_str())?;
+    let works = node.kubelet == Some(installed) && (node.is_ready || nodes.iter().all(|it| !it.is_ready));
+    (!works)
+        .then(|| format!("{name}  is not Ready with kubelet {installed} yet; 'journalctl -u kubelet' there says why"))
+}
+
+/// Returns those of preflight's `problems` that stand in the way of the new hosts.
+pub fn blocking(manifest: &Manifest, targets: &[Target], mut problems: Vec<Problem>) -> Vec<Problem> {
+    let runs = |address| targets.iter().any(|it| it.master.address == address && it.is_running());
+    let is_client = |address| manifest.voters.iter().all(|it| it.address != address);
+    // A site may keep its workstations away from the API on purpose.
+    let bars_workstation =
+        problems.iter().any(|it| matches!(*it, Problem::Blocked { to, from, .. } if runs(to) && is_client(from)));
+    problems.retain(|problem| match *problem {
+        Problem::Blocked { from, .. } if is_client(from) => !bars_workstation,
+        Problem::Blocked { to, from, .. } if runs(to) && runs(from) => false,
+        // quorate's own rules admit a new master with the manifest that lists it.
+        Problem::Blocked { to, traffic: Traffic::Tcp(CLIENT_PORT | PEER_PORT | AGENT_PORT), .. } => {
+            !(runs(to) && manifest.firewall.is_some())
+        }
+        Problem::Blocked { .. } | Problem::PortTaken(_) => true,
+    });
+    problems
+}
+
+#[cfg(test)]
+mod tests;
