@@ -70,9 +70,9 @@ fn a_demo_that_is_interrupted_leaves_nothing_behind() {
         let pid = demo.0.id();
         let before = traces(0);
         let mut lines = BufReader::new(demo.0.stdout.take().unwrap()).lines().map_while(Result::ok);
-        let told = lines.find(|line| line.contains("node.pem into") || line.contains("cannot run here"));
+        let told = lines.find(|line| line.contains("One command issues") || line.contains("cannot run here"));
         match told {
-            Some(line) if line.contains("node.pem into") => {}
+            Some(line) if line.contains("One command issues") => {}
             other => panic!("the demo ended before its masters were up: {other:?}"),
         }
         assert!(traces(pid).len() > before.len(), "a demo at work leaves traces, or this test sees nothing");

@@ -51,18 +51,17 @@ fn tell(story: &Story, lab: &mut Lab) -> anyhow::Result<()> {
     story.chapter("Image build: one command puts quorate into the tree");
     story.shown("quorate install --root image --trust allowed_signers", "");
 
-    story.chapter("The administrator's desk: one signed manifest for all masters");
+    story.chapter("The administrator's desk: one manifest for all masters");
     let api = kube::kept();
     let edit = |starter: &str| if api.is_ok() { kube::with_api(starter) } else { starter.to_owned() };
-    for (command, _) in lab.desk.prepare_edited(edit)? {
-        story.shown(&command, "");
-    }
+    story.shown(&lab.desk.write_manifest(edit)?.0, "");
 
     story.chapter("Three masters boot, each with the same image and an empty /var");
     story.step("three systemd containers on one bridge", || lab.boot_all())?;
 
-    story.chapter("The drop: the same manifest everywhere, and each master's own node bundle");
-    story.step("manifest.yaml, manifest.yaml.sig, node.pem into /run/quorate/drop", || lab.drop_everywhere())?;
+    story.chapter("One command issues the certificates, signs, delivers over SSH, and waits for etcd");
+    let ssh = lab.desk.admit(&lab.masters)?;
+    story.step("quorate apply --key admin", || lab.desk.quorate(&["apply", "--key", "admin", "--ssh-config", ssh]))?;
     match &api {
         Ok(programs) => {
             story.wait("one VIP and three healthy etcd voters", LIMIT, || lab.converged())?;

@@ -74,18 +74,34 @@ impl Desk {
         }
         // No CA is pinned in a manifest that is signed.
         let _none = fs::remove_file(self.directory.join("manifest.yaml.sig"));
-        let masters = super::masters().to_string();
-        let starter = self.quorate(&["init", "--masters", &masters, "--name", "lab"])?;
-        let manifest = edit(&starter.replace(API_PROBE, ETCD_PROBE));
-        fs::write(self.directory.join("manifest.yaml"), &manifest)?;
-        let mut told =
-            vec![(format!("quorate init --masters {masters} >manifest.yaml   # then edited"), spec_of(&manifest))];
+        let mut told = vec![self.write_manifest(edit)?];
         for command in ["check manifest.yaml", "pki init", "pki issue manifest.yaml", "sign manifest.yaml --key admin"]
         {
             let arguments: Vec<_> = command.split(' ').collect();
             told.push((format!("quorate {command}"), self.quorate(&arguments)?));
         }
         Ok(told)
+    }
+
+    /// Writes the starter manifest with an edit. Returns the command, and the manifest's `spec`.
+    pub fn write_manifest(&self, edit: impl Fn(&str) -> String) -> anyhow::Result<(String, String)> {
+        let masters = super::masters().to_string();
+        let starter = self.quorate(&["init", "--masters", &masters, "--name", "lab"])?;
+        let manifest = edit(&starter.replace(API_PROBE, ETCD_PROBE));
+        fs::write(self.manifest(), &manifest)?;
+        Ok((format!("quorate init --masters {masters} >manifest.yaml   # then edited"), spec_of(&manifest)))
+    }
+
+    /// Lets the administrator's key log in to `masters`, and returns the SSH configuration for that.
+    pub fn admit(&self, masters: &[Master]) -> anyhow::Result<&'static str> {
+        let settings =
+            "BatchMode yes\nIdentityFile admin\nStrictHostKeyChecking accept-new\nUserKnownHostsFile known_hosts\n";
+        self.put("ssh_config", format!("{settings}KexAlgorithms curve25519-sha256\n").as_bytes())?;
+        for master in masters {
+            master.must("sh", &["-c", "mkdir -p /root/.ssh && systemctl start ssh quorate-firstboot"])?;
+            master.put_file("/root/.ssh/authorized_keys", self.public_key()?.as_bytes())?;
+        }
+        Ok("ssh_config")
     }
 
     /// Makes the next manifest from the one on the desk by replacing text: compared, checked and signed as an
