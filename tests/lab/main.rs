@@ -54,12 +54,15 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         "servers" => scenarios::SERVERS,
         "drills" => scenarios::DRILLS,
         "lifecycle" => scenarios::LIFECYCLE,
+        "hosts" => scenarios::HOSTS,
         "chaos" => scenarios::CHAOS,
         "core" => scenarios::CORE,
         "operations" => scenarios::OPERATIONS,
         "" => &both,
         other => {
-            anyhow::bail!("no LAB_SUITE '{other}'; there are: core operations servers drills lifecycle chaos migration")
+            anyhow::bail!(
+                "no LAB_SUITE '{other}'; there are: core operations servers drills lifecycle hosts chaos migration"
+            )
         }
     })
 }

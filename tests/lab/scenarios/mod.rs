@@ -39,6 +39,7 @@ mod site;
 mod sources;
 mod speed_up;
 mod stays;
+mod stock;
 mod stolen;
 mod team;
 mod trial;
@@ -220,3 +221,6 @@ pub const OPERATIONS: &[Named<Lab>] = scenarios![
     speed_up::a_slow_cluster_takes_the_fast_timing_with_one_restart_of_each_member,
     kubernetes::clients_of_the_api_server_follow_the_vip,
 ];
+
+/// `make test-hosts`
+pub const HOSTS: &[Named<Lab>] = scenarios![stock::stock_hosts_get_a_cluster_an_upgrade_and_a_second_cluster,];

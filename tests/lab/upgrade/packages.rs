@@ -27,7 +27,7 @@ fn install_released(lab: &Lab, desk: &mut Workstation) -> Result<()> {
 
 /// Runs a block of the upgrade page in `folder`, and checks the version that is installed then.
 fn follow(master: &Master, block: usize, folder: &str, version: &str) -> Result<()> {
-    let commands = &blocks("upgrades.md", "Upgrade packages")?[block];
+    let commands = &blocks("upgrades.md", "Change packages by hand")?[block];
     shell(master, &format!("mkdir -p /root/{version}; cd /root/{version}; cp {folder}/quorate*.deb .\n{commands}"))?;
     let printed = shell(master, "quorate --version")?;
     ensure!(printed.trim() == format!("quorate {version}"), "{printed}");
