@@ -36,7 +36,7 @@ impl LinkView {
     }
 }
 
-/// Whether the kernel has taken all addresses, or a queue has taken a message.
+/// The result of giving addresses to the kernel, or a message to a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acceptance {
     Accepted,

@@ -9,7 +9,7 @@ use super::{Condition, MemberList};
 use crate::LocalStatus;
 use std::collections::BTreeSet;
 
-/// What a member reports about itself and, if it votes, about the others.
+/// A member's report about itself and, if it votes, about the others.
 #[derive(Debug, Clone)]
 pub struct MemberReport {
     /// Its own status.

@@ -187,7 +187,7 @@ pub fn is_read_only(path: &Path) -> bool {
     found.is_some_and(|(path, mountinfo)| refuses_writes(&path, &mountinfo))
 }
 
-/// The last field has the superblock's options. After an error, ext4 of Linux 6.15 stays `rw` and adds `emergency_ro`.
+/// Reads the last field, which has the superblock's options. After an error, ext4 of Linux 6.15 stays `rw` and adds `emergency_ro`.
 fn refuses_writes(path: &Path, mountinfo: &str) -> bool {
     let mounts =
         mountinfo.lines().filter_map(|line| Some((unescaped(line.split(' ').nth(4)?), line.rsplit(' ').next()?)));

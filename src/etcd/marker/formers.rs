@@ -17,7 +17,7 @@ use std::net::IpAddr;
 /// Every master of one generation and its address.
 pub type Masters = BTreeMap<NodeName, IpAddr>;
 
-/// What this master knows about the first generation's masters.
+/// This master's knowledge of the first generation's masters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "camelCase")]
 pub enum InitialMembers {

@@ -47,7 +47,7 @@ pub enum Stop {
     BeforeMember,
 }
 
-/// What happens to the API server and the VIP.
+/// The next step for the API server and the VIP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HandoverDecision {
     /// Another master takes the clients first.

@@ -51,7 +51,7 @@ pub struct ReleaseFacts {
     pub ails: Option<String>,
 }
 
-/// Whether the holder may release the reboot lock.
+/// The decision whether the holder may release the reboot lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReleaseVerdict {
     /// It is not this master's.

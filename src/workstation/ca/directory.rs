@@ -94,7 +94,7 @@ pub enum CaDirectoryError {
     Durable(#[from] DurableError),
 }
 
-/// Which of the directory's two CAs is meant.
+/// One of the directory's two CAs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CaKind {
     /// Masters, and clients of etcd.

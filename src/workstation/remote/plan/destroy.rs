@@ -3,7 +3,7 @@
 use crate::remote::facts::Facts;
 use quorate_model::manifest::{Manifest, Master, identity};
 
-/// What is taken off a host.
+/// The things that leave a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
     /// The packages, and the cluster's data and keys.

@@ -107,7 +107,7 @@ pub struct Plan {
     /// In order: an interrupted one first, and the VIP's holder last.
     pub upgrades: Vec<Job>,
     /// The upgrades come before the delivery, because the manifest may need the new release. While a master is missing,
-    /// they come after it, because the lock is not to be had.
+    /// they come after it, because no master gets the lock.
     pub upgrades_first: bool,
     /// The step that cannot be undone.
     pub risk: Option<String>,

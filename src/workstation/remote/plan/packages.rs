@@ -5,7 +5,7 @@ use quorate_base::ident::Digest;
 use quorate_base::version::ImageVersion;
 use quorate_model::kubernetes::version::Version;
 
-/// What a package holds.
+/// The content of a package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Program,

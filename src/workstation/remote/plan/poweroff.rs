@@ -12,7 +12,7 @@ use std::ops::Range;
 /// The manifest in force at each address that was asked.
 pub type Answers = BTreeMap<IpAddr, Result<Option<Manifest>>>;
 
-/// What happens to one listed master.
+/// The treatment of one listed master.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Treatment {
     /// It goes through the stages.

@@ -12,8 +12,8 @@ pub fn may_contact(host: &Master, manifest: &Manifest, skip: &[NodeName]) -> boo
     !skip.contains(&host.name) && manifest.servers().all(|server| server.address != host.address)
 }
 
-/// Returns whether a host with this manifest `in_force` is a former master of the cluster. Only such a host is asked for
-/// its `status`.
+/// Returns whether a host with this manifest `in_force` is a former master of the cluster. It calls `status` only for a
+/// host of this cluster.
 ///
 /// # Errors
 /// Those of `status`.

@@ -27,7 +27,7 @@ pub struct Site {
 /// Describes the `hosts`, each with the address at which it answered.
 ///
 /// # Errors
-/// They cannot share the `vips`, or cannot be told apart.
+/// They cannot share the `vips`, or have the same identity.
 pub fn describe(hosts: &[(IpAddr, Facts)], vips: &[IpAddr]) -> Result<Site, String> {
     let (mut links, mut warnings) = (Vec::new(), Vec::new());
     for (address, facts) in hosts {

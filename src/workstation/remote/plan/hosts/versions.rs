@@ -18,7 +18,7 @@ fn downgrade(job: &Job) -> Option<String> {
     ))
 }
 
-/// Every member counts: a step that one of them cannot make would stop the upgrade with mixed versions.
+/// Judges by every member: a step that one of them cannot make would stop the upgrade with mixed versions.
 fn etcd(job: &Job, members: &[&Target]) -> Option<String> {
     let to = job.gets(Kind::Etcd)?.upstream();
     let (major, minor) = series(to)?;
