@@ -56,6 +56,11 @@ class Bill(unittest.TestCase):
             "pkg:golang/sigs.k8s.io/cri-tools",
         ])
 
+    def test_etcd_also_has_the_name_of_its_root_module(self):
+        self.build(1, package("a", 1), "bin/etcd: go1.26.8\n\tdep\tgo.etcd.io/etcd/server/v3\tv3.6.5\th1:x\n")
+        components = json.loads((self.folder / "bareos_1.cdx.json").read_text())["components"]
+        self.assertIn("pkg:golang/go.etcd.io/etcd/v3@v3.6.5", [component.get("purl") for component in components])
+
     def test_changes_are_those_since_the_next_lower_version(self):
         self.assertEqual(self.build(9, package("a", 1)), ["no earlier bill of materials to compare with"])
         self.assertEqual(self.build(12, package("a", 1)), ["changes since version 9:", "  none"])

@@ -1,5 +1,6 @@
 """Runs the installer's choice of a disk on surveys, and its test for a blank disk on files."""
 
+import base64
 import os
 import subprocess
 import tempfile
@@ -67,3 +68,14 @@ class Choice(unittest.TestCase):
                 file.write(byte)
                 self.assertEqual(call("content", file.name, str(size)), (0, expected))
         self.assertEqual(call("content", file.name, str(size)), (0, "unreadable"))
+
+
+class Tpm(unittest.TestCase):
+    def test_only_a_storage_key_that_power_cuts_cannot_lock_is_accepted(self):
+        for attributes, expected in [("00030472", 0), ("00030072", 1), (None, 1)]:
+            key = bytes.fromhex(f"81000001 0022 000b {'ff' * 32} 00000001 005a 0023 000b {attributes}") if attributes else b""
+            token = f'{{"tpm2_srk":"{base64.b64encode(key).decode()}"}}'.replace("/", "\\/")
+            script = 'set -euo pipefail; . "$0"; tpm_seals() { cat; }; tpm_works'
+            command = ["bash", "-c", script, DISKS.with_name("luks.sh")]
+            ran = subprocess.run(command, input=token, text=True, capture_output=True, check=False)
+            self.assertEqual((ran.returncode, "storage key" in ran.stderr), (expected, bool(expected)), ran.stderr)
