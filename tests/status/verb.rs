@@ -42,8 +42,9 @@ fn quorate(root: &Path, more: &[&str]) -> Output {
 
 #[test]
 fn each_case_ends_with_the_code_of_its_verdict() {
-    let codes =
-        [9, 9, 9, 9, 3, 0, 9, 8, 9, 8, 4, 0, 9, 9, 9, 0, 8, 10, 3, 3, 4, 75, 75, 9, 0, 9, 10, 3, 0, 9, 9, 75, 8, 3];
+    let codes = [
+        9, 9, 9, 9, 3, 0, 8, 9, 8, 8, 9, 8, 4, 0, 9, 9, 9, 0, 8, 10, 3, 3, 4, 75, 75, 9, 0, 9, 10, 3, 0, 9, 9, 75, 8, 3,
+    ];
     for (case, code) in all().into_iter().zip(codes) {
         // The clock is the real one here: certificates are what the case says they are only on its own day.
         let mut status = case.status;

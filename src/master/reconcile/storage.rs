@@ -4,7 +4,7 @@
 //! to [`room::largest`], which decides what to name.
 
 use crate::status::room::{self, Counted, Room, room};
-use crate::status::{Usage, Volume};
+use crate::status::{FaultKind, Usage, Volume};
 use nix::dir::Dir;
 use nix::fcntl::{AtFlags, OFlag};
 use nix::sys::stat::{FileStat, Mode, SFlag, fstat, fstatat};
@@ -52,7 +52,8 @@ pub fn storage(paths: &Paths, bounds: Option<Bounds>) -> Vec<Volume> {
         if !seen.insert(device) && !linked {
             return None;
         }
-        let mut volume = Volume { linked, ..measured(&path, there)? };
+        let mut volume = measured(&path, there)?;
+        volume.fault = volume.fault.or(linked.then_some(FaultKind::Link));
         let mount = mount_point(there, device);
         volume.mount = Some(sanitize::path(&mount));
         if let Some((entries, until)) = until.filter(|_| room(&volume) == Room::Full) {
@@ -90,8 +91,7 @@ fn measured(path: &Path, there: &Path) -> Option<Volume> {
         available_files: (found.files() > 0).then(|| found.files_available()),
         mount: None,
         usage: None,
-        read_only: storage::is_read_only(there),
-        linked: false,
+        fault: storage::is_read_only(there).then_some(FaultKind::ReadOnly),
     })
 }
 

@@ -56,8 +56,7 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
             available_files: None,
             mount: None,
             usage: None,
-            read_only: false,
-            linked: false,
+            fault: None,
         }];
     }
     let Some(notice) = Notice::of(&status).filter(|_| !desired.is_leaving()) else { return };

@@ -159,6 +159,7 @@ pub fn compose(known: Known<'_>) -> Status {
         api: manifest.zip(seen).and_then(|(manifest, seen)| api_server(manifest, &seen)),
         probes: manifest.map_or_else(Vec::new, |manifest| probes(manifest, me, seen.map(|seen| seen.vrrp))),
         storage: seen.map_or_else(Vec::new, |seen| seen.storage.to_vec()),
+        storage_faults: seen.map_or_else(Vec::new, |seen| super::StorageFault::of(seen.storage)),
         host_settings: None,
         kubernetes: None,
         backup: known.backup.filter(|_| manifest.is_some_and(|manifest| manifest.backup.is_some())),

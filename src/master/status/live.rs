@@ -61,6 +61,9 @@ pub fn overlay(mut status: Status, live: &Live, now: Timestamp) -> Status {
     let protection = Protection { firewall: firewall(&live.vrrp, now), ..live.protection.clone() };
     status.protection = (protection != Protection::default()).then_some(protection);
     status.storage = room::renewed(std::mem::take(&mut status.storage), &live.storage);
+    if !live.storage.is_empty() {
+        status.storage_faults = super::StorageFault::of(&live.storage);
+    }
     let Some(host) = status.host.clone() else { return status };
     let before = status.masters.iter().find(|master| master.name == host).map(|master| master.vrrp);
     let address = status.masters.iter().find(|master| master.name == host).map(|master| master.address);

@@ -33,7 +33,7 @@ mod vote;
 
 pub use api_server::ApiServerStatus;
 pub use vip::{Transition, VipStatus, VrrpCounters, VrrpRole};
-pub use volume::{Taken, Usage, Volume};
+pub use volume::{FaultKind, StorageFault, Taken, Usage, Volume};
 pub use vote::{BrokenPath, VoteStatus};
 
 use quorate_base::code::Code;
@@ -136,6 +136,9 @@ pub struct Status {
     /// The file systems that quorate and etcd write to, each once.
     #[serde(default)]
     pub storage: Vec<Volume>,
+    /// Their faults other than a lack of room.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub storage_faults: Vec<StorageFault>,
     /// The progress of `spec.host`; none where quorate leaves the host's settings alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_settings: Option<crate::host::Report>,

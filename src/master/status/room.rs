@@ -128,8 +128,7 @@ mod tests {
     #[test]
     fn a_volume_that_has_room_again_is_told_without_what_took_it() {
         let volume = |available_bytes, usage| Volume {
-            read_only: false,
-            linked: false,
+            fault: None,
             path: "/var/lib/etcd".into(),
             size_bytes: 9000 * MIB,
             available_bytes,

@@ -21,12 +21,41 @@ pub struct Volume {
     /// The directories that take its room; looked at only when it is full.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<Usage>,
-    /// True if it refuses all writes.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub read_only: bool,
-    /// True if `path` is etcd's data directory and a symbolic link.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub linked: bool,
+    /// The document has it in `storageFaults`, because release 0.3 refuses further fields here.
+    #[serde(skip)]
+    pub fault: Option<FaultKind>,
+}
+
+/// The reason why etcd cannot run on storage that has room.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum FaultKind {
+    /// The file system refuses all writes.
+    ReadOnly,
+    /// etcd's data directory is a symbolic link.
+    Link,
+    /// A fault of a later release.
+    #[serde(other)]
+    Other,
+}
+
+/// A fault, with the mount point or link that has it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StorageFault {
+    pub kind: FaultKind,
+    pub path: String,
+}
+
+impl StorageFault {
+    /// Returns the faults of these file systems.
+    pub fn of(volumes: &[Volume]) -> Vec<Self> {
+        let fault = |volume: &Volume| {
+            let kind = volume.fault?;
+            let mount = volume.mount.clone().filter(|_| kind == FaultKind::ReadOnly);
+            Some(Self { kind, path: mount.unwrap_or_else(|| quorate_base::sanitize::path(&volume.path)) })
+        };
+        volumes.iter().filter_map(fault).collect()
+    }
 }
 
 /// The directories that take the room of a file system.

@@ -104,8 +104,8 @@ pub(super) fn not_asked(status: &Status, now: Timestamp) -> Option<Finding> {
 }
 
 pub(super) fn storage(status: &Status, found: &mut Vec<Finding>) {
+    found.extend(status.storage_faults.iter().filter_map(|fault| super::storage::fault(status, fault)));
     for volume in &status.storage {
-        found.extend(super::storage::fault(status, volume));
         let (code, verdict, word) = match room(volume) {
             Room::Full => (Code::DiskFull, Verdict::Failed, "is full"),
             Room::Low => (Code::DiskLow, Verdict::Fine, "is nearly full"),

@@ -1,23 +1,21 @@
 //! Storage on which etcd cannot run although it has room.
 
 use super::{Finding, Verdict};
-use crate::status::{Health, Status, Volume};
+use crate::status::{FaultKind, Health, Status, StorageFault};
 use quorate_base::code::Code;
-use quorate_base::sanitize;
 
-pub(super) fn fault(status: &Status, volume: &Volume) -> Option<Finding> {
-    let path = sanitize::path(&volume.path);
+pub(super) fn fault(status: &Status, StorageFault { kind, path }: &StorageFault) -> Option<Finding> {
     let is_healthy =
         status.masters.iter().any(|it| Some(&it.name) == status.host.as_ref() && it.health == Health::Healthy);
-    let (code, what, why, remedy) = if volume.read_only {
+    let (code, what, why, remedy) = if *kind == FaultKind::ReadOnly {
         (
             Code::DiskReadOnly,
-            format!("the file system at '{}' is read-only", volume.mount.as_ref().unwrap_or(&path)),
+            format!("the file system at '{path}' is read-only"),
             "the kernel does this after a disk error; etcd and quorate cannot write here",
             "'dmesg' shows the error; run 'quorate reboot' to check the file system, and replace the disk if it recurs"
                 .into(),
         )
-    } else if volume.linked && !is_healthy {
+    } else if *kind == FaultKind::Link && !is_healthy {
         (
             Code::DataLinked,
             format!("etcd's data directory '{path}' is a symbolic link"),

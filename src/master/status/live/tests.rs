@@ -236,8 +236,7 @@ fn a_service_that_was_started_since_is_an_event() {
 #[test]
 fn a_disk_that_filled_since_is_seen_at_once() {
     let volume = Volume {
-        read_only: false,
-        linked: false,
+        fault: None,
         path: "/var/lib/quorate".into(),
         size_bytes: 9_000_000_000,
         available_bytes: 0,
