@@ -21,6 +21,7 @@ pub fn problems(manifest: &Manifest, problems: &[Problem]) -> String {
             )),
         }
     }
+    let has_rules = !blocked.is_empty();
     for ((to, traffic), senders) in blocked {
         let (receiver, names) = (name(to), joined(senders.iter().map(|at| name(at)), ", "));
         let (heading, firewalld, ufw) = match traffic {
@@ -52,6 +53,9 @@ pub fn problems(manifest: &Manifest, problems: &[Problem]) -> String {
         lines.push(format!(
             "{heading}\n  firewalld:  firewall-cmd {firewalld} && firewall-cmd --permanent {firewalld}\n  ufw:        {ufw}"
         ));
+    }
+    if has_rules {
+        lines.push("If 'firewall-cmd --get-active-zones' lists the link or a sender, add its --zone=NAME.".into());
     }
     lines.push("Then run this command again".into());
     lines.join("\n")

@@ -39,8 +39,9 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
                 ["sudo: a password", "must have a tty", "sudoers file", "sudo: not found", "sudo: command not found"];
             let sudo = line(&sudo).map(|line| format!("{line}; give '{user}' sudo without a password, or use --user"));
             let missing = line(&["quorate: not found", "quorate: command not found"]);
-            return sudo
-                .or(missing.map(|_| "quorate is not installed there; install it, or correct the address".into()));
+            return sudo.or(missing.map(|_| {
+                "quorate is not installed there; add '--packages DIR' to 'quorate apply', or correct the address".into()
+            }));
         }
         _ => return None,
     }

@@ -102,7 +102,12 @@ fn disk(host: &Host) -> Result<Disk> {
         reached => reached?,
     };
     let (time, is_joining) = master.answer(&["sh", "-c", MARKS], &[])?;
-    let position = master.answer_within::<Option<Position>>(Limit::of(SLOW), &["quorate", "etcd", "position"], &[]);
+    // A blank host runs no member, and may not have quorate yet.
+    let is_blank = data == Data::Missing && host.answer.as_ref().is_ok_and(|it| it.in_force.is_none());
+    let position = match is_blank {
+        true => Ok(None),
+        false => master.answer_within::<Option<Position>>(Limit::of(SLOW), &["quorate", "etcd", "position"], &[]),
+    };
     let is_old_release = matches!(position, Err(Error::TooOld(_)));
     let position = match position {
         Err(error @ Error::Unreachable(_)) => return Err(error),

@@ -65,6 +65,7 @@ pub fn write(text: &str, cluster: &Cluster, choice: &Choice, now: Timestamp) -> 
 
 /// Returns the steps that carry the draft out. `apply` is the command that delivers it.
 pub fn next_steps(apply: &str, cluster: &Cluster, choice: &Choice) -> Vec<String> {
+    const HOSTS: &str = "New Debian hosts take no seed, but '--packages DIR'.";
     let from = &choice.from;
     let silent: Vec<_> =
         cluster.hosts.iter().filter(|host| host.answer.is_err()).map(|host| &host.master.name).collect();
@@ -73,7 +74,7 @@ pub fn next_steps(apply: &str, cluster: &Cluster, choice: &Choice) -> Vec<String
     let needs_all = matches!(choice.source, Source::Backup { .. }) && !knows_lost_cluster(from, cluster);
     if silent.contains(&from) || (needs_all && !silent.is_empty()) {
         steps.push(format!(
-            "Run '{apply}', which writes the seeds. Boot the masters with them, and accept their host keys."
+            "Run '{apply}', which writes the seeds. Boot the masters with them, and accept their host keys. {HOSTS}"
         ));
     } else if !silent.is_empty() {
         steps.push(format!("Make sure that these are off, and not just unreachable: {}.", joined(&silent, ", ")));
@@ -81,7 +82,9 @@ pub fn next_steps(apply: &str, cluster: &Cluster, choice: &Choice) -> Vec<String
     }
     steps.push(format!("Run '{apply}{skip}'. {from} then restores the data and serves again."));
     if !skip.is_empty() {
-        steps.push(format!("When you have new servers, give their 'identity' in 'spec.masters', and run '{apply}'."));
+        steps.push(format!(
+            "When you have new servers, give their 'identity' in 'spec.masters', and run '{apply}'. {HOSTS}"
+        ));
     }
     steps
 }
