@@ -17,7 +17,7 @@ use quorate_model::manifest::{DROPPED_BUNDLE, Manifest, Master, identity, signat
 use quorate_model::protocol::{Delivery, Receipt};
 use std::path::Path;
 
-/// What to do with a delivery.
+/// The purpose of a delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     Store,

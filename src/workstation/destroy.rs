@@ -71,6 +71,7 @@ pub fn run(options: &Options<'_>) -> Result<()> {
     if !options.skip.is_empty() {
         let skipped = joined(options.skip, ", ");
         sayln!("The cluster is still on {skipped}. When you can reach all hosts, repeat this command without --skip.");
+        sayln!("If that master is lost for good, start the next trial in a new folder.");
         return Ok(());
     }
     archive_folder(options, &manifest, &suffix)?;

@@ -64,6 +64,8 @@ impl<'a> Hosts<'a> {
         let folder = packages::list(&options.folder)?;
         let targets = in_parallel(&cluster.hosts, observe).into_iter().collect::<Result<Vec<_>>>()?;
         let plan = hosts::plan(manifest, &folder, &targets).or_else(|why| refuse(&why).map(|()| Plan::default()))?;
+        let in_force = cluster.newest().map(|(_, found)| &found.manifest);
+        refuse(plan.objection(in_force, manifest).as_slice())?;
         let is_used =
             |package: &&_| plan.installs.iter().chain(&plan.upgrades).any(|job| job.packages.contains(package));
         folder.iter().filter(is_used).try_for_each(|package| packages::verify(&options.folder, package))?;
@@ -77,18 +79,19 @@ impl<'a> Hosts<'a> {
 
     pub fn show(&self) {
         let Plan { installs, upgrades, risk, notes, .. } = &self.plan;
-        sayln!("packages:{}", if self.has_work() { "" } else { " nothing to do" });
-        for target in self.targets.iter().filter(|_| self.opens_firewalls()) {
-            target.facts.firewall.iter().for_each(|firewall| sayln!("  - open {firewall} on {}", target.master.name));
-        }
+        let firewalls = self.firewalls_to_open();
+        sayln!("packages:{}", if self.has_work() || !firewalls.is_empty() { "" } else { " nothing to do" });
+        firewalls.iter().for_each(|(target, firewall)| sayln!("  - open {firewall} on {}", target.master.name));
         installs.iter().chain(upgrades).for_each(|job| sayln!("  - {job}"));
         risk.iter().for_each(|risk| sayln!("  risk: {risk}"));
         notes.iter().for_each(|note| sayln!("  note: {note}"));
         sayln!("");
     }
 
-    fn opens_firewalls(&self) -> bool {
-        self.options.opens_firewall && !self.plan.installs.is_empty()
+    /// Returns them also without a new host: a master that was skipped when one joined has yet to admit it.
+    fn firewalls_to_open(&self) -> Vec<(&Target, &str)> {
+        let targets = self.targets.iter().filter(|_| self.options.opens_firewall);
+        targets.filter_map(|it| Some((it, it.facts.firewall.as_deref()?))).collect()
     }
 
     pub fn to(&self, target: &Target) -> &Connection {
@@ -116,14 +119,15 @@ impl<'a> Hosts<'a> {
         })
     }
 
-    /// Installs the new hosts, once all of them have passed every check.
+    /// Opens the firewalls if asked to, and installs the new hosts once all of them have passed every check.
     pub fn install(&self, signed: &Signed) -> Result<()> {
         let jobs = &self.plan.installs;
         if jobs.is_empty() {
-            return Ok(());
+            return self.open_firewalls(&signed.manifest);
         }
         let trust = self.trust(signed)?;
         self.stage(jobs)?;
+        self.open_firewalls(&signed.manifest)?;
         self.check_traffic(signed)?;
         self.on_all(jobs, "install the packages", |job, host| {
             host.install(&job.packages, job.replaces_etcd())?;
@@ -180,15 +184,18 @@ impl<'a> Hosts<'a> {
         Ok(files)
     }
 
-    fn check_traffic(&self, Signed { manifest, text, .. }: &Signed) -> Result<()> {
-        let guarded: Vec<_> = self.targets.iter().filter_map(|it| Some((it, it.facts.firewall.as_ref()?))).collect();
-        for (target, firewall) in guarded.iter().filter(|_| self.opens_firewalls()) {
+    fn open_firewalls(&self, manifest: &Manifest) -> Result<()> {
+        for (target, firewall) in self.firewalls_to_open() {
             let others = manifest.voters.iter().map(|it| it.address).filter(|it| *it != target.master.address);
             let pods = manifest.pod_ranges.iter().map(|range| range.net().trunc().to_string());
             let sources: Vec<_> = others.map(|it| it.to_string()).chain(pods).collect();
             sayln!("{}  open {firewall}", target.master.name);
             self.to(target).open_firewall(firewall, manifest.api_of(&target.master).map(|api| api.port), &sources)?;
         }
+        Ok(())
+    }
+
+    fn check_traffic(&self, Signed { manifest, text, .. }: &Signed) -> Result<()> {
         let program = |target: &Target| {
             let job = self.plan.installs.iter().find(|job| job.target.master.name == target.master.name);
             (self.to(target).clone(), job.and_then(|job| job.gets(Kind::Program)).map_or("quorate", |_| STAGED_PROGRAM))
@@ -197,7 +204,7 @@ impl<'a> Hosts<'a> {
         let skip: Vec<_> = skip.iter().filter(|name| manifest.master(name).is_some()).cloned().collect();
         let problems =
             [preflight::between(&masters, text, &skip)?, preflight::from_workstation(manifest, &skip)].concat();
-        let is_closed = !guarded.is_empty() && !self.options.opens_firewall;
+        let is_closed = self.targets.iter().any(|it| it.facts.firewall.is_some()) && !self.options.opens_firewall;
         preflight::verdict(manifest, &hosts::blocking(manifest, &self.targets, problems)).inspect_err(|_| {
             if is_closed {
                 sayln!("Or add --open-firewall, which admits the other masters, pods and the API's clients.");

@@ -17,13 +17,15 @@ use quorate_model::manifest::Manifest;
 impl Hosts<'_> {
     /// Carries out the plan's upgrades, and stops at the first failure.
     pub fn upgrade(&self, manifest: &Manifest) -> Result<()> {
-        let Some(first) = self.plan.upgrades.first() else { return Ok(()) };
+        if self.plan.upgrades.is_empty() {
+            return Ok(());
+        }
         let masters = Masters::of(manifest, &self.change.login, self.change.wait, &[]);
         self.stage(&self.plan.upgrades)?;
-        if self.plan.risk.is_some() && first.target.facts.maintenance.is_none() {
+        if let Some(first) = self.plan.saves_snapshot() {
             let file = format!("/var/lib/quorate/before-upgrade-{}.db", now().strftime("%Y%m%dT%H%M%SZ"));
-            let snapshot = || Ok(self.to(&first.target).snapshot(&file)?);
-            masters.change(&first.target.master.name, &format!("save a snapshot of etcd as {file}"), snapshot)?;
+            let snapshot = || Ok(self.to(first).snapshot(&file)?);
+            masters.change(&first.master.name, &format!("save a snapshot of etcd as {file}"), snapshot)?;
         }
         // An earlier run may have stopped at a kubelet that does not work.
         let is_done = |it: &&Target| self.plan.upgrades.iter().all(|job| job.target.master.name != it.master.name);

@@ -64,6 +64,8 @@ pub struct Facts {
     pub trust: TrustFiles,
     /// The places that hold data of etcd or keys of Kubernetes.
     pub data: Vec<String>,
+    /// The first of them whose database a process has open.
+    pub in_use: Option<String>,
     /// It has a manifest in force, of any cluster.
     pub has_manifest: bool,
     /// The reason of its maintenance, if it is in one.
@@ -132,6 +134,7 @@ impl Facts {
                 .map(|(name, text)| (name, Base64::decode_vec(&text).unwrap_or_default()))
                 .collect(),
             data: all("data").map(sanitize::line).collect(),
+            in_use: all("in-use").map(sanitize::line).next(),
             has_manifest: first("manifest").is_some(),
             maintenance: first("maintenance").map(reason),
             control_plane: all("control-plane")

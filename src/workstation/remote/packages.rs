@@ -144,4 +144,54 @@ impl Connection {
     }
 }
 
-const BEGIN_UPGRADE: [&str; 6] = ["quorate", "maintenance", "begin", "--wait=20s", "--reason", UPGRADE_REASON];
+/// Someone may have begun a maintenance since the plan was made. The upgrade would end it, and so waits.
+const BEGIN: &str = r#"note=/var/lib/quorate/maintenance.json
+    [ ! -e $note ] || grep -qF "$0" $note || { echo "it is in maintenance; 'quorate turn' there says why" >&2; exit 75; }
+    exec quorate maintenance begin --wait=20s --reason "$0""#;
+const BEGIN_UPGRADE: [&str; 4] = ["sh", "-c", BEGIN, UPGRADE_REASON];
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::{BEGIN, UPGRADE_REASON};
+
+    #[test]
+    fn an_upgrade_waits_for_the_maintenance_of_someone_else() {
+        for (reason, code) in [(None, 0), (Some(UPGRADE_REASON), 0), (Some("a new disk"), 75)] {
+            let place = tempfile::tempdir().unwrap();
+            if let Some(reason) = reason {
+                let note = serde_json::json!({ "reason": reason }).to_string();
+                std::fs::write(place.path().join("maintenance.json"), note).unwrap();
+            }
+            let script = BEGIN.replace("/var/lib/quorate/", "").replace("exec quorate", "true");
+            let mut shell = std::process::Command::new("sh");
+            let output = shell.args(["-c", &script, UPGRADE_REASON]).current_dir(&place).output().unwrap();
+            assert_eq!(output.status.code(), Some(code), "{reason:?}");
+        }
+    }
+
+    /// Runs the script with a `firewall-cmd` that has the link in `work`, a master in `internal`, and prints changes.
+    #[test]
+    fn firewalld_is_opened_in_the_zones_where_the_traffic_arrives() {
+        let stub = r#"stub() { case $1 in
+            --get-zone-of-source=10.20.0.11) echo internal ;;
+            --get-zone-of-source=*) return 2 ;;
+            --get-default-zone) echo public ;;
+            --get-active-zones) printf 'drop\n  sources: 192.0.2.9\ninternal\n  sources: 10.20.0.11\nwork\n  interfaces: eth0\n' ;;
+            --permanent) shift; echo "$*" ;;
+        esac; }"#;
+        let script = format!("{stub}\n{}", include_str!("open-firewall.sh").replace("firewall-cmd", "stub"));
+        let arguments = ["-c", &script, "sh", "firewalld", "6443", "10.20.0.11", "10.20.0.12"];
+        let output = std::process::Command::new("sh").args(arguments).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout).lines().collect::<Vec<_>>(),
+            [
+                "--zone=internal --add-rich-rule=rule family=ipv4 source address=10.20.0.11 accept",
+                "--zone=trusted --add-source=10.20.0.12",
+                "--zone=public --add-port=6443/tcp",
+                "--zone=internal --add-port=6443/tcp",
+                "--zone=work --add-port=6443/tcp",
+            ]
+        );
+    }
+}

@@ -14,6 +14,8 @@ manager() {
     deb,keep) set -- --no-remove "$@" ;;
     rpm,replace) set -- --allowerasing "$@" ;;
     esac
+    # An interrupted run leaves some of our packages at the new version, and apt then refuses all else.
+    [ "$format" != deb ] || [ ! -e installing ] || set -- --fix-broken "$@"
     case $format in
     deb) apt-get -qy -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold --no-install-recommends install "$@" ;;
     rpm) dnf -y install "$@" ;;
@@ -40,3 +42,8 @@ install,*)
     rm -rf installing root ./*.deb ./*.rpm
     ;;
 esac
+# The port test of a new host runs this copy.
+if [ -e root/usr/bin/quorate ] && [ ! -x root/usr/bin/quorate ] && [ ! -e /usr/bin/quorate ]; then
+    echo "$PWD is mounted noexec; run there: mount -o remount,bind,exec $(findmnt --noheadings --output TARGET --target . | tail -n 1)" >&2
+    exit 1
+fi

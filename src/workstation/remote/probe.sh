@@ -41,6 +41,7 @@ for name in allowed_signers policy.yaml https-ca.pem; do
 done
 for place in /var/lib/etcd/member /var/lib/quorate-etcd/member /etc/kubernetes/pki /etc/kubernetes/kubelet.conf; do
     [ ! -e $place ] || echo "data $place"
+    [ -z "$(find -L /proc/[0-9]*/fd -maxdepth 1 -samefile $place/snap/db 2>/dev/null)" ] || echo "in-use $place"
 done
 [ ! -e /var/lib/quorate/manifests/current/manifest.yaml ] || echo manifest
 [ ! -e /var/lib/quorate/maintenance.json ] || echo "maintenance $(tr -d '\n' </var/lib/quorate/maintenance.json)"

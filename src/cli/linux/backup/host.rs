@@ -35,6 +35,11 @@ pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
         manifest.as_ref().and_then(|manifest| Some((manifest.get(), manifest.get().backup.as_ref()?)))
     else {
         sayln!("no manifest with 'backup' is in force");
+        if !args.due {
+            quorate_base::warnln!(
+                "no backup was taken; set 'spec.backup', or run 'quorate etcd snapshot /var/tmp/etcd.db'"
+            );
+        }
         return Ok(Exit::Fine);
     };
     let runtime = runtime::start()?;

@@ -9,6 +9,7 @@ use crate::remote::packages::UPGRADE_REASON;
 use quorate_model::kubernetes::Node;
 use quorate_model::kubernetes::version::Version;
 use quorate_model::manifest::host::joined;
+use quorate_model::manifest::succession;
 use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use quorate_model::protocol::{AGENT_PORT, CLIENT_PORT, PEER_PORT, Problem, Traffic};
 use std::fmt;
@@ -37,6 +38,13 @@ impl Target {
     pub fn is_running(&self) -> bool {
         self.standing == Standing::Member
             && (self.facts.packages.contains_key("quorate-master") || self.facts.is_unmanaged())
+    }
+
+    /// Returns whether an interrupted upgrade has removed its etcd, and not yet installed the next.
+    fn has_lost_etcd(&self) -> bool {
+        let packages = &self.facts.packages;
+        let has_package = packages.iter().any(|(name, it)| Kind::of(name) == Some(Kind::Etcd) && it.is_complete);
+        self.facts.etcd.is_none() && packages.contains_key("quorate-master") && !has_package
     }
 
     fn is_midway(&self) -> bool {
@@ -114,6 +122,21 @@ pub struct Plan {
     pub notes: Vec<String>,
 }
 
+impl Plan {
+    /// Returns the master that saves a snapshot before the risky step. A run that was interrupted has saved one.
+    pub fn saves_snapshot(&self) -> Option<&Target> {
+        let first = &self.upgrades.first()?.target;
+        (self.risk.is_some() && first.facts.maintenance.is_none() && !first.has_lost_etcd()).then_some(first)
+    }
+
+    /// Returns why the masters would refuse `manifest`, if hosts would be installed before they see it.
+    pub fn objection(&self, in_force: Option<&Manifest>, manifest: &Manifest) -> Option<String> {
+        let before = in_force.filter(|it| !self.installs.is_empty() && it.digest != manifest.digest)?;
+        // Only a master can judge a change of phase, by its data.
+        succession::judge(before, manifest).err().filter(|_| before.etcd == manifest.etcd).map(|why| why.to_string())
+    }
+}
+
 /// Plans for the `targets`, which lack the masters that the operator skips.
 ///
 /// # Errors
@@ -149,7 +172,7 @@ pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Resu
         }
         refusals.extend(objections.iter().map(|why| format!("{name}: {why}")));
     }
-    plan.upgrades.sort_by_key(|job| (!job.target.is_midway(), job.target.holds_vip));
+    plan.upgrades.sort_by_key(|job| (!job.target.is_midway(), !job.target.has_lost_etcd(), job.target.holds_vip));
     plan.upgrades_first = matches!(manifest.etcd, EtcdPhase::Formed { .. }) && targets.iter().all(Target::is_running);
     if refusals.is_empty() { Ok(plan) } else { Err(refusals) }
 }

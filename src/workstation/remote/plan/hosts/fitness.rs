@@ -53,7 +53,10 @@ fn stranger(manifest: &Manifest, job: &Job) -> Option<String> {
             format!("the host at {address} is {}; correct 'address' or 'identity'", found.name)
         }
         Ok(_) if facts.has_manifest => {
-            format!("{address} belongs to another cluster; if that was a trial, run 'quorate destroy' in its folder")
+            format!(
+                "{address} has the manifest of another cluster. To remove that whole cluster, run 'quorate destroy FILE' with a \
+                 manifest that lists this host. If the host has left that cluster, reinstall its system instead"
+            )
         }
         Ok(_) if manifest.migration.is_some() => {
             "install the packages of a migration by hand, as docs/migration.md says".into()
@@ -115,6 +118,9 @@ fn occupied(manifest: &Manifest, job: &Job) -> Vec<String> {
             "another program listens at its port {port} ('ss -ltnp' shows it). Stop that, or to take a running cluster \
              over, see docs/migration.md"
         )];
+    }
+    if let Some(place) = &facts.in_use {
+        return vec![format!("another etcd runs with its data in {place}. Stop and disable that, or use another host")];
     }
     let data = facts.data.iter().filter(|place| job.has_kubernetes || place.ends_with("/member"));
     let archive = |place: &String| {

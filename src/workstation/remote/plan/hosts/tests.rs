@@ -1,4 +1,4 @@
-use super::super::tests::{FORMED, manifest};
+use super::super::tests::{FORMED, SECOND, manifest};
 use super::*;
 use crate::remote::facts::tests::stock;
 use quorate_base::ident::Digest;
@@ -67,6 +67,36 @@ fn with_a_master_skipped_new_hosts_are_installed_and_none_is_upgraded() {
 }
 
 #[test]
+fn a_master_that_dies_during_an_upgrade_of_etcd_can_be_replaced() {
+    let upgraded = RUNNING.replace("3.6.16", "3.7.4").replace("etcd-3.6", "etcd-3.7");
+    let plan = planned(["0.7.0", "3.7.4", "1.36.8"], [&upgraded, RUNNING, ""]).unwrap();
+    assert_eq!((names(&plan.installs), names(&plan.upgrades)), ("m3:4".into(), "m2:1".into()));
+    assert!(!plan.upgrades_first);
+}
+
+#[test]
+fn no_host_is_installed_for_a_manifest_that_the_masters_refuse() {
+    let (before, plan) = (manifest(&[FORMED]), planned(SAME, [RUNNING, "", ""]).unwrap());
+    let one = [FORMED, SECOND, ("{ name: m3", "{ name: m5"), ("10.20.0.13", "10.20.0.15"), (":00:03", ":00:05")];
+    let two = [&one[..], &[("name: m2", "name: m4"), ("10.20.0.12", "10.20.0.14"), (":00:02", ":00:04")]].concat();
+    assert_eq!(plan.objection(Some(&before), &manifest(&one)), None);
+    assert!(plan.objection(Some(&before), &manifest(&two)).unwrap().contains("make it 2 manifests"));
+    assert_eq!(plan.objection(None, &manifest(&two)), None);
+}
+
+#[test]
+fn an_upgrade_resumes_after_a_power_cut_between_two_packages_of_etcd() {
+    let midway = format!("maintenance {}\n{RUNNING}", serde_json::json!({ "since": null, "reason": UPGRADE_REASON }));
+    for (facts, state) in [(midway.as_str(), "3.6 half-installed"), (RUNNING, "3.6 config-files")] {
+        let cut = facts.replace("3.6 installed", state).replace("\netcd 3.6.16", "");
+        let plan = planned(["0.7.0", "3.7.4", "1.36.8"], [RUNNING, RUNNING, &cut]).unwrap();
+        assert_eq!(names(&plan.upgrades), "m3:1 m2:1 m1:1");
+        assert!(plan.saves_snapshot().is_none());
+        assert!(planned(["0.7.0", "3.5.30", "1.36.8"], [RUNNING, RUNNING, &cut]).is_err());
+    }
+}
+
+#[test]
 fn one_unfit_host_stops_all() {
     for (lines, words) in [
         ("swap /dev/sda3 partition", "swapoff -a"),
@@ -79,6 +109,7 @@ fn one_unfit_host_stops_all() {
         ("clock 900", "99 s behind"),
         ("listens LISTEN 0 1 127.0.0.1:2379 *:*\ndata /var/lib/etcd/member", "port 2379"),
         ("data /var/lib/quorate-etcd/member", "member.old"),
+        ("data /var/lib/etcd/member\nin-use /var/lib/etcd/member", "another etcd runs"),
         ("manifest", "another cluster"),
         ("machine aarch64", "ARCHITECTURES=arm64"),
         ("format rpm", "no quorate .rpm"),

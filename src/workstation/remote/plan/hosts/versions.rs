@@ -22,12 +22,17 @@ fn downgrade(job: &Job) -> Option<String> {
 fn etcd(job: &Job, members: &[&Target]) -> Option<String> {
     let to = job.gets(Kind::Etcd)?.upstream();
     let (major, minor) = series(to)?;
-    members.iter().find_map(|member| {
+    // In the middle of an upgrade, a replacement may join with either series.
+    let runs_it = |member: &&Target| member.facts.etcd.as_deref().and_then(series) == Some((major, minor));
+    let joins_its_series = !job.target.is_running() && members.iter().any(runs_it);
+    // The other members decide which etcd one gets that has none.
+    let is_known = members.iter().any(|it| it.facts.etcd.is_some());
+    members.iter().filter(|it| !(is_known && it.has_lost_etcd())).find_map(|member| {
         let name = &member.master.name;
         let Some((from, old)) = member.facts.etcd.as_deref().and_then(|from| Some((from, series(from)?))) else {
             return Some(format!("the version of etcd on {name} is unknown; see 'quorate status --on {name}'"));
         };
-        let (why, build) = if old == (major, minor) {
+        let (why, build) = if old == (major, minor) || joins_its_series {
             return None;
         } else if old > (major, minor) {
             ("etcd cannot go back".into(), old.1)
