@@ -200,12 +200,16 @@ fn the_readme_leads_from_nothing_to_a_signed_manifest() {
     run("install ssh bin", 0);
     let readme = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md")).unwrap();
     let typed = |start: &str| readme.split(['`', '\n']).find(|text| text.starts_with(start)).unwrap();
-    run(typed("quorate init"), 0);
+    // Exit code 1: it has read its options, and reaches no host.
+    run(typed("quorate init"), 1);
+    run("quorate init --kubernetes >manifest.yaml && mkdir packages && touch packages/SHA256SUMS", 0);
     let written = fs::read_to_string(at("manifest.yaml")).unwrap();
     let head = written.split_once("\nspec:").unwrap().0;
     let spec = readme.split("```").find_map(|block| block.strip_prefix("yaml")).unwrap();
     fs::write(at("manifest.yaml"), format!("{head}{spec}")).unwrap();
-    run(typed("quorate apply"), 75);
+    run(typed("quorate apply"), 1);
+    assert!(!at("manifest.yaml.sig").exists() && !at("pki").exists());
+    run(&typed("quorate apply").replace(" --packages packages", ""), 75);
     assert!(at("manifest.yaml.sig").exists() && at("pki/ca.crt").exists());
 }
 
