@@ -94,7 +94,7 @@ mod tests {
         use quorate_model::pki::{issue::Authority, profile};
         let then: Timestamp = "2026-12-01T00:00:00Z".parse().unwrap();
         let bundle = Authority::create(&profile::authority(then)).unwrap().issue(&profile::etcd_client(then)).unwrap();
-        let installed = Installed::Present(bundle.into());
+        let installed = Installed::Present(bundle);
         assert_eq!(certificate(&installed, then), None);
         assert!(certificate(&installed, then - jiff::SignedDuration::from_hours(10)).unwrap().contains("clock"));
     }

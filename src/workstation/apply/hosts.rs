@@ -1,4 +1,4 @@
-//! `apply --packages`: checks all hosts, and installs quorate on the new ones. [`super::upgrade`] does the running ones.
+//! `apply --packages`: checks all hosts, and installs quorate on the new ones. `upgrade.rs` does the running ones.
 
 use super::Change;
 use crate::files::{input, packages};

@@ -151,6 +151,7 @@ const BEGIN: &str = r#"note=/var/lib/quorate/maintenance.json
 const BEGIN_UPGRADE: [&str; 4] = ["sh", "-c", BEGIN, UPGRADE_REASON];
 
 #[cfg(all(test, unix))]
+#[expect(clippy::disallowed_methods, reason = "the scripts are tested in a shell")]
 mod tests {
     use super::{BEGIN, UPGRADE_REASON};
 

@@ -52,7 +52,7 @@ etcd=/usr/libexec/quorate/etcd
 for unit in quorate-etcd containerd kubelet; do
     pid=$(systemctl show --property=MainPID --value $unit 2>/dev/null) || continue
     program=$(readlink "/proc/$pid/exe") || continue
-    [ $unit != quorate-etcd ] || { [ "$program" = $etcd ] || echo "stale $unit"; etcd=/proc/$pid/exe && continue; }
+    [ $unit != quorate-etcd ] || { [ "$program" = "$etcd" ] || echo "stale $unit"; etcd=/proc/$pid/exe && continue; }
     case $program in *' (deleted)') echo "stale $unit" ;; esac
 done
 "$etcd" --version 2>/dev/null | sed -n 's/^etcd Version:/etcd/p'

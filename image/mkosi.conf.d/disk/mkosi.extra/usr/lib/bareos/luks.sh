@@ -22,12 +22,12 @@ tpm_seals() (
 
 # Succeeds if, besides, power cuts cannot lock the TPM's storage key. systemd reuses a key that another system has left.
 tpm_works() {
-    local token key flags
+    local token bytes flags
     token=$(tpm_seals) || return
     # A serialised ESYS object: handle, name with its size, kind, and a TPM2B_PUBLIC. Bit 10 of its attributes is noDA.
-    read -ra key <<<"$(sed -n 's/.*"tpm2_srk": *"\([^"]*\)".*/\1/p' <<<"$token" | tr -d '\\' | base64 --decode | od -An -v -tu1 -w4096)"
-    flags=$((${key[5]:-0} + 18))
-    ((${key[flags]:-0} & 4)) || { echo "another system has left its storage key in the TPM" >&2 && return 1; }
+    read -ra bytes <<<"$(sed -n 's/.*"tpm2_srk": *"\([^"]*\)".*/\1/p' <<<"$token" | tr -d "\\" | base64 --decode | od -An -v -tu1 -w4096)"
+    flags=$((${bytes[5]:-0} + 18))
+    ((${bytes[flags]:-0} & 4)) || { echo "another system has left its storage key in the TPM" >&2 && return 1; }
 }
 
 # Prints the name of this disk, as the console and the file of its recovery key show it.
