@@ -38,10 +38,16 @@ systemctl stop 'quorate-vrrpd.*' 'quorate-etcd*' 'quorate-backup.*'
 if ours | grep -qx quorate-kubernetes; then
     systemctl stop 'kubelet.*'
     # The containers' shims outlive containerd.
-    for task in $(ctr --namespace k8s.io tasks list --quiet 2>/dev/null); do
-        ctr --namespace k8s.io tasks delete --force "$task" >/dev/null 2>&1 || true
+    # 'delete --force' alone fails where runc cannot list a cgroup's processes.
+    for _ in 1 2 3 4 5 6 7 8 9 10; do
+        left=$(ctr --namespace k8s.io tasks list --quiet 2>/dev/null || true)
+        [ -n "$left" ] || break
+        for task in $left; do
+            ctr --namespace k8s.io tasks kill --signal KILL "$task" || true
+            ctr --namespace k8s.io tasks delete --force "$task" || true
+        done >/dev/null 2>&1
+        sleep 1
     done
-    left=$(ctr --namespace k8s.io tasks list --quiet 2>/dev/null || true)
     [ -z "$left" ] || { echo "these containers do not stop; reboot the host: $left" >&2 && exit 1; }
     systemctl kill --signal=KILL containerd 2>/dev/null || true
     systemctl stop 'containerd.*'

@@ -37,6 +37,8 @@ signal() {
 }
 
 signal $grace --signal TERM
-signal 10 --signal KILL --all
+signal 7 --signal KILL --all
+# That fails where runc cannot list a cgroup's processes.
+signal 3 --signal KILL
 echo "these containers do not stop: $running" >&2
 exit 1
