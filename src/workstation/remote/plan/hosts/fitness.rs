@@ -59,7 +59,7 @@ fn stranger(manifest: &Manifest, job: &Job) -> Option<String> {
             )
         }
         Ok(_) if manifest.migration.is_some() => {
-            "install the packages of a migration by hand, as docs/migration.md says".into()
+            "install the packages of a migration by hand, and then see 'quorate migrate --help'".into()
         }
         Ok(_) => return None,
     })
@@ -116,7 +116,7 @@ fn occupied(manifest: &Manifest, job: &Job) -> Vec<String> {
     if let Some(port) = ports.into_iter().find(|port| facts.listens.contains(port)) {
         return vec![format!(
             "another program listens at its port {port} ('ss -ltnp' shows it). Stop that, or to take a running cluster \
-             over, see docs/migration.md"
+             over, see 'quorate migrate --help'"
         )];
     }
     if let Some(place) = &facts.in_use {
