@@ -31,8 +31,10 @@ const CHECK_RUNTIME: &str = r#"systemctl start containerd || { echo "containerd 
 const RESTART: &str = r#"exec 9>/run/quorate-upgrade; flock 9
     for unit in $0; do systemctl try-restart "$unit"; done
     "$@" >/dev/null; systemctl stop quorate-etcd; quorate maintenance end >/dev/null"#;
-/// bash tries a connection, which makes the kernel ask the link for the address.
-const IS_TAKEN: &str = r#"timeout 3 bash -c ': </dev/tcp/$0/9' "$0" 2>/dev/null
+/// bash tries a connection, which makes the kernel ask the link for the address. A cached answer may be from a cluster
+/// that was just removed.
+const IS_TAKEN: &str = r#"ip neighbour flush to "$0"
+    timeout 3 bash -c ': </dev/tcp/$0/9' "$0" 2>/dev/null
     ip neighbour show "$0" | grep -q REACHABLE && echo true || echo false"#;
 
 impl Connection {
