@@ -191,6 +191,12 @@ paths! {
     kubernetes_roll: "var/lib/quorate/kubernetes/roll.json",
     /// The nodes that this master has seen Ready, and whether each still is.
     kubernetes_nodes: "var/lib/quorate/kubernetes/nodes.json",
+    /// The cluster id and the name of the worker that this host is, or last was.
+    worker: "var/lib/quorate/worker",
+    /// Present if this worker got a new Node in this boot.
+    worker_rejoined: "run/quorate/rejoined",
+    /// The kubelets' certificate requests that the manifest does not justify.
+    kubelets_unapproved: "run/quorate/kubelets-unapproved.json",
     /// Held by the process that runs kubeadm.
     kubernetes_lock: "run/quorate/kubernetes.lock",
     /// Present while the control plane needs a restart after a recovery. A boot settles that too.

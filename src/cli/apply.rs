@@ -1,12 +1,12 @@
 //! `quorate apply`: takes the manifest to the masters. With `--key`, it also prepares it and finishes the change.
 
-use super::cluster::LoginArgs;
+use super::cluster::{LoginArgs, RollArgs};
 use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
-use quorate_workstation::apply::hosts::Packages;
 use quorate_workstation::apply::trust::TrustFile;
 use quorate_workstation::apply::{Accepts, Change, Mode, dry_run};
+use quorate_workstation::install::Packages;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -53,13 +53,15 @@ pub struct ApplyArgs {
     /// Install quorate from this folder on the hosts that lack it, and upgrade the others one at a time
     #[arg(long, value_name = "DIR", requires = "key", conflicts_with_all = ["json", "unsigned"])]
     packages: Option<PathBuf>,
-    /// For new hosts: let ufw and firewalld accept the other masters, pods, and the API's clients
+    /// For new hosts: let ufw and firewalld accept the other hosts, pods, and the API's clients
     #[arg(long, requires = "packages")]
     open_firewall: bool,
-    /// Go on without this master, which is down; may be repeated
+    /// Go on without this master or worker, which is down; may be repeated
     #[arg(long, value_name = "NAME")]
     skip: Vec<NodeName>,
-    /// Longest time to wait for the masters to converge: 90s, 15m
+    #[command(flatten)]
+    roll: RollArgs,
+    /// Longest time to wait for the masters to converge, and for each worker's drain and return: 90s, 15m
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = super::duration)]
     wait: Duration,
     /// Directory of the cluster CA; the node bundles in it are delivered too
@@ -75,7 +77,7 @@ pub struct ApplyArgs {
 const AFTER_HELP: &str = "After an interruption, run the same command again.\n\n\
     Exit codes: 0 all converged; nothing delivered: 1 a master is unreachable, 3 refused, 4 drift, 5 not trusted, \
     6 invalid, 75 new masters have yet to boot from their seeds; delivered: \
-    7 a network change was reverted, 8 a step failed, 75 --wait is over.";
+    7 a network change was reverted, 8 a step failed, 75 --wait is over, or a worker does not answer.";
 
 /// Runs the verb.
 ///
@@ -89,9 +91,11 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
         base: args.base.clone(),
         backup: args.backup.clone(),
         packages: args.packages.clone().map(|folder| Packages { folder, opens_firewall: args.open_firewall }),
+        workers: args.roll.options(&[]),
         accepts: Accepts { risks: args.yes, overwriting: args.overwrite, ca_outage: args.accept_ca_outage },
         ..Change::confirmed(args.manifest.clone(), args.login.login(), args.skip.clone(), args.wait)
-    };
+    }
+    .sort_skipped()?;
     if !args.dry_run {
         return change.make(args.key.as_deref()).map(|()| Exit::Fine);
     }

@@ -16,6 +16,20 @@ pub(super) struct LoginArgs {
 
 impl LoginArgs {
     pub(super) fn login(&self) -> Login {
-        Login { user: self.user.clone(), config: self.ssh_config.clone(), moves: Default::default() }
+        Login { user: self.user.clone(), config: self.ssh_config.clone(), ..Login::default() }
+    }
+}
+
+/// The option `--parallel`.
+#[derive(Debug, Clone, clap::Args)]
+pub(super) struct RollArgs {
+    /// Most workers to drain and reboot at once [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
+    parallel: Option<u16>,
+}
+
+impl RollArgs {
+    pub(super) fn options(&self, skip: &[quorate_base::ident::NodeName]) -> quorate_workstation::workers::Options {
+        quorate_workstation::workers::Options { parallel: self.parallel, skip: skip.to_vec() }
     }
 }

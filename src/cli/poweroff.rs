@@ -14,7 +14,7 @@ pub struct PoweroffArgs {
     /// Confirm that the whole cluster goes down
     #[arg(long, required_unless_present = "dry_run")]
     yes: bool,
-    /// Power Kubernetes' other nodes off first, with the same SSH login
+    /// Also power off the nodes that the manifest does not list, with the same SSH login
     #[arg(long)]
     workers: bool,
     /// Log in to each host, and change nothing

@@ -5,7 +5,7 @@ use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::sanitize;
 use quorate_workstation::masters;
-use quorate_workstation::seed::write;
+use quorate_workstation::seed::{write, write_for_workers};
 use quorate_workstation::signed::{Signed, Stale};
 use std::path::PathBuf;
 
@@ -49,6 +49,9 @@ pub fn run(args: &SeedArgs) -> Result<Exit> {
         let missing = || anyhow!("'{}' has no bundle for {name}; run 'quorate pki issue'", sanitize::path(&args.dir));
         let bundle = || signed.bundle(&args.dir, master, Stale::Refuse)?.ok_or_else(missing).context(Exit::Usage);
         seeds.push((name, if args.no_bundle { None } else { Some(bundle()?) }));
+    }
+    if args.master.is_empty() && !signed.manifest.workers.is_empty() {
+        write_for_workers(&signed, &args.output, args.cloud_init)?;
     }
     write(&signed, &seeds, &args.output, args.cloud_init).map(|()| Exit::Fine)
 }

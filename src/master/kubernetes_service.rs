@@ -11,7 +11,7 @@ use crate::reconcile::observe;
 use crate::status::document;
 use crate::{intake, runtime};
 use anyhow::{Context, Result, bail};
-use plan::{ServiceStep, only_reads, service_step};
+use plan::{ServiceStep, may_run_beside, service_step};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln, warnln};
@@ -60,6 +60,11 @@ pub fn tend(paths: &Paths) -> Result<()> {
             return Ok(());
         };
         let local = local(paths, manifest, Settings::default()).await?;
+        if local.has_pods()
+            && let Err(error) = local.approve_kubelets()
+        {
+            warnln!("cannot approve the kubelets' serving certificates: {error}");
+        }
         let _alone = alone(paths).await?;
         if !local.has_pods() {
             return Ok(());
@@ -111,7 +116,7 @@ async fn tend_service(local: &Local<'_>, switches: Result<Plan, Error>) -> Resul
 
 async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
     let paths = local.paths;
-    let _alone = if only_reads(&step) { None } else { Some(alone(paths).await?) };
+    let _alone = if may_run_beside(&step) { None } else { Some(alone(paths).await?) };
     match step {
         Step::Survey => {
             let holder = document::read(&paths.status()).ok().and_then(|status| status.vip?.active);
@@ -119,6 +124,7 @@ async fn answer(local: &Local<'_>, step: Step) -> Result<Value> {
             return Ok(json!(local.survey(holds_vip, has_cluster(local).await?, is_upgrading(paths).await?)?));
         }
         Step::Nodes => return Ok(json!(nodes(paths)?)),
+        Step::Workers(call) => return Ok(local.serve(call)?),
         Step::Kubeconfig => return Ok(json!(local.kubeconfig()?)),
         Step::Keys => return Ok(json!(local.keys_for_join()?)),
         Step::Verify => local.verify()?,
@@ -220,7 +226,7 @@ async fn local<'a>(paths: &'a Paths, manifest: &'a Manifest, given: Settings) ->
     Ok(Local { paths, site: Site { manifest, me, generated: generated::settings(manifest)? }, given })
 }
 
-async fn alone(paths: &Paths) -> Result<Lock> {
+pub(crate) async fn alone(paths: &Paths) -> Result<Lock> {
     match run_lock::take(&paths.kubernetes_lock(), STEP_PATIENCE, |_| {}).await {
         Err(LockError::Held { .. }) => bail!(Error::Waiting("an earlier step or a renewal still runs".into())),
         taken => Ok(taken?),

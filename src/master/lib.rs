@@ -1,4 +1,4 @@
-//! Everything that runs on a master, except the VRRP daemon. [`reconcile`] is the loop; most other folders each plan
+//! Everything that runs on a master or worker, except the VRRP daemon. [`reconcile`] is the loop; most other folders each plan
 //! and apply one subject of it.
 //!
 //! It may use `base`, `model`, `system`, `etcd` and `vrrp`, and builds only on Linux.
@@ -27,3 +27,4 @@ pub mod status;
 pub mod support_bundle;
 pub mod update;
 pub mod vip;
+pub mod worker_service;

@@ -49,7 +49,7 @@ pub fn receive(root: &Path, delivery: &Delivery, purpose: Purpose) -> Result<Rec
     if let Some(expected) = &delivery.master {
         let runtime = runtime::start()?;
         let facts = runtime.block_on(observe::facts(&paths));
-        let me = identity::which(&manifest, &facts).context(Exit::Refused)?;
+        let me = identity::which_host(&manifest, &facts).context(Exit::Refused)?;
         let found = &me.name;
         if found != expected {
             let other = anyhow!("the host at this address is {found}; correct 'address' or 'identity' of {expected}");
@@ -67,6 +67,9 @@ pub fn receive(root: &Path, delivery: &Delivery, purpose: Purpose) -> Result<Rec
     }
     let receipt = Receipt { at: quorate_base::clock::now() };
     if purpose == Purpose::Store {
+        // Two administrators may deliver the same manifest at once.
+        let alone = std::fs::File::open(paths.run_drop()).and_then(|folder| folder.lock().map(|()| folder));
+        let _alone = alone.map_err(durable::failed("lock", &paths.run_drop()))?;
         if let Some(bundle) = &delivery.bundle {
             durable::replace(&paths.run_drop().join(DROPPED_BUNDLE), bundle.as_bytes(), 0o600, None)?;
         }
@@ -83,7 +86,7 @@ async fn admit(manifest: &Manifest, me: &Master, identity: &HostFacts, paths: &P
         database_bytes: storage::database_bytes(paths),
     };
     let before = in_force(paths)?.map(|found| found.manifest.get().clone());
-    let before = before.as_ref().and_then(|before| Some((before, identity::which(before, identity).ok()?)));
+    let before = before.as_ref().and_then(|before| Some((before, identity::which_host(before, identity).ok()?)));
     let Some(why) = admission::refusal(manifest, me, before, &facts) else { return Ok(()) };
     Err(anyhow!("it refuses the manifest: {why}")).context(Exit::Refused)
 }

@@ -46,6 +46,7 @@ pub fn check(root: &Path, program: &Path) -> Result<Exit> {
     let release = match (has_verb(&["etcd", "move-data"]), has_verb(&["wipe"])) {
         (false, _) => Release::Before0_3,
         (true, false) => Release::Before0_6,
+        (true, true) if !has_verb(&["kubernetes", "worker"]) => Release::Before0_7,
         (true, true) => Release::Current,
     };
     let state = observe(&paths)?;
@@ -56,11 +57,12 @@ pub fn check(root: &Path, program: &Path) -> Result<Exit> {
     }
     if obstacles.is_empty() {
         obstacles = unreadable_generations(&paths, |file| {
-            Ok(String::from_utf8_lossy(&earlier().arg("check").arg(file).output()?.stderr).contains("[unknown-key]"))
+            let said = earlier().arg("check").arg(file).output()?.stderr;
+            Ok(["[unknown-key]", "[too-large]"].iter().any(|rule| String::from_utf8_lossy(&said).contains(rule)))
         })?;
     }
     obstacles.extend(unfinished(&state));
-    if paths.encrypted_var().exists() && release != Release::Current {
+    if paths.encrypted_var().exists() && release <= Release::Before0_6 {
         sayln!(
             "do not roll back to '{shown}': its image cannot open this master's encrypted /var.\n\
              To go back, reinstall this master without encryption."
@@ -114,6 +116,8 @@ fn observe(paths: &Paths) -> Result<HostState> {
     Ok(HostState {
         has_moved_data: storage::directory(paths) != paths.etcd_data(),
         arbiter: manifest.and_then(|it| Some(it.arbiter()?.name.clone())),
+        has_workers: manifest.is_some_and(|it| !it.workers.is_empty()),
+        approves_kubelets: manifest.and_then(|it| it.api.as_ref()).is_some_and(|api| api.kubelet_certificates),
         is_api_stopped: api_server::presence(paths) == Presence::Stopped,
         // The second check asks the API, which may hang.
         must_switch_back: !wants_vip && api_server::is_switched(paths),

@@ -4,8 +4,9 @@ use crate::ca::directory::CaDirectory;
 use crate::files::input;
 use crate::kubernetes::kubeconfigs;
 use crate::remote::plan::destroy::{Removal, removal};
-use crate::remote::ssh::{Connection, Login, in_parallel};
-use crate::{consent, masters};
+use crate::remote::ssh::{Connection, Login, at_most};
+use crate::remote::workers::LOGINS;
+use crate::{consent, exit, masters};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
@@ -71,7 +72,7 @@ pub fn run(options: &Options<'_>) -> Result<()> {
     if !options.skip.is_empty() {
         let skipped = joined(options.skip, ", ");
         sayln!("The cluster is still on {skipped}. When you can reach all hosts, repeat this command without --skip.");
-        sayln!("If that master is lost for good, start the next trial in a new folder.");
+        sayln!("If that host is lost for good, start the next trial in a new folder.");
         return Ok(());
     }
     archive_folder(options, &manifest, &suffix)?;
@@ -87,9 +88,10 @@ fn survey(
     Options { login, skip, .. }: &Options<'_>,
 ) -> Result<(Manifest, Vec<(Connection, Removal)>)> {
     let manifest = masters::listing(file, login, skip)?.manifest;
-    masters::named(&manifest, skip).context("--skip")?;
+    let skipped: Vec<_> = skip.iter().filter(|name| manifest.worker(name).is_none()).cloned().collect();
+    masters::named(&manifest, &skipped).context("--skip")?;
     let mut hosts = Vec::new();
-    for master in manifest.voters.iter().filter(|it| !skip.contains(&it.name)) {
+    for master in manifest.hosts().filter(|it| !skip.contains(&it.name)) {
         let (host, name) = (login.to(master), &master.name);
         let down = || format!("nothing was changed; to go on without {name}, add '--skip {name}'");
         let in_force = host.in_force().with_context(down)?.map(|it| it.manifest);
@@ -100,12 +102,8 @@ fn survey(
 }
 
 fn on_all(hosts: &[(Connection, Removal)], act: impl Fn(&Connection, Removal) -> Result<()> + Sync) -> Result<()> {
-    let errors = in_parallel(hosts, |(host, removal)| act(host, *removal)).into_iter().filter_map(Result::err);
-    match errors.inspect(|error| warnln!("quorate: {error:#}")).count() {
-        0 => Ok(()),
-        _ => Err(anyhow!("the cluster is partly removed; fix the cause above, and repeat this command"))
-            .context(Exit::Failed),
-    }
+    let results = at_most(LOGINS, hosts, |(host, removal)| act(host, *removal));
+    exit::all(results, "the cluster is partly removed; fix the cause above, and repeat this command")
 }
 
 /// Renames the manifest and its CA, which a new cluster must not use. A CA that other clusters share stays.

@@ -3,7 +3,7 @@
 use crate::remote::poll::{Poll, poll};
 use anyhow::Result;
 use quorate_base::exit::Exit;
-use quorate_base::sayln;
+use quorate_base::{sayln, warnln};
 use std::time::Duration;
 
 /// Repeats `attempt` while it ends as waiting, for at most `limit`, and prints each new reason.
@@ -19,6 +19,20 @@ pub fn retry<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T>) -> Resu
         }
     };
     poll(limit, Duration::from_secs(1), tell, ask)
+}
+
+/// Returns an error's causes as one line, without the name of its exit code.
+pub fn without_class(error: &anyhow::Error) -> String {
+    let class = of(error).to_string();
+    error.chain().map(ToString::to_string).filter(|cause| *cause != class).collect::<Vec<_>>().join(": ")
+}
+
+/// Prints each failure among `results`, and then fails with `summary`.
+pub fn all(results: Vec<Result<()>>, summary: &str) -> Result<()> {
+    match results.into_iter().filter_map(Result::err).inspect(|error| warnln!("quorate: {error:#}")).count() {
+        0 => Ok(()),
+        _ => Err(anyhow::anyhow!("{summary}").context(Exit::Failed)),
+    }
 }
 
 /// Returns the exit code of an error: the one in its context, that of a master's own failure, or [`Exit::Unexpected`].

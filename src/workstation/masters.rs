@@ -68,7 +68,8 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
 }
 
 /// Asks running hosts for their entries in a new manifest with these `vips`. It changes nothing on them.
-pub fn discover(login: &Login, addresses: &[IpAddr], vips: &[IpAddr]) -> Result<Vec<Entry>> {
+/// They are workers if there are `masters`.
+pub fn discover(login: &Login, addresses: &[IpAddr], vips: &[IpAddr], masters: &[Entry]) -> Result<Vec<Entry>> {
     let name: NodeName = "host".parse()?;
     let to = |address| Connection { login: login.clone(), name: name.clone(), address, known_as: None };
     // One after the other, because ssh may ask questions.
@@ -76,8 +77,8 @@ pub fn discover(login: &Login, addresses: &[IpAddr], vips: &[IpAddr]) -> Result<
     if let Some((address, _)) = hosts.iter().find(|(_, facts)| facts.has_manifest) {
         warnln!("warning: {address} belongs to a cluster already; 'quorate destroy' in that one's folder removes it");
     }
-    let site = describe(&hosts, vips).map_err(|why| anyhow!(why)).context(Exit::Refused)?;
-    for (vip, first) in vips.iter().filter_map(|vip| Some((vip, addresses.first()?))) {
+    let site = describe(&hosts, vips, masters).map_err(|why| anyhow!(why)).context(Exit::Refused)?;
+    for (vip, first) in vips.iter().filter_map(|vip| Some((vip, addresses.first().filter(|_| masters.is_empty())?))) {
         if to(*first).sees_neighbour(*vip)? {
             return Err(anyhow!("another host on the link answers at {vip}; give --vip a free address"))
                 .context(Exit::Refused);

@@ -102,7 +102,7 @@ pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
     }
     let (masters, late) = sort(login, &file, &found, &mut failures);
     let list = |masters: &[Connection], failures: &mut Failures| {
-        if args.workers { workers(&found.listing.manifest, masters, failures) } else { Vec::new() }
+        all_workers(&found.listing.manifest, login, masters, args.workers, failures)
     };
     if let Some(deadline) = deadline {
         std::thread::scope(|scope| {
@@ -166,8 +166,33 @@ fn arm_late(host: &Connection, file: &Manifest, answers: &Answers, deadline: Dea
     }
 }
 
-/// Returns the Nodes that are no masters, as the first master with a working API lists them.
-fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures) -> Vec<Connection> {
+/// Returns the listed workers that prove who they are, and `with_others` also the other Nodes.
+fn all_workers(
+    manifest: &Manifest,
+    login: &Login,
+    masters: &[Connection],
+    with_others: bool,
+    failures: &mut Failures,
+) -> Vec<Connection> {
+    let listed: Vec<_> = manifest.workers.iter().map(|worker| login.to(worker)).collect();
+    let answers = in_parallel(&listed, |host| persist(|| host.check_worker(&manifest.cluster_id)));
+    let mut found: Vec<_> =
+        listed.iter().zip(&answers).filter(|(_, it)| it.is_ok()).map(|(host, _)| host.clone()).collect();
+    if with_others {
+        found.extend(other_nodes(manifest, masters, &found, failures));
+    }
+    let is_left_out = |(host, _): &(&Connection, _)| found.iter().all(|it| it.address != host.address);
+    listed.iter().zip(answers).filter(is_left_out).filter_map(|(_, it)| it.err()).for_each(|error| failures.add(error));
+    found
+}
+
+/// Returns the Nodes that are neither masters nor `known`, as the first master with a working API lists them.
+fn other_nodes(
+    manifest: &Manifest,
+    masters: &[Connection],
+    known: &[Connection],
+    failures: &mut Failures,
+) -> Vec<Connection> {
     let masters: &Vec<_> =
         &masters.iter().filter(|it| manifest.servers().any(|server| server.name == it.name)).cloned().collect();
     if masters.is_empty() {
@@ -183,7 +208,9 @@ fn workers(manifest: &Manifest, masters: &[Connection], failures: &mut Failures)
         None
     });
     let mut workers = Vec::new();
-    for worker in plan::workers(manifest, &nodes.unwrap_or_default()) {
+    let mut nodes = nodes.unwrap_or_default();
+    nodes.retain(|node| known.iter().all(|it| !node.addresses.contains(&it.address)));
+    for worker in plan::workers(manifest, &nodes) {
         match worker {
             Ok((name, address)) => workers.extend(masters.first().map(|it| Connection { name, address, ..it.clone() })),
             Err(why) => failures.add(why),

@@ -37,6 +37,11 @@ pub fn write(
     Ok(())
 }
 
+/// Writes the one seed that all workers share. It holds no secret.
+pub fn write_for_workers(signed: &Signed, output: &Path, is_cloud_init: bool) -> Result<()> {
+    write(signed, &[(&"workers".parse()?, None)], output, is_cloud_init)
+}
+
 fn user_data(files: &[(&str, String)]) -> String {
     let entries = files.iter().map(|(name, text)| {
         let content = Base64::encode_string(text.as_bytes());

@@ -55,9 +55,9 @@ fn a_manifest_of_ten_megabytes_is_not_read() {
     let output = quorate(place.path(), &["check"]);
     assert_eq!(
         transcript(&output),
-        "error[too-large]: the file has more than 262144 bytes\n --> manifest.yaml:1:1\n  |\n1 |\n  | ^\n  |\n  = why: the \
-         file is read before its signature is checked, so its size is limited\n  = help: check that this is the manifest; the \
-         largest sensible one has a few kilobytes\n\nquorate: invalid manifest: 1 finding\nexit code 6\n"
+        "error[too-large]: the file has more than 524288 bytes\n --> manifest.yaml:1:1\n  |\n1 |\n  | ^\n  |\n  = why: the \
+         file is read before its signature is checked, so its size is limited\n  = help: check that this is the manifest; write \
+         what workers share in 'spec.workerDefaults'\n\nquorate: invalid manifest: 1 finding\nexit code 6\n"
     );
 }
 

@@ -29,10 +29,15 @@ fn field_rows(path: &str, schema: &serde_json::Value, rows: &mut String) {
             Some((text, default)) => (text, default.trim_end_matches('.')),
             None => (text, if required.contains(&key.as_str()) { "required" } else { "" }),
         };
-        // A further router repeats three fields of `spec`.
-        let is_repeated = path.starts_with("spec.routers[].");
+        // These fields repeat others.
+        let repeated = match path.as_str() {
+            _ if path.starts_with("spec.routers[].") => Some(format!("spec.{key}")),
+            "spec.workers[].identity" | "spec.workers[].host" => Some(format!("spec.masters[].{key}")),
+            "spec.workers[].network" | "spec.workerDefaults.network" => Some("spec.host.network".into()),
+            _ => None,
+        };
         let kind = match (&value["anyOf"][0]["enum"], value["type"].as_str().or(value["type"][0].as_str())) {
-            _ if is_repeated => format!("as `spec.{key}`"),
+            _ if let Some(other) = &repeated => format!("as `{other}`"),
             (serde_json::Value::Array(words), _) => {
                 words.iter().map(|word| format!("`{}`", word.as_str().unwrap())).collect::<Vec<_>>().join(" or ")
             }
@@ -44,7 +49,7 @@ fn field_rows(path: &str, schema: &serde_json::Value, rows: &mut String) {
         };
         let text = text.replace('|', "\\|");
         rows.push_str(&format!("| `{path}` | {kind} | {default} | {text} |\n"));
-        if is_repeated {
+        if repeated.is_some() {
             continue;
         }
         field_rows(&path, value, rows);

@@ -28,7 +28,7 @@ const TEXT: [&str; 12] = [
 ];
 
 /// Rules that look at more than one value, or at what a value means.
-const BETWEEN: [&str; 45] = [
+const BETWEEN: [&str; 47] = [
     "address-in-cluster-range",
     "advertise-interval",
     "api-service-family",
@@ -48,6 +48,7 @@ const BETWEEN: [&str; 45] = [
     "etcd-request",
     "etcd-timing",
     "expires-before-issued",
+    "host-settings",
     "image-below-least",
     "image-canary",
     "image-unvouched",
@@ -74,6 +75,7 @@ const BETWEEN: [&str; 45] = [
     "migration",
     "vip-is-master",
     "vrrp-version",
+    "workers-without-api",
 ];
 
 /// Inputs whose mistake only the parser knows: a leading zero, a vendor's placeholder, the content of a certificate.
@@ -247,7 +249,7 @@ fn pointers(place: &str, value: &Json, into: &mut Vec<String>) {
         _ => Vec::new(),
     };
     for (key, child) in children {
-        let place = format!("{place}/{key}");
+        let place = format!("{place}/{}", key.replace('/', "~1"));
         pointers(&place, child, into);
         into.push(place);
     }

@@ -74,10 +74,14 @@ codes! {
         UnitUnknown "unit-unknown" "systemd did not answer on D-Bus."
             "Run 'systemctl status dbus'."
         KubernetesComponentDown "kubernetes-component-down"
-            "kubelet, the container runtime, the scheduler or the controller manager is down on this master."
+            "kubelet, the container runtime, the scheduler or the controller manager is down on this host."
             "Read 'journalctl -u kubelet -u containerd', and a pod's log in /var/log/pods."
         KubernetesNodeNotReady "kubernetes-node-not-ready" "A node that was Ready no longer is."
             "Run 'kubectl describe node NAME'. Delete a node that is gone for good."
+        KubeletUnapproved "kubelet-unapproved" "A kubelet asks for a serving certificate that the manifest does not justify."
+            "List its host in 'spec.workers', or check the request and run 'kubectl certificate approve'."
+        WorkerNotJoined "worker-not-joined" "This worker is not a node of the cluster yet."
+            "Run 'quorate apply --key KEY' on the workstation."
         KubernetesFileUnreadable "kubernetes-file-unreadable" "A certificate or static pod of kubeadm cannot be read."
             "Copy /etc/kubernetes away, then restore the file from another master or from /var/lib/quorate/kubernetes."
         KubernetesWorkFailed "kubernetes-work-failed" "A certificate renewal, or the drain before an image update, failed."
@@ -447,10 +451,10 @@ pub const RULES: &[(&str, &str)] = &[
     ("backup-store", "Backups need exactly one store."),
     ("cluster-ranges", "Kubernetes cannot use a pod or service range with kubeadm's defaults."),
     ("directive", "The file has a %TAG or unknown YAML directive."),
-    ("duplicate-address", "Two masters have the same address."),
-    ("duplicate-identity", "One host could match two masters."),
+    ("duplicate-address", "Two hosts have the same address."),
+    ("duplicate-identity", "One host could match two entries."),
     ("duplicate-key", "A key appears twice."),
-    ("duplicate-name", "Two masters have the same name."),
+    ("duplicate-name", "Two hosts have the same name."),
     ("edge-address", "An address looks like a network, broadcast or anycast address."),
     ("empty", "The file is empty."),
     ("empty-identity", "An identity has no values."),
@@ -506,7 +510,7 @@ pub const RULES: &[(&str, &str)] = &[
     ("syntax", "The file is not valid YAML."),
     ("tag", "The file uses a YAML tag."),
     ("too-deep", "The file nests more than 16 levels."),
-    ("too-large", "The file exceeds 256 KiB, or 5,000 keys and values."),
+    ("too-large", "The file exceeds 512 KiB, or 50,000 keys and values."),
     ("unicast-family", "With unicast, the masters and the VIP need the same address family."),
     ("unknown-key", "A key is misspelled, misplaced or needs a newer version."),
     ("unlikely-interface", "The value does not look like an interface name."),
@@ -516,6 +520,8 @@ pub const RULES: &[(&str, &str)] = &[
     ("vip-outside", "The VIP seems to be outside the masters' network."),
     ("vip-shares-group", "An IPv6 VIP ends in the same 24 bits as a master's address."),
     ("vrrp-version", "VRRPv2 needs IPv4 and an interval in whole seconds."),
+    ("worker-count", "The manifest lists more than 1,000 workers."),
+    ("workers-without-api", "Workers need 'spec.api'."),
     ("wrong-type", "A value has the wrong type."),
     ("wrong-value", "A value is not one that the field allows."),
 ];

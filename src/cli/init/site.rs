@@ -33,6 +33,12 @@ pub(super) struct Site {
     /// once for each master
     #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master, requires = "ssh_key")]
     pub(super) master: Vec<Master>,
+    /// With --hosts: running Linux hosts that become workers
+    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', value_parser = scalar::<IpAddr>, requires_all = ["hosts", "kubernetes"])]
+    workers: Vec<IpAddr>,
+    /// A worker for the image, in the form of --master; once for each
+    #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master, requires_all = ["master", "kubernetes"])]
+    worker: Vec<Master>,
     /// A file with public keys that may log in as root; may be repeated
     #[arg(long, value_name = "FILE")]
     ssh_key: Vec<PathBuf>,
@@ -119,9 +125,10 @@ fn master(text: &str) -> Result<Master, String> {
 /// Returns `spec.api` for a new cluster with kubeadm.
 pub(super) fn api(endpoint: Option<&HostName>) -> Option<String> {
     let endpoint = endpoint.map(|name| format!("endpoint: {}", json!(name.0)));
-    let [port, renew, hardened, service] =
-        ["port: 6443", "renew: true", "hardened: true", "service: vip"].map(|it| Some(it.into()));
-    mapping("api", [port, endpoint, renew, hardened, service])
+    let [port, renew, hardened, service, kubelets] =
+        ["port: 6443", "renew: true", "hardened: true", "service: vip", "kubeletCertificates: true"]
+            .map(|it| Some(it.into()));
+    mapping("api", [port, endpoint, renew, hardened, service, kubelets])
 }
 
 /// Returns a YAML list of quoted texts.
@@ -169,6 +176,10 @@ impl Site {
         for master in &self.master {
             lines.push(self.master_line(master)?);
         }
+        lines.extend((!self.worker.is_empty()).then(|| "workers:".into()));
+        for worker in &self.worker {
+            lines.push(self.master_line(worker)?);
+        }
         lines.extend(["host:".into(), "  network:".into()]);
         lines.extend(self.dhcp.then(|| "    dhcp: true".into()));
         let prefix = if self.dhcp { self.typed_prefix(first)? } else { Some(self.prefix(first)?) };
@@ -199,7 +210,10 @@ impl Site {
             format!(r#"  - {{ name: "{name}", address: "{address}", identity: {{ {key}: "{value}" }}{host} }}"#)
         };
         let proxy = self.proxy.iter().map(|proxy| format!("host: {{ proxy: {{ url: {} }} }}", json!(proxy.url)));
-        Ok(masters::discover(login, &self.hosts, &vips)?.into_iter().map(line).chain(proxy).collect())
+        let masters = masters::discover(login, &self.hosts, &vips, &[])?;
+        let workers = masters::discover(login, &self.workers, &vips, &masters)?;
+        let heading = (!workers.is_empty()).then(|| "workers:".to_owned());
+        Ok(masters.into_iter().map(line).chain(heading).chain(workers.into_iter().map(line)).chain(proxy).collect())
     }
 
     fn master_line(&self, Master { name, addresses, ports }: &Master) -> Result<String> {

@@ -25,7 +25,7 @@ const EXIT_CODES: &str = "Exit codes: 0 done, 3 refused, 8 a step failed, 75 --w
 
 #[derive(Debug, clap::Subcommand)]
 enum Verb {
-    /// Create the cluster with kubeadm, and join every master that is not part of it
+    /// Create the cluster with kubeadm, and join every master and worker that is not part of it
     Up(up::UpArgs),
     /// Add the cluster to your kubeconfig, with a new administrator's certificate
     Kubeconfig(kubeconfig::KubeconfigArgs),
@@ -33,7 +33,7 @@ enum Verb {
     Configure(configure::ConfigureArgs),
     /// Renew kubeadm's certificates and restart the control plane, one master at a time
     Renew(renew::RenewArgs),
-    /// Upgrade the control plane, one master at a time
+    /// Upgrade the control plane, one master at a time, and prepare the workers
     Upgrade(upgrade::UpgradeArgs),
     #[command(flatten)]
     Linux(linux::kubernetes::Verb),

@@ -2,7 +2,9 @@
 
 use super::options::{CommonArgs, FileArgs};
 use anyhow::Result;
+use quorate_workstation::kubernetes::masters::Masters;
 use quorate_workstation::kubernetes::up::{Options, set_up};
+use quorate_workstation::workers::{self, Folder, Scope, Workers};
 use std::path::PathBuf;
 
 /// Arguments of `quorate kubernetes up`.
@@ -29,5 +31,10 @@ pub(super) struct UpArgs {
 pub(super) fn run(args: &UpArgs) -> Result<()> {
     let UpArgs { config, files, cni, schedulable, keys, common } = args;
     let (config, keys) = (config.as_deref(), keys.as_deref());
-    set_up(common.masters()?, &Options { config, files: &files.file, cni, schedulable: *schedulable, keys })
+    let join = |masters: &Masters| {
+        Workers::of(masters, &workers::Options::default())?.converge(Scope::Join, Folder::default())
+    };
+    let options =
+        Options { config, files: &files.file, cni, schedulable: *schedulable, keys, join_workers: Some(&join) };
+    set_up(common.masters()?, &options)
 }

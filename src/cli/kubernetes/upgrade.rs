@@ -9,6 +9,7 @@ use quorate_model::kubernetes::{Node, Step, Survey, Upgrade, Work, plan};
 use quorate_workstation::kubernetes::config;
 use quorate_workstation::kubernetes::config::Checker;
 use quorate_workstation::kubernetes::masters::{Masters, read};
+use quorate_workstation::workers::Workers;
 use std::path::PathBuf;
 
 /// Arguments of `quorate kubernetes upgrade`.
@@ -23,6 +24,11 @@ pub(super) struct UpgradeArgs {
     /// A file with kubeadm's UpgradeConfiguration
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Go on without this worker; may be repeated
+    #[arg(long, value_name = "NAME")]
+    skip: Vec<NodeName>,
+    #[command(flatten)]
+    roll: crate::cli::cluster::RollArgs,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -31,6 +37,8 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
     let (mut masters, to) = (args.common.masters()?, args.to);
     config::load(&mut masters, args.config.as_deref(), Checker::Quorate)?;
     let kubeadm = args.kubeadm.as_deref().map(read).transpose()?;
+    let options = args.roll.options(&args.skip);
+    let workers = Workers::of(&masters, &options)?;
     let surveys = masters.survey()?;
     let members = plan::order(&surveys, Work::Upgrade)?;
     let nodes: Vec<Node> = masters.ask(&members[members.len() - 1].name, Step::Nodes)?;
@@ -61,17 +69,18 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
             masters.change(name, &format!("upgrade the control plane to {to}"), || masters.ask(name, step))?;
         }
     }
-    if !args.common.dry_run || left.is_empty() {
-        advise(&nodes, to);
+    if args.common.dry_run {
+        left.is_empty().then(|| advise(&nodes, to));
+        return Ok(());
     }
-    Ok(())
+    let prepared = workers.upgrade(to, kubeadm);
+    advise(&if masters.manifest.workers.is_empty() { nodes } else { workers.nodes().unwrap_or(nodes) }, to);
+    prepared
 }
 
 fn back_up(masters: &Masters, name: &NodeName) -> Result<()> {
-    let file = format!("/var/lib/quorate/before-upgrade-{}.db", quorate_base::clock::now().strftime("%Y%m%dT%H%M%SZ"));
     if masters.manifest.backup.is_none() {
-        let snapshot = || Ok(masters.to(name)?.snapshot(&file)?);
-        return masters.change(name, &format!("save a snapshot of etcd as {file}"), snapshot);
+        return masters.save_snapshot(name);
     }
     masters.change(name, "take a backup", || {
         let is_taken = masters.to(name)?.take_backup()?;
@@ -85,13 +94,14 @@ fn advise(nodes: &[Node], to: Version) {
     let older = nodes.iter().filter(|node| node.kubelet < Some(to)).count();
     if older > 0 {
         sayln!("{older} of {} nodes have an older kubelet. Next:", nodes.len());
-        sayln!("  - Masters on the image: build an image with {to} and apply its 'spec.image'; that drains them.");
-        sayln!("  - Masters with quorate-kubernetes: 'make packages KUBERNETES={to}', then 'quorate apply --key KEY");
+        sayln!("  - Hosts on the image: build an image with {to} and apply its 'spec.image'; that drains them.");
+        sayln!("  - Hosts with quorate-kubernetes: 'make packages KUBERNETES={to}', then 'quorate apply --key KEY");
         sayln!("    --packages DIR'; that drains them.");
         sayln!(
             "  - Masters with your own kubelet, one at a time: 'kubectl drain NAME --ignore-daemonsets', install the"
         );
         sayln!("    new kubeadm, kubelet and kubectl, 'quorate reboot --on NAME', 'kubectl uncordon NAME'.");
-        sayln!("  - Workers: 'kubeadm upgrade node', then drain, install and restart kubelet, and uncordon.");
+        sayln!("  - Listed workers with your own kubelet: install it without restarting it, and repeat this command.");
+        sayln!("  - Other workers: 'kubeadm upgrade node', then drain, install and restart kubelet, and uncordon.");
     }
 }

@@ -36,7 +36,19 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// When the archive cannot be written. What cannot be collected is said in the archive.
 pub fn run(args: &ReportArgs) -> Result<Exit> {
     if let Some(masters) = args.targets.masters()? {
-        return Ok(super::forward::report(&masters, args.output.as_deref()));
+        let exit = super::forward::report(&masters, args.output.as_deref());
+        let (unwell, fine): (Vec<_>, Vec<_>) = args.targets.health()?.into_iter().partition(|it| it.fault.is_some());
+        if !fine.is_empty() {
+            sayln!("{} workers are fine; 'quorate report --on NAME' saves the bundle of one", fine.len());
+        }
+        unwell
+            .iter()
+            .filter(|it| it.report.is_err())
+            .flat_map(|it| &it.fault)
+            .for_each(|fault| warnln!("quorate: {fault}"));
+        let hosts: Vec<_> = unwell.iter().filter(|it| it.report.is_ok()).map(|it| it.host.clone()).collect();
+        let is_whole = super::forward::report(&hosts, None) == Exit::Fine && hosts.len() == unwell.len();
+        return Ok(if is_whole { exit } else { Exit::Unexpected });
     }
     let now = now();
     let mut entries = vec![Entry::new("version.txt", format!("quorate {}\n", env!("CARGO_PKG_VERSION")).as_bytes())];

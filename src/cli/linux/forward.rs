@@ -10,11 +10,14 @@ use quorate_master::status::{Status, human};
 use quorate_model::pki::undone::PendingWork;
 use quorate_workstation::ca::observe;
 use quorate_workstation::files::input;
+use quorate_workstation::kubernetes::masters::Masters;
 use quorate_workstation::remote::cluster::Cluster;
 use quorate_workstation::remote::plan::listing::Listing;
 use quorate_workstation::remote::poll::{Poll, poll};
 use quorate_workstation::remote::ssh::{Connection, in_parallel};
 use quorate_workstation::remote::status::Report;
+use quorate_workstation::workers::Workers;
+use quorate_workstation::workers::health::Health;
 use quorate_workstation::{masters, remote};
 use serde_json::{Map, json};
 use std::cell::{Cell, OnceCell};
@@ -25,17 +28,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Servers spend many minutes in their firmware.
-const BACK_WITHIN: Duration = Duration::from_secs(20 * 60);
+pub(super) const BACK_WITHIN: Duration = Duration::from_secs(20 * 60);
+/// More lines of workers would push the masters' page off the screen.
+const FAULTS_SHOWN: usize = 10;
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// The masters on which a verb runs, in place of this host.
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "From the workstation")]
 pub(super) struct Targets {
-    /// Run on this master, over SSH
+    /// Run on this master or worker, over SSH
     #[arg(long, value_name = "NAME", group = "remote", conflicts_with = "root")]
     on: Option<NodeName>,
-    /// Run on every master, one after the other
+    /// Run on every master, one after the other, and then on the workers
     #[arg(long, group = "remote", conflicts_with = "root")]
     all: bool,
     /// The manifest that lists the masters
@@ -50,9 +55,11 @@ pub(super) struct Targets {
 impl Targets {
     /// Names unfinished work, if all masters are chosen. Masters up to 0.5.0 do not report it themselves.
     pub(super) fn remind_of_retired(&self) -> Result<()> {
-        let Some(Listing { manifest, .. }) = self.listing.get().map(Box::as_ref) else { return Ok(()) };
+        let Some(Listing { manifest, .. }) = self.listing.get().filter(|_| self.all).map(Box::as_ref) else {
+            return Ok(());
+        };
         let cluster = Cluster::observe(&self.login.login(), manifest, &[]);
-        quorate_workstation::apply::recovery_keys::remind(&self.manifest, &cluster);
+        quorate_workstation::recovery_keys::remind(&self.manifest, &cluster);
         let directory = observe::directory(&self.manifest.with_file_name("pki"), manifest, &cluster)?;
         let history =
             observe::observe(&directory, manifest, &cluster)?.history(manifest, &cluster, quorate_base::clock::now());
@@ -70,12 +77,34 @@ impl Targets {
         }
         let (file, login) = (input::valid_manifest(&self.manifest)?.1, self.login.login());
         if let Some(name) = &self.on {
+            if file.master(name).is_none() {
+                let listing = masters::listing(&file, &login, &[])?;
+                if let Some(worker) = listing.manifest.worker(name).map(|worker| login.to(worker)) {
+                    self.listing.get_or_init(|| listing.into());
+                    return Ok(Some(vec![worker]));
+                }
+            }
             return Ok(Some(vec![masters::one(&file, &login, name)?]));
         }
         let listing = masters::listing(&file, &login, &[])?;
         Ok(Some(
             self.listing.get_or_init(|| listing.into()).manifest.voters.iter().map(|master| login.to(master)).collect(),
         ))
+    }
+
+    /// Returns the cluster for the work on workers, if [`Targets::masters`] has chosen any: all of them, or the one named.
+    pub(super) fn workers(&self, wait: Duration) -> Option<(Masters, Option<&NodeName>)> {
+        let Listing { manifest, silent, .. } =
+            self.listing.get().filter(|it| !it.manifest.workers.is_empty())?.as_ref();
+        let skip: Vec<_> =
+            manifest.voters.iter().filter(|it| silent.contains_key(&it.address)).map(|it| it.name.clone()).collect();
+        Some((Masters::of(manifest, &self.login.login(), wait, &skip), self.on.as_ref()))
+    }
+
+    /// Returns the health of all workers, if all hosts are chosen.
+    pub(super) fn health(&self) -> Result<Vec<Health>> {
+        let Some((masters, None)) = self.workers(Duration::ZERO) else { return Ok(Vec::new()) };
+        Ok(Workers::of(&masters, &Default::default())?.health())
     }
 
     /// Returns a master's status, without waiting a second time for one that was unreachable.
@@ -132,25 +161,40 @@ fn encryption(report: &Report) -> &'static str {
     }
 }
 
-/// Prints a line for each master, then the page of the one that is worst off. With `json`, the documents by name.
-pub(super) fn status(targets: &Targets, masters: &[Connection], json: bool) -> Exit {
+/// Prints a line for each master, the page of the one that is worst off, and then the workers. With `json`, the documents by name.
+pub(super) fn status(targets: &Targets, masters: &[Connection], json: bool) -> Result<Exit> {
     let reports: Vec<_> = masters.iter().map(|master| targets.status_of(master)).collect();
     let Overview { lines, errors, page, exit } = overview(masters, &reports);
+    if !json {
+        errors.iter().for_each(|error| warnln!("{error}"));
+        if masters.len() > 1 && !lines.is_empty() {
+            sayln!("{}\n", lines.join("\n"));
+        }
+        say!("{page}");
+    }
+    let workers = targets.health()?;
+    let is_degraded =
+        workers.iter().any(|it| it.fault.is_some()) && [Exit::Fine, Exit::Pending, Exit::Waiting].contains(&exit);
     if json {
-        let document = |report: remote::Result<Report>| match report {
-            Ok(report) => report.document,
-            Err(error) => json!({ "error": error.to_string() }),
+        let document = |report: remote::Result<Report>| {
+            report.map_or_else(|error| json!({ "error": error.to_string() }), |it| it.document)
         };
-        let names = masters.iter().map(|master| master.name.to_string());
-        out::json(&names.zip(reports.into_iter().map(document)).collect::<Map<_, _>>());
-        return exit;
+        let masters = masters.iter().map(|master| master.name.to_string()).zip(reports.into_iter().map(document));
+        let workers = workers.into_iter().map(|Health { host, report, fault }| {
+            let mut document = document(report);
+            document["fault"] = json!(fault);
+            (host.name.to_string(), document)
+        });
+        out::json(&masters.chain(workers).collect::<Map<_, _>>());
+    } else if !workers.is_empty() {
+        let faults: Vec<_> = workers.iter().filter_map(|it| it.fault.as_ref()).collect();
+        sayln!("\n{} of {} workers are fine", workers.len() - faults.len(), workers.len());
+        faults.iter().take(FAULTS_SHOWN).for_each(|fault| sayln!("{fault}"));
+        if faults.len() > FAULTS_SHOWN {
+            sayln!("and {} more; --json has all", faults.len() - FAULTS_SHOWN);
+        }
     }
-    errors.iter().for_each(|error| warnln!("{error}"));
-    if masters.len() > 1 && !lines.is_empty() {
-        sayln!("{}\n", lines.join("\n"));
-    }
-    say!("{page}");
-    exit
+    Ok(if is_degraded { Exit::Degraded } else { exit })
 }
 
 /// Redraws the overview until a signal ends it. Into a pipe, it prints the masters' lines when one changes.

@@ -13,6 +13,9 @@ pub enum Verb {
     /// Renew this master's certificates if they are due (quorate-kubernetes.service)
     #[command(hide = true)]
     Tend(HostArgs),
+    /// On a worker, carry out one request of the workstation from standard input
+    #[command(hide = true)]
+    Worker(HostArgs),
 }
 
 /// Arguments of `quorate kubernetes step` and `tend`.
@@ -27,6 +30,7 @@ impl Verb {
     pub fn run(&self) -> Result<()> {
         match self {
             Self::Step(args) => step(&Paths::below(&args.root)),
+            Self::Worker(args) => quorate_master::worker_service::serve(&Paths::below(&args.root)),
             Self::Tend(args) => tend(&Paths::below(&args.root)),
         }
     }

@@ -12,6 +12,7 @@ use quorate_master::reconcile::observe;
 use quorate_master::runtime;
 use quorate_model::reboot_lock::Operation;
 use quorate_system::systemd::bus::Bus;
+use quorate_workstation::workers::Workers;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use std::time::Duration;
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct RebootArgs {
-    /// Longest time to wait for the reboot lock: 0s, 90s, 30m
+    /// Longest time to wait for the reboot lock, or for a worker's drain: 0s, 90s, 30m
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
     wait: Duration,
     /// Reboot at once, ignoring the reboot lock and inhibitors; may cost the quorum
@@ -28,6 +29,11 @@ pub struct RebootArgs {
     /// Reason to show on the other masters
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
+    /// With --all, go on without this worker; may be repeated
+    #[arg(long, value_name = "NAME", requires = "all")]
+    skip: Vec<quorate_base::ident::NodeName>,
+    #[command(flatten)]
+    roll: crate::cli::cluster::RollArgs,
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
     root: PathBuf,
@@ -44,7 +50,15 @@ const EXIT_CODES: &str =
 /// This host is no master, or systemd refuses; then the turn is given back.
 pub fn run(args: &RebootArgs) -> Result<Exit> {
     if let Some(masters) = args.targets.masters()? {
-        return super::forward::reboot(&masters, (!args.force).then_some((args.wait, args.reason.as_str())));
+        let directly = || super::forward::reboot(&masters, (!args.force).then_some((args.wait, args.reason.as_str())));
+        let Some((cluster, one)) = args.targets.workers(args.wait).filter(|_| !args.force) else {
+            let unknown = |name| Err(anyhow!("--skip: the manifest has no worker '{name}'")).context(Exit::Usage);
+            return args.skip.first().map_or_else(directly, unknown);
+        };
+        let options = args.roll.options(&args.skip);
+        let workers = Workers::of(&cluster, &options)?.patient(super::forward::BACK_WITHIN);
+        let done = one.map_or_else(|| workers.reboot_all(|| directly().map(drop)), |name| workers.reboot_one(name));
+        return done.map(|()| Exit::Fine);
     }
     let runtime = runtime::start()?;
     runtime.block_on(async {

@@ -55,7 +55,7 @@ pub fn run(args: &StatusArgs) -> Result<Exit> {
         if args.watch {
             return Ok(super::forward::watch(&masters));
         }
-        let exit = super::forward::status(&args.targets, &masters, args.json);
+        let exit = super::forward::status(&args.targets, &masters, args.json)?;
         if exit == Exit::Fine && !args.json {
             args.targets.remind_of_retired().unwrap_or_else(|error| quorate_base::warnln!("warning: {error:#}"));
         }

@@ -7,8 +7,8 @@ use futures_util::TryStreamExt;
 use futures_util::future::join_all;
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourState};
 use quorate_etcd::PEER_PORT;
-use quorate_model::manifest::Master;
 use quorate_model::manifest::host::Network;
+use quorate_model::manifest::{Manifest, Master, api};
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -20,14 +20,20 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Returns the path to each of `masters`.
 pub async fn peers(masters: &[&Master]) -> Peers {
-    let probes = masters.iter().map(|master| async { (master.name.clone(), path(master.address).await) });
+    let probes = masters.iter().map(|master| async { (master.name.clone(), path((master.address, PEER_PORT)).await) });
     join_all(probes).await.into_iter().collect()
+}
+
+/// Returns the best path to the API at a VIP, under the name `api`. It is a worker's only peer.
+pub async fn api(manifest: &Manifest) -> Peers {
+    let paths = join_all(manifest.vip.addresses.iter().map(|vip| path((*vip, api::port(manifest))))).await;
+    "api".parse().ok().zip(paths.into_iter().max()).into_iter().collect()
 }
 
 /// Sends one TLS record that is larger than any frame. etcd reads all of it before it rejects it, so any reply proves
 /// that full-size segments arrive. A ping could not: masters differ in MTU while a change rolls, and TCP adapts to that.
-async fn path(address: IpAddr) -> Path {
-    let mut stream = match timeout(PATIENCE, TcpStream::connect((address, PEER_PORT))).await {
+async fn path(server: (IpAddr, u16)) -> Path {
+    let mut stream = match timeout(PATIENCE, TcpStream::connect(server)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => return Path::HostOnly,
         Ok(Err(_)) | Err(_) => return Path::Silent,

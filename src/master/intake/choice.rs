@@ -28,6 +28,8 @@ pub(super) struct Criteria<'a> {
     pub provisioning_awaited: bool,
     /// True when this host has agreed to a bootstrap or been an etcd member, or may have.
     pub has_marker: bool,
+    /// True on a worker, which may have missed any number of generations and images.
+    pub is_worker: bool,
     /// The etcd cluster that runs here, if this host has refuted the id in force.
     pub kept_cluster: Option<u64>,
 }
@@ -144,6 +146,9 @@ fn judge(here: &Criteria<'_>, offer: &Manifest) -> Result<(), (Class, String)> {
     }
     if let Some(why) = dates::too_early(offer, here.clock) {
         return Err((Class::Unsafe, why));
+    }
+    if here.is_worker {
+        return Ok(());
     }
     image_suffices(here.image, offer).map_err(|why| (Class::Unsafe, why))?;
     let Some(before) = here.in_force else { return Ok(()) };

@@ -255,6 +255,7 @@ fn criteria<'a>(
     image: Option<&'a quorate_base::version::ImageVersion>,
     clock: &'a Clock,
 ) -> Result<Criteria<'a>, IntakeError> {
+    let has_marker = paths.markers().join(quorate_model::manifest::succession::MARKER).try_exists().unwrap_or(true);
     Ok(Criteria {
         in_force: kept.map(|kept| kept.in_force.manifest.get()),
         highest: mark::highest(paths, roots, kept)?,
@@ -265,7 +266,8 @@ fn criteria<'a>(
         provisioning_awaited: false,
         kept_cluster: kept
             .and_then(|kept| quorate_etcd::marker::refuted::kept_cluster(paths, &kept.in_force.manifest.get().etcd)),
-        has_marker: paths.markers().join(quorate_model::manifest::succession::MARKER).try_exists().unwrap_or(true),
+        has_marker,
+        is_worker: !has_marker && paths.worker().exists(),
     })
 }
 

@@ -39,6 +39,12 @@ pub(super) fn of_kubelet(paths: &Paths) -> Result<Option<Certificate>> {
     read(paths, KUBELET, "ca")
 }
 
+/// Returns the fingerprint of Kubernetes' CA.
+pub(super) fn authority(paths: &Paths) -> Result<quorate_base::ident::Digest> {
+    let missing = || files::unreadable(&file(paths, "ca"), "it is missing or empty");
+    Ok(quorate_base::ident::Digest::of(&der(paths, "ca")?.ok_or_else(missing)?.1))
+}
+
 /// Returns the name of this master's Node, which need not be its name in the manifest.
 pub(super) fn node_name(paths: &Paths) -> Result<String> {
     let name = |(_, der): (PathBuf, Vec<u8>)| {

@@ -4,10 +4,8 @@ use super::kubelet::Kubelet;
 use super::{Local, certificates, files, logs, pods, programs, work};
 use crate::pki::handshake;
 use quorate_base::paths::Paths;
-use quorate_base::sanitize;
 use quorate_model::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
-use quorate_model::kubernetes::version::Version;
-use quorate_model::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, marks, plan, workloads};
+use quorate_model::kubernetes::{Error, Node, Result, Work, drift, items, kubeconfig, plan, workloads};
 use quorate_model::manifest::{Manifest, Master};
 use quorate_model::reboot_lock::Operation;
 use serde_json::Value;
@@ -40,6 +38,7 @@ pub fn observe(paths: &Paths, place: Option<(&Manifest, &Master)>) -> Option<Con
         Err(error) => seen.unreadable.push(error.to_string()),
     }
     seen.not_ready = tracked(paths).into_iter().filter_map(|(name, is_ready)| (!is_ready).then_some(name)).collect();
+    seen.unapproved = files::load(&paths.kubelets_unapproved()).unwrap_or_default();
     match work::interrupted(paths) {
         Ok(unfinished) => seen.unfinished = unfinished.iter().map(ToString::to_string).collect(),
         Err(error) => seen.unreadable.push(error.to_string()),
@@ -102,18 +101,7 @@ pub(super) fn answers(pod: &Value) -> Option<bool> {
 /// # Errors
 /// The API does not answer.
 pub fn nodes(paths: &Paths) -> Result<Vec<Node>> {
-    Ok(items(&programs::get(paths, &["nodes"])?["items"]).map(node).collect())
-}
-
-pub(super) fn node(node: &Value) -> Node {
-    let status = &node["status"];
-    Node {
-        name: sanitize::line(node["metadata"]["name"].as_str().unwrap_or_default()),
-        kubelet: status["nodeInfo"]["kubeletVersion"].as_str().and_then(Version::within),
-        is_master: node["metadata"]["labels"].get(marks::CONTROL_PLANE).is_some(),
-        is_ready: workloads::is_ready(node),
-        addresses: items(&status["addresses"]).filter_map(|it| it["address"].as_str()?.parse().ok()).collect(),
-    }
+    Ok(items(&programs::get(paths, &["nodes"])?["items"]).map(Node::read).collect())
 }
 
 impl Local<'_> {

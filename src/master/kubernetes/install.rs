@@ -110,7 +110,10 @@ impl Local<'_> {
     fn restart_node_agents(&self) -> Result {
         let (name, server) = (certificates::node_name(self.paths)?, self.site.server(&self.site.me));
         programs::wait(|| {
-            let node = super::health::node(&programs::get(self.paths, &["node", &name, "--server", &server])?);
+            let node = quorate_model::kubernetes::Node::read(&programs::get(
+                self.paths,
+                &["node", &name, "--server", &server],
+            )?);
             node.addresses
                 .contains(&self.site.me.address)
                 .then_some(())

@@ -1,4 +1,4 @@
-//! Runs kubeadm and kubectl on this master, and reads and edits the control plane's files. The model plans these steps.
+//! Runs kubeadm and kubectl on this host, and reads and edits the control plane's files. The model plans these steps.
 //!
 //! It may use the folders `intake` and `pki`.
 
@@ -7,6 +7,7 @@ pub mod certificates;
 mod configure;
 mod eviction;
 mod files;
+mod fleet;
 mod health;
 mod install;
 pub mod keys;
@@ -23,10 +24,12 @@ mod renew;
 mod retire;
 pub mod roll;
 mod service;
+mod serving;
 mod set_up;
 mod upgrade;
 mod witness;
 pub mod work;
+pub mod worker;
 mod workloads;
 
 pub use health::{nodes, observe, track_nodes};

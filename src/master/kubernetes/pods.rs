@@ -41,6 +41,14 @@ pub(super) fn oldest(paths: &Paths) -> Result<Option<Version>> {
     Ok(pods.map(|pod| version(&pod?)).collect::<Result<Vec<_>>>()?.into_iter().min())
 }
 
+/// Returns the versions of the cluster's API servers, and of this master's oldest component.
+pub(super) fn server_versions(paths: &Paths) -> Result<Vec<Version>> {
+    let servers = super::programs::get(paths, &["pods", "--selector=component=kube-apiserver"])?;
+    let mut servers = quorate_model::kubernetes::items(&servers["items"]).map(version).collect::<Result<Vec<_>>>()?;
+    servers.extend(oldest(paths)?);
+    Ok(servers)
+}
+
 pub(super) fn restart(paths: &Paths, name: &str) -> Result {
     restart_with(paths, name, |_| {})
 }

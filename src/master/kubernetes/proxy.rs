@@ -23,7 +23,10 @@ fn exceptions(
     let Some(manifest) = read("HTTPS_PROXY").or_else(|| read("HTTP_PROXY")).and_then(|_| in_force()) else {
         return Vec::new();
     };
-    let list = read("NO_PROXY").into_iter().chain(direct_destinations(&manifest)).collect::<Vec<_>>().join(",");
+    // The API server connects to their kubelets.
+    let workers = manifest.workers.iter().map(|worker| worker.address.to_string());
+    let list =
+        read("NO_PROXY").into_iter().chain(direct_destinations(&manifest)).chain(workers).collect::<Vec<_>>().join(",");
     vec![("NO_PROXY", list.clone()), ("no_proxy", list)]
 }
 

@@ -1,10 +1,10 @@
 //! Drains and deletes the Node of another master, which leaves the cluster.
 
 use super::probe::probe;
-use super::{Local, eviction, files, health, programs};
+use super::{Local, eviction, files, programs};
 use quorate_model::kubernetes::eviction::unmanaged;
 use quorate_model::kubernetes::retirement::{Probe, check_ended};
-use quorate_model::kubernetes::{Error, Result};
+use quorate_model::kubernetes::{Error, Node, Result};
 
 impl Local<'_> {
     /// Evicts the pods of a Node. One that is not Ready would never report them gone, and is only cordoned.
@@ -19,7 +19,7 @@ impl Local<'_> {
                  {namespace} delete pod {pod} --wait=false'"
             )));
         }
-        if health::node(&programs::get(self.paths, &["node", name])?).is_ready {
+        if Node::read(&programs::get(self.paths, &["node", name])?).is_ready {
             return eviction::evict(self.paths, name);
         }
         programs::kubectl(self.paths, &["cordon", name]).map(drop)
@@ -36,7 +36,7 @@ impl Local<'_> {
             return Ok(());
         }
         let (manifest, mut probes) = (self.site.manifest, Vec::new());
-        for address in health::node(&node).addresses.into_iter().filter(|it| !manifest.vip.addresses.contains(it)) {
+        for address in Node::read(&node).addresses.into_iter().filter(|it| !manifest.vip.addresses.contains(it)) {
             let is_reassigned = manifest.voters.iter().any(|master| master.address == address);
             probes.push(if is_reassigned { Probe::Reassigned } else { probe(address).await? });
         }

@@ -1,11 +1,11 @@
 //! The node's part in a reboot or image roll: version skew, drain, the wait for Ready, and the check of kubelet at boot.
 
 use super::kubelet::Kubelet;
-use super::{certificates, eviction, files, health, pods, programs};
+use super::{certificates, eviction, files, pods, programs};
 use quorate_base::paths::Paths;
 use quorate_model::kubernetes::state::Certificate;
 use quorate_model::kubernetes::version::Version;
-use quorate_model::kubernetes::{Error, Result, items, plan};
+use quorate_model::kubernetes::{Error, Node, Result, plan};
 use quorate_model::reboot_lock::BootId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -33,10 +33,7 @@ pub struct Departure {
 /// # Errors
 /// That kubelet is outside the skew, or the API does not answer.
 pub fn plan(paths: &Paths, next: Option<Version>) -> Result<Departure> {
-    let servers = programs::get(paths, &["pods", "--selector=component=kube-apiserver"])?;
-    let mut servers = items(&servers["items"]).map(pods::version).collect::<Result<Vec<_>>>()?;
-    servers.extend(pods::oldest(paths)?);
-    let drains = plan::drains(programs::kubelet_version()?, next, &servers)?;
+    let drains = plan::drains(programs::kubelet_version()?, next, &pods::server_versions(paths)?)?;
     let node = programs::get(paths, &["node", &certificates::node_name(paths)?])?;
     Ok(Departure { drains, ..departure(paths, &node, drains)? })
 }
@@ -45,7 +42,7 @@ pub fn plan(paths: &Paths, next: Option<Version>) -> Result<Departure> {
 fn departure(paths: &Paths, node: &Value, cordons: bool) -> Result<Departure> {
     let mut departure: Departure = files::load(&paths.kubernetes_roll())?;
     departure.uncordons |= cordons && node["spec"]["unschedulable"] != true;
-    departure.awaits_ready |= health::node(node).is_ready;
+    departure.awaits_ready |= Node::read(node).is_ready;
     Ok(departure)
 }
 
@@ -54,7 +51,7 @@ fn departure(paths: &Paths, node: &Value, cordons: bool) -> Result<Departure> {
 /// # Errors
 /// The API does not answer, or pods are left at the time limit.
 pub fn prepare(paths: &Paths, evicts: bool) -> Result {
-    let Some((name, node)) = own_node(paths)?.filter(|(_, node)| health::node(node).is_ready) else { return Ok(()) };
+    let Some((name, node)) = own_node(paths)?.filter(|(_, node)| Node::read(node).is_ready) else { return Ok(()) };
     let before = departure(paths, &node, evicts)?;
     files::save(&paths.kubernetes_roll(), &Departure { has_evicted: before.has_evicted || evicts, ..before })?;
     if evicts && !before.has_evicted { eviction::evict(paths, &name) } else { Ok(()) }
@@ -92,7 +89,7 @@ pub fn come_back(paths: &Paths, boot: Option<&BootId>) -> Result {
     let Some((name, node)) = own_node(paths)? else { return files::remove(&paths.kubernetes_roll()) };
     if departure.awaits_ready && boot.is_some() {
         let reported = node["status"]["nodeInfo"]["bootID"].as_str().and_then(BootId::read);
-        if reported.as_ref() != boot || !health::node(&node).is_ready {
+        if reported.as_ref() != boot || !Node::read(&node).is_ready {
             return Err(Error::Waiting(format!("kubelet has not reported {name} as Ready since the boot")));
         }
     }

@@ -27,11 +27,15 @@ impl Local<'_> {
             if self.site.manifest.api.as_ref().is_some_and(|api| api.hardened) {
                 settings.harden();
             }
+            if self.site.manifest.api.as_ref().is_some_and(|api| api.kubelet_certificates) {
+                settings.verify_kubelets();
+            }
         }
         files::save(&self.paths.kubeadm_settings(), &settings)?;
         self.start(Work::Init, &[], etcd_has_cluster)?;
         // A whole init uploads this master's 'resolvConf', which a worker without systemd-resolved lacks.
         self.upload_kubelet_config(&self.settings()?)?;
+        self.await_own_certificate()?;
         self.finish()
     }
 
@@ -190,6 +194,7 @@ impl Local<'_> {
             self.schedule(true)?;
         }
         self.refresh()?;
+        let _or_by_the_timer = self.approve_kubelets();
         work::unfinished(self.paths)?.into_iter().try_for_each(|done| work::end(self.paths, done))
     }
 }

@@ -71,6 +71,6 @@ impl Local<'_> {
     }
 }
 
-fn kubeadm(upgrade: Upgrade) -> &'static str {
+pub(super) fn kubeadm(upgrade: Upgrade) -> &'static str {
     if upgrade.is_uploaded { UPLOADED_KUBEADM } else { "kubeadm" }
 }

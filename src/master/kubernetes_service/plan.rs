@@ -30,9 +30,10 @@ pub(super) fn service_step(plan: Result<Plan, Error>, is_member: bool, wants_vip
     }
 }
 
-/// Returns whether `step` may run beside another step or a renewal.
-pub(super) fn only_reads(step: &Step) -> bool {
+/// Returns whether `step` may run beside another step or a renewal. Work on workers must hold up neither.
+pub(super) fn may_run_beside(step: &Step) -> bool {
     matches!(step, Step::Survey | Step::Nodes | Step::Verify | Step::Validate | Step::Ready)
+        || matches!(step, Step::Workers(_) | Step::Drain(_))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use crate::downtime::roll;
 use crate::kubernetes::keys;
 use crate::status::compose::{Cluster, Known, Seen, compose};
 use crate::status::notice::Notice;
-use crate::status::{Activity, FailedStep, Phase, RefusedDrop, Status, Warning, metrics};
+use crate::status::{Activity, EtcdStatus, FailedStep, Phase, RefusedDrop, Status, Warning, metrics};
 use jiff::Timestamp;
 use quorate_base::clock::now;
 use quorate_base::durable::DurableError;
@@ -17,6 +17,8 @@ use quorate_base::plan::Blocked;
 use quorate_base::{durable, sanitize};
 use quorate_etcd::measure::stalls;
 use quorate_model::kubernetes::drift;
+use quorate_model::manifest::Manifest;
+use quorate_model::manifest::worker::Worker;
 use quorate_system::systemd::UnitState;
 
 /// Readable by all users: it names hosts and reasons, and no secret.
@@ -56,6 +58,21 @@ impl StatusWriter<'_> {
     /// # Errors
     /// Names the file that could not be written.
     pub fn write(&self, phase: Phase, cluster: Option<Cluster<'_>>, news: News) -> Result<Status, DurableError> {
+        self.store(self.document(phase, cluster, news))
+    }
+
+    /// Writes both files on a worker, which knows nothing of the VIP and etcd.
+    ///
+    /// # Errors
+    /// As [`StatusWriter::write`].
+    pub fn write_worker(&self, manifest: &Manifest, me: &Worker) -> Result<Status, DurableError> {
+        let status = self.document(Phase::Converged, Some(Cluster { manifest, me: None, seen: None }), News::default());
+        let (worker, masters, probes) = (Some(super::worker::status(self.paths, &me.name)), Vec::new(), Vec::new());
+        let etcd = EtcdStatus::Unknown { why: "a worker does not ask etcd".into() };
+        self.store(Status { worker, masters, probes, etcd, vip: None, backup: None, ..status })
+    }
+
+    fn document(&self, phase: Phase, cluster: Option<Cluster<'_>>, news: News) -> Status {
         let News { activity, pending, blocked, mut failed } = news;
         failed.splice(0..0, self.failed.iter().cloned());
         // The drop could not be read: however well the rest goes, this host is not what the manifest asks for.
@@ -82,6 +99,10 @@ impl StatusWriter<'_> {
             plane.differing_keys = differing_keys(self.paths, cluster);
         }
         status.warnings.extend(stalls::recorded(self.paths).advice(status.at).map(Warning::from));
+        status
+    }
+
+    fn store(&self, status: Status) -> Result<Status, DurableError> {
         // A status is a tree of strings and numbers: there is nothing in it that JSON could not say.
         let text = serde_json::to_string_pretty(&status).unwrap_or_default();
         durable::replace(&self.paths.status(), text.as_bytes(), MODE, None)?;

@@ -37,7 +37,7 @@ pub fn refusal(
 }
 
 fn network_of<'a>(manifest: &'a Manifest, me: &Master) -> Option<&'a Network> {
-    manifest.host.as_ref()?.networks.get(&me.name)
+    manifest.worker(&me.name).map_or_else(|| manifest.host.as_ref()?.networks.get(&me.name), |it| it.network.as_ref())
 }
 
 fn refusals(manifest: &Manifest, me: &Master, present: Option<&Network>, facts: &Facts) -> Vec<String> {
@@ -46,6 +46,9 @@ fn refusals(manifest: &Manifest, me: &Master, present: Option<&Network>, facts: 
     let wanted = network_of(manifest, me);
     let lacks_port = wanted.and_then(|wanted| links::ports(wanted, all).err());
     found.extend(lacks_port.map(|why| format!("{why}; correct the ports in spec.host")));
+    if manifest.worker(&me.name).is_some() {
+        return found;
+    }
     // Addresses and routes say nothing about a network that has yet to be set up.
     let stays = wanted == present && all.iter().any(|link| link.holds(me.address));
     let planned = wanted.map(Network::all_links).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Applies `spec.host`: the work of quorate-host.service, which has the rights that a run of reconcile lacks.
 
-use super::observe;
+use super::{observe, worker};
 use crate::downtime::trial::{self, Change, Verdict};
 use crate::host::change::{self, Method, Path, Peers};
 use crate::host::{Record, Report, State, lease, links, probe, render, services, store, system};
@@ -81,10 +81,15 @@ impl Job<'_> {
     /// Returns none on a host that the manifest does not name. Its network card may be late, so reconcile asks again.
     async fn apply(&mut self, mut record: Record, accepted: bool) -> io::Result<Option<(State, String)>> {
         let host = self.manifest.host.clone().unwrap_or_default();
-        let me = identity::which(self.manifest, &observe::facts(self.paths).await);
-        if let Some(me) = me.as_ref().ok().filter(|me| accepted && record.hostname.as_ref() != host.names.get(&me.name))
+        let worker = worker::me(self.manifest, self.paths).await;
+        let me = match identity::which(self.manifest, &observe::facts(self.paths).await) {
+            Ok(me) => Some((me, host.names.get(&me.name), host.networks.get(&me.name))),
+            Err(_) => worker.map(|me| (&me.entry, me.hostname.as_ref(), me.network.as_ref())),
+        };
+        let own = worker.map_or_else(|| self.manifest.clone(), |me| self.manifest.as_seen_by(me));
+        if let Some((_, hostname, _)) = me.filter(|(_, hostname, _)| accepted && record.hostname.as_ref() != *hostname)
         {
-            record.hostname = host.names.get(&me.name).cloned();
+            record.hostname = hostname.cloned();
             store::save(&self.paths.host_record(), &record)?;
         }
         let is_outdated = self.manifest.stands_in_for.is_some();
@@ -93,13 +98,12 @@ impl Job<'_> {
             store::put(&self.paths.authorized_keys(), render::authorized_keys(&host).as_deref())?;
         }
         // A failure here does not hold the network back.
-        let basics =
-            if accepted { services::apply(self.paths, self.manifest, record.hostname.as_ref()).await } else { Ok(()) };
+        let basics = if accepted { services::apply(self.paths, &own, record.hostname.as_ref()).await } else { Ok(()) };
         let outcome = match me {
             _ if is_outdated => (State::Applied, String::new()),
-            Ok(me) => self.network(record, me, host.networks.get(&me.name)).await?,
+            Some((me, _, network)) => self.network(record, me, network).await?,
             // A former master keeps its network, which it needs to leave the cluster.
-            Err(_) => return basics.map(|()| None),
+            None => return basics.map(|()| None),
         };
         if outcome.0 == State::Applied { basics.map(|()| Some(outcome)) } else { Ok(Some(outcome)) }
     }
@@ -156,6 +160,9 @@ impl Job<'_> {
     }
 
     async fn peers(&self, me: &Master) -> Peers {
+        if self.manifest.worker(&me.name).is_some() {
+            return probe::api(self.manifest).await;
+        }
         probe::peers(&self.manifest.voters.iter().filter(|master| master.name != me.name).collect::<Vec<_>>()).await
     }
 }
@@ -202,10 +209,15 @@ async fn bus() -> io::Result<Bus> {
 }
 
 /// Stores this master's DHCP lease, for a boot without the DHCP server.
-pub(super) async fn remember_lease(desired: &super::Desired) {
+pub(super) async fn remember_own_lease(desired: &super::Desired) {
     let network = desired.manifest().host.as_ref().and_then(|host| host.networks.get(&desired.me().name));
+    remember_lease(desired.paths(), network, desired.me().address).await;
+}
+
+/// Stores the lease of `address`, if `network` uses DHCP.
+pub(super) async fn remember_lease(paths: &Paths, network: Option<&Network>, address: std::net::IpAddr) {
     if network.is_some_and(|network| network.dhcp)
-        && let Err(error) = lease::remember(desired.paths(), desired.me().address).await
+        && let Err(error) = lease::remember(paths, address).await
     {
         quorate_base::warning!(
             LeaseNotStored,

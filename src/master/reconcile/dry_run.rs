@@ -45,10 +45,12 @@ pub async fn story(paths: &Paths, place: Where<'_>) -> Result<PlanReport> {
     };
     let manifest = in_force.manifest;
     let source = Source::new(manifest.get(), &in_force.origin);
+    let is_worker = super::worker::me(manifest.get(), paths).await.is_some();
     let desired = match observe::desired(manifest, paths).await {
         Ok(desired) => desired.context("the manifest no longer lists this master")?,
         Err(error) => {
-            let plan = Plan { steps: Vec::new(), blocked: vec![run::not_a_master(&error)] };
+            let plan =
+                Plan { steps: Vec::new(), blocked: Vec::from_iter((!is_worker).then(|| run::not_a_master(&error))) };
             let standing = match intake.change {
                 Change::Accepted { from, .. } => Standing::Acceptable { from },
                 Change::Nothing => Standing::InForce,

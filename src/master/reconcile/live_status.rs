@@ -65,6 +65,9 @@ pub async fn seen(paths: &Paths, reader: &mut Reader) -> Result<Status> {
     let mut status = read(&paths.status())?;
     status.host_settings = crate::host::store::report(paths).or(status.host_settings);
     let here = *paths == Paths::below(Path::new("/"));
+    if let Some(worker) = status.worker.as_mut().filter(|_| here && matches!(reader, Reader::Root(_))) {
+        *worker = super::worker::status(paths, &worker.name);
+    }
     // First, because a dead member takes a second, and the VIP may move meanwhile.
     let members = if here { ask_members(paths, &status, reader).await } else { None };
     let vrrp = observe::state(&paths.vrrpd_state());
@@ -81,8 +84,9 @@ pub async fn seen(paths: &Paths, reader: &mut Reader) -> Result<Status> {
     }
     let with_units = !matches!(reader, Reader::Console);
     let asked = tokio::time::timeout(KERNEL_ANSWERS_WITHIN, link::kernel::observe());
-    let (network, units) = tokio::join!(asked, async { if with_units { units().await } else { Vec::new() } });
+    let (network, mut units) = tokio::join!(asked, async { if with_units { units().await } else { Vec::new() } });
     let network = network.unwrap_or_else(|_| unasked("the kernel did not answer"));
+    units.retain(|seen| status.worker.is_none() || seen.unit == quorate_system::systemd::TIMER);
     let storage = storage::storage(paths, None);
     let protection = protection::protection();
     let status = Status { disk: encryption::observe(paths), ..status };

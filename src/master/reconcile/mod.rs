@@ -38,6 +38,7 @@ pub mod sim;
 pub mod storage;
 pub mod story;
 pub mod trial;
+pub mod worker;
 
 use crate::status::Volume;
 use crate::vip::link;

@@ -129,6 +129,10 @@ pub async fn absence(paths: &Paths) -> Result<PlannedDowntime, DowntimeError> {
     let none = |why: String| DowntimeError::NotAMaster { why };
     let in_force = intake::in_force(paths).map_err(|error| DowntimeError::Unknown { why: chain(&error) })?;
     let manifest = in_force.ok_or_else(|| none("no manifest is in force".into()))?.manifest;
+    if let Some(me) = super::worker::me(manifest.get(), paths).await {
+        let instead = format!("to drain and reboot it, run 'quorate reboot --on {}' on the workstation", me.name);
+        return Err(DowntimeError::Refused { why: "this host is a worker".into(), instead });
+    }
     let desired = desired(manifest, paths).await.map_err(|error| match error {
         IdentityError::None { .. } => none(error.to_string()),
         _ => DowntimeError::Unknown { why: error.to_string() },

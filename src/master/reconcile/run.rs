@@ -7,7 +7,7 @@ use super::host::{Fault, Host};
 use super::machine::LinuxHost;
 use super::peer_sync::consult;
 use super::recording::Recorder;
-use super::{Desired, configure, moves, observe, peer_sync};
+use super::{Desired, configure, moves, observe, peer_sync, worker};
 use crate::downtime::TurnAtEnd;
 use crate::downtime::inhibitor::{self, HoldBackError};
 use crate::intake::source::{Origin, Where};
@@ -203,7 +203,7 @@ async fn mode(paths: &Paths) -> Mode {
     let first =
         intake(paths, crate::intake::trust_files::clock(paths), Mode::DryRun).ok().and_then(|intake| intake.in_force);
     match first.as_ref().map(|first| first.manifest.get()).filter(|manifest| manifest.host.is_some()) {
-        Some(seed) if identity::which(seed, &observe::facts(paths).await).is_err() => Mode::DryRun,
+        Some(seed) if identity::which_host(seed, &observe::facts(paths).await).is_err() => Mode::DryRun,
         _ => Mode::Store,
     }
 }
@@ -213,7 +213,7 @@ async fn meanwhile(desired: &Desired) -> Infallible {
     loop {
         sleep(Duration::from_secs(15)).await;
         configure::request(desired.paths(), desired.manifest()).await;
-        configure::remember_lease(desired).await;
+        configure::remember_own_lease(desired).await;
         peer_sync::sync(desired).await;
     }
 }
@@ -271,6 +271,11 @@ async fn pass(
         return account.write(Phase::NoManifest, None, news).map(Passed::early).map(Some);
     };
     configure::request(paths, manifest.get()).await;
+    if let Some(me) = worker::me(manifest.get(), paths).await {
+        worker::record(paths, manifest.get(), Some(me))?;
+        configure::remember_lease(paths, me.network.as_ref(), me.address).await;
+        return account.write_worker(manifest.get(), me).map(Passed::early).map(Some);
+    }
     let desired = match observe::desired(manifest.clone(), paths).await {
         Ok(Some(desired)) => desired,
         Ok(None) => return Ok(None),
@@ -283,6 +288,7 @@ async fn pass(
             return account.write(Phase::Refused, Some(cluster), news).map(Passed::early).map(Some);
         }
     };
+    worker::record(paths, manifest.get(), None)?;
     if let Err(error) = crate::migration::ports::remember(paths, desired.me().address) {
         tell(RunEvent::Ignored(&format!("cannot record the other etcd on this host: {}", chain(&error))));
     }
@@ -307,7 +313,7 @@ async fn pass(
         never = inhibitor::keep_in_step_meanwhile(desired.etcd(), paths) => match never {},
         never = meanwhile(&desired) => match never {},
     };
-    configure::remember_lease(&desired).await;
+    configure::remember_own_lease(&desired).await;
     if let Some(error) = recorder.trouble() {
         tell(RunEvent::Ignored(&format!("decisions are missing in the recording: {}, ignoring", chain(&error))));
     }

@@ -11,10 +11,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The age of the earlier program.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Release {
     Before0_3,
     Before0_6,
+    Before0_7,
     Current,
 }
 
@@ -24,6 +25,8 @@ pub(super) struct HostState {
     /// etcd's data is not in /var/lib/etcd.
     pub has_moved_data: bool,
     pub arbiter: Option<NodeName>,
+    pub has_workers: bool,
+    pub approves_kubelets: bool,
     /// Planned work has stopped the API server.
     pub is_api_stopped: bool,
     /// The API server does not list itself in the `kubernetes` Service, although the manifest no longer asks for that.
@@ -44,11 +47,25 @@ pub(super) fn unknown_features(state: &HostState, release: Release) -> Vec<Strin
             "- It looks for etcd's data in /var/lib/etcd. Move it there:\n    quorate etcd move-data --back".into(),
         );
     }
-    if let Some(arbiter) = state.arbiter.as_ref().filter(|_| release != Release::Current) {
+    if let Some(arbiter) = state.arbiter.as_ref().filter(|_| release <= Release::Before0_6) {
         found.push(format!(
             "- It knows no arbiter. In 'spec.masters', replace {arbiter} by a server with another name, and remove every 'role':\n    \
              quorate apply --key KEY"
         ));
+    }
+    if state.has_workers && release < Release::Current {
+        found.push(
+            "- It knows neither 'spec.workers' nor 'spec.workerDefaults'. Keep the workers as nodes that quorate leaves alone: \
+             remove both from the manifest, and run\n    kubectl annotate nodes --all quorate/worker-\n    quorate apply --key KEY"
+                .into(),
+        );
+    }
+    if state.approves_kubelets && release < Release::Current {
+        found.push(
+            "- It does not know 'spec.api.kubeletCertificates'. Remove that, and from then on approve each kubelet's request \
+             with 'kubectl certificate approve':\n    quorate apply --key KEY"
+                .into(),
+        );
     }
     found
 }
@@ -230,5 +247,22 @@ mod tests {
         ] {
             assert_eq!(obstacles(&plan, &json!({ "blocked": theirs }), None).len(), count, "{theirs:?}");
         }
+    }
+
+    #[test]
+    fn the_fields_for_workers_are_named_before_a_rollback_to_0_6() {
+        let state = HostState {
+            has_workers: true,
+            approves_kubelets: true,
+            arbiter: "m3".parse().ok(),
+            ..HostState::default()
+        };
+        let said = unknown_features(&state, Release::Before0_7).concat();
+        assert!(
+            ["'spec.workers'", "'spec.workerDefaults'", "'spec.api.kubeletCertificates'"]
+                .iter()
+                .all(|it| said.contains(it))
+        );
+        assert!(!said.contains("arbiter") && unknown_features(&state, Release::Current).is_empty());
     }
 }

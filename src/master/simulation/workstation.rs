@@ -78,7 +78,7 @@ impl Workstation {
     }
 
     pub(super) async fn observe(&self, skip: &[NodeName]) -> Cluster {
-        let login = Login { user: "root".into(), config: None, moves: BTreeMap::new() };
+        let login = Login { user: "root".into(), config: None, ..Login::default() };
         let mut hosts = Vec::new();
         for master in self.manifest().voters.into_iter().filter(|master| !skip.contains(&master.name)) {
             let answer = self.ask(&master).await;

@@ -161,6 +161,7 @@ pub fn compose(known: Known<'_>) -> Status {
         storage: seen.map_or_else(Vec::new, |seen| seen.storage.to_vec()),
         storage_faults: seen.map_or_else(Vec::new, |seen| super::StorageFault::of(seen.storage)),
         host_settings: None,
+        worker: None,
         kubernetes: None,
         backup: known.backup.filter(|_| manifest.is_some_and(|manifest| manifest.backup.is_some())),
         warnings: {

@@ -172,6 +172,7 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     api::shown(status, now, &mut found);
     backup::backup(status, now, &mut found);
     kubernetes::control_plane(status, now, &mut found);
+    kubernetes::worker(status, &mut found);
     found.extend(waits);
     found.extend(host::no_manifest(status));
     host::warnings(status, &mut found);

@@ -114,7 +114,7 @@ fn screen(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fm
             row(out, "vrrp", &adverts(counters))?;
         }
     }
-    if status.manifest.is_some() {
+    if status.manifest.is_some() && status.worker.is_none() {
         row(out, "etcd", &etcd(status, paint))?;
     }
     if let Some(servers) = super::servers::Servers::of(status) {
@@ -202,7 +202,9 @@ fn row(out: &mut String, name: &str, text: &str) -> fmt::Result {
 }
 
 fn host(status: &Status, now: Timestamp, paint: Paint) -> String {
-    let name = status.host.as_ref().map_or("not named by a manifest", |name| name.as_str());
+    let worker = status.worker.as_ref().map(|it| format!("{}, a worker", it.name));
+    let name =
+        worker.as_deref().or(status.host.as_ref().map(|name| name.as_str())).unwrap_or("not named by a manifest");
     let phase = match status.phase {
         Phase::Converged => paint.tone(Tone::Good, "converged"),
         Phase::Converging => paint.tone(Tone::Watch, "converging"),

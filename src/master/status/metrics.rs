@@ -60,8 +60,10 @@ impl Page {
         }
         self.manifest(status)?;
         self.plan(status)?;
-        self.etcd(status)?;
-        self.masters(status)?;
+        if status.worker.is_none() {
+            self.etcd(status)?;
+            self.masters(status)?;
+        }
         self.host(status)
     }
 

@@ -30,6 +30,7 @@ pub mod trigger;
 mod vip;
 mod volume;
 mod vote;
+pub mod worker;
 
 pub use api_server::ApiServerStatus;
 pub use vip::{Transition, VipStatus, VrrpCounters, VrrpRole};
@@ -65,6 +66,9 @@ pub struct Status {
     pub phase: Phase,
     /// The master that this host is; none without a manifest that names it.
     pub host: Option<NodeName>,
+    /// The worker that this host is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worker: Option<worker::WorkerStatus>,
     /// The manifest in force.
     pub manifest: Option<ManifestStatus>,
     /// Drops that were refused, and why; the manifest in force is not touched by them.

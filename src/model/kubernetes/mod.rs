@@ -24,9 +24,11 @@ pub mod proof;
 pub mod relief;
 pub mod retirement;
 pub mod service;
+pub mod serving;
 pub mod settings;
 pub mod state;
 pub mod version;
+pub mod workers;
 pub mod workloads;
 
 use change::{Change, Files, Reach};
@@ -199,7 +201,7 @@ pub enum Step {
     Join(Keys),
     /// Restart the control plane after a recovery of etcd.
     Restart,
-    /// Evict the pods from the Node of a master that is about to leave.
+    /// Evict the pods from the Node of a worker, or of a master that is about to leave.
     Drain(String),
     /// Drains this master's node for that kubelet. The node takes pods again when the master releases the reboot lock.
     DrainFor(Version),
@@ -221,6 +223,8 @@ pub enum Step {
     Prepare(Upgrade),
     /// Upgrade the control plane.
     Upgrade(Upgrade),
+    /// Do the cluster's part of the work on workers.
+    Workers(workers::Call),
 }
 
 /// The upgrade of one master.

@@ -70,6 +70,18 @@ impl Settings {
         self.choose(&json!({ "hardened": true }));
     }
 
+    /// Returns whether the cluster was created with `spec.api.kubeletCertificates`.
+    pub fn verifies_kubelets(&self) -> bool {
+        self.0.get(OWN).is_some_and(|own| own["verifiesKubelets"] == true)
+    }
+
+    /// Has kubelets request serving certificates and the API servers verify them, unless the user's settings forbid that.
+    pub fn verify_kubelets(&mut self) {
+        if self.of(KUBELET)["serverTLSBootstrap"] != false {
+            self.choose(&json!({ "verifiesKubelets": true }));
+        }
+    }
+
     /// Returns the endpoint's DNS name, if that came from the manifest.
     pub fn endpoint_name(&self) -> Option<&str> {
         self.0.get(OWN)?["endpoint"].as_str()
@@ -179,6 +191,10 @@ impl Site<'_> {
         if settings.is_hardened() {
             merge(&mut generated, &hardening::defaults());
         }
+        if settings.verifies_kubelets() {
+            let flag = json!({ "name": "kubelet-certificate-authority", "value": format!("{PKI}/ca.crt") });
+            merge(&mut generated, &json!({ "apiServer": { "extraArgs": [flag] } }));
+        }
         // The user's flags, volumes and cluster name replace ours.
         for at in
             ["apiServer/extraArgs", "apiServer/extraVolumes", "controllerManager/extraArgs", "scheduler/extraArgs"]
@@ -210,6 +226,11 @@ impl Site<'_> {
         merge(&mut init, &self.registration(skip));
         // kubeadm always creates a token. Masters join without it.
         merge(&mut init, &json!({ "localAPIEndpoint": self.endpoint(), "bootstrapTokens": [{ "ttl": "1m" }] }));
+        let mut settings = settings.clone();
+        if settings.verifies_kubelets() {
+            settings
+                .amend(KUBELET, &json!({ "apiVersion": "kubelet.config.k8s.io/v1beta1", "serverTLSBootstrap": true }));
+        }
         let components = [KUBELET, PROXY].into_iter().filter_map(|kind| settings.0.get(kind));
         [&init, cluster].into_iter().chain(components).map(|document| format!("---\n{document}\n")).collect()
     }
@@ -249,17 +270,20 @@ impl Site<'_> {
 
     /// Returns the value of kubelet's `--node-ip`.
     pub fn node_ip(&self) -> String {
-        let own = self.me.address;
-        let network = self.manifest.host.as_ref().and_then(|host| host.networks.get(&self.me.name));
-        let mut further = network.into_iter().flat_map(|network| &network.addresses).map(ipnet::IpNet::addr);
-        let other = further.find(|address| address.is_ipv4() != own.is_ipv4());
-        other.map_or_else(|| own.to_string(), |other| format!("{own},{other}"))
+        node_ip(self.me.address, self.manifest.host.as_ref().and_then(|host| host.networks.get(&self.me.name)))
     }
 
     fn registration(&self, skip: &[&str]) -> Value {
         let flags = json!([{ "name": "node-ip", "value": self.node_ip() }]);
         json!({ "nodeRegistration": { "name": self.me.name, "kubeletExtraArgs": flags }, "skipPhases": skip })
     }
+}
+
+/// Returns kubelet's `--node-ip` for a host with the address `own`: that, and one of the other family.
+pub(super) fn node_ip(own: std::net::IpAddr, network: Option<&crate::manifest::host::Network>) -> String {
+    let mut further = network.into_iter().flat_map(|network| &network.addresses).map(ipnet::IpNet::addr);
+    let other = further.find(|address| address.is_ipv4() != own.is_ipv4());
+    other.map_or_else(|| own.to_string(), |other| format!("{own},{other}"))
 }
 
 /// Lays `over` on `base`: mappings merge, lists gain the missing items, and other values are replaced.

@@ -24,6 +24,9 @@ pub struct ControlPlane {
     /// The nodes that were Ready once, and were not at the last look.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_ready: Vec<String>,
+    /// The kubelets' certificate requests that the manifest does not justify, each with the reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unapproved: BTreeMap<String, String>,
     /// The work that has begun and that no process carries on, such as `join` or `upgrade`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfinished: Vec<String>,

@@ -11,6 +11,7 @@ mod kubernetes;
 mod members;
 mod router;
 mod settings;
+mod workers;
 
 use super::{Identity, Manifest, Master};
 use crate::quorum::membership::Transition;
@@ -41,6 +42,7 @@ pub fn effects(before: &Manifest, after: &Manifest) -> Vec<Effect> {
     host::effects(before, after, &mut effects);
     router::effects(before, after, &mut effects);
     members::effects(before, after, &mut effects);
+    workers::effects(before, after, &mut effects);
     settings::effects(before, after, &mut effects);
     image::effects(before, after, &mut effects);
     backup::effects(before, after, &mut effects);

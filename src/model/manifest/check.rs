@@ -23,6 +23,7 @@ mod router;
 mod routers;
 mod servers;
 mod settings;
+mod workers;
 
 use super::document::{Document, Spec};
 use super::{Environment, parse};
@@ -59,6 +60,7 @@ pub(super) fn document(document: &Document, unread: &[Finding]) -> Vec<Finding> 
     masters::masters(spec, &mut found);
     address::networks(spec, &mut found);
     host::host(spec, &mut found);
+    workers::workers(spec, &mut found);
     servers::malformed(spec, &mut found);
     router::vrrp(spec, &mut found);
     names::masters(spec, &mut found);

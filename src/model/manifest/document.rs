@@ -8,6 +8,7 @@
 mod backup;
 pub mod host;
 pub mod migration;
+pub mod worker;
 
 pub use backup::{Backup, BackupTarget, Bucket, KeepBackups, KeepBounds};
 
@@ -70,7 +71,11 @@ object! {
         "vip" vip: Vip = required("clients reach the API server by it"),
         /// The masters, in order of preference for the VIP.
         "masters" masters: Vec<Written<Master>> = required("they are the cluster"),
-        /// The masters' host name, network, DNS and NTP servers, and SSH keys.
+        /// The workers, at most 1,000.
+        "workers" workers: Vec<Written<worker::Worker>> = default("quorate manages no workers"),
+        /// The settings that all workers share.
+        "workerDefaults" worker_defaults: worker::WorkerDefaults = default("the defaults of its fields"),
+        /// The hosts' names, network, DNS and NTP servers, and SSH keys.
         "host" host: host::Host = default("quorate leaves these settings alone"),
         /// Lets masters fetch newer signed manifests and trust files from each other.
         "peerSync" peer_sync: bool = default("false"),
@@ -239,6 +244,9 @@ object! {
         "renew" renew: bool = default("false: run 'quorate kubernetes renew' each year"),
         /// Gives a new cluster encrypted Secrets, an audit log and no profiling. Existing clusters do not change.
         "hardened" hardened: bool = default("false: kubeadm's defaults"),
+        /// Approves a kubelet's serving certificate if it has only that host's names and addresses in this manifest. In a
+        /// new cluster, kubelets request one, and the API servers verify it.
+        "kubeletCertificates" kubelet_certificates: bool = default("false: kubelets sign their own"),
         /// The endpoints of the 'kubernetes' Service. With `vip`, pods fail over with the VIP, and its holder serves them
         /// all. A change restarts kubeadm's API servers, one at a time.
         "service" service: ApiService = default("masters: each API server lists its own address"),

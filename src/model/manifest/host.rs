@@ -64,15 +64,20 @@ impl Host {
         };
         for master in spec.masters.iter().flat_map(|masters| &masters.value).map(|master| &master.value) {
             let Some(name) = master.name.as_ref().map(|name| &name.value) else { continue };
-            let given = master.host.as_ref().and_then(|own| own.value.name.as_ref());
-            let given = given.or_else(|| master.identity.as_ref()?.value.hostname.as_ref());
-            host.names.insert(name.clone(), given.map_or_else(|| name.to_string(), |given| given.value.0.clone()));
+            host.names.extend(hostname(master).map(|hostname| (name.clone(), hostname)));
             if let Some(network) = &written.network {
                 host.networks.insert(name.clone(), Network::of(&network.value, master));
             }
         }
         Some(host)
     }
+}
+
+/// Returns the host name that `spec.host` gives this entry.
+pub(super) fn hostname(entry: &super::document::Master) -> Option<String> {
+    let given = entry.host.as_ref().and_then(|own| own.value.name.as_ref());
+    let given = given.or_else(|| entry.identity.as_ref()?.value.hostname.as_ref());
+    given.map(|given| given.value.0.clone()).or_else(|| Some(entry.name.as_ref()?.value.to_string()))
 }
 
 /// Returns the entries of an optional list.
@@ -83,6 +88,15 @@ pub(super) fn values<T: Clone>(list: &Option<Written<Vec<Written<T>>>>) -> Vec<T
 /// Returns the items with `separator` between them.
 pub fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+}
+
+/// Returns the first items with commas between them, and the number of the rest.
+pub fn some_of<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
+    let mut items = items.into_iter();
+    match (joined(items.by_ref().take(10), ", "), items.count()) {
+        (shown, 0) => shown,
+        (shown, more) => format!("{shown} and {more} more"),
+    }
 }
 
 #[cfg(test)]

@@ -86,14 +86,17 @@ fn is_none(name: &str) -> bool {
 pub enum IdentityError {
     /// It matches none.
     #[error(
-        "this host is none of the masters of cluster '{cluster}': it has {facts}; correct 'identity' of the entry \
-         that is meant, or drop this manifest elsewhere"
+        "this host is none of the masters {}of cluster '{cluster}': it has {facts}; correct 'identity' of the entry \
+         that is meant, or drop this manifest elsewhere",
+        if *has_workers { "or workers " } else { "" }
     )]
     None {
         /// Name of the cluster.
         cluster: String,
         /// The facts that the host compared, in words.
         facts: String,
+        /// True if the manifest lists workers.
+        has_workers: bool,
     },
     /// It matches several.
     #[error(
@@ -123,8 +126,27 @@ pub enum IdentityError {
 /// # Errors
 /// When it matches none or several, or what an entry depends on cannot be read.
 pub fn which<'a>(manifest: &'a Manifest, facts: &HostFacts) -> Result<&'a Master, IdentityError> {
+    among(manifest, manifest.voters.iter(), facts)
+}
+
+/// Returns the master that this host is, or else the one worker. A mistake among the workers never affects a master.
+///
+/// # Errors
+/// As [`which`].
+pub fn which_host<'a>(manifest: &'a Manifest, facts: &HostFacts) -> Result<&'a Master, IdentityError> {
+    match which(manifest, facts) {
+        Err(IdentityError::None { .. }) => among(manifest, manifest.workers.iter().map(|it| &it.entry), facts),
+        master => master,
+    }
+}
+
+fn among<'a>(
+    manifest: &Manifest,
+    entries: impl Iterator<Item = &'a Master>,
+    facts: &HostFacts,
+) -> Result<&'a Master, IdentityError> {
     let (mut matching, mut open, mut unread) = (Vec::new(), Vec::new(), BTreeMap::new());
-    for master in &manifest.voters {
+    for master in entries {
         match compare(&master.identity, facts) {
             Compared::Same => matching.push(master),
             Compared::Other => {}
@@ -137,7 +159,11 @@ pub fn which<'a>(manifest: &'a Manifest, facts: &HostFacts) -> Result<&'a Master
     let cluster = || manifest.name.to_string();
     match (matching.as_slice(), open.as_slice()) {
         ([one], []) => Ok(one),
-        ([], []) => Err(IdentityError::None { cluster: cluster(), facts: in_words(facts) }),
+        ([], []) => Err(IdentityError::None {
+            cluster: cluster(),
+            facts: in_words(facts),
+            has_workers: !manifest.workers.is_empty(),
+        }),
         ([] | [_], _) => Err(IdentityError::Unknown { cluster: cluster(), masters: open, unread }),
         (several, _) => Err(IdentityError::Several(several.iter().map(|master| master.name.clone()).collect())),
     }

@@ -27,6 +27,7 @@ pub mod schema;
 pub mod serial;
 pub mod settings;
 pub mod succession;
+pub mod worker;
 
 pub use crate::quorum::Environment;
 
@@ -86,6 +87,8 @@ pub struct Manifest {
     pub vip: Vip,
     /// All of `spec.masters`, in their order. For Kubernetes and the VIP, see [`Manifest::servers`].
     pub voters: Vec<Master>,
+    /// `spec.workers`, with `spec.workerDefaults`.
+    pub workers: Vec<worker::Worker>,
     /// `spec.host`.
     pub host: Option<host::Host>,
     /// `spec.peerSync`: masters fetch newer generations from each other.
@@ -348,6 +351,8 @@ pub struct Api {
     pub renew: bool,
     /// True when a new cluster encrypts Secrets, keeps an audit log and has profiling off.
     pub hardened: bool,
+    /// True when masters approve the serving certificates of the listed hosts' kubelets.
+    pub kubelet_certificates: bool,
     /// The endpoints of the `kubernetes` Service.
     pub service: ApiService,
     /// The DNS name of the VIP.

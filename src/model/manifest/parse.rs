@@ -8,6 +8,7 @@ use super::document::{self, Document, KeepBounds};
 use super::image::{Image, Source, Window};
 use super::scalar::Cidr;
 use super::settings::{Defragment, EtcdSettings, election_for};
+use super::worker::Worker;
 use super::{
     Api, Backup, Bucket, DroppedBackup, Environment, EtcdPhase, Firewall, Identity, Keep, Manifest, Master, Probe,
     ProbeTarget, Recovery, Renewal, Store, Transport, Vip, Vrrp, VrrpChecksum, VrrpVersion, check,
@@ -19,8 +20,8 @@ use crate::yaml::{self, Fault, Place, Rules};
 use quorate_base::ident::{ClusterId, Digest, Generation, Vrid};
 use std::time::Duration;
 
-/// A hundred masters' worth of text; nothing larger is looked at (256 KiB).
-pub const MOST_BYTES: usize = 256 * 1024;
+/// The limit of a manifest's size, which leaves 500 bytes for each of 1,000 workers.
+pub const MOST_BYTES: usize = 512 * 1024;
 
 /// The rule for pod and service ranges that Kubernetes cannot use.
 pub const CLUSTER_RANGES: &str = "cluster-ranges";
@@ -101,7 +102,7 @@ fn text<'a>(file: &str, bytes: &'a [u8]) -> Result<&'a str, Findings> {
             "too-large",
             format!("the file has more than {MOST_BYTES} bytes"),
             "the file is read before its signature is checked, so its size is limited",
-            "check that this is the manifest; the largest sensible one has a few kilobytes",
+            "check that this is the manifest; write what workers share in 'spec.workerDefaults'",
             "",
             0..0,
         ));
@@ -151,6 +152,7 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
     let metadata = document.metadata?.value;
     let spec = document.spec?.value;
     let host = super::host::Host::of(&spec);
+    let workers = spec.all_workers().iter().map(|it| Worker::of(&spec, &it.value)).collect::<Option<_>>()?;
     let vip = spec.vip?.value;
     let formed = spec.etcd.as_ref().and_then(|written| written.value.formed.as_ref());
     let follows = formed.and_then(|formed| formed.value.follows.as_ref()).map(|written| written.value.0);
@@ -201,6 +203,7 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         routers: routers.map(|written| router(written.value, &cluster_id)).collect::<Option<_>>()?,
         migration: spec.migration.and_then(|written| super::migration::Migration::of(written.value)),
         voters: masters?,
+        workers,
         host,
         peer_sync: spec.peer_sync.is_some_and(|written| written.value),
         vrrp: vrrp(spec.vrrp.map(|written| written.value), &cluster_id)?,
@@ -248,7 +251,7 @@ fn renewal(written: document::Renewal) -> Option<Renewal> {
     })
 }
 
-fn master(written: document::Master) -> Option<Master> {
+pub(super) fn master(written: document::Master) -> Option<Master> {
     let identity = written.identity?.value;
     Some(Master {
         name: written.name?.value,
@@ -317,7 +320,8 @@ fn api(written: document::Api, networks: Option<&document::Networks>) -> Option<
     let renew = written.renew.is_some_and(|written| written.value);
     let service = written.service.map(|written| written.value).unwrap_or_default();
     let hardened = written.hardened.is_some_and(|written| written.value);
-    Some(Api { port, user, serving, renew, hardened, service, endpoint, names })
+    let kubelet_certificates = written.kubelet_certificates.is_some_and(|written| written.value);
+    Some(Api { port, user, serving, renew, hardened, kubelet_certificates, service, endpoint, names })
 }
 
 /// Returns the probe of an API server where the manifest names it and no probe. Not `/readyz`: that fails as soon as it

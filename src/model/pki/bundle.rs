@@ -417,7 +417,7 @@ pub(super) fn signs_others(certificate: &X509Certificate<'_>) -> bool {
 }
 
 /// Returns the addresses among the names of a certificate or a request.
-pub(super) fn addresses(names: &SubjectAlternativeName<'_>) -> Vec<IpAddr> {
+pub(crate) fn addresses(names: &SubjectAlternativeName<'_>) -> Vec<IpAddr> {
     let address = |name: &GeneralName<'_>| match name {
         GeneralName::IPAddress(octets) => <[u8; 4]>::try_from(*octets)
             .map(IpAddr::from)

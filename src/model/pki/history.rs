@@ -28,6 +28,8 @@ pub enum Record {
     NodeLeft(NodeName, Generation),
     /// That Node no longer exists.
     NodeRemoved(NodeName, Generation),
+    /// A manifest has listed workers, so the cluster may have Nodes that are left to remove.
+    HadWorkers,
     /// The manifest with this digest was made from a commit.
     Source(Generation, Digest, Commit),
 }

@@ -21,8 +21,8 @@ use std::ops::Range;
 
 /// No real manifest is deeper; a parser bomb would be.
 const MOST_DEPTH: usize = 16;
-/// Far above the largest sensible manifest (some 200 nodes), and read in some 5 ms; 16 000 nodes take 16.
-const MOST_NODES: usize = 5_000;
+/// Enough for 1,000 workers with a dozen labels each.
+const MOST_NODES: usize = 50_000;
 
 /// The rules that apply to a document.
 ///
@@ -260,7 +260,7 @@ fn fault(error: &serde_saphyr::Error, text: &str) -> Fault {
             _ => (
                 "too-large",
                 format!("more than {MOST_NODES} keys and values"),
-                "a manifest has a few hundred; more is a parser bomb",
+                "a manifest with 1,000 workers has about 15,000; more may be a parser bomb",
                 "remove what does not belong here".to_owned(),
             ),
         },

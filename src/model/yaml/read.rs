@@ -364,3 +364,32 @@ impl<T: Read> Read for Vec<T> {
         json!({ "type": "array", "items": T::schema() })
     }
 }
+
+/// A mapping whose keys the author chooses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Map<K, V>(pub std::collections::BTreeMap<K, V>);
+
+impl<K: Scalar + Ord, V: Read> Read for Map<K, V> {
+    fn read(node: &Node, reader: &mut Reader) -> Option<Self> {
+        let Value::Mapping(entries) = &node.value else {
+            reader.wrong_type(node, "a mapping", "this field has named keys", format!("write {{ {}: … }}", K::EXAMPLE));
+            return None;
+        };
+        let (mut map, mut is_whole) = (std::collections::BTreeMap::new(), true);
+        for (written, value) in entries {
+            let Some((key, value)) = K::read(written, reader).zip(V::read(value, reader)) else {
+                is_whole = false;
+                continue;
+            };
+            if map.insert(key, value).is_some() {
+                let (what, why) = ("this key is written twice".into(), "programs differ in which of the two they take");
+                reader.report("duplicate-key", &written.place, what, why, "remove one of the two".into());
+            }
+        }
+        is_whole.then_some(Self(map))
+    }
+
+    fn schema() -> Json {
+        json!({ "type": "object", "propertyNames": <K as Scalar>::schema(), "additionalProperties": V::schema() })
+    }
+}

@@ -35,8 +35,10 @@ pub fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Re
             sayln!("nothing was changed");
             return Ok(true);
         }
-        let has_drift =
-            prepared.plan.has_drift(prepared.manifest(), &prepared.cluster) || packages.is_some_and(|it| it.has_work());
+        let has_workers = prepared.plan.steps.contains(&Step::Workers) && prepared.cluster.newest().is_some();
+        let has_drift = (has_workers && change.rehearse_workers(prepared.manifest())?)
+            || prepared.plan.has_drift(prepared.manifest(), &prepared.cluster)
+            || packages.is_some_and(|it| it.has_work());
         document = describe(&prepared, has_drift);
         for (name, why) in drift::unconverged(prepared.manifest(), &prepared.cluster) {
             sayln!("{name}  has not converged: {why}");

@@ -1,7 +1,9 @@
 //! `apply --packages`: checks all hosts, and installs quorate on the new ones. `upgrade.rs` does the running ones.
 
 use super::Change;
+use crate::exit;
 use crate::files::{input, packages};
+use crate::install::{self, Packages};
 use crate::preflight;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::facts::TrustFiles;
@@ -19,14 +21,6 @@ use quorate_model::manifest::Manifest;
 use quorate_model::manifest::host::joined;
 use quorate_model::trust::clock::Clock;
 use quorate_model::trust::envelope::Envelope;
-use std::path::PathBuf;
-
-/// The options `--packages` and `--open-firewall`.
-#[derive(Debug, Clone)]
-pub struct Packages {
-    pub folder: PathBuf,
-    pub opens_firewall: bool,
-}
 
 /// The hosts of a manifest, and the plan for their packages.
 pub(super) struct Hosts<'a> {
@@ -102,20 +96,14 @@ impl<'a> Hosts<'a> {
     /// Runs `act` on all `jobs` at once, and names each failure.
     fn on_all(&self, jobs: &[Job], what: &str, act: impl Fn(&Job, &Connection) -> Result<()> + Sync) -> Result<()> {
         sayln!("{}  {what}", joined(jobs.iter().map(|job| &job.target.master.name), ", "));
-        let errors = in_parallel(jobs, |job| act(job, self.to(&job.target))).into_iter().filter_map(Result::err);
-        match errors.inspect(|error| warnln!("quorate: {error:#}")).count() {
-            0 => Ok(()),
-            _ => Err(anyhow!("could not {what}; fix the cause above, and repeat this command")).context(Exit::Failed),
-        }
+        let results = in_parallel(jobs, |job| act(job, self.to(&job.target)));
+        exit::all(results, &format!("could not {what}; fix the cause above, and repeat this command"))
     }
 
     /// Uploads the packages, and has each host fetch their dependencies. Nothing is installed.
     pub fn stage(&self, jobs: &[Job]) -> Result<()> {
         self.on_all(jobs, "upload the packages and download their dependencies", |job, host| {
-            for package in &job.packages {
-                host.upload_package(package, packages::open(&self.options.folder, package)?)?;
-            }
-            Ok(host.download_dependencies(&job.packages, job.replaces_etcd())?)
+            self.options.stage(job, host)
         })
     }
 
@@ -129,16 +117,7 @@ impl<'a> Hosts<'a> {
         self.stage(jobs)?;
         self.open_firewalls(&signed.manifest)?;
         self.check_traffic(signed)?;
-        self.on_all(jobs, "install the packages", |job, host| {
-            host.install(&job.packages, job.replaces_etcd())?;
-            if job.has_kubernetes {
-                host.check_runtime()?;
-            }
-            if !job.target.facts.trust.contains_key(LIST) {
-                host.add_trust(&trust)?;
-            }
-            Ok(host.turn_on()?)
-        })
+        self.on_all(jobs, "install the packages", |job, host| install::set_up(job, host, &trust))
     }
 
     /// Returns the files that new hosts get: the cluster's, the folder's, or a new list with the signing key.
@@ -186,11 +165,7 @@ impl<'a> Hosts<'a> {
 
     fn open_firewalls(&self, manifest: &Manifest) -> Result<()> {
         for (target, firewall) in self.firewalls_to_open() {
-            let others = manifest.voters.iter().map(|it| it.address).filter(|it| *it != target.master.address);
-            let pods = manifest.pod_ranges.iter().map(|range| range.net().trunc().to_string());
-            let sources: Vec<_> = others.map(|it| it.to_string()).chain(pods).collect();
-            sayln!("{}  open {firewall}", target.master.name);
-            self.to(target).open_firewall(firewall, manifest.api_of(&target.master).map(|api| api.port), &sources)?;
+            install::open_firewall(manifest, self.to(target), firewall)?;
         }
         Ok(())
     }

@@ -1,17 +1,17 @@
 //! `apply`: observes the folder and the masters, and takes the steps that [`crate::remote::plan`] decides.
 //!
-//! It may use the folders `ca`, `files`, `kubernetes`, `remote` and `sign`.
+//! It may use the folders `ca`, `files`, `kubernetes`, `remote`, `sign` and `workers`.
 
 pub mod delivery;
 pub mod dry_run;
 pub mod hosts;
 pub mod prepare;
 pub mod recovery;
-pub mod recovery_keys;
 pub mod revoke;
 pub mod steps;
 pub mod trust;
 mod upgrade;
+mod workers;
 
 use crate::apply::trust::TrustFile;
 use crate::remote::ssh::Login;
@@ -31,7 +31,8 @@ pub struct Change {
     pub trust: Option<TrustFile>,
     pub base: Option<PathBuf>,
     pub backup: Option<PathBuf>,
-    pub packages: Option<hosts::Packages>,
+    pub packages: Option<crate::install::Packages>,
+    pub workers: crate::workers::Options,
     pub accepts: Accepts,
 }
 
@@ -69,6 +70,7 @@ impl Change {
             base: None,
             backup: None,
             packages: None,
+            workers: crate::workers::Options::default(),
             accepts,
         }
     }

@@ -4,7 +4,7 @@ use super::delivery::{self, Bundles, Claim};
 use super::hosts::Hosts;
 use super::prepare::Prepared;
 use super::recovery;
-use crate::apply::{Change, Mode, recovery_keys, revoke};
+use crate::apply::{Change, Mode, revoke};
 use crate::ca::issuer;
 use crate::files::draft::{Draft, refuse_outdated};
 use crate::files::input;
@@ -16,14 +16,14 @@ use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_gene
 use crate::remote::ssh::{Connection, Login};
 use crate::sign::Signer;
 use crate::signed::{Signed, covers, signature_of};
-use crate::{ca, consent, exit};
+use crate::{ca, consent, exit, recovery_keys};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::{durable, sanitize, sayln, warnln};
 use quorate_model::manifest::host::joined;
-use quorate_model::manifest::{EtcdPhase, Master, signature_file};
+use quorate_model::manifest::{EtcdPhase, Manifest, Master, signature_file};
 use quorate_model::pki::history::Record;
 use quorate_model::pki::set::CertificateSet;
 use quorate_model::pki::undone::PendingWork;
@@ -63,7 +63,10 @@ impl Change {
         let former = state.cluster.former.iter().map(|was| was.master.clone()).collect();
         let restarts = |step: &Step| if let Step::Restart(names) = step { names.clone() } else { Vec::new() };
         let stale = state.plan.steps.iter().flat_map(restarts).collect();
-        Run {
+        let has_workers = state.plan.steps.contains(&Step::Workers);
+        let had_workers = state.cluster.oldest().is_some_and(|before| !before.workers.is_empty());
+        let login_after = login.clone();
+        let last = Run {
             change: self,
             login,
             signer,
@@ -76,9 +79,14 @@ impl Change {
             server_follows: false,
         }
         .finish()?;
-        let Some(manifest) = upgrades_later else { return Ok(()) };
-        let cluster = Cluster::observe(&self.login, &manifest, &self.skip);
-        Hosts::plan(self, &manifest, &cluster)?.map_or(Ok(()), |packages| packages.upgrade(&manifest))
+        if let Some(manifest) = upgrades_later {
+            let cluster = Cluster::observe(&self.login, &manifest, &self.skip);
+            Hosts::plan(self, &manifest, &cluster)?.map_or(Ok(()), |packages| packages.upgrade(&manifest))?;
+        }
+        if has_workers {
+            Self { login: login_after, ..self.clone() }.converge_workers(&last, mode, had_workers)?;
+        }
+        Ok(())
     }
 }
 
@@ -111,7 +119,8 @@ struct Run<'a, 'key> {
 }
 
 impl Run<'_, '_> {
-    fn finish(mut self) -> Result<()> {
+    /// Takes the masters' steps, and returns the manifest that they have in the end.
+    fn finish(mut self) -> Result<Manifest> {
         let steps = self.state.plan.steps.clone();
         let (mut result, mut may_revoke) = (Ok(()), false);
         let mut keys = Ok(());
@@ -137,7 +146,11 @@ impl Run<'_, '_> {
             let file = sanitize::path(&path);
             warnln!("note: no signature covers '{file}' as it is written; 'quorate fetch {file}' gets the signed text");
         }
-        if self.awaits_restart { Err(anyhow!("not every master has converged")).context(Exit::Waiting) } else { Ok(()) }
+        if self.awaits_restart {
+            Err(anyhow!("not every master has converged")).context(Exit::Waiting)
+        } else {
+            Ok(self.signed.manifest)
+        }
     }
 
     fn take(&mut self, step: &Step) -> Result<()> {
@@ -146,6 +159,8 @@ impl Run<'_, '_> {
             // These are done in memory, or by `commit`.
             Step::CreateCa | Step::Raise | Step::Keep | Step::Sign => {}
             Step::NewKeys(_) | Step::Issue(_) | Step::Install(_) => {}
+            // It follows all other work on the masters.
+            Step::Workers => {}
             Step::Trust => {
                 let Prepared { cluster, draft, .. } = &mut self.state;
                 let mut accepted = || save(draft, &self.signed);
@@ -264,6 +279,9 @@ impl Run<'_, '_> {
             .for_each(|why| warnln!("no answer yet from {why}"));
         let seeds: Vec<_> = names.iter().map(|name| (name, bundles.remove(name))).collect();
         crate::seed::write(&self.signed, &seeds, "seeds".as_ref(), false)?;
+        if !self.signed.manifest.workers.is_empty() && cluster.newest().is_none() {
+            crate::seed::write_for_workers(&self.signed, "seeds".as_ref(), false)?;
+        }
         if may_skip_first_generation(&self.signed.manifest, cluster) {
             warnln!(
                 "warning: etcd forms by itself only if a master has had generation 1. If no server has booted with an \

@@ -7,7 +7,6 @@ use crate::kubernetes::masters::Masters;
 use crate::remote::plan::hosts::{Job, Target, unproven_kubelet};
 use crate::remote::plan::packages::Kind;
 use anyhow::{Context, Result, anyhow};
-use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::warnln;
 use quorate_model::kubernetes::version::Version;
@@ -23,9 +22,7 @@ impl Hosts<'_> {
         let masters = Masters::of(manifest, &self.change.login, self.change.wait, &[]);
         self.stage(&self.plan.upgrades)?;
         if let Some(first) = self.plan.saves_snapshot() {
-            let file = format!("/var/lib/quorate/before-upgrade-{}.db", now().strftime("%Y%m%dT%H%M%SZ"));
-            let snapshot = || Ok(self.to(first).snapshot(&file)?);
-            masters.change(&first.master.name, &format!("save a snapshot of etcd as {file}"), snapshot)?;
+            masters.save_snapshot(&first.master.name)?;
         }
         // An earlier run may have stopped at a kubelet that does not work.
         let is_done = |it: &&Target| self.plan.upgrades.iter().all(|job| job.target.master.name != it.master.name);

@@ -82,7 +82,10 @@ fn advise(old: &str, new: &str, nodes: &[Node]) {
     sayln!("The endpoint is now {new}. Keep {old} until these have moved too:");
     let workers: Vec<_> = nodes.iter().filter(|node| !node.is_master).map(|node| &node.name).collect();
     if !workers.is_empty() {
-        sayln!("  - Each worker ({}), as root:", joined(&workers, ", "));
+        sayln!(
+            "  - Each worker ({}). 'quorate apply --key KEY' moves those in 'spec.workers'; on any other, as root:",
+            joined(&workers, ", ")
+        );
         sayln!(
             "      sed -i 's|server: .*|server: https://{new}|' /etc/kubernetes/kubelet.conf && systemctl restart kubelet"
         );

@@ -18,10 +18,10 @@ use std::time::Duration;
 /// The masters of a manifest.
 #[derive(Debug)]
 pub struct Masters {
-    pub(super) skip: Vec<NodeName>,
-    pub(super) login: Login,
-    wait: Duration,
-    pub(super) is_dry_run: bool,
+    pub(crate) skip: Vec<NodeName>,
+    pub(crate) login: Login,
+    pub(crate) wait: Duration,
+    pub(crate) is_dry_run: bool,
     pub manifest: Manifest,
     pub settings: Settings,
 }
@@ -67,9 +67,18 @@ impl Masters {
 
     /// Sends one request, and repeats it while the master says that it waits.
     pub fn ask<T: DeserializeOwned>(&self, name: &NodeName, step: Step) -> Result<T> {
+        exit::retry(self.wait, || self.ask_once(name, step.clone()))
+    }
+
+    pub(crate) fn ask_once<T: DeserializeOwned>(&self, name: &NodeName, step: Step) -> Result<T> {
         let (cluster, settings) = (self.manifest.cluster_id.clone(), self.settings.clone());
-        let (master, request) = (self.to(name)?, Request { cluster, master: name.clone(), settings, step });
-        exit::retry(self.wait, || Ok(master.kubernetes(&request)?))
+        Ok(self.to(name)?.kubernetes(&Request { cluster, master: name.clone(), settings, step })?)
+    }
+
+    /// Saves a snapshot of etcd on a master, before an upgrade.
+    pub fn save_snapshot(&self, name: &NodeName) -> Result<()> {
+        let file = format!("/var/lib/quorate/before-upgrade-{}.db", now().strftime("%Y%m%dT%H%M%SZ"));
+        self.change(name, &format!("save a snapshot of etcd as {file}"), || Ok(self.to(name)?.snapshot(&file)?))
     }
 
     /// Announces a change on a master and makes it, unless this is a dry run.

@@ -11,13 +11,16 @@ use quorate_model::manifest::host::Host;
 use std::path::{Path, PathBuf};
 
 /// The options of `quorate kubernetes up`, which has their help.
-#[derive(Debug, Default)]
+#[derive(Default)]
+#[expect(missing_debug_implementations, reason = "it holds a function")]
 pub struct Options<'a> {
     pub config: Option<&'a Path>,
     pub files: &'a [String],
     pub cni: &'a [PathBuf],
     pub schedulable: Option<bool>,
     pub keys: Option<&'a Path>,
+    /// The work that joins the listed workers.
+    pub join_workers: Option<&'a dyn Fn(&Masters) -> Result<()>>,
 }
 
 pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
@@ -77,15 +80,24 @@ pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
         masters
             .change(first, &format!("apply '{}'", sanitize::path(file)), || masters.ask(first, Step::Apply(text)))?;
     }
+    let join_workers =
+        || match args.join_workers.filter(|_| !masters.is_dry_run && !masters.manifest.workers.is_empty()) {
+            Some(join) => join(&masters),
+            None => Ok(()),
+        };
+    // CoreDNS may have no other place to run.
+    let mut workers = join_workers();
     if !args.cni.is_empty() {
         masters.change(first, "wait for Ready masters and CoreDNS", || {
             [Step::Ready, Step::SpreadDns, Step::Ready].into_iter().try_for_each(|step| masters.ask(first, step))
         })?;
+        // Nodes can be Ready by now.
+        workers = join_workers();
     }
     if !masters.is_dry_run {
         advise(&masters.manifest, &masters.ask::<Vec<Node>>(first, Step::Nodes)?);
     }
-    Ok(())
+    workers
 }
 
 /// Starts Kubernetes on a restored etcd, with the `keys` of its backup.
@@ -152,9 +164,7 @@ fn advise(manifest: &Manifest, nodes: &[Node]) {
     if !nodes.iter().any(|node| node.is_ready) {
         sayln!("  - Install a CNI plugin: repeat this command with '--cni FILE'. Nodes are NotReady without one.");
     }
-    sayln!(
-        "  - Add a worker: run 'kubeadm token create --print-join-command' on a master, and its output on the worker."
-    );
+    sayln!("  - Add a worker: list it in 'spec.workers', and run 'quorate apply --key KEY'.");
     let is_listed = |node: &Node| manifest.servers().any(|it| node.addresses.contains(&it.address));
     for Node { name, .. } in nodes.iter().filter(|node| node.is_master && !is_listed(node)) {
         sayln!(

@@ -18,6 +18,7 @@ mod shutdown;
 pub mod ssh;
 pub mod standstill;
 pub mod status;
+pub mod workers;
 
 pub use shutdown::HURRIED_LOGIN;
 

@@ -18,6 +18,7 @@ pub mod revoke;
 pub mod signers;
 pub mod site;
 pub mod wipe;
+pub mod workers;
 
 use super::cluster::{Cluster, Host};
 use folder::Pki;
@@ -27,7 +28,7 @@ use keys::{CertificateSource, Keys, Supplies, is_unchanged};
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::{EtcdPhase, Manifest, Master};
-use quorate_model::pki::history::History;
+use quorate_model::pki::history::{History, Record};
 use quorate_model::pki::retired::Facts;
 use quorate_model::pki::undone::PendingWork;
 use std::fmt;
@@ -117,6 +118,8 @@ pub enum Step {
     RemoveNodes(Vec<NodeName>),
     /// Deliver a generation that revokes these masters' retired certificates.
     Revoke(Vec<NodeName>),
+    /// Go on to the workers, which are not observed before.
+    Workers,
 }
 
 impl Step {
@@ -154,6 +157,7 @@ impl fmt::Display for Step {
             Step::Configure => f.write_str("update Kubernetes' certificates, addresses and endpoint"),
             Step::Join(names) => write!(f, "join {} to Kubernetes", joined(names, ", ")),
             Step::RemoveNodes(names) => write!(f, "remove the Kubernetes node of {}", joined(names, ", ")),
+            Step::Workers => f.write_str("bring the workers up to date"),
             Step::Revoke(names) => write!(f, "revoke retired certificates of {}", joined(names, ", ")),
         }
     }
@@ -286,6 +290,10 @@ pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Pl
         let (taken, omitted) = follow::split(later, folder, cluster);
         steps.extend(taken);
         undone = left_undone(&steps, &omitted, &supplies, &facts);
+        let mut manifests = cluster.in_force().map(|(_, found)| &found.manifest).chain([file]);
+        history.0.extend(manifests.any(|it| !it.workers.is_empty()).then_some(Record::HadWorkers));
+        let has_workers = history.0.contains(&Record::HadWorkers) && file.api.is_some() && file.migration.is_none();
+        steps.extend(has_workers.then_some(Step::Workers));
     } else {
         steps.push(Step::Seed(unseeded));
     }

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use quorate_base::ident::Digest;
 use quorate_base::paths::Paths;
 use quorate_base::sanitize;
+use quorate_model::kubernetes::workers::Call;
 use quorate_model::kubernetes::{Request, Step, UPLOADED_KUBEADM};
 use quorate_model::manifest::parse::parse_in_force;
 use quorate_model::manifest::{DROPPED_BUNDLE, Manifest};
@@ -27,8 +28,8 @@ const CLAIM_FILE: &str = "/run/quorate-delivery";
 const READ: &str = r#"[ ! -e "$0" ] || cat "$0""#;
 const WRITE: &str = r#"umask 077 && cat >"$0.new" && mv "$0.new" "$0" && date -u '+"%FT%T.%NZ"'"#;
 /// Syncs each block, so that etcd's log does not wait behind the whole file.
-const UPLOAD: &str =
-    r#"dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && chmod 700 "$0.new" && mv "$0.new" "$0""#;
+const UPLOAD: &str = r#"exec 9<"${0%/*}"; flock 9
+    dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && chmod 700 "$0.new" && mv "$0.new" "$0""#;
 const HISTORY: &str = "/var/lib/quorate/history.jsonl";
 const APPEND: &str = r#"mkdir -p "${0%/*}" && cat >>"$0" && sync "$0""#;
 /// Prints the parts of [`Keys`], each ended by a null byte.
@@ -270,7 +271,8 @@ impl Connection {
     /// Carries out one step of `quorate kubernetes`.
     pub fn kubernetes<T: DeserializeOwned>(&self, request: &Request) -> Result<T> {
         let only_reads = matches!(request.step, Step::Survey | Step::Nodes | Step::Keys | Step::Settings);
-        let limit = Limit::of(if only_reads { ORDINARY * 4 } else { LONG });
+        let is_short = only_reads || matches!(&request.step, Step::Workers(call) if !matches!(call, Call::Mark(..)));
+        let limit = Limit::of(if is_short { ORDINARY * 4 } else { LONG });
         match self.answer_within(limit, &["quorate", "kubernetes", "step"], &self.json(request)?) {
             Err(Error::Failed { code: 2, cause, .. }) => {
                 Err(self.failed(2, cause + "; install this version of quorate there"))
@@ -345,7 +347,7 @@ impl Connection {
         self.answer(&["sh", "-c", WRITE, &format!("{DROP}/{name}")], text.as_bytes())
     }
 
-    fn read(&self, path: &str) -> Result<Option<String>> {
+    pub(super) fn read(&self, path: &str) -> Result<Option<String>> {
         self.read_within(Limit::of(ORDINARY), path)
     }
 
@@ -392,7 +394,7 @@ impl Connection {
         }
     }
 
-    fn json(&self, request: &impl serde::Serialize) -> Result<Vec<u8>> {
+    pub(super) fn json(&self, request: &impl serde::Serialize) -> Result<Vec<u8>> {
         serde_json::to_vec(request).map_err(|why| self.failed(1, format!("cannot write the request: {why}")))
     }
 

@@ -12,7 +12,7 @@ const HURRIED_ANSWER: Duration = Duration::from_secs(10);
 
 const STOP_CONTAINERS: &str = include_str!("stop-containers.sh");
 /// Without these files, kubelet starts no pod and registers no Node after a boot.
-const ARCHIVE: &str = r#"cd /etc/kubernetes; folder=retired-$(date -u +%Y%m%dT%H%M%SZ); mkdir -p "$folder"
+const ARCHIVE: &str = r#"cd /etc/kubernetes; folder=retired-$(date -u +%Y%m%dT%H%M%SZ); mkdir -p "$folder" manifests
     for file in kubelet.conf admin.conf manifests/kube-apiserver.yaml manifests/kube-controller-manager.yaml \
         manifests/kube-scheduler.yaml; do [ ! -e "$file" ] || mv "$file" "$folder"; done; sync . manifests "$folder""#;
 /// Unlike `systemctl poweroff`, this passes inhibitors.
@@ -33,6 +33,12 @@ impl Connection {
     /// Logs in, in a hurry.
     pub fn ping(&self) -> Result {
         self.output_within(Limit { login: HURRIED_LOGIN, silence: HURRIED_ANSWER }, &["true"], &[]).map(drop)
+    }
+
+    /// Fails unless the host has known itself as this worker of `cluster`.
+    pub fn check_worker(&self, cluster: &quorate_base::ident::ClusterId) -> Result {
+        let script = r#"grep -sqxF "$0" /var/lib/quorate/worker || { echo "that host is not known to be this worker" >&2; exit 1; }"#;
+        self.limited(Some(HURRIED_LOGIN), 10, &["sh", "-c", script, &format!("{cluster} {}", self.name)])
     }
 
     /// Stops kubelet and the pods' containers for good.

@@ -13,6 +13,7 @@ use std::io::{self, IsTerminal, Read};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// The exit code by which ssh reports a failure of its own.
@@ -46,8 +47,7 @@ pub struct Limit {
 impl Limit {
     /// Returns the limit with this `silence`, and with time for ssh's questions.
     pub(super) fn of(silence: Duration) -> Self {
-        let is_attended = io::stdin().is_terminal() || io::stderr().is_terminal();
-        Self { login: if is_attended { ATTENDED_LOGIN } else { UNATTENDED_LOGIN }, silence }
+        Self { login: if is_attended() { ATTENDED_LOGIN } else { UNATTENDED_LOGIN }, silence }
     }
 
     /// Returns the limit for a command that the host itself ends after so many seconds.
@@ -56,8 +56,13 @@ impl Limit {
     }
 }
 
+/// Returns whether a person can answer ssh's questions.
+pub fn is_attended() -> bool {
+    io::stdin().is_terminal() || io::stderr().is_terminal()
+}
+
 /// The way to log in.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Login {
     /// The account; any other than root needs sudo without a password.
     pub user: String,
@@ -65,6 +70,8 @@ pub struct Login {
     pub config: Option<PathBuf>,
     /// For each address that a master is moving to, the one under which its host key is known.
     pub moves: BTreeMap<IpAddr, IpAddr>,
+    /// True if ssh must fail where it would ask a question.
+    pub is_quiet: bool,
 }
 
 impl Login {
@@ -117,6 +124,8 @@ pub enum Kind {
     Hung,
     /// sshd or a jump host hung up before the login, so the command did not start.
     Throttled,
+    /// A quiet login failed where ssh may have had a question.
+    Question,
     /// Any other cause.
     Other,
 }
@@ -150,6 +159,7 @@ impl Connection {
         }
         ssh.args(["-T", "-oConnectTimeout=20", "-oServerAliveInterval=10", "-l", &self.login.user]);
         ssh.args(self.known_as.map(|address| format!("-oHostKeyAlias={address}")));
+        ssh.args(self.login.is_quiet.then_some("-oBatchMode=yes"));
         let sudo: &[&str] = if self.login.user == "root" { &[] } else { &["sudo", "-n"] };
         let quoted: Vec<String> = ["sh", "-c", script, MARKER]
             .iter()
@@ -174,6 +184,9 @@ impl Connection {
         })?;
         match failure::explain(self, &reply) {
             Some(cause) if failure::is_throttled(&reply) => Err(self.unreachable(Kind::Throttled, cause)),
+            Some(cause) if self.login.is_quiet && failure::is_question(&reply) => {
+                Err(self.unreachable(Kind::Question, cause))
+            }
             Some(cause) => Err(self.unreachable(Kind::Other, cause)),
             None => Ok(Reply { errors: one_line(reply.errors.as_bytes()), ..reply }),
         }
@@ -193,10 +206,22 @@ fn in_words(time: Duration) -> String {
 
 /// Asks all `masters` at once.
 pub fn in_parallel<M: Sync, T: Send>(masters: &[M], ask: impl Fn(&M) -> T + Sync) -> Vec<T> {
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = masters.iter().map(|master| scope.spawn(|| ask(master))).collect();
-        threads.into_iter().map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-    })
+    at_most(masters.len(), masters, ask)
+}
+
+/// Asks the `hosts` in their order, but no more than `limit` at once.
+pub fn at_most<M: Sync, T: Send>(limit: usize, hosts: &[M], ask: impl Fn(&M) -> T + Sync) -> Vec<T> {
+    let next = AtomicUsize::new(0);
+    let work = || -> Vec<(usize, T)> {
+        let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        places.map_while(|at| Some((at, ask(hosts.get(at)?)))).collect()
+    };
+    let mut answers: Vec<_> = std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..limit.min(hosts.len())).map(|_| scope.spawn(work)).collect();
+        threads.into_iter().flat_map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    });
+    answers.sort_by_key(|(at, _)| *at);
+    answers.into_iter().map(|(_, answer)| answer).collect()
 }
 
 /// Returns the bytes between the first and the last marker.
@@ -217,7 +242,7 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "a real shell reads the command, as on a master")]
     fn a_remote_shell_reads_each_word_as_text() {
-        let login = Login { user: "root".into(), config: None, moves: BTreeMap::new() };
+        let login = Login { user: "root".into(), ..Login::default() };
         let master = Connection { login, name: "m1".parse().unwrap(), address: [127, 0, 0, 1].into(), known_as: None };
         let text = "it's $(echo x); `echo y` \\ \"*\"\n-o";
         let ssh = master.command(MARK_BOTH, &["printf", "%s", text]);

@@ -40,6 +40,9 @@ pub struct Summary {
     pub(super) blocked: Vec<Blocked>,
     pub(super) refused_drops: Vec<RefusedDrop>,
     pub(super) kubernetes: Option<ControlPlane>,
+    pub(super) worker: Value,
+    pub(super) image: Value,
+    pub(super) turn: Value,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -119,9 +122,9 @@ impl Summary {
         u64::from_str_radix(self.etcd.cluster_id.as_ref()?, 16).ok()
     }
 
-    /// Returns whether the master has a quorum and no step under way. One in maintenance never converges.
+    /// Returns whether the master has a quorum and no step under way. One in maintenance never converges. A worker has no member.
     pub fn is_back(&self) -> bool {
-        self.etcd.state == "quorate" && self.phase != "converging"
+        (self.etcd.state == "quorate" || self.worker.is_object()) && self.phase != "converging"
     }
 
     /// Returns whether its plan is blocked with this code.

@@ -20,6 +20,44 @@ const REMEDIES: [(Renewer, &str); 3] = [
     ),
 ];
 
+fn why_down(name: &str) -> (&'static str, String) {
+    match name {
+        KUBELET => ("its port is closed", "read 'journalctl -u kubelet', then run 'systemctl start kubelet'".into()),
+        RUNTIME => (
+            "nothing listens on its socket",
+            "for containerd, read 'journalctl -u containerd', then run 'systemctl start containerd'".into(),
+        ),
+        _ => (
+            "its port is closed, or its file in /etc/kubernetes/manifests is missing",
+            format!("read 'journalctl -u kubelet' and 'tail /var/log/pods/*{name}*/*/*.log'"),
+        ),
+    }
+}
+
+pub(super) fn worker(status: &Status, found: &mut Vec<Finding>) {
+    let Some(seen) = &status.worker else { return };
+    let mut add = |code: Code, verdict, what: &str, why: &str, remedy: &str| {
+        found.push(Finding { code, verdict, part: None, what: what.into(), why: why.into(), remedy: remedy.into() });
+    };
+    if let Some(why) = &seen.unreadable {
+        let remedy = "move /etc/kubernetes/kubelet.conf away, and run 'quorate apply --key KEY' on the workstation";
+        add(Code::KubernetesFileUnreadable, Verdict::Degraded, "a file of kubelet is unreadable", why, remedy);
+    } else if seen.node.is_none() {
+        let remedy = "'quorate apply --key KEY' on the workstation, or for a new cluster 'quorate kubernetes up'";
+        add(
+            Code::WorkerNotJoined,
+            Verdict::Waiting,
+            "this worker has not joined",
+            "kubelet has no valid certificate",
+            remedy,
+        );
+    }
+    for name in &seen.down {
+        let (why, remedy) = why_down(name);
+        add(Code::KubernetesComponentDown, Verdict::Degraded, &format!("{name} is down on this worker"), why, &remedy);
+    }
+}
+
 pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Finding>) {
     let Some(seen) = &status.kubernetes else { return };
     let mut add = |code: Code, verdict, what: &str, why: &str, remedy: &str| {
@@ -62,20 +100,17 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
         );
     }
     for (name, _) in seen.components.iter().filter(|(_, is_up)| !**is_up) {
-        let (why, remedy) = match name.as_str() {
-            KUBELET => {
-                ("its port is closed", "read 'journalctl -u kubelet', then run 'systemctl start kubelet'".into())
-            }
-            RUNTIME => (
-                "nothing listens on its socket",
-                "for containerd, read 'journalctl -u containerd', then run 'systemctl start containerd'".into(),
-            ),
-            _ => (
-                "its port is closed, or its file in /etc/kubernetes/manifests is missing",
-                format!("read 'journalctl -u kubelet' and 'tail /var/log/pods/*{name}*/*/*.log'"),
-            ),
-        };
+        let (why, remedy) = why_down(name);
         add(Code::KubernetesComponentDown, Verdict::Degraded, &format!("{name} is down on this master"), why, &remedy);
+    }
+    if let Some((request, why)) = seen.unapproved.first_key_value() {
+        let remedy = format!(
+            "list that host in 'spec.workers' and run 'quorate apply --key KEY'; or if you trust the request, run 'kubectl \
+             certificate approve {}', and otherwise 'deny'",
+            quorate_base::shell::word(request)
+        );
+        let what = "a kubelet lacks its serving certificate, so 'kubectl logs' and 'exec' may fail there";
+        add(Code::KubeletUnapproved, Verdict::Fine, what, why, &remedy);
     }
     if let [name, others @ ..] = &seen.not_ready[..] {
         let what = match others.len() {

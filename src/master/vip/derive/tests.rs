@@ -150,6 +150,7 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
         firewall: None,
         backup: None,
         host: None,
+        workers: Vec::new(),
         peer_sync: false,
         acknowledged: Default::default(),
         ca: None,

@@ -62,6 +62,19 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
     if (&before.pod_ranges, &before.service_ranges) != (&after.pod_ranges, &after.service_ranges) {
         effects.add(Part::Manifest, "Kubernetes gets other pod or service ranges".into(), AT_CREATION, None);
     }
+    match (old.kubelet_certificates, new.kubelet_certificates) {
+        (false, true) => {
+            let then = "a running cluster's kubelets request them only with 'serverTLSBootstrap'";
+            effects.add(Part::Pki, "masters approve the serving certificates of listed kubelets".into(), then, None);
+        }
+        (true, false) => effects.add(
+            Part::Pki,
+            "masters no longer approve kubelets' serving certificates".into(),
+            "approve each request with 'kubectl certificate approve'",
+            Some("'kubectl logs' and 'exec' fail for a new node, and for any whose certificate expires"),
+        ),
+        _ => {}
+    }
     if old.hardened != new.hardened {
         effects.add(Part::Manifest, format!("'spec.api.hardened' is {}", new.hardened), AT_CREATION, None);
     }

@@ -88,6 +88,9 @@ pub(super) fn networks(spec: &Spec, found: &mut Found<'_>) {
     for (at, master) in spec.masters.iter().flat_map(|masters| masters.value.iter().enumerate()) {
         addresses.extend(master.value.address.as_ref().map(|address| (format!("spec.masters[{at}].address"), address)));
     }
+    for (at, worker) in spec.all_workers().iter().enumerate() {
+        addresses.extend(worker.value.address.as_ref().map(|address| (format!("spec.workers[{at}].address"), address)));
+    }
     // Each address once: thousands of ranges with thousands of addresses would make millions of findings.
     let mut told = BTreeSet::new();
     for (what, ranges) in [("pods", &networks.pods), ("services", &networks.services)] {

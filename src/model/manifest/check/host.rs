@@ -14,8 +14,8 @@ const MOST_ENTRIES: usize = 64;
 /// A broken rule.
 pub(super) struct Fault {
     field: &'static str,
-    what: String,
-    instead: &'static str,
+    pub what: String,
+    pub instead: &'static str,
 }
 
 /// Returns the fault `what` of `field`, with what to write instead.
@@ -41,7 +41,8 @@ pub(super) fn host(spec: &Spec, found: &mut Found<'_>) {
     for master in &masters.value {
         report(
             &master.place,
-            overrides(spec, &master.value).or_else(|| links::check(spec, &shared?.value, &master.value)),
+            overrides(spec, &master.value, shared.is_some(), "master")
+                .or_else(|| links::check(&links::own_vips(spec), &shared?.value, &master.value)),
         );
     }
     let mut seen = BTreeSet::new();
@@ -60,13 +61,8 @@ pub(super) fn vips(spec: &Spec) -> Vec<IpAddr> {
 /// Checks the settings that all masters share.
 fn cluster(spec: &Spec, shared: &host::Network, masters: &[Written<Master>]) -> Option<Fault> {
     let masters = || masters.iter().map(|master| &master.value);
-    if shared.prefix_length.is_none() && !shared.dhcp.as_ref().is_some_and(|dhcp| dhcp.value) {
-        let what = "'network' needs 'prefixLength' or 'dhcp: true'";
-        return fault("spec.host.network", what, "for static addresses write 'prefixLength: 24'");
-    }
-    if values(&shared.links).len().max(values(&shared.routes).len()) > MOST_ENTRIES {
-        let what = format!("there are more than {MOST_ENTRIES} links or routes");
-        return fault("spec.host.network", what, "remove some, or combine routes into larger ranges");
+    if let fault @ Some(_) = network(shared) {
+        return fault;
     }
     let labels = spec.vip.iter().map(|vip| &vip.value.interface).chain(masters().map(|master| &master.interface));
     if let Some(label) = labels.flatten().find(|label| label.value.as_str() != AUTO_INTERFACE) {
@@ -75,12 +71,8 @@ fn cluster(spec: &Spec, shared: &host::Network, masters: &[Written<Master>]) -> 
     }
     let mut used: BTreeSet<IpAddr> = masters().filter_map(|master| Some(master.address.as_ref()?.value)).collect();
     used.extend(vips(spec));
-    let mut further = masters().flat_map(|master| &master.host).flat_map(|own| {
-        let on_links = values(&own.value.links).into_iter().flat_map(|link| values(&link.addresses));
-        values(&own.value.addresses).into_iter().chain(on_links)
-    });
-    if let Some(twice) = further.find(|cidr| !used.insert(cidr.address)) {
-        let what = format!("the address {} is used twice", twice.address);
+    if let Some(twice) = masters().flat_map(further_addresses).find(|address| !used.insert(*address)) {
+        let what = format!("the address {twice} is used twice");
         return fault("spec.masters", what, "give each master and link its own address");
     }
     let (mut macs, first) = (BTreeSet::new(), Network::of(shared, masters().next()?).links);
@@ -114,18 +106,39 @@ fn cluster(spec: &Spec, shared: &host::Network, masters: &[Written<Master>]) -> 
         .filter(|_| families.len() < gateways.len())
 }
 
-/// Checks `masters[].host` against the sections that it overrides.
-fn overrides(spec: &Spec, master: &Master) -> Option<Fault> {
+/// Checks the settings of a network that do not depend on a host.
+pub(super) fn network(shared: &host::Network) -> Option<Fault> {
+    if shared.prefix_length.is_none() && !shared.dhcp.as_ref().is_some_and(|dhcp| dhcp.value) {
+        let what = "'network' needs 'prefixLength' or 'dhcp: true'";
+        return fault("spec.host.network", what, "for static addresses write 'prefixLength: 24'");
+    }
+    if values(&shared.links).len().max(values(&shared.routes).len()) > MOST_ENTRIES {
+        let what = format!("there are more than {MOST_ENTRIES} links or routes");
+        return fault("spec.host.network", what, "remove some, or combine routes into larger ranges");
+    }
+    None
+}
+
+/// Returns the addresses in an entry's `host`.
+pub(super) fn further_addresses(entry: &Master) -> impl Iterator<Item = IpAddr> {
+    entry.host.iter().flat_map(|own| {
+        let on_links = values(&own.value.links).into_iter().flat_map(|link| values(&link.addresses));
+        values(&own.value.addresses).into_iter().chain(on_links).map(|cidr| cidr.address)
+    })
+}
+
+/// Checks an entry's `host` against the sections that it overrides.
+pub(super) fn overrides(spec: &Spec, master: &Master, has_network: bool, noun: &str) -> Option<Fault> {
     let own = &master.host.as_ref()?.value;
-    let Some(shared) = &spec.host else {
+    if spec.host.is_none() {
         return fault(
             "spec.masters",
-            "a master's 'host' has no effect without 'spec.host'",
+            format!("a {noun}'s 'host' has no effect without 'spec.host'"),
             "add 'host: {}' to 'spec'",
         );
-    };
-    if shared.value.network.is_none() && (own.ports.is_some() || own.addresses.is_some() || own.links.is_some()) {
-        let what = "a master's 'ports', 'addresses' and 'links' have no effect without 'spec.host.network'";
+    }
+    if !has_network && (own.ports.is_some() || own.addresses.is_some() || own.links.is_some()) {
+        let what = format!("a {noun}'s 'ports', 'addresses' and 'links' have no effect without 'spec.host.network'");
         return fault("spec.masters", what, "add 'network: { prefixLength: 24 }' to 'spec.host', or remove them");
     }
     let (set, known) = (&own.name.as_ref()?.value.0, &master.identity.as_ref()?.value.hostname.as_ref()?.value.0);

@@ -13,8 +13,15 @@ const LINKS: &str = "spec.host.network.links";
 const ROUTES: &str = "spec.host.network.routes";
 const MASTERS: &str = "spec.masters";
 
-/// Returns the first fault in the network of `master`.
-pub(super) fn check(spec: &Spec, shared: &host::Network, master: &Master) -> Option<Fault> {
+/// Returns the VIPs that lie on the link of the masters' own addresses.
+pub(super) fn own_vips(spec: &Spec) -> Vec<IpAddr> {
+    let vips = spec.all_routers().into_iter().filter_map(|(_, router)| router.vip).map(|vip| vip.value);
+    let vips = vips.filter(|vip| vip.interface.as_ref().is_some_and(|label| label.value.as_str() == AUTO_INTERFACE));
+    vips.flat_map(|vip| values(&vip.addresses)).collect()
+}
+
+/// Returns the first fault in the network of `master`, which may hold the `vips`.
+pub(super) fn check(vips: &[IpAddr], shared: &host::Network, master: &Master) -> Option<Fault> {
     let (name, address) = (&master.name.as_ref()?.value, master.address.as_ref()?.value);
     let network = Network::of(shared, master);
     if shared.prefix_length.is_some() && !network.addresses.iter().any(|net| net.addr() == address) {
@@ -26,7 +33,7 @@ pub(super) fn check(spec: &Spec, shared: &host::Network, master: &Master) -> Opt
         .or_else(|| links.iter().find_map(|link| ports(name, link)))
         .or_else(|| pairs.find_map(|(link, other)| pair(link, other)))
         .or_else(|| routes(&network.routes))
-        .or_else(|| subnets(spec, name, &network))
+        .or_else(|| subnets(vips, name, &network))
 }
 
 /// Checks that the master has addresses on exactly the cluster's further links.
@@ -108,7 +115,7 @@ fn routes(routes: &[Route]) -> Option<Fault> {
 }
 
 /// Checks that the master's addresses, the VIPs and the routers are host addresses of its subnets.
-fn subnets(spec: &Spec, name: &NodeName, network: &Network) -> Option<Fault> {
+fn subnets(vips: &[IpAddr], name: &NodeName, network: &Network) -> Option<Fault> {
     let links = network.all_links();
     let check = |field, kind: &str, address: IpAddr, link: &Link, instead| {
         if let Some(net) = link.addresses.iter().find(|net| is_reserved(net, address)) {
@@ -122,9 +129,7 @@ fn subnets(spec: &Spec, name: &NodeName, network: &Network) -> Option<Fault> {
     };
     let own = links.iter().flat_map(|link| link.addresses.iter().map(move |net| (net.addr(), link)));
     let own = own.map(|(address, link)| check(MASTERS, "address", address, link, ""));
-    let vips = spec.all_routers().into_iter().filter_map(|(_, router)| router.vip).map(|vip| vip.value);
-    let vips = vips.filter(|vip| vip.interface.as_ref().is_some_and(|label| label.value.as_str() == AUTO_INTERFACE));
-    let vips = vips.flat_map(|vip| values(&vip.addresses)).map(|vip| {
+    let vips = vips.iter().copied().map(|vip| {
         let instead =
             "correct that address or 'prefixLength', or add an address in its subnet to the master's 'host.addresses'";
         check("spec.vip", "VIP", vip, &links[0], instead)

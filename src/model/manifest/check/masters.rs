@@ -7,11 +7,11 @@ use crate::yaml::Place;
 use std::collections::BTreeMap;
 
 pub(super) fn masters(spec: &Spec, found: &mut Found<'_>) {
-    let Some(masters) = &spec.masters else { return };
     let mut taken: BTreeMap<(&str, String), Place> = BTreeMap::new();
-    for (at, master) in masters.value.iter().enumerate() {
-        let Master { name, address, identity, .. } = &master.value;
-        let field = |key: &str| format!("spec.masters[{at}].{key}");
+    for (path, Master { name, address, identity, .. }) in spec.all_hosts() {
+        let field = |key: &str| format!("{path}.{key}");
+        let is_worker = path.starts_with("spec.workers");
+        let noun = if is_worker { "worker" } else { "master" };
         // Whatever tells masters apart may be written once.
         let identity_value = identity.as_ref().map(|written| &written.value);
         let properties = [
@@ -58,8 +58,9 @@ pub(super) fn masters(spec: &Spec, found: &mut Found<'_>) {
                     }
                     _ => ("duplicate-identity", "a host could not tell which of the two masters it is"),
                 };
-                let what = format!("'{text}' is the {} of two masters", key.trim_start_matches("identity."));
-                found.invalid(rule, &field(key), place, what, why, "give each master its own");
+                let (why, noun) = if is_worker { ("each entry is one host", "host") } else { (why, noun) };
+                let what = format!("'{text}' is the {} of two {noun}s", key.trim_start_matches("identity."));
+                found.invalid(rule, &field(key), place, what, why, &format!("give each {noun} its own"));
                 found.see(first, "first used here");
             } else {
                 taken.insert((key, text), place.clone());
@@ -84,7 +85,7 @@ pub(super) fn masters(spec: &Spec, found: &mut Found<'_>) {
                 "unusable-address",
                 &field("address"),
                 &address.place,
-                format!("'{}' cannot be the address of a master", address.value),
+                format!("'{}' cannot be the address of a {noun}", address.value),
                 &format!("it is {what}"),
                 "write the address at which the other masters reach it",
             );
@@ -95,8 +96,8 @@ pub(super) fn masters(spec: &Spec, found: &mut Found<'_>) {
                 "vip-is-master",
                 &field("address"),
                 &address.place,
-                format!("'{}' is the virtual IP and the address of a master", address.value),
-                "the virtual IP moves between masters, and this master would lose its own address with it",
+                format!("'{}' is the virtual IP and the address of a {noun}", address.value),
+                &format!("the virtual IP moves between masters, and this {noun} would lose its own address with it"),
                 "use an address that no host has as the virtual IP",
             );
             found.see(&vip.place, "the virtual IP");

@@ -64,14 +64,17 @@ const MOST_LABELS: usize = 16;
 
 /// The names and links of masters.
 pub(super) fn masters(spec: &Spec, found: &mut Found<'_>) {
-    for (at, master) in spec.masters.iter().flat_map(|masters| masters.value.iter().enumerate()) {
-        let Some(Written { value, place }) = &master.value.name else { continue };
+    for (path, entry) in spec.all_hosts() {
+        let Some(Written { value, place }) = &entry.name else { continue };
         if let Some(why) = reserved(&value.to_string()) {
             found.invalid(
                 "reserved-name",
-                &format!("spec.masters[{at}].name"),
+                &format!("{path}.name"),
                 place,
-                format!("'{value}' cannot be the name of a master"),
+                format!(
+                    "'{value}' cannot be the name of a {}",
+                    if path.starts_with("spec.workers") { "worker" } else { "master" }
+                ),
                 why,
                 "give it a name with a letter of its own, for example 'm1'",
             );

@@ -257,3 +257,37 @@ fn an_api_server_that_is_named_is_probed_unless_probes_are_written() {
         assert!(parse("manifest.yaml", text.as_bytes()).is_err(), "{bad}");
     }
 }
+
+#[test]
+fn a_manifest_takes_a_thousand_workers_and_no_more() {
+    let entry = |number: usize| {
+        let (address, labels) = (format!("10.30.{}.{}", number / 200, number % 200 + 1), "{ a: b, c: d, e: f, g: h }");
+        format!(
+            "    - {{ name: n{number}, address: {address}, identity: {{ hostname: n{number} }}, labels: {labels} }}\n"
+        )
+    };
+    let with = |count: usize| {
+        let entries = format!("  workers:\n{}", (2..count).map(entry).collect::<String>());
+        parse("", include_str!("../../../../spec/examples/workers.yaml").replace("  workers:\n", &entries).as_bytes())
+    };
+    assert_eq!(with(1000).unwrap().manifest.workers.len(), 1000);
+    assert!(with(1001).unwrap_err().to_string().contains("at most 1000"));
+}
+
+#[test]
+fn a_workers_own_settings_come_before_the_shared_ones() {
+    let host = "  host: { dns: [10.20.0.1], network: { prefixLength: 24 } }\n  workerDefaults:\n    network: { prefixLength: 16 }\n    taints: [gpu=no:NoSchedule]";
+    let own = "labels: { topology.kubernetes.io/zone: west }\n      configureNetwork: false";
+    let manifest = crate::kubernetes::workers::testing::manifest(&[
+        ("  workerDefaults:", host),
+        ("labels: { gpu: \"true\" }", own),
+    ]);
+    let workers = &manifest.workers;
+    assert_eq!([0, 1].map(|at| manifest.as_seen_by(&workers[at]).host.unwrap().dns.len()), [1, 0]);
+    let shown = |it: &Worker| {
+        let network = it.network.as_ref().map(|network| network.addresses[0].to_string());
+        format!("{network:?} {:?} {}", it.marks.labels.values(), crate::manifest::host::joined(&it.marks.taints, ","))
+    };
+    assert_eq!(shown(&workers[0]), r#"Some("10.20.0.21/16") ["east"] gpu=no:NoSchedule"#);
+    assert_eq!(shown(&workers[1]), r#"None ["west"] gpu=true:NoSchedule"#);
+}

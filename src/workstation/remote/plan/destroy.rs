@@ -24,15 +24,17 @@ pub fn removal(
 ) -> Result<Removal, String> {
     let Master { name, address, .. } = master;
     match in_force {
-        _ if facts.is_unmanaged() => {
-            Err(format!("{name} did not get quorate from a package; reinstall its system instead"))
-        }
+        _ if facts.is_unmanaged() => Err(format!(
+            "{name} did not get quorate from a package; reinstall its system instead, and add '--skip {name}'"
+        )),
         Some(own) if own.cluster_id != manifest.cluster_id => Err(format!("{address} is a master of another cluster")),
         Some(own) if own.migration.is_some() => {
             Err(format!("{name} is in a migration; 'quorate migrate --all --back' returns it to its former software"))
         }
         Some(_) => Ok(Removal::Cluster),
-        None if identity::which(manifest, &facts.identity).is_ok_and(|it| it.name == *name) => Ok(Removal::Packages),
+        None if identity::which_host(manifest, &facts.identity).is_ok_and(|it| it.name == *name) => {
+            Ok(Removal::Packages)
+        }
         None => Err(format!("the host at {address} is not {name}; add '--skip {name}'")),
     }
 }

@@ -12,7 +12,9 @@ use quorate_model::pki::undone::PendingWork;
 impl Plan {
     /// Returns whether the cluster differs from the file, or has unfinished work.
     pub fn has_drift(&self, manifest: &Manifest, cluster: &Cluster) -> bool {
-        self.steps.iter().any(|step| !matches!(step, Step::Keep | Step::Deliver | Step::RecoveryKeys(_)))
+        self.steps
+            .iter()
+            .any(|step| !matches!(step, Step::Keep | Step::Deliver | Step::RecoveryKeys(_) | Step::Workers))
             || cluster.hosts.iter().any(|host| host.recovery_key() == Some(None))
             || self.undone.iter().any(|undone| !matches!(undone, PendingWork::Skipped(_)))
             || cluster.holders(manifest) < cluster.hosts.len()

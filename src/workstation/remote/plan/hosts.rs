@@ -149,7 +149,7 @@ pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Resu
             plan.notes.push(format!("{name} is left as it is: its quorate does not come from a package"));
             continue;
         }
-        let job = match job(manifest, folder, target) {
+        let job = match job(manifest, folder, target, false) {
             Ok(job) => job,
             Err(why) => {
                 refusals.push(format!("{name}: {why}"));
@@ -177,11 +177,28 @@ pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Resu
     if refusals.is_empty() { Ok(plan) } else { Err(refusals) }
 }
 
-fn job(manifest: &Manifest, folder: &[Package], target: &Target) -> Result<Job, String> {
+/// Plans for one worker. `is_node` is true if the cluster has a Node at its address, whose own kubelet then stays.
+///
+/// # Errors
+/// The reasons against it, each with its remedy.
+pub fn for_worker(
+    manifest: &Manifest,
+    folder: &[Package],
+    target: &Target,
+    is_node: bool,
+    servers: &[Version],
+) -> Result<Job, String> {
+    let job = job(manifest, folder, target, is_node)?;
+    let objections = [fitness::of_worker(manifest, &job, is_node), versions::of_worker(&job, servers)].concat();
+    if objections.is_empty() { Ok(job) } else { Err(objections.join("\n    ")) }
+}
+
+fn job(manifest: &Manifest, folder: &[Package], target: &Target, is_node: bool) -> Result<Job, String> {
     let facts = &target.facts;
     facts.format.ok_or("it needs systemd, and apt or dnf; install a supported distribution, or the BareOS image")?;
     let has_ours = facts.packages.contains_key("quorate-kubernetes");
-    let keeps_own = target.standing != Standing::Outside && facts.programs.contains_key("kubelet") && !has_ours;
+    let keeps_own =
+        (is_node || target.standing != Standing::Outside) && facts.programs.contains_key("kubelet") && !has_ours;
     let wants_kubernetes = manifest.api_of(&target.master).is_some() && !keeps_own;
     let mut packages = Vec::new();
     for kind in

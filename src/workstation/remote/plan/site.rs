@@ -24,16 +24,17 @@ pub struct Site {
     pub warnings: Vec<String>,
 }
 
-/// Describes the `hosts`, each with the address at which it answered.
+/// Describes the `hosts`, each with the address at which it answered. They are workers if there are `masters`.
 ///
 /// # Errors
 /// They cannot share the `vips`, or have the same identity.
-pub fn describe(hosts: &[(IpAddr, Facts)], vips: &[IpAddr]) -> Result<Site, String> {
+pub fn describe(hosts: &[(IpAddr, Facts)], vips: &[IpAddr], masters: &[Entry]) -> Result<Site, String> {
+    let (letter, user) = if masters.is_empty() { ('m', "etcd") } else { ('w', "Kubernetes") };
     let (mut links, mut warnings) = (Vec::new(), Vec::new());
     for (address, facts) in hosts {
-        let own = link(*address, facts, vips)?;
+        let own = link(*address, facts, if masters.is_empty() { vips } else { &[] })?;
         if own.is_dynamic {
-            warnings.push(format!("{address} comes from DHCP or a router, and etcd needs it to stay; reserve it"));
+            warnings.push(format!("{address} comes from DHCP or a router, and {user} needs it to stay; reserve it"));
         }
         links.push(own);
     }
@@ -41,8 +42,9 @@ pub fn describe(hosts: &[(IpAddr, Facts)], vips: &[IpAddr]) -> Result<Site, Stri
     let hostname = |facts: &Facts| known(&facts.identity.hostname);
     let labels =
         all().map(|(facts, _)| hostname(facts)?.split('.').next()?.to_ascii_lowercase().parse::<NodeName>().ok());
-    let numbered = || (1..=hosts.len()).filter_map(|number| format!("m{number}").parse().ok()).collect();
-    let names = distinct(labels).unwrap_or_else(numbered);
+    let numbered = || (1..=hosts.len()).filter_map(|number| format!("{letter}{number}").parse().ok()).collect();
+    let names = distinct(labels.map(|label| label.filter(|it| masters.iter().all(|master| master.name != *it))))
+        .unwrap_or_else(numbered);
     // A network card's address survives a reinstallation. That of a bond or bridge can change at any boot.
     let mac = |is_physical: bool| {
         all().map(move |(_, link)| Some(link.mac.filter(|_| link.is_physical || !is_physical)?.to_string()))
@@ -100,7 +102,7 @@ mod tests {
     use crate::remote::facts::tests::stock;
 
     fn described(lines: &str, vip: [u8; 4]) -> Result<Site, String> {
-        describe(&[1, 2, 3].map(|number| ([10, 20, 0, 10 + number].into(), stock(number, lines))), &[vip.into()])
+        describe(&[1, 2, 3].map(|number| ([10, 20, 0, 10 + number].into(), stock(number, lines))), &[vip.into()], &[])
     }
 
     #[test]
@@ -121,8 +123,8 @@ mod tests {
         assert!(described("", [10, 30, 0, 100]).unwrap_err().ends_with("a free address in 10.20.0.0/24"));
         assert!(described("address 3: eno2 inet 10.30.0.1/24", [10, 30, 0, 100]).is_err());
         assert!(described("", [10, 20, 0, 12]).unwrap_err().contains("already"));
-        assert!(describe(&[([192, 0, 2, 1].into(), stock(1, ""))], &[]).unwrap_err().contains("does not have"));
+        assert!(describe(&[([192, 0, 2, 1].into(), stock(1, ""))], &[], &[]).unwrap_err().contains("does not have"));
         let twice = [(); 2].map(|()| ([10, 20, 0, 11].into(), stock(1, "")));
-        assert!(describe(&twice, &[]).unwrap_err().contains("one host"));
+        assert!(describe(&twice, &[], &[]).unwrap_err().contains("one host"));
     }
 }

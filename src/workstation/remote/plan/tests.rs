@@ -44,7 +44,7 @@ pub(super) fn healthy() -> Value {
 
 /// Returns the masters of `file`, each with its manifest in force, or without an answer.
 pub(super) fn cluster(file: &Manifest, in_force: [Option<&Manifest>; 3], status: &Value) -> Cluster {
-    let login = Login { user: "root".into(), config: None, moves: Default::default() };
+    let login = Login { user: "root".into(), config: None, ..Login::default() };
     let host = |(master, found): (&Master, Option<&Manifest>)| {
         let answer = found.map(|manifest| MasterState {
             in_force: Some(InForce { manifest: manifest.clone(), text: String::new() }),
@@ -394,6 +394,6 @@ fn an_arbiter_is_never_joined_and_the_last_working_server_is_not_removed() {
 }
 
 pub(super) fn unreachable(master: &Master, kind: Kind) -> Error {
-    let login = Login { user: "root".into(), config: None, moves: Default::default() };
+    let login = Login { user: "root".into(), config: None, ..Login::default() };
     login.to(master).unreachable(kind, "no answer".into()).into()
 }

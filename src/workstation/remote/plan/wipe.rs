@@ -4,6 +4,7 @@
 
 use crate::remote::disk::Members;
 use quorate_base::ident::NodeName;
+use quorate_model::kubernetes::Node;
 use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use std::net::{IpAddr, SocketAddr};
 
@@ -39,9 +40,37 @@ pub enum Refusal {
     /// etcd lists it, or a change is under way.
     #[error("it is still an etcd member, or a change has not finished; run 'quorate apply --key KEY' first")]
     Unfinished,
+    /// The manifest in force lists it as a worker.
+    #[error("it is the worker {0}; remove it from 'spec.workers' and run 'quorate apply --key KEY' first")]
+    ListedWorker(NodeName),
+    /// It may still run pods.
+    #[error("it is still the node {0}; run 'quorate apply --key KEY' first, or drain and delete that node")]
+    Node(String),
     /// It would get its keys back.
     #[error("its seed is still attached, and holds its keys; detach the seed first")]
     Seeded,
+}
+
+/// Returns the name that a former worker had by its own `record`. `nodes` are the cluster's.
+pub fn permit_worker(
+    target: &Target,
+    record: &(String, String),
+    cluster: &Manifest,
+    nodes: &[Node],
+) -> Result<NodeName, Refusal> {
+    let name: NodeName =
+        record.1.parse().ok().filter(|_| record.0 == cluster.cluster_id.as_str()).ok_or(Refusal::Stranger)?;
+    let was = target.in_force.as_ref().and_then(|own| own.worker(&name));
+    let is_it =
+        |it: &Master| target.addresses.contains(&it.address) || was.is_some_and(|was| was.identity == it.identity);
+    if let Some(master) = cluster.voters.iter().find(|it| is_it(it)) {
+        return Err(Refusal::Listed(master.name.clone()));
+    }
+    if let Some(worker) = cluster.workers.iter().find(|it| is_it(it)) {
+        return Err(Refusal::ListedWorker(worker.name.clone()));
+    }
+    let node = nodes.iter().find(|node| node.addresses.iter().any(|it| target.addresses.contains(it)));
+    node.map_or(Ok(name), |node| Err(Refusal::Node(node.name.clone())))
 }
 
 /// Returns the name that the host had. `cluster` is the manifest in force on the masters, and `lists` are their answers.

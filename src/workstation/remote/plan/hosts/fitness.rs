@@ -44,10 +44,26 @@ pub(super) fn objections(manifest: &Manifest, job: &Job) -> Vec<String> {
     found
 }
 
+pub(super) fn of_worker(manifest: &Manifest, job: &Job, is_node: bool) -> Vec<String> {
+    let (target, facts) = (&job.target, &job.target.facts);
+    let is_new = target.standing == Standing::Outside;
+    if let Some(why) = stranger(manifest, job).filter(|_| is_new) {
+        return vec![why];
+    }
+    let mut found = Vec::from_iter(clock(facts.clock_offset_s).filter(|_| is_new));
+    if job.has_kubernetes && !facts.packages.contains_key("quorate-kubernetes") {
+        found.extend(kubernetes(manifest, job));
+    }
+    if is_new && !is_node && found.is_empty() && job.has_kubernetes {
+        found.extend(facts.data.iter().filter(|place| !place.ends_with("/member")).map(archive));
+    }
+    found
+}
+
 fn stranger(manifest: &Manifest, job: &Job) -> Option<String> {
     let (master, facts) = (&job.target.master, &job.target.facts);
     let address = master.address;
-    Some(match identity::which(manifest, &facts.identity) {
+    Some(match identity::which_host(manifest, &facts.identity) {
         Err(why) => format!("at {address}, {why}"),
         Ok(found) if found.name != master.name => {
             format!("the host at {address} is {}; correct 'address' or 'identity'", found.name)
@@ -123,10 +139,11 @@ fn occupied(manifest: &Manifest, job: &Job) -> Vec<String> {
         return vec![format!("another etcd runs with its data in {place}. Stop and disable that, or use another host")];
     }
     let data = facts.data.iter().filter(|place| job.has_kubernetes || place.ends_with("/member"));
-    let archive = |place: &String| {
-        format!(
-            "it has files of an earlier cluster. If you no longer need them, run there:\n    mv --backup=numbered -T {place} {place}.old"
-        )
-    };
     data.map(archive).collect()
+}
+
+fn archive(place: &String) -> String {
+    format!(
+        "it has files of an earlier cluster. If you no longer need them, run there:\n    mv --backup=numbered -T {place} {place}.old"
+    )
 }

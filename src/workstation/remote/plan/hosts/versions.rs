@@ -10,6 +10,17 @@ pub(super) fn objections(job: &Job, all: &[Target]) -> Vec<String> {
     [downgrade(job), etcd(job, &members), kubelet(job, &members)].into_iter().flatten().collect()
 }
 
+pub(super) fn of_worker(job: &Job, servers: &[Version]) -> Vec<String> {
+    let skew = job.gets(Kind::Kubernetes).and_then(|package| {
+        let to = Version::within(package.upstream())?;
+        let runs = servers.iter().find(|server| !server.supports(to))?;
+        Some(format!(
+            "the folder has Kubernetes {to}, and the cluster runs {runs}; build with 'make packages KUBERNETES={runs}'"
+        ))
+    });
+    downgrade(job).into_iter().chain(skew).collect()
+}
+
 fn downgrade(job: &Job) -> Option<String> {
     let (package, own) = job.packages.iter().find_map(|it| Some((it, it.newer_on(&job.target.facts)?)))?;
     Some(format!(

@@ -1,7 +1,10 @@
 //! Stores the recovery keys of encrypted disks beside the manifest.
+//!
+//! It may use the folders `files` and `remote`.
 
 use crate::files::gitignore;
-use crate::remote::cluster::{Cluster, Host};
+use crate::remote::cluster::Cluster;
+use crate::remote::ssh::Connection;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
@@ -29,10 +32,10 @@ pub fn remind(manifest: &Path, cluster: &Cluster) {
 }
 
 /// Tries each of these masters, whatever becomes of the others.
-pub(super) fn save_all(manifest: &Path, cluster: &Cluster, names: &[NodeName]) -> Result<()> {
+pub(crate) fn save_all(manifest: &Path, cluster: &Cluster, names: &[NodeName]) -> Result<()> {
     let mut failed = Vec::new();
     for host in cluster.hosts.iter().filter(|host| names.contains(&host.master.name)) {
-        if let Err(error) = save(&manifest.with_file_name(FOLDER), host) {
+        if let Err(error) = save(manifest, &host.connection) {
             warnln!("not done: save the disk recovery key of {}: {error:#}", host.master.name);
             failed.push(&host.master.name);
         }
@@ -45,8 +48,8 @@ pub(super) fn save_all(manifest: &Path, cluster: &Cluster, names: &[NodeName]) -
         .context(Exit::Failed)
 }
 
-fn save(folder: &Path, host: &Host) -> Result<()> {
-    let (name, (disk, key)) = (&host.master.name, host.connection.recovery_key()?);
+pub(crate) fn save(manifest: &Path, host: &Connection) -> Result<()> {
+    let (name, (disk, key), folder) = (&host.name, host.recovery_key()?, &manifest.with_file_name(FOLDER));
     let file = folder.join(format!("{name}-{disk}.txt"));
     let stored = match fs::read(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
@@ -62,5 +65,5 @@ fn save(folder: &Path, host: &Host) -> Result<()> {
         durable::replace(&file, format!("{key}\n").as_bytes(), 0o600, None)?;
         sayln!("{name}  its disk's recovery key is in '{}'; back it up outside the cluster", sanitize::path(&file));
     }
-    Ok(host.connection.confirm_recovery_key(&key)?)
+    Ok(host.confirm_recovery_key(&key)?)
 }

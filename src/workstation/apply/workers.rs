@@ -1,0 +1,48 @@
+//! The step of `apply` that goes on to the workers.
+
+use super::{Change, Mode};
+use crate::exit;
+use crate::files::draft::Draft;
+use crate::kubernetes::masters::Masters;
+use crate::workers::{Folder, NotListed, Scope, Workers};
+use anyhow::Result;
+use quorate_base::warnln;
+use quorate_model::manifest::Manifest;
+
+impl Change {
+    /// Returns this change with the workers moved from `skip` to their own options.
+    pub fn sort_skipped(mut self) -> Result<Self> {
+        if !self.skip.is_empty() {
+            let manifest = Draft::read(&self.file)?.manifest;
+            self.workers.skip.extend(self.skip.extract_if(.., |name| manifest.worker(name).is_some()));
+        }
+        Ok(self)
+    }
+
+    /// Brings the workers to `manifest`, which the masters have. `is_removing` is true if the one before listed workers.
+    pub(super) fn converge_workers(&self, manifest: &Manifest, mode: Mode, is_removing: bool) -> Result<()> {
+        let masters = Masters::of(manifest, &self.login, self.wait, &self.skip);
+        let scope = if mode == Mode::Sign { Scope::All } else { Scope::Deliver };
+        match Workers::of(&masters, &self.workers)?.converge(scope, self.workers_folder()) {
+            // A cluster that no longer has workers does not depend on the API, or on masters that know workers.
+            Err(error) if manifest.workers.is_empty() && !is_removing && error.is::<NotListed>() => {
+                warnln!("warning: cannot look for the nodes of former workers: {}", exit::without_class(&error));
+                Ok(())
+            }
+            ended => ended,
+        }
+    }
+
+    /// Prints what the workers lack of `manifest`, and returns whether that is anything.
+    pub(super) fn rehearse_workers(&self, manifest: &Manifest) -> Result<bool> {
+        let masters = Masters::of(manifest, &self.login, self.wait, &self.skip);
+        Ok(Workers::of(&masters, &self.workers)?.rehearse(self.workers_folder()).unwrap_or_else(|error| {
+            warnln!("not checked: the workers: {}", exit::without_class(&error));
+            !manifest.workers.is_empty()
+        }))
+    }
+
+    fn workers_folder(&self) -> Folder<'_> {
+        Folder { manifest: Some(&self.file), packages: self.packages.as_ref() }
+    }
+}

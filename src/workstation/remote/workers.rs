@@ -1,0 +1,77 @@
+//! The requests that concern workers, and the way to ask many of them.
+
+use super::ssh::{Connection, Kind, LONG, Limit, Login, ORDINARY, SLOW, at_most, is_attended};
+use super::{Error, Result};
+use quorate_model::kubernetes::version::Version;
+use quorate_model::kubernetes::workers::{Request, State, Task};
+use quorate_model::manifest::worker::Worker;
+
+/// The most logins to workers at once. sshd, as on a jump host, drops logins from the tenth on.
+pub const LOGINS: usize = 8;
+
+const TASK: &str = "command -v quorate >/dev/null || exec echo null; exec quorate kubernetes worker";
+/// Prints each trust file's name, text and signatures, each ended by a null byte.
+const TRUST_FILES: &str = r#"for file in /var/lib/quorate/trust/*.yaml; do [ -e "$file" ] || continue
+    printf '%s\0' "${file##*/}"; cat "$file"; printf '\0'; cat "$file.sig"; printf '\0'; done"#;
+const KUBEADM: &str = r#"case $(kubeadm version -o short) in "$0"*) cat "$(command -v kubeadm)" ;; esac"#;
+
+/// A trust file that a master has accepted.
+#[derive(Debug)]
+pub struct AcceptedTrust {
+    pub version: u64,
+    pub text: String,
+    pub signature: String,
+}
+
+/// Asks all `workers`, [`LOGINS`] at a time. Then asks again, one by one, those for which ssh has a question.
+pub fn ask_all<T: Send>(
+    login: &Login,
+    workers: &[&Worker],
+    ask: impl Fn(&Connection) -> Result<T> + Sync,
+) -> Vec<Result<T>> {
+    let quiet = Login { is_quiet: is_attended(), ..login.clone() };
+    let answers = at_most(LOGINS, workers, |worker| ask(&quiet.to(worker)));
+    let again = |(answer, worker): (Result<T>, &&Worker)| match answer {
+        Err(error) if error.unreachable() == Some(Kind::Question) => ask(&login.to(worker)),
+        answer => answer,
+    };
+    answers.into_iter().zip(workers).map(again).collect()
+}
+
+impl Connection {
+    /// Has a worker carry out `request`, and returns its state. None if the host lacks a quorate that knows workers.
+    pub fn worker(&self, request: &Request) -> Result<Option<State>> {
+        let limit = Limit::of(if matches!(request.task, Task::Survey | Task::Reboot(_)) { ORDINARY } else { LONG });
+        match self.answer_within(limit, &["sh", "-c", TASK], &self.json(request)?) {
+            Err(Error::TooOld(_)) => Ok(None),
+            answer => answer,
+        }
+    }
+
+    /// Returns the cluster id and the name of the worker that this host is, or last was.
+    pub fn worker_record(&self) -> Result<Option<(String, String)>> {
+        let record = self.read("/var/lib/quorate/worker")?;
+        Ok(record.and_then(|text| text.trim().split_once(' ').map(|(cluster, name)| (cluster.into(), name.into()))))
+    }
+
+    /// Returns a master's trust files, the oldest first.
+    pub fn accepted_trust(&self) -> Result<Vec<AcceptedTrust>> {
+        let output = self.output(&["sh", "-ec", TRUST_FILES], &[])?;
+        let text = String::from_utf8_lossy(&output);
+        let parts: Vec<_> = text.split('\0').collect();
+        let read = |[name, text, signature]: &[&str; 3]| {
+            let version = name.strip_suffix(".yaml")?.parse().ok()?;
+            Some(AcceptedTrust { version, text: (*text).into(), signature: (*signature).into() })
+        };
+        let mut files: Vec<_> = parts.as_chunks().0.iter().filter_map(read).collect();
+        files.sort_by_key(|file| file.version);
+        Ok(files)
+    }
+
+    /// Returns a master's kubeadm, if that has the minor version of `release`.
+    pub fn kubeadm_for(&self, release: Version) -> Result<Option<Vec<u8>>> {
+        let program =
+            self.output_within(Limit::of(SLOW), &["sh", "-c", KUBEADM, &format!("v1.{}.", release.minor)], &[])?;
+        Ok(Some(program).filter(|it| !it.is_empty()))
+    }
+}

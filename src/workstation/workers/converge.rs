@@ -1,0 +1,295 @@
+//! The work of `apply` and `kubernetes up` on the workers: install, deliver, join, label, remove, and then roll.
+
+use super::roll::Rolled;
+use super::{Seen, Workers};
+use crate::exit::retry;
+use crate::install::{self, Packages};
+use crate::remote::plan::workers::roll::{self as plan, Goal};
+use crate::remote::plan::workers::{Site, Step};
+use crate::remote::ssh::at_most;
+use crate::remote::workers::LOGINS;
+use crate::{recovery_keys, seed};
+use anyhow::{Context, Result, anyhow};
+use quorate_base::clock::now;
+use quorate_base::exit::Exit;
+use quorate_base::{sayln, warnln};
+use quorate_model::kubernetes::workers::node::{Listing, WorkerNode};
+use quorate_model::kubernetes::workers::{Call, Invitation, State, Task};
+use quorate_model::manifest::host::some_of;
+use quorate_model::manifest::worker::Worker;
+use std::path::Path;
+use std::time::Duration;
+
+/// The time for new Nodes to pull their images and become Ready.
+const READY_WITHIN: Duration = Duration::from_secs(5 * 60);
+
+/// The extent of the work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// Only deliver, as `apply` without a key does.
+    Deliver,
+    /// Also join and label.
+    Join,
+    /// Also remove and roll.
+    All,
+}
+
+/// The operator's files.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Folder<'a> {
+    /// The manifest, beside which recovery keys are stored.
+    pub manifest: Option<&'a Path>,
+    pub packages: Option<&'a Packages>,
+}
+
+impl<'a> Workers<'a> {
+    /// Brings the workers up to date.
+    ///
+    /// # Errors
+    /// One is not; each has been named.
+    pub fn converge(&self, scope: Scope, folder: Folder<'_>) -> Result<()> {
+        let (mut site, mut seen) = self.admit_all(self.site()?, scope, folder)?;
+        if scope == Scope::All && site.departed().next().is_some() {
+            self.remove_departed(&site);
+            // A new worker may have waited for a name or an address.
+            (site, seen) = self.admit_all(self.site()?, scope, folder)?;
+        }
+        if scope == Scope::All
+            && site.fleet.is_some()
+            && self.roll_for_manifest(&site, &seen, folder.packages)? != Rolled::Nothing
+        {
+            let left: Vec<_> = self.listed().into_iter().filter(|it| !self.has_failed(it)).collect();
+            (site, seen) = (self.site()?, self.observe(&left));
+        }
+        if scope == Scope::Deliver {
+            if self.describe(&site, &seen, Folder::default(), "is left to 'quorate apply --key KEY':")? {
+                return self.finish("got what needs no key");
+            }
+            return self.finish("are up to date");
+        }
+        self.check_results(&site, &seen);
+        self.finish(if site.fleet.is_some() { "are up to date" } else { "are ready for 'quorate kubernetes up'" })
+    }
+
+    /// Prints the work that is due, and returns whether there is any. It changes nothing.
+    pub fn rehearse(&self, folder: Folder<'_>) -> Result<bool> {
+        let (site, seen) = (self.site()?, self.observe(&self.listed()));
+        let has_work = self.describe(&site, &seen, folder, "would")?;
+        if !has_work {
+            self.check_results(&site, &seen);
+        }
+        Ok(has_work || !super::locked(&self.failures).is_empty())
+    }
+
+    fn check_results(&self, site: &Site<'_>, seen: &[Seen<'_>]) {
+        for Seen { worker, answer } in seen {
+            match answer {
+                Ok(Some(state)) => {
+                    site.check_result(worker, state).unwrap_or_else(|error| self.fail(worker.name.as_str(), error))
+                }
+                Ok(None) => self.fail(worker.name.as_str(), anyhow!("it lacks quorate").context(Exit::Waiting)),
+                Err(error) => self.fail(worker.name.as_str(), error.clone()),
+            }
+        }
+    }
+
+    fn describe(&self, site: &Site<'_>, seen: &[Seen<'_>], folder: Folder<'_>, verb: &str) -> Result<bool> {
+        let (trust, image) = (self.trust_version()?, site.manifest.image.as_ref().map(|it| it.version.clone()));
+        let goal = Goal { image, networks: true, kubelets: true, ..Goal::default() };
+        let work = |Seen { worker, answer }: &Seen<'_>| -> Result<Vec<String>> {
+            let state = answer.as_ref().map_err(Clone::clone)?.as_ref();
+            let jobs = self.plan_packages(folder.packages, site, worker, state)?;
+            let mut work = Vec::from_iter(jobs.at_once.map(|_| "install packages".to_owned()));
+            let Some(state) = state else { return Ok(vec!["install quorate, given --packages".into()]) };
+            let steps = site.steps(worker, state, trust)?;
+            work.extend(steps.iter().map(Step::to_string));
+            work.extend(site.unmarked(worker, Some(state)).map(|_| "check and label its node".into()));
+            let node = site.node_of(worker, Some(state));
+            let delivered =
+                State { manifest: Some((site.manifest.cluster_id.clone(), site.manifest.digest)), ..state.clone() };
+            let state = if steps.contains(&Step::Deliver) { &delivered } else { state };
+            let reason = node.and_then(|node| goal.reason(site, worker, node, state, jobs.when_drained.is_some()));
+            let is_claimed =
+                node.zip(site.fleet.as_ref()).is_some_and(|(node, fleet)| fleet.claims.out.contains_key(&node.name));
+            work.extend(is_claimed.then(|| "finish its roll".into()));
+            work.extend(reason.map(|reason| format!("drain and reboot it {reason}")));
+            Ok(work)
+        };
+        let mut lines = std::collections::BTreeMap::<_, Vec<_>>::new();
+        for (Seen { worker, .. }, work) in seen.iter().zip(at_most(LOGINS, seen, work)) {
+            match work {
+                Ok(work) if work.is_empty() => {}
+                Ok(work) => lines.entry(work.join(", ")).or_default().push(worker.name.as_str()),
+                Err(error) => self.fail(worker.name.as_str(), error),
+            }
+        }
+        site.departed()
+            .for_each(|node| lines.entry("drain it and delete its node".into()).or_default().push(&node.name));
+        lines.iter().for_each(|(work, names)| sayln!("{}  {verb} {work}", some_of(names)));
+        Ok(!lines.is_empty())
+    }
+
+    /// Takes the steps that need no drain, and returns the state after them.
+    fn admit_all(&self, mut site: Site<'a>, scope: Scope, folder: Folder<'_>) -> Result<(Site<'a>, Vec<Seen<'a>>)> {
+        let (trust, before) = (self.trust_version()?, self.observe(&self.listed()));
+        let results = at_most(LOGINS, &before, |seen| match self.has_failed(seen.worker) {
+            true => None,
+            false => self
+                .admit(&site, seen, trust, scope, folder)
+                .map_err(|error| self.fail(seen.worker.name.as_str(), error))
+                .ok(),
+        });
+        let has_joined = results.iter().flatten().any(|(_, has_joined)| *has_joined);
+        let after = |(seen, result): (Seen<'a>, Option<(State, bool)>)| match result {
+            Some((state, _)) => Seen { answer: Ok(Some(state)), ..seen },
+            None => seen,
+        };
+        let seen: Vec<_> = before.into_iter().zip(results).map(after).collect();
+        if folder.manifest.is_some() {
+            self.write_seed(&site, &seen);
+        }
+        if has_joined {
+            site = self.site()?;
+        }
+        if scope > Scope::Deliver && self.mark(&site, &seen)? {
+            site = self.site()?;
+        }
+        Ok((site, seen))
+    }
+
+    /// Returns the worker's new state, and whether it has got a Node.
+    fn admit(
+        &self,
+        site: &Site<'_>,
+        seen: &Seen<'_>,
+        trust: u64,
+        scope: Scope,
+        folder: Folder<'_>,
+    ) -> Result<(State, bool)> {
+        let (worker, name) = (seen.worker, &seen.worker.name);
+        let mut known = seen.answer.clone()?;
+        known.iter().try_for_each(|state| site.admit(worker, state))?;
+        let jobs = self.plan_packages(folder.packages, site, worker, known.as_ref())?;
+        if let Some(firewall) = &jobs.firewall {
+            install::open_firewall(site.manifest, &self.to(worker), firewall)?;
+        }
+        if let Some((options, job)) = folder.packages.zip(jobs.at_once) {
+            sayln!("{name}  install packages");
+            self.install(options, worker, &job)?;
+            known = None;
+        }
+        let (mut state, mut has_joined) = (known.map_or_else(|| self.task(worker, Task::Survey), Ok)?, false);
+        for step in site.steps(worker, &state, trust)? {
+            match (step, folder.manifest, &site.fleet) {
+                (Step::Deliver, ..) => {
+                    state = self.deliver(worker, &state)?;
+                    sayln!("{name}  has generation {}", site.manifest.generation);
+                }
+                _ if scope == Scope::Deliver => {}
+                (Step::RecoveryKey, Some(manifest), _) => recovery_keys::save(manifest, &self.to(worker))?,
+                (Step::Join, _, Some(fleet)) => {
+                    site.check_join(worker, &state)?;
+                    sayln!("{name}  {step}");
+                    let invitation: Invitation = self.call(Call::Invite)?;
+                    let joined = self.task(worker, Task::Join(invitation.clone(), fleet.settings.clone()));
+                    if let Err(error) = self.call::<()>(Call::Withdraw(invitation.id)) {
+                        warnln!("warning: the token for {name} stays valid for ten minutes: {error:#}");
+                    }
+                    (state, has_joined) = (joined?, true);
+                }
+                (Step::Reconnect, _, Some(fleet)) => {
+                    sayln!("{name}  {step}");
+                    let lacks_node = site.node_of(worker, Some(&state)).is_none();
+                    state = self.task(worker, Task::Reconnect { endpoint: fleet.endpoint.clone(), lacks_node })?;
+                    has_joined = true;
+                }
+                _ => {}
+            }
+        }
+        if let Some(own) = state.membership.as_ref().filter(|_| has_joined) {
+            self.await_node(worker, &own.node, site.has_network(), self.masters.wait.min(READY_WITHIN))
+                .unwrap_or_else(|error| self.fail(name.as_str(), error));
+        }
+        Ok((state, has_joined))
+    }
+
+    /// Waits until the Node exists, and with `is_ready` until it is Ready.
+    fn await_node(&self, worker: &Worker, node: &str, is_ready: bool, limit: Duration) -> Result<()> {
+        let name = &worker.name;
+        retry(limit, || {
+            let found = self.call::<Option<WorkerNode>>(Call::Node(node.into()))?.filter(|it| it.is_ready || !is_ready);
+            found.map(drop).with_context(|| format!("{name}  is not Ready yet")).context(Exit::Waiting)
+        })
+    }
+
+    /// Checks new Nodes, and gives all their labels and taints. Returns whether any needed that.
+    fn mark(&self, site: &Site<'_>, seen: &[Seen<'_>]) -> Result<bool> {
+        let unmarked: Vec<_> =
+            seen.iter().filter_map(|it| Some((it.worker, site.unmarked(it.worker, it.state())?))).collect();
+        let start = now();
+        let left = || self.masters.wait.min(READY_WITHIN).saturating_sub(now().duration_since(start).unsigned_abs());
+        let verify = |worker: &Worker, node: &str| {
+            self.await_node(worker, node, site.has_network(), left())?;
+            retry(left(), || self.call::<()>(Call::Reach(node.into()))).context(
+                "'kubectl logs' would fail; admit the masters at its port 10250, or if they use a proxy, run 'quorate kubernetes configure'",
+            )
+        };
+        let listings = at_most(LOGINS, &unmarked, |(worker, (node, wanted))| {
+            let verified = node.listing.as_ref().is_some_and(|it| it.verified)
+                || (!self.has_failed(worker)
+                    && verify(worker, &node.name).map_err(|error| self.fail(worker.name.as_str(), error)).is_ok()
+                    && site.has_network());
+            let listing = Listing { verified, ..wanted.clone() };
+            node.patch(&listing).map(|_| (node.name.clone(), listing))
+        });
+        let listings: Vec<_> = listings.into_iter().flatten().collect();
+        if !listings.is_empty() {
+            sayln!("{}  set the labels and taints", some_of(listings.iter().map(|(_, it)| &it.name)));
+            retry(self.masters.wait, || self.call::<()>(Call::Mark(site.manifest.generation, listings.clone())))?;
+        }
+        Ok(!unmarked.is_empty())
+    }
+
+    /// Writes the workers' seed, if a new one with the image may be waiting for it.
+    fn write_seed(&self, site: &Site<'_>, seen: &[Seen<'_>]) {
+        let is_new = |it: &&Seen<'_>| {
+            it.answer.is_err() && it.worker.network.is_some() && site.node_of(it.worker, None).is_none()
+        };
+        let names: Vec<_> = seen.iter().filter(is_new).map(|it| &it.worker.name).collect();
+        if !names.is_empty() {
+            match self.signed().and_then(|signed| seed::write_for_workers(&signed, "seeds".as_ref(), false)) {
+                Ok(()) => sayln!("boot {} with that seed", some_of(names)),
+                Err(error) => warnln!("warning: cannot write the workers' seed: {error:#}"),
+            }
+        }
+    }
+
+    /// Rolls the workers for all that the manifest and the packages ask for.
+    fn roll_for_manifest(&self, site: &Site<'_>, seen: &[Seen<'_>], packages: Option<&Packages>) -> Result<Rolled> {
+        let mut goal = Goal { networks: true, kubelets: true, ..Goal::default() };
+        let states = || seen.iter().filter_map(|it| Some((it.worker, it.state()?)));
+        let mut has_failed = false;
+        for (worker, state) in states() {
+            has_failed |= plan::check_trials(site, worker, state)
+                .map_err(|error| self.fail(worker.name.as_str(), error))
+                .is_err();
+        }
+        if has_failed {
+            sayln!("no other worker is rebooted meanwhile");
+            return self.roll(site, seen, &Goal::default(), None);
+        }
+        let behind: Vec<_> =
+            states().filter(|(it, state)| plan::newer_image(site, state).is_some() && !self.has_failed(it)).collect();
+        if let Some(image) = site.manifest.image.as_ref().filter(|_| !behind.is_empty()) {
+            match self.await_masters(image) {
+                Ok(()) => goal.image = Some(image.version.clone()),
+                Err(error) => {
+                    warnln!("{}", crate::exit::without_class(&error));
+                    let exit = crate::exit::of(&error);
+                    super::locked(&self.failures).extend(behind.iter().map(|(it, _)| (it.name.to_string(), exit)));
+                }
+            }
+        }
+        self.roll(site, seen, &goal, packages)
+    }
+}
