@@ -6,6 +6,8 @@ mod etcd;
 mod kubernetes;
 mod masters;
 mod pipeline;
+mod rolls;
+mod workers;
 mod world;
 
 use world::{APPLY, FOLDERS, World};
@@ -19,7 +21,7 @@ fn simulate(seed: u64) {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(state >> 33).unwrap() % limit
     };
-    let mut world = World::with_kubernetes();
+    let mut world = World::with_workers(2);
     for event in 0..EVENTS {
         let (folder, other, live) = (FOLDERS[below(3)], FOLDERS[below(3)], world.live());
         let master = world.dead.clone().unwrap_or_else(|| live[below(live.len())].clone());
@@ -48,6 +50,30 @@ fn simulate(seed: u64) {
             }
         }
         world.check_repeat(other);
+        if below(2) == 0 {
+            world.interruption = (below(2) == 0).then(|| (30 + below(60), (below(2) == 0).then_some(other)));
+            change_workers(&mut world, folder, below(4), event);
+        }
+    }
+    assert!(world.masters.workers.lock().unwrap().most_out <= 1, "law: one worker is out at a time");
+}
+
+fn change_workers(world: &mut World, folder: &'static str, kind: usize, event: usize) {
+    let first = world.in_force().workers[0].name.to_string();
+    match (kind, world.dead_workers().pop()) {
+        (0, _) => world.change(
+            folder,
+            &format!("sed -i '/^  image:/d; s/^spec:/&\\n  image: {{ version: \"{}\" }}/' manifest.yaml", event + 2),
+        ),
+        (1, None) => {
+            let entry = world.new_worker();
+            world.change(folder, &format!("sed -i 's/.*name: {first},.*/{entry}/' manifest.yaml"));
+        }
+        (2, None) => world.site.write(&format!("{first}/off"), ""),
+        (_, dead) => {
+            dead.iter().for_each(|name| drop(world.must(name, "rm off")));
+            world.change(folder, &format!("sed -i 's/labels: {{[^}}]*/labels: {{ key{event}: new /' manifest.yaml"));
+        }
     }
 }
 

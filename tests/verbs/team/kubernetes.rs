@@ -53,7 +53,10 @@ impl Masters {
                     write(name, file, text);
                 }
             }
+            "Workers" if !has_control_plane && step[kind] == "List" => {}
             _ if !has_control_plane => return json!("this master has no control plane"),
+            "Workers" => return self.serve_call(name, serde_json::from_value(step[kind].clone()).unwrap()),
+            "Drain" | "RemoveNode" | "RemoveNodeIfOff" if node.starts_with('w') => return self.on_node(kind, node),
             "Nodes" => return json!(self.nodes()),
             "Keys" => return json!({ "cluster": request["cluster"], "files": {}, "settings": {} }),
             "Settings" => {

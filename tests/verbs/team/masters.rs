@@ -21,14 +21,17 @@ use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-/// With `KILL_AT`, the workstation dies at that login.
+/// With `KILL_AT`, the workstation dies at that login. With `LOGIN_TIME`, each login takes that long.
 const SSH: &str = r#"#!/bin/bash
 address=${*: -2:1} command=${*: -1} PATH=$SITE/bin:$PATH
 if [ -n "${KILL_AT:-}" ]; then
     exec 8>>"$SITE/logins"; flock -s 8; echo >&8
     [ "$(wc -l <"$SITE/logins")" -lt "$KILL_AT" ] || { kill -9 "$(<"$SITE/pid")"; exit 255; }
 fi
-cd "$SITE/m$((${address##*.} - 10))" 2>/dev/null && [ ! -e off ] ||
+if [ -n "${LOGIN_TIME:-}" ]; then echo + >>"$SITE/open"; sleep "$LOGIN_TIME"; echo - >>"$SITE/open"; fi
+IFS=. read -r _ _ subnet last <<<"$address"
+if [ "$subnet" = 0 ]; then host=m$((last - 10)); else host=w$((subnet * 250 - 250 + last)); fi
+cd "$SITE/$host" 2>/dev/null && [ ! -e off ] ||
     { echo "ssh: connect to host $address port 22: No route to host" >&2; exit 255; }
 for place in /run/ /var/ /etc/; do command=${command//$place/.$place}; done
 exec sh -c "$command"
@@ -37,7 +40,8 @@ exec sh -c "$command"
 const QUORATE: &str = r#"#!/bin/bash
 [ "$1" != receive ] || exec 'PROGRAM' "$@" --root "$PWD"
 exec 3<>/dev/tcp/127.0.0.1/PORT
-read -r request; echo "${PWD##*/} $request" >&3; read -r answer <&3
+read -r request; echo "${PWD##*/} $request" >&3; answer=$(cat <&3)
+[[ $answer != '"waits'* ]] || { echo "$answer" >&2; exit 75; }
 [ "${answer:0:1}" != '"' ] || { echo "$answer" >&2; exit 8; }
 echo "$answer"
 "#;
@@ -52,6 +56,7 @@ pub struct Masters {
     /// Every certificate that a master has had.
     pub ever_installed: Arc<Mutex<BTreeSet<Issued>>>,
     pub etcd: Arc<Mutex<Etcd>>,
+    pub workers: Arc<Mutex<super::workers::Model>>,
 }
 
 impl Masters {
@@ -67,15 +72,19 @@ impl Masters {
             root: site.0.path().into(),
             ever_installed: Arc::default(),
             etcd: Arc::new(Mutex::new(Etcd::new())),
+            workers: Arc::default(),
         };
         let server = masters.clone();
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
                 let line = BufReader::new(&stream).lines().next().unwrap().unwrap();
                 let (name, request) = line.split_once(' ').unwrap();
-                let answer =
-                    serde_json::from_str(request).map_or_else(|_| server.reconcile(name), |it| server.step(name, &it));
-                let _ = writeln!(stream, "{answer}");
+                let answer = match serde_json::from_str(request).ok() {
+                    request if name.starts_with('w') => server.on_worker(name, request),
+                    Some(request) => server.step(name, &request),
+                    None => server.reconcile(name),
+                };
+                let _ = stream.write_all(format!("{answer}\n").as_bytes());
             }
         });
         masters
@@ -151,6 +160,7 @@ impl Masters {
             "version": "0.5.0", "at": now, "host": name, "phase": if is_converged && has_quorum { "converged" } else { "waiting" },
             "manifest": { "digest": manifest.digest }, "masters": members, "etcd": state,
             "blocked": Vec::from_iter(left), "kubernetes": self.control_plane(name),
+            "image": manifest.image.as_ref().map(|image| json!({ "here": { "runs": image.version } })),
         })
     }
 

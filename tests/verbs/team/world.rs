@@ -94,7 +94,9 @@ impl World {
     }
 
     fn command(&self) -> String {
-        self.skipped().fold(APPLY.into(), |command, name| format!("{command} --skip {name}"))
+        self.skipped()
+            .chain(&self.dead_workers())
+            .fold(APPLY.into(), |command, name| format!("{command} --skip {name}"))
     }
 
     /// Applies the folder's file under all laws. Returns false if it is refused.
@@ -104,6 +106,7 @@ impl World {
             let killed = format!("KILL_AT={login} sh -c 'echo $$ >$SITE/pid; exec {command}'");
             self.run(folder, &format!(": >$SITE/logins; {killed} || flock $SITE/logins true"));
             self.run_timers();
+            self.let_time_pass();
             if let Some(colleague) = colleague.filter(|it| *it != folder) {
                 // The claim has expired by then.
                 self.run(colleague, &format!("rm -f $SITE/m*/run/quorate-delivery; quorate fetch; {command}"));
@@ -122,6 +125,7 @@ impl World {
         self.check_plan(&before, &said);
         self.check_retired();
         self.check_kubernetes();
+        self.check_workers();
         self.run_timers();
         true
     }

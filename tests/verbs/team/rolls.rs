@@ -1,0 +1,115 @@
+//! Rolls of workers that fail, are interrupted, or meet another administrator's.
+
+use super::world::{APPLY, World};
+
+const IMAGE: &str = r#"sed -i 's/^spec:/&\n  image: { version: "2" }/' manifest.yaml"#;
+
+fn images(world: &World) -> Vec<usize> {
+    world.masters.workers.lock().unwrap().hosts.iter().filter(|it| it.0 != "w99").map(|it| it.1.image).collect()
+}
+
+#[test]
+fn a_worker_that_is_off_holds_nobody_up_and_catches_up_from_any_generation() {
+    let mut world = World::with_workers(2);
+    world.site.write("w1/off", "");
+    let (code, said) = world.run("a", &format!("{IMAGE}; {APPLY}"));
+    assert!(code == 75 && said.contains("the masters are done, but not w1"), "{said}");
+    assert_eq!(images(&world), [1, 2]);
+    assert!(world.run("a", "quorate status --all").1.contains("1 of 2 workers are fine"));
+    // No master would accept these changes in one step.
+    ["m1", "m2", "m3"].into_iter().for_each(|master| world.replace("a", master));
+    for (version, old, new) in [(2, "key", "second"), (3, "second", "third")] {
+        world.must(
+            "a",
+            &format!(
+                r#"ssh-keygen -qt ed25519 -N '' -f ../{new}
+                printf 'kind: TrustRoot\nversion: {version}\nsigners: |\n  ops %s\n' "$(cat ../{new}.pub)" >trust.yaml; rm -f trust.yaml.sig
+                for key in {old} {new}; do quorate sign trust.yaml --trust-file --append --key ../$key; done
+                {} --trust trust.yaml --skip w1"#,
+                APPLY.replace("/key", &format!("/{new}"))
+            ),
+        );
+    }
+    world.must("a", &format!("rm ../w1/off; {APPLY}"));
+    world.check_workers();
+}
+
+#[test]
+fn a_roll_that_is_killed_at_any_login_is_finished_from_another_folder() {
+    let mut world = World::with_workers(2);
+    for (round, login) in (34..85).step_by(5).enumerate() {
+        world.interruption = Some((login, Some("b")));
+        world.change(
+            "a",
+            &format!("sed -i '/^  image:/d' manifest.yaml; {}", IMAGE.replace('2', &(round + 2).to_string())),
+        );
+    }
+    assert_eq!(world.masters.workers.lock().unwrap().most_out, 1);
+}
+
+#[test]
+fn two_administrators_keep_the_limit_together() {
+    for (option, limit) in [("", 1), ("--parallel 2", 2)] {
+        let world = World::with_workers(4);
+        world.must("a", &format!("{IMAGE}; {APPLY} --skip w1 --skip w2 --skip w3 --skip w4; cp manifest.yaml* ../b"));
+        world.must(
+            "a",
+            &format!("{APPLY} {option} & (cd ../b; {APPLY} {option}) || failed=1; wait $!; [ -z \"$failed\" ]"),
+        );
+        world.check_workers();
+        assert_eq!(world.masters.workers.lock().unwrap().most_out, limit);
+    }
+}
+
+#[test]
+fn a_fallback_stops_the_roll_until_that_worker_is_skipped() {
+    let world = World::with_workers(3);
+    world.masters.workers.lock().unwrap().hosts.get_mut("w2").unwrap().is_incompatible = true;
+    for command in [format!("{IMAGE}; {APPLY}"), APPLY.into()] {
+        let (code, said) = world.run("a", &command);
+        assert!(code == 8 && said.contains("image 2 failed there"), "{said}");
+        assert_eq!(images(&world), [2, 1, 1]);
+        assert!(world.masters.workers.lock().unwrap().cordoned().is_empty());
+    }
+    world.must("a", &format!("{APPLY} --skip w2"));
+    assert_eq!(images(&world), [2, 1, 2]);
+}
+
+#[test]
+fn a_failed_drain_stops_a_roll_or_a_removal_and_cordons_nothing() {
+    let world = World::with_workers(2);
+    world.masters.workers.lock().unwrap().hosts.get_mut("w1").unwrap().is_pinned = true;
+    for (edit, expected) in [(IMAGE, [1, 1]), ("sed -i '/name: w1,/d; /^  image:/d' manifest.yaml", [1, 1])] {
+        let (code, said) = world.run("a", &format!("{edit}; {}", APPLY.replace("30s", "3s")));
+        assert!(code == 8 && said.contains("it was not drained"), "{said}");
+        assert_eq!(images(&world), expected);
+        let model = world.masters.workers.lock().unwrap();
+        assert!(model.cordoned().is_empty() && model.claims.out.is_empty() && model.nodes.contains_key("w1"));
+    }
+}
+
+#[test]
+fn a_worker_that_was_cordoned_by_hand_stays_so_and_a_dead_master_stops_no_roll() {
+    let mut world = World::with_workers(1);
+    world.masters.workers.lock().unwrap().nodes.get_mut("w1").unwrap()["spec"]["unschedulable"] = true.into();
+    world.switch_off("m1");
+    assert!(world.must("a", "quorate reboot --on w1").contains("w1  is back"));
+    let model = world.masters.workers.lock().unwrap();
+    assert_eq!((model.hosts["w1"].boots, model.cordoned().len()), (1, 1));
+}
+
+#[test]
+fn a_node_is_adopted_without_a_join_and_removed_only_with_consent() {
+    let world = World::with_workers(1);
+    let entry = world.new_worker();
+    world.masters.join(&mut world.masters.workers.lock().unwrap(), "w2", "https://10.20.0.100:6443");
+    let said = world.must("a", &format!("sed -i 's/^  workers:/&\\n{entry}/' manifest.yaml; {APPLY}"));
+    assert!(!said.contains("kubeadm join") && !said.contains("drain"), "{said}");
+    world.check_workers();
+
+    let (code, said) = world.run("a", "sed -i '/workers:/d; /name: w/d' manifest.yaml; quorate apply --key ../key");
+    assert!(code == 3 && said.contains("it removes the workers 'w1', 'w2'"), "{said}");
+    world.site.write("w2/off", "");
+    world.must("a", APPLY);
+    world.check_workers();
+}
