@@ -55,13 +55,14 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         "drills" => scenarios::DRILLS,
         "lifecycle" => scenarios::LIFECYCLE,
         "hosts" => scenarios::HOSTS,
+        "workers" => scenarios::WORKERS,
         "chaos" => scenarios::CHAOS,
         "core" => scenarios::CORE,
         "operations" => scenarios::OPERATIONS,
         "" => &both,
         other => {
             anyhow::bail!(
-                "no LAB_SUITE '{other}'; there are: core operations servers drills lifecycle hosts chaos migration"
+                "no LAB_SUITE '{other}'; there are: core operations servers drills lifecycle hosts workers chaos migration"
             )
         }
     })

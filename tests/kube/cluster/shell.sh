@@ -65,6 +65,13 @@ import() {
     done
 }
 
+# install_kernel VERSION NUMBER...: puts a kernel of image 2 with that kubelet on these hosts.
+install_kernel() {
+    echo "KUBELET_VERSION=$1" >os-release
+    objcopy -I binary -O pei-x86-64 --rename-section .data=.osrel os-release kernel
+    for n in "${@:2}"; do on "$n" 'cd /boot/EFI/Linux && cat >new && mv new bareos_2+3-0.efi' <kernel; done
+}
+
 # together FUNCTION NUMBER...: runs it for these nodes at once.
 together() {
     local n job jobs=()
@@ -89,7 +96,10 @@ join_worker() {
     import $worker
     on $worker "$(on 1 kubeadm token create --print-join-command) --ignore-preflight-errors=SystemVerification,Swap" >/dev/null
     await kubectl wait --for condition=Ready node/w1
+    # The manifest does not list this worker, so no master approves its serving certificate.
+    if on $worker grep -q 'serverTLSBootstrap: true' /var/lib/kubelet/config.yaml; then await approve_worker; fi
 }
+approve_worker() { kubectl get csr --no-headers | awk '/kubelet-serving +system:node:w1 / { print $1 }' | xargs kubectl certificate approve; }
 
 deploy() {
     sed "s|@VIP@|$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')|" "$kit/workload.yaml" | kubectl apply -f - >/dev/null

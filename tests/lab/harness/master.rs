@@ -143,6 +143,12 @@ impl Master {
         kernels.iter().try_for_each(|kernel| fs::write(place.join(kernel), b"")).map_err(Into::into)
     }
 
+    /// Returns the names on its boot partition.
+    pub fn kernels(&self) -> Vec<String> {
+        let files = fs::read_dir(self.directory.join("kernels")).into_iter().flatten().flatten();
+        files.map(|file| file.file_name().to_string_lossy().into()).collect()
+    }
+
     /// Takes that back: the next boot is of the tree as it is.
     pub fn forget_boot_partition(&self) -> anyhow::Result<()> {
         let release = self.directory.join("os-release");

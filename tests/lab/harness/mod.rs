@@ -100,9 +100,10 @@ impl Lab {
             .try_for_each(|master| master.boot(&self.inside, &self.image))
     }
 
-    /// Boots the master at this place alone.
+    /// Boots the host at this place alone. The workers follow the masters.
     pub fn boot(&mut self, at: usize) -> anyhow::Result<()> {
-        self.masters[at].boot(&self.inside, &self.image)
+        let host = self.masters.iter_mut().chain(&mut self.workers).nth(at);
+        host.ok_or_else(|| anyhow::anyhow!("there is no host {at}"))?.boot(&self.inside, &self.image)
     }
 
     /// Returns an operating system tree without quorate, to be written to.

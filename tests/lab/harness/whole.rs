@@ -78,6 +78,25 @@ fn image(lab: &Lab, work: &Path, quorate: &Path) -> Result<PathBuf> {
     fit(lab, "master", &root).map(|()| root)
 }
 
+/// Gives a host a stock Debian of this `suite` for its next boots.
+pub fn fit_stock(host: &mut Master, desk: &Workstation, suite: &str, public_key: &str) -> Result<()> {
+    let stock = printed(Command::new(checkout().join("tests/lab/stock-tree")).arg(suite))?;
+    let root = tree::lay(&stock, &desk.folder.with_file_name("trees"), &host.name)?;
+    must(script("cluster/fit-stock").arg(&host.name).arg(&root).arg(public_key))?;
+    host.fill_var(&root.join("var"))?;
+    host.fit(Fittings { root: Some(root), ..Fittings::default() });
+    Ok(())
+}
+
+/// Does the boot loader's work for a host that has gone down: it starts image 2 if that has a kernel.
+pub fn choose_image(host: &mut Master) -> Result<()> {
+    if host.kernels().iter().any(|kernel| kernel.starts_with("bareos_2")) {
+        host.fit(Fittings { directories: programs(NEW)?, ..host.fittings.clone() });
+        host.give_boot_partition("2", &["bareos_2.efi"])?;
+    }
+    Ok(())
+}
+
 impl Whole {
     /// Installs the masters' image, and adds a worker with this release to the lab.
     pub fn new(lab: &mut Lab, desk: &Workstation, version: &str) -> Result<Self> {
@@ -98,14 +117,19 @@ impl Whole {
         Ok(())
     }
 
+    /// Gives a host the masters' image with this release for its next boot, and a seed.
+    pub fn fit_image(&self, host: &mut Master, desk: &mut Workstation, seed: &str, version: &str) -> Result<()> {
+        let image = if version == OLD { "1" } else { "2" };
+        desk.attach(host, seed)?;
+        let (root, directories) = (Some(self.root.clone()), programs(version)?);
+        host.fit(Fittings { root, read_only: true, directories, ..host.fittings.clone() });
+        host.give_boot_partition(image, &[&format!("bareos_{image}.efi")])
+    }
+
     /// Boots the hosts that are off; the masters with their seeds and this release.
     pub fn boot(&self, lab: &mut Lab, desk: &mut Workstation, version: &str) -> Result<()> {
-        let image = if version == OLD { "1" } else { "2" };
         for master in lab.masters.iter_mut().filter(|master| !master.is_on()) {
-            desk.attach(master, &format!("seeds/{}.iso", master.name))?;
-            let (root, directories) = (Some(self.root.clone()), programs(version)?);
-            master.fit(Fittings { root, read_only: true, directories, ..master.fittings.clone() });
-            master.give_boot_partition(image, &[&format!("bareos_{image}.efi")])?;
+            self.fit_image(master, desk, &format!("seeds/{}.iso", master.name), version)?;
         }
         lab.boot_all()?;
         lab.masters.iter().chain(&lab.workers).try_for_each(|host| desk.accept_host_key(host.address, 240).map(drop))

@@ -47,6 +47,7 @@ mod turn;
 mod unfit_image;
 mod varlink;
 mod vip;
+mod workers;
 mod workstation;
 
 use super::harness::Lab;
@@ -224,3 +225,6 @@ pub const OPERATIONS: &[Named<Lab>] = scenarios![
 
 /// `make test-hosts`
 pub const HOSTS: &[Named<Lab>] = scenarios![stock::stock_hosts_get_a_cluster_an_upgrade_and_a_second_cluster,];
+
+/// `make test-workers`
+pub const WORKERS: &[Named<Lab>] = scenarios![workers::workers_join_roll_catch_up_and_leave,];
