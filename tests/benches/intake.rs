@@ -1,4 +1,4 @@
-//! The cost of verifying and reading the largest manifest that is accepted: 256 KiB of it, signed.
+//! The cost of verifying and reading the largest manifest that is accepted: 512 KiB of it, signed.
 //!
 //! The bound is 20 ms and 16 MB, because it is paid on every master in every run. `ssh-keygen -Y verify` does the first
 //! half of the same work and stands beside it as the peer.
@@ -82,7 +82,7 @@ fn main() {
     ];
     println!(
         "{:32} {:>4} {:>9} {:>9} {:>20}",
-        "intake of a manifest of 256 KiB", "", "at most", "quorate", "ssh-keygen -Y verify"
+        "intake of a manifest of 512 KiB", "", "at most", "quorate", "ssh-keygen -Y verify"
     );
     let shown = |value: Option<f64>| value.map_or("–".to_owned(), |value| format!("{value:.1}"));
     for (name, ours, peer, limit, unit) in &rows {
@@ -102,17 +102,19 @@ fn main() {
     assert!(grown < MEMORY_LIMIT_KB, "{grown} kB is above {MEMORY_LIMIT_KB} kB");
 }
 
-/// Returns a valid manifest that fills the size and the number of keys and values: probes, and comments.
+/// Returns a valid manifest with the most workers, each with two labels, and comments up to the largest size.
 fn largest() -> String {
-    let example = include_str!("../../spec/examples/five-masters.yaml");
-    let (head, tail) = example.split_once("  health:\n").unwrap();
-    let rest = tail.split_once('\n').unwrap().1;
-    let mut text = format!("{head}  health:\n");
-    for port in 1..=530 {
-        writeln!(text, "    - {{ https: \"https://127.0.0.1:{port}/livez\", interval: 1s, fall: 3, rise: 2 }}")
-            .unwrap();
+    let (head, tail) = include_str!("../../spec/examples/workers.yaml").split_once("  workers:\n").unwrap();
+    let mut text = format!("{head}  workers:\n");
+    for number in 3..=quorate_model::manifest::worker::MOST_WORKERS {
+        let (address, labels) = (format!("10.30.{}.{}", number / 200, number % 200 + 1), "{ rack: r1, disk: ssd }");
+        writeln!(
+            text,
+            "    - {{ name: w{number}, address: {address}, identity: {{ serial: s{number} }}, labels: {labels} }}"
+        )
+        .unwrap();
     }
-    text.push_str(rest);
+    text.push_str(tail);
     while text.len() + 80 < MOST_BYTES {
         text.push_str("# what is written here is signed, and is read by people only: it fills the file\n");
     }
