@@ -276,7 +276,7 @@ mod tests {
         let large = replace(&|path| File::create(path).unwrap().set_len(10_000_000).unwrap());
         assert_eq!(
             large,
-            "'DROP/manifest.yaml' has 10000000 bytes, at most 262144 are read; check that it is the right file"
+            "'DROP/manifest.yaml' has 10000000 bytes, at most 524288 are read; check that it is the right file"
         );
         // A file that claims to be empty and never ends, as some in /proc and all in /dev do.
         let endless = replace(&|path| std::os::unix::fs::symlink("/dev/zero", path).unwrap());
