@@ -2,7 +2,7 @@
 
 use super::programs;
 use quorate_base::paths::Paths;
-use quorate_model::kubernetes::eviction::{may_go, movable, replica_selector};
+use quorate_model::kubernetes::eviction::{is_leaving, may_go, movable, replica_selector, replicas};
 use quorate_model::kubernetes::{Error, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -40,9 +40,16 @@ pub(super) fn evict(paths: &Paths, node: &str) -> Result {
                 Some(labels) => list(paths, &format!("--namespace={namespace}"), &format!("!={node}"), labels)?,
                 None => Value::Null,
             };
-            let elsewhere = movable(&elsewhere);
-            for pod in pods.iter().filter(|pod| start.elapsed() < LIMIT && may_go(pod, &here, &elsewhere)) {
-                refusals.extend(request(paths, pod).err().map(|why| (path(pod), why)));
+            let elsewhere = replicas(&elsewhere, quorate_base::clock::now());
+            for pod in pods.iter().filter(|pod| start.elapsed() < LIMIT && !is_leaving(pod)) {
+                let asked = match may_go(pod, &here, &elsewhere) {
+                    true => request(paths, pod),
+                    false => Err(Error::Waiting("it stays until a replica on another node is ready".into())),
+                };
+                match asked {
+                    Ok(()) => refusals.remove(&path(pod)),
+                    Err(why) => refusals.insert(path(pod), why),
+                };
             }
         }
         std::thread::sleep(PAUSE);

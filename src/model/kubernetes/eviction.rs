@@ -2,12 +2,27 @@
 
 use super::items;
 use super::workloads::is_ready;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
+
+/// The time after a pod's grace period by which its controller has replaced it, even across a leader election.
+const OVERDUE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Returns the pods in this list that a controller would start elsewhere. Any other would be lost, or come back here.
 pub fn movable(pods: &Value) -> Vec<&Value> {
     let moves = |pod: &Value| controller(pod).is_some_and(|it| it["kind"] != "DaemonSet" && it["kind"] != "Node");
     items(&pods["items"]).filter(|pod| moves(pod) && !has_ended(pod)).collect()
+}
+
+/// Returns the movable pods that a drain may wait for. On a dead node, a deleted pod stays listed long after it was replaced.
+/// Only a StatefulSet does not replace it.
+pub fn replicas(pods: &Value, now: Timestamp) -> Vec<&Value> {
+    let is_replaced = |pod: &Value| {
+        let due = pod["metadata"]["deletionTimestamp"].as_str().and_then(|it| it.parse::<Timestamp>().ok());
+        due.is_some_and(|due| now.duration_since(due) > OVERDUE)
+            && controller(pod).is_some_and(|it| it["kind"] != "StatefulSet")
+    };
+    movable(pods).into_iter().filter(|pod| !is_replaced(pod)).collect()
 }
 
 /// Returns a pod in this list that would be lost with its node.
@@ -51,7 +66,8 @@ fn has_ended(pod: &Value) -> bool {
     pod["status"]["phase"] == "Succeeded" || pod["status"]["phase"] == "Failed"
 }
 
-fn is_leaving(pod: &Value) -> bool {
+/// Returns whether the pod has been deleted, and has not ended yet.
+pub fn is_leaving(pod: &Value) -> bool {
     !pod["metadata"]["deletionTimestamp"].is_null()
 }
 
@@ -95,6 +111,17 @@ mod tests {
             let mut other = pod.clone();
             other["metadata"]["labels"] = json!({ label: "y" });
             assert_eq!(replica_selector(&pod, &[&pod, &other]).as_deref(), expected, "{kind} {state} {label}");
+        }
+    }
+
+    #[test]
+    fn a_drain_does_not_wait_for_a_replaced_pod_on_a_dead_node() {
+        for (kind, now, may) in [("ReplicaSet", 60, true), ("ReplicaSet", 10, false), ("StatefulSet", 60, false)] {
+            let (here, mut dead) = (pod("a", kind, "Running"), pod("b", kind, "leaving"));
+            dead["metadata"]["deletionTimestamp"] = json!(Timestamp::UNIX_EPOCH.to_string());
+            let listed = json!({ "items": [dead] });
+            let elsewhere = replicas(&listed, Timestamp::from_second(now).unwrap());
+            assert_eq!(may_go(&here, &[&here], &elsewhere), may, "{kind} after {now} s");
         }
     }
 
