@@ -22,6 +22,8 @@ spec:
         - name: web
           image: lab.test/shell:1
           args: [httpd, -f, -h, /etc]
+          # kube-proxy removes an endpoint only after the pod has got its SIGTERM.
+          lifecycle: { preStop: { sleep: { seconds: 5 } } }
           readinessProbe: { httpGet: { path: /hostname, port: 80 }, periodSeconds: 2, timeoutSeconds: 3 }
 ---
 apiVersion: policy/v1
