@@ -91,6 +91,7 @@ fn state(paths: &Paths, manifest: Option<&Manifest>, me: Option<&Worker>) -> Res
         trust: if has_trust { trust_files::roots(paths)?.current.version } else { 0 },
         boot: boot_id(paths)?,
         has_rejoined: paths.worker_rejoined().try_exists()?,
+        was_node: node::was_node(paths),
         network: store::record(paths)?.confirmed,
         settings: manifest.filter(|_| me.is_some()).map(|it| settings(paths, it)).unwrap_or_default(),
         lacks_recovery_key: encryption::observe(paths).is_some_and(|disk| disk.recovery_key == Some(false)),

@@ -41,6 +41,7 @@ fn init_names_the_flag_to_correct() {
         (format!("{INIT} --vip fd00::100/64"), 6, "--master m1,10.20.0.11,ADDRESS"),
         (format!("{INIT} --gateway 10.21.0.1"), 6, "--on-link"),
         (format!("{INIT} --vlan 5000"), 6, "--vlan"),
+        (format!("{INIT} --kubernetes --workers 10.20.0.21"), 2, "cannot be used with"),
         (format!("{INIT} --ntp ntp.example.net"), 0, "--dns"),
     ] {
         desk.expect(&script, code, text);

@@ -117,7 +117,7 @@ codes! {
             "Repair the source. 'systemctl start quorate-fetch' retries now."
         GenerationsDiffer "generations-differ" "Another master reports a different generation."
             "Deliver the newest generation to all masters with 'quorate apply'."
-        NotAMaster "not-a-master" "No entry in 'spec.masters' matches this host."
+        NotAMaster "not-a-master" "No entry in 'spec.masters' or 'spec.workers' matches this host. That is expected after its removal."
             "Correct its address or identity in the next generation."
         IdentityAmbiguous "identity-ambiguous" "Several entries in 'spec.masters' match this host."
             "Give each master an identity that only one host has."

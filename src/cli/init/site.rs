@@ -34,10 +34,10 @@ pub(super) struct Site {
     #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master, requires = "ssh_key")]
     pub(super) master: Vec<Master>,
     /// With --hosts: running Linux hosts that become workers
-    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', value_parser = scalar::<IpAddr>, requires_all = ["hosts", "kubernetes"])]
+    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',', value_parser = scalar::<IpAddr>, requires_all = ["hosts", "kubernetes"], conflicts_with = "master")]
     workers: Vec<IpAddr>,
     /// A worker for the image, in the form of --master; once for each
-    #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master, requires_all = ["master", "kubernetes"])]
+    #[arg(long, value_name = "NAME,ADDRESS,MAC", value_parser = master, requires_all = ["master", "kubernetes"], conflicts_with = "hosts")]
     worker: Vec<Master>,
     /// A file with public keys that may log in as root; may be repeated
     #[arg(long, value_name = "FILE")]

@@ -60,7 +60,7 @@ pub enum Verb {
     Status(status::StatusArgs),
     /// Show the reboot lock and whether this master may reboot, or release a stuck lock
     Turn(turn::TurnArgs),
-    /// Reboot this master as soon as the cluster can spare it, after evicting its pods
+    /// Reboot this master as soon as the cluster can spare it, after evicting its pods; with --on, also a worker
     Reboot(reboot::RebootArgs),
     /// Keep the VIP and etcd's leadership away from this master during maintenance
     Maintenance(maintenance::MaintenanceArgs),

@@ -122,5 +122,5 @@ fn until_stored<T>(write: impl Fn() -> Result<T>) -> Result<T> {
             ended => return ended,
         }
     }
-    Err(Error::Waiting("waits: others keep changing the same object".into()))
+    Err(Error::Waiting("other clients keep changing the same object".into()))
 }

@@ -60,7 +60,7 @@ pub fn join(paths: &Paths, me: &Worker, invitation: &Invitation, shared: &Settin
     let archive = paths.kubernetes_work().join(now().strftime("before-join-%Y%m%dT%H%M%SZ").to_string());
     let own = [certificates::KUBELET, "pki/ca.crt"].map(|name| paths.kubernetes().join(name));
     let current = ["client", "server"].map(|kind| paths.kubelet().join(format!("pki/kubelet-{kind}-current.pem")));
-    if current[0].exists() {
+    if was_node(paths) {
         files::write(&paths.worker_rejoined(), "")?;
     }
     for file in own.iter().chain(&current) {
@@ -77,6 +77,11 @@ pub fn join(paths: &Paths, me: &Worker, invitation: &Invitation, shared: &Settin
     files::remove(&token)?;
     joined?;
     finish(paths, programs::kubeadm_version("kubeadm")?)
+}
+
+/// Returns whether kubelet has a Node's certificate, in use or not.
+pub fn was_node(paths: &Paths) -> bool {
+    paths.kubelet().join("pki/kubelet-client-current.pem").exists()
 }
 
 /// Points kubelet at `endpoint`, unless it uses a proxy on this host, and restarts it.

@@ -109,6 +109,9 @@ pub struct State {
     pub boot: String,
     /// True if it got a new Node in this boot. Its CNI plugin's links may still have the old Node's addresses.
     pub has_rejoined: bool,
+    /// True if its kubelet has a Node's certificate, in use or not.
+    #[serde(default)]
+    pub was_node: bool,
     /// The last network that worked.
     pub network: Option<Network>,
     pub settings: HostSettings,

@@ -20,8 +20,10 @@ pub struct Options<'a> {
     pub schedulable: Option<bool>,
     pub keys: Option<&'a Path>,
     /// The work that joins the listed workers.
-    pub join_workers: Option<&'a dyn Fn(&Masters) -> Result<()>>,
+    pub join_workers: Option<Join<'a>>,
 }
+
+type Join<'a> = &'a dyn Fn(&Masters) -> Result<()>;
 
 pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
     config::load(&mut masters, args.config, Checker::Kubeadm)?;

@@ -103,12 +103,19 @@ impl<'a> Workers<'a> {
             let Some(state) = state else { return Ok(vec!["install quorate, given --packages".into()]) };
             let steps = site.steps(worker, state, trust)?;
             work.extend(steps.iter().map(Step::to_string));
-            work.extend(site.unmarked(worker, Some(state)).map(|_| "check and label its node".into()));
+            work.extend(site.unmarked(worker, Some(state)).map(|(node, wanted)| {
+                let old = node.listing.as_ref().map(|it| it.marks.clone()).unwrap_or_default();
+                match wanted.marks.changes_from(&old).join(" ") {
+                    changes if changes.is_empty() => "check and label its node".into(),
+                    changes => format!("mark its node with {changes}"),
+                }
+            }));
             let node = site.node_of(worker, Some(state));
             let delivered =
                 State { manifest: Some((site.manifest.cluster_id.clone(), site.manifest.digest)), ..state.clone() };
             let state = if steps.contains(&Step::Deliver) { &delivered } else { state };
             let reason = node.and_then(|node| goal.reason(site, worker, node, state, jobs.when_drained.is_some()));
+            let reason = reason.or(site.rejoins(worker, state, &steps).then_some(plan::Reason::NewNode));
             let is_claimed =
                 node.zip(site.fleet.as_ref()).is_some_and(|(node, fleet)| fleet.claims.out.contains_key(&node.name));
             work.extend(is_claimed.then(|| "finish its roll".into()));

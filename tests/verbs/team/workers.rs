@@ -152,6 +152,7 @@ impl Masters {
                 let (node, now) =
                     (edit.node().and_then(|name| self.worker_node(&model, name)), Timestamp::now() + model.ahead);
                 match model.claims.edit(&edit, Facts { now, generation: manifest.generation, node: node.as_ref() }) {
+                    Err(quorate_model::kubernetes::Error::Waiting(why)) => return json!(format!("waits: {why}")),
                     Err(error) => return json!(error.to_string()),
                     Ok(false) => {}
                     Ok(true) => {

@@ -54,7 +54,8 @@ pub(super) fn worker(status: &Status, found: &mut Vec<Finding>) {
     }
     for name in &seen.down {
         let (why, remedy) = why_down(name);
-        add(Code::KubernetesComponentDown, Verdict::Degraded, &format!("{name} is down on this worker"), why, &remedy);
+        let (what, remedy) = (format!("{name} is down on this worker"), format!("on {}, {remedy}", seen.name));
+        add(Code::KubernetesComponentDown, Verdict::Degraded, &what, why, &remedy);
     }
 }
 

@@ -115,7 +115,7 @@ impl Claims {
             Edit::Release { node, owner, uncordons } => {
                 let Some(held) = self.out.get(node) else { return Ok(false) };
                 if held.owner != *owner {
-                    return Err(Error::Waiting("waits: another run has taken it over".into()));
+                    return Err(Error::Waiting("another run has taken this worker over".into()));
                 }
                 self.reboots_at = self.reboots_at.map(|_| facts.now);
                 Ok(self.out.remove(node).is_some_and(|held| held.uncordons) && *uncordons && facts.node.is_some())
@@ -131,7 +131,7 @@ impl Claims {
         // A lease from the future was written by a master with a wrong clock.
         let is_live = |held: &&Claim| now < held.lease_ends && held.lease_ends <= now + LEASE * 2;
         if let Some(held) = self.out.get(node) {
-            let why = "waits: another run has it; if that was interrupted, this one takes over within 30 s";
+            let why = "another run has claimed this worker; if that was interrupted, this one takes over within 30 s";
             return if is_live(&held) { Err(Error::Waiting(why.into())) } else { Ok(()) };
         }
         let limit = self.out.values().filter(is_live).map(|held| held.limit).fold(claim.limit, usize::min);
@@ -139,6 +139,6 @@ impl Claims {
         if out.len() < limit {
             return Ok(());
         }
-        Err(Error::Waiting(format!("waits: {} is out of service, and the limit is {limit}", joined(out, ", "))))
+        Err(Error::Waiting(format!("{} is out of service, and the limit is {limit}", joined(out, ", "))))
     }
 }

@@ -66,7 +66,8 @@ const MOST_LABELS: usize = 16;
 pub(super) fn masters(spec: &Spec, found: &mut Found<'_>) {
     for (path, entry) in spec.all_hosts() {
         let Some(Written { value, place }) = &entry.name else { continue };
-        if let Some(why) = reserved(&value.to_string()) {
+        let is_seed = value.as_str() == "workers" && !spec.all_workers().is_empty();
+        if let Some(why) = reserved(&value.to_string()).or(is_seed.then_some("the workers' seed has that name")) {
             found.invalid(
                 "reserved-name",
                 &format!("{path}.name"),

@@ -275,6 +275,12 @@ fn a_manifest_takes_a_thousand_workers_and_no_more() {
 }
 
 #[test]
+fn no_masters_seed_replaces_that_of_the_workers() {
+    let text = include_str!("../../../../spec/examples/workers.yaml").replace("name: m1", "name: workers");
+    assert!(parse("", text.as_bytes()).unwrap_err().to_string().contains("the workers' seed"));
+}
+
+#[test]
 fn a_workers_own_settings_come_before_the_shared_ones() {
     let host = "  host: { dns: [10.20.0.1], network: { prefixLength: 24 } }\n  workerDefaults:\n    network: { prefixLength: 16 }\n    taints: [gpu=no:NoSchedule]";
     let own = "labels: { topology.kubernetes.io/zone: west }\n      configureNetwork: false";

@@ -23,6 +23,17 @@ impl Marks {
         self.taints.retain(|it| !it.is_like(&taint));
         self.taints.push(taint);
     }
+
+    /// Lists the changes from `old` as kubectl writes them, with a '-' after a removed one.
+    pub fn changes_from(&self, old: &Self) -> Vec<String> {
+        let labels = self.labels.iter().filter(|(key, value)| old.labels.get(*key) != Some(value));
+        let mut changes: Vec<_> = labels.map(|(key, value)| format!("{key}={value}")).collect();
+        changes.extend(old.labels.keys().filter(|key| !self.labels.contains_key(*key)).map(|key| format!("{key}-")));
+        changes.extend(self.taints.iter().filter(|it| !old.taints.contains(it)).map(Taint::to_string));
+        let removed = old.taints.iter().filter(|was| !self.taints.iter().any(|it| it.is_like(was)));
+        changes.extend(removed.map(|taint| format!("{taint}-")));
+        changes
+    }
 }
 
 /// A taint, as Kubernetes writes it.
@@ -97,7 +108,14 @@ impl Scalar for LabelValue {
     }
 
     fn schema() -> Json {
-        json!({ "type": ["string", "number"], "pattern": format!("^({WORD_PATTERN})?$") })
+        json!({ "type": ["string", "number"], "minimum": 0, "maximum": 1e15, "pattern": format!("^({WORD_PATTERN})?$") })
+    }
+}
+
+impl Taint {
+    /// Returns whether it deletes the pods that run on its node.
+    pub fn evicts(&self) -> bool {
+        self.effect == "NoExecute"
     }
 }
 
@@ -115,5 +133,21 @@ impl Scalar for Taint {
 
     fn schema() -> Json {
         json!({ "type": "string", "pattern": format!("^[-A-Za-z0-9_./=]+:({})$", EFFECTS.join("|")) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_are_listed_as_kubectl_writes_them() {
+        let marks = |labels: &[(&str, &str)], taints: &[&str]| Marks {
+            labels: labels.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect(),
+            taints: taints.iter().map(|it| Taint::from_text(it).unwrap()).collect(),
+        };
+        let old = marks(&[("disk", "ssd"), ("pool", "web"), ("rack", "a")], &["a=1:NoSchedule", "b:NoSchedule"]);
+        let new = marks(&[("pool", "web"), ("rack", "b")], &["a=2:NoSchedule"]);
+        assert_eq!(new.changes_from(&old), ["rack=b", "disk-", "a=2:NoSchedule", "b:NoSchedule-"]);
     }
 }

@@ -161,6 +161,12 @@ impl<'a> Site<'a> {
         Ok(steps)
     }
 
+    /// Returns whether `steps` give a former node's host a new Node, after which it has to reboot.
+    pub fn rejoins(&self, worker: &Worker, state: &State, steps: &[Step]) -> bool {
+        (steps.contains(&Step::Join) && state.was_node)
+            || (steps.contains(&Step::Reconnect) && self.node_of(worker, Some(state)).is_none())
+    }
+
     /// Returns the departed Node that has the name, the address or the host of `worker`, and so has to go first.
     pub fn predecessor(&self, worker: &Worker, state: &State) -> Option<&WorkerNode> {
         let own = state.membership.as_ref().map(|own| own.node.as_str());

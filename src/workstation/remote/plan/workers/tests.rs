@@ -74,6 +74,20 @@ fn a_worker_gets_only_the_steps_that_it_lacks() {
 }
 
 #[test]
+fn a_dry_run_foresees_the_reboot_of_a_former_node() {
+    let (file, own) = (manifest(&[]), [node("w1", 21, Some("w1"))]);
+    for (nodes, change, expected) in [
+        (&own[..], json!({ "was_node": true }), false),
+        (&[], json!({ "membership": null }), false),
+        (&[], json!({ "membership": null, "was_node": true }), true),
+        (&[], json!({ "was_node": true }), true),
+    ] {
+        let (site, state, worker) = (site(&file, nodes), state(&file, &change), &file.workers[0]);
+        assert_eq!(site.rejoins(worker, &state, &site.steps(worker, &state, 0).unwrap()), expected, "{change}");
+    }
+}
+
+#[test]
 fn only_a_node_that_was_listed_has_left() {
     let file = manifest(&[]);
     let mut master = node("m1", 11, Some("m1"));
