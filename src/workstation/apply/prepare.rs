@@ -10,6 +10,7 @@ use crate::files::effects;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::ca::needs_unused_directory;
 use crate::remote::plan::keys::{CertificateSource, is_unchanged};
+use crate::remote::plan::workers::check_roles;
 use crate::remote::plan::{Backup, Folder, Obstacle, Plan, Signature, Step, plan};
 use crate::signed::{Signed, Stale, covers, review, signature_of};
 use crate::{ca, masters};
@@ -69,6 +70,9 @@ impl Change {
             Obstacle::Down(..) => anyhow!(obstacle),
             _ => anyhow!(obstacle).context(Exit::Refused),
         })?;
+        if let Some(newest) = cluster.in_force().map(|(_, it)| &it.manifest).max_by_key(|it| it.generation) {
+            check_roles(newest, &draft.manifest).context(Exit::Refused)?;
+        }
         self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
         explain_retirements(&plan.history, &cluster);
         let new_ca = plan.steps.contains(&Step::CreateCa).then(|| ca::create_for(&mut draft)).transpose()?;

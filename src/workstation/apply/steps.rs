@@ -64,7 +64,7 @@ impl Change {
         let restarts = |step: &Step| if let Step::Restart(names) = step { names.clone() } else { Vec::new() };
         let stale = state.plan.steps.iter().flat_map(restarts).collect();
         let has_workers = state.plan.steps.contains(&Step::Workers);
-        let had_workers = state.cluster.oldest().is_some_and(|before| !before.workers.is_empty());
+        let listed_before = state.cluster.oldest().map(|before| before.workers.clone()).unwrap_or_default();
         let login_after = login.clone();
         let last = Run {
             change: self,
@@ -84,7 +84,7 @@ impl Change {
             Hosts::plan(self, &manifest, &cluster)?.map_or(Ok(()), |packages| packages.upgrade(&manifest))?;
         }
         if has_workers {
-            Self { login: login_after, ..self.clone() }.converge_workers(&last, mode, had_workers)?;
+            Self { login: login_after, ..self.clone() }.converge_workers(&last, mode, &listed_before)?;
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ use crate::workers::{Folder, NotListed, Scope, Workers};
 use anyhow::Result;
 use quorate_base::warnln;
 use quorate_model::manifest::Manifest;
+use quorate_model::manifest::worker::Worker;
 
 impl Change {
     /// Returns this change with the workers moved from `skip` to their own options.
@@ -19,14 +20,16 @@ impl Change {
         Ok(self)
     }
 
-    /// Brings the workers to `manifest`, which the masters have. `is_removing` is true if the one before listed workers.
-    pub(super) fn converge_workers(&self, manifest: &Manifest, mode: Mode, is_removing: bool) -> Result<()> {
+    /// Brings the workers to `manifest`, which the masters have. `before` are the workers of the one before.
+    pub(super) fn converge_workers(&self, manifest: &Manifest, mode: Mode, before: &[Worker]) -> Result<()> {
         let masters = Masters::of(manifest, &self.login, self.wait, &self.skip);
         let scope = if mode == Mode::Sign { Scope::All } else { Scope::Deliver };
-        match Workers::of(&masters, &self.workers)?.converge(scope, self.workers_folder()) {
+        match Workers::of(&masters, &self.workers)?
+            .converge(scope, Folder { listed_before: before, ..self.workers_folder() })
+        {
             // A cluster that no longer has workers does not depend on the API, or on masters that know workers.
-            Err(error) if manifest.workers.is_empty() && !is_removing && error.is::<NotListed>() => {
-                warnln!("warning: cannot look for the nodes of former workers: {}", exit::without_class(&error));
+            Err(error) if manifest.workers.is_empty() && before.is_empty() && error.is::<NotListed>() => {
+                warnln!("warning: cannot look for the nodes of former workers: {}", error.root_cause());
                 Ok(())
             }
             ended => ended,
@@ -43,6 +46,11 @@ impl Change {
     }
 
     fn workers_folder(&self) -> Folder<'_> {
-        Folder { manifest: Some(&self.file), packages: self.packages.as_ref() }
+        Folder {
+            manifest: Some(&self.file),
+            packages: self.packages.as_ref(),
+            listed_before: &[],
+            accepts_risks: self.accepts.risks,
+        }
     }
 }

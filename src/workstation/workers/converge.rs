@@ -5,7 +5,7 @@ use super::{Seen, Workers};
 use crate::exit::retry;
 use crate::install::{self, Packages};
 use crate::remote::plan::workers::roll::{self as plan, Goal};
-use crate::remote::plan::workers::{Site, Step};
+use crate::remote::plan::workers::{Site, Step, needs_no_node};
 use crate::remote::ssh::at_most;
 use crate::remote::workers::LOGINS;
 use crate::{recovery_keys, seed};
@@ -34,12 +34,15 @@ pub enum Scope {
     All,
 }
 
-/// The operator's files.
+/// The operator's files and consent.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Folder<'a> {
     /// The manifest, beside which recovery keys are stored.
     pub manifest: Option<&'a Path>,
     pub packages: Option<&'a Packages>,
+    /// The workers of the manifest before. The plan has shown the removal of these, and any other needs `--yes`.
+    pub listed_before: &'a [Worker],
+    pub accepts_risks: bool,
 }
 
 impl<'a> Workers<'a> {
@@ -48,9 +51,13 @@ impl<'a> Workers<'a> {
     /// # Errors
     /// One is not; each has been named.
     pub fn converge(&self, scope: Scope, folder: Folder<'_>) -> Result<()> {
-        let (mut site, mut seen) = self.admit_all(self.site()?, scope, folder)?;
+        let site = self.site().inspect_err(|_| self.deliver_without_api());
+        let site = site
+            .context("the masters are done, and the workers need the API; repeat this command")
+            .context(Exit::Waiting)?;
+        let (mut site, mut seen) = self.admit_all(site, scope, folder)?;
         if scope == Scope::All && site.departed().next().is_some() {
-            self.remove_departed(&site);
+            self.remove_departed(&site, folder);
             // A new worker may have waited for a name or an address.
             (site, seen) = self.admit_all(self.site()?, scope, folder)?;
         }
@@ -69,6 +76,23 @@ impl<'a> Workers<'a> {
         }
         self.check_results(&site, &seen);
         self.finish(if site.fleet.is_some() { "are up to date" } else { "are ready for 'quorate kubernetes up'" })
+    }
+
+    /// Delivers to each worker that needs no Node for it, so that a removed SSH key stops working there.
+    fn deliver_without_api(&self) {
+        let site = Site::new(self.manifest(), None);
+        at_most(LOGINS, &self.observe(&self.listed()), |Seen { worker, answer }| {
+            let deliver = || -> Result<()> {
+                let state = answer.clone()?.filter(|state| needs_no_node(worker, state));
+                let state = state.context("waits for the API").context(Exit::Waiting)?;
+                if site.steps(worker, &state, self.trust_version()?)?.contains(&Step::Deliver) {
+                    self.deliver(worker, &state)?;
+                    sayln!("{}  has generation {}", worker.name, site.manifest.generation);
+                }
+                Ok(())
+            };
+            deliver().unwrap_or_else(|error| self.fail(worker.name.as_str(), error));
+        });
     }
 
     /// Prints the work that is due, and returns whether there is any. It changes nothing.

@@ -24,16 +24,17 @@ impl Workers<'_> {
     /// A master has failed, or a worker is not done.
     pub fn reboot_all(&self, reboot_masters: impl FnOnce() -> Result<()>) -> Result<()> {
         // The masters do not wait for the API.
-        let claims = self.site().ok().and_then(|site| site.fleet).map(|fleet| fleet.claims);
-        let mut reboots = claims.map(|it| it.reboots).unwrap_or_default();
-        match reboots.is_empty() {
-            true => reboot_masters()?,
-            false => sayln!("resuming an unfinished 'quorate reboot --all', which has rebooted the masters"),
+        let unfinished = self.site().ok().and_then(|site| site.unfinished_reboots().cloned());
+        match unfinished {
+            None => reboot_masters()?,
+            Some(_) => sayln!("resuming an unfinished 'quorate reboot --all', which has rebooted the masters"),
         }
         let (site, seen) = (self.site()?, self.observe(&self.listed()));
-        let boots = self.boots(&site, &seen);
-        if reboots.is_empty() && !boots.is_empty() {
-            reboots = self.edit(&Edit::Reboots(boots))?.reboots;
+        // The first run has no boot for a worker that was silent or skipped.
+        let mut reboots = self.boots(&site, &seen);
+        reboots.extend(unfinished.unwrap_or_default());
+        if !reboots.is_empty() {
+            self.edit(&Edit::Reboots(reboots.clone()))?;
         }
         let has_ended =
             self.roll(&site, &seen, &Goal { reboots: reboots.clone(), ..Goal::default() }, None)? != Rolled::Stopped;

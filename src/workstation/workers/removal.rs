@@ -1,7 +1,7 @@
 //! Drains and deletes the Nodes of workers that have left the list. A Node is deleted only when its containers have stopped
 //! or its host is off.
 
-use super::Workers;
+use super::{Folder, Workers};
 use crate::remote::plan::retire::removal;
 use crate::remote::plan::workers::{Site, runs};
 use crate::remote::ssh::{Connection, at_most};
@@ -15,8 +15,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 impl Workers<'_> {
     /// Removes them within the limit of a roll, and drains no further one after a failed drain.
-    pub(super) fn remove_departed(&self, site: &Site<'_>) {
-        let mut nodes: Vec<_> = site.departed().collect();
+    pub(super) fn remove_departed(&self, site: &Site<'_>, folder: Folder<'_>) {
+        // A restore of etcd can bring back the annotation of a Node that the administrator has kept.
+        let was_shown =
+            |node: &WorkerNode| folder.listed_before.iter().any(|it| node.listing.iter().any(|was| was.is_of(it)));
+        let (mut nodes, unasked): (Vec<_>, Vec<_>) =
+            site.departed().partition(|node| folder.accepts_risks || was_shown(node));
+        for WorkerNode { node, .. } in unasked {
+            let why = anyhow!(
+                "was a worker, and is no longer listed; to drain and delete it, add '--yes', or to keep it, run \
+                 'kubectl annotate node {} quorate/worker-'",
+                node.name
+            );
+            self.fail(&format!("node/{}", node.name), why.context(Exit::Refused));
+        }
         let is_claimed =
             |node: &WorkerNode| site.fleet.as_ref().is_some_and(|it| it.claims.out.contains_key(&node.name));
         nodes.sort_by_key(|node| !is_claimed(node));
@@ -33,20 +45,28 @@ impl Workers<'_> {
 
     /// Drains a Node that is Ready. Returns false if another run has removed it.
     fn empty(&self, site: &Site<'_>, node: &WorkerNode) -> Result<bool> {
+        if node.is_ready
+            && let Some(error) = self.silence(site, node)
+        {
+            self.take(site, &node.name, None)?.map_or(Ok(()), |_| self.release(&node.name, true))?;
+            let why =
+                anyhow!("is Ready, and its kubelet cannot be stopped: {error}; repair that, or switch the host off");
+            return Err(why.context(Exit::Waiting));
+        }
         let claim = node.is_ready.then(|| Claim { boot: node.boot.clone(), ..Claim::default() });
         self.take(site, &node.name, claim.as_ref())?;
         if self.call::<Option<WorkerNode>>(Call::Node(node.name.clone()))?.is_none_or(|now| now.listing != node.listing)
         {
             return self.release(&node.name, true).map(|()| false);
         }
-        if node.is_ready { self.drain(site, &node.name) } else { Ok(true) }
+        if node.is_ready { self.renewing(site, &node.name, || self.drain(site, &node.name)) } else { Ok(true) }
     }
 
     fn remove(&self, site: &Site<'_>, node: &WorkerNode) -> Result<()> {
         // This also refuses to go on if the worker has been listed again meanwhile.
         self.call::<()>(Call::Mark(site.manifest.generation, Vec::new()))?;
         let (name, has_stopped) = (&node.name, self.stop(site, node));
-        self.release(name, false)?;
+        self.release(name, node.is_ready && matches!(has_stopped, Ok(false)))?;
         let remedy = format!("make sure that its host is off, and run 'kubectl delete node {name}'");
         let kept = |why: String| anyhow!("is not deleted: {why}; {remedy}");
         let step = removal(node, &has_stopped).map_err(kept).context(Exit::Failed)?;
@@ -57,13 +77,26 @@ impl Workers<'_> {
         Ok(())
     }
 
+    /// Returns the hosts that may be behind a departed Node. A worker may have got another address.
+    fn hosts(&self, site: &Site<'_>, node: &WorkerNode) -> Vec<Connection> {
+        let Some(was) = &node.listing else { return Vec::new() };
+        let addresses = [was.address].into_iter().chain(site.manifest.worker(&was.name).map(|it| it.address));
+        let host =
+            |address| Connection { login: self.masters.login.clone(), name: was.name.clone(), address, known_as: None };
+        addresses.map(host).collect()
+    }
+
+    /// Returns the first error, if none of those hosts answers.
+    fn silence(&self, site: &Site<'_>, node: &WorkerNode) -> Option<crate::remote::Error> {
+        let errors: Option<Vec<_>> =
+            self.hosts(site, node).iter().map(|host| self.ask(host, Task::Survey).err()).collect();
+        errors?.into_iter().next()
+    }
+
     /// Stops kubelet and its containers for good. Returns false if no host answers as that Node.
     fn stop(&self, site: &Site<'_>, node: &WorkerNode) -> crate::remote::Result<bool> {
-        let Some((was, fleet)) = node.listing.as_ref().zip(site.fleet.as_ref()) else { return Ok(false) };
-        // A worker may have got another address.
-        for address in [was.address].into_iter().chain(site.manifest.worker(&was.name).map(|it| it.address)) {
-            let host =
-                Connection { login: self.masters.login.clone(), name: was.name.clone(), address, known_as: None };
+        let Some(fleet) = &site.fleet else { return Ok(false) };
+        for host in self.hosts(site, node) {
             let Ok(Some(state)) = self.ask(&host, Task::Survey) else { continue };
             let is_ours = state.manifest.as_ref().is_some_and(|(cluster, _)| *cluster == site.manifest.cluster_id);
             if runs(node, &state, fleet) {

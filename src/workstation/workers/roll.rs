@@ -23,10 +23,14 @@ use quorate_model::manifest::host::some_of;
 use quorate_model::manifest::image::Image;
 use quorate_model::manifest::worker::Worker;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 /// No command waits for a worker that has been out for longer and does not answer.
 const GIVEN_UP_AFTER: SignedDuration = SignedDuration::from_mins(30);
+
+/// A third of a claim's lease, which one call of a drain outlasts.
+const RENEW_EVERY: Duration = Duration::from_secs(10);
 
 /// The end of a roll.
 #[derive(Debug, PartialEq, Eq)]
@@ -122,16 +126,27 @@ impl Workers<'_> {
         Ok(goal.reason(turn.site, turn.worker, node, state, jobs.when_drained.is_some()))
     }
 
-    /// Finishes the worker's `claim`, and reboots it if that is still due. Returns false if it does not answer.
+    /// Finishes the worker's `claim`, and reboots it if that is still due. Returns false if it has not rebooted.
     fn update(&self, turn: &Turn<'_>, goal: &Goal, claim: Option<&Claim>) -> Result<bool> {
         let Turn { site, worker, .. } = *turn;
         let name = &worker.name;
+        let mut is_back = true;
         if let Some(claim) = claim {
             sayln!("{name}  has been out of service since {:.0}", claim.since);
             if now().duration_since(claim.since) > GIVEN_UP_AFTER {
                 self.task(worker, Task::Survey).with_context(|| format!("to go on without it, add '--skip {name}'"))?;
             }
-            self.cycle(turn, None)?;
+            let is_unwanted = claim.is_requested
+                && goal.reboots.get(turn.node) != Some(&claim.boot)
+                && self.take(site, turn.node, None)?.is_some_and(|now| now.since == claim.since)
+                && self.task(worker, Task::Survey).is_ok_and(|state| state.boot == claim.boot);
+            if is_unwanted {
+                is_back = false;
+                self.release(turn.node, true)?;
+                sayln!("{name}  takes pods again, and has not rebooted; for that, run 'quorate reboot --on {name}'");
+            } else {
+                self.cycle(turn, None)?;
+            }
             locked(&self.failures).remove(name.as_str());
         }
         // Hours may have passed since the plan.
@@ -144,13 +159,14 @@ impl Workers<'_> {
             Ok((self.reason(turn, goal, &node.context("its node was deleted")?, &state)?, state))
         };
         let Ok((reason, state)) = look().map_err(|error| self.fail(name.as_str(), error)) else { return Ok(false) };
-        let Some(reason) = reason else { return Ok(true) };
+        let Some(reason) = reason else { return Ok(is_back) };
         plan::check_trials(site, worker, &state)
             .or_else(|error| if reason == Reason::Request { Ok(()) } else { Err(error) })?;
         let image = if let Reason::Image(version) = &reason { Some(version.clone()) } else { None };
         site.manifest.image.iter().filter(|_| image.is_some()).try_for_each(check_window)?;
         sayln!("{name}  reboots {reason}");
-        let claim = Claim { boot: state.boot.clone(), image, ..Claim::default() };
+        let claim =
+            Claim { boot: state.boot.clone(), image, is_requested: reason == Reason::Request, ..Claim::default() };
         if site.is_current(&state) {
             self.prepare(turn, &claim, state)?;
         }
@@ -197,7 +213,7 @@ impl Workers<'_> {
                 .and_then(|_| self.call(Call::Node(node.into())).ok()?);
             match (plan::next(&claim, state.as_ref(), seen.as_ref()), state) {
                 (Move::Leave, Some(state)) if !has_left => {
-                    self.leave(turn, &claim, state)?;
+                    self.renewing(site, node, || self.leave(turn, &claim, state))?;
                     has_left = true;
                     Ok(None)
                 }
@@ -223,7 +239,7 @@ impl Workers<'_> {
         Err(why.context(Exit::Failed))
     }
 
-    /// Drains, changes and reboots the worker. After a failed drain or a reverted network, it takes pods again.
+    /// Drains, changes and reboots the worker. After a failed drain, a refusal or a reverted network, it takes pods again.
     fn leave(&self, turn: &Turn<'_>, claim: &Claim, mut state: State) -> Result<()> {
         let Turn { site, worker, node, .. } = *turn;
         let name = &worker.name;
@@ -231,7 +247,7 @@ impl Workers<'_> {
             return Ok(());
         }
         let mut change = || -> Result<()> {
-            if !site.is_current(&state) {
+            if !site.is_current(&state) && !claim.is_requested {
                 state = self.deliver(worker, &state)?;
                 if let HostSettings::Reverted(why) = &state.settings {
                     return Err(anyhow!("it reverted its new network: {why}").context(Exit::Reverted));
@@ -247,7 +263,9 @@ impl Workers<'_> {
             self.prepare(&Turn { packages: None, ..*turn }, claim, state.clone())
         };
         match change() {
-            Err(error) if exit::of(&error) == Exit::Reverted => return self.release(node, true).and(Err(error)),
+            Err(error) if matches!(exit::of(&error), Exit::Reverted | Exit::Refused) => {
+                return self.release(node, true).and(Err(error));
+            }
             changed => changed.inspect_err(|_| warnln!("{name} stays cordoned until you repeat this command"))?,
         }
         // Another run may have ended the claim meanwhile, and let pods return.
@@ -264,7 +282,10 @@ impl Workers<'_> {
 
     /// Evicts the pods of a claimed Node, within their disruption budgets. Returns false if another run has ended the claim.
     pub(super) fn drain(&self, site: &Site<'_>, node: &str) -> Result<bool> {
-        sayln!("{node}  drain");
+        match self.call::<Option<WorkerNode>>(Call::Node(node.into())) {
+            Ok(Some(now)) if !now.is_ready => sayln!("{node}  cordon; it is not Ready, so its pods are not evicted"),
+            _ => sayln!("{node}  drain"),
+        }
         let drained = retry(self.masters.wait, || match self.take(site, node, None)? {
             Some(_) => self.step::<()>(&Step::Drain(node.into())).map(|()| true),
             None => Ok(false),
@@ -278,15 +299,24 @@ impl Workers<'_> {
 
     /// Takes a `new` claim on `node`, or renews or takes over its present one. None if it has none.
     pub(super) fn take(&self, site: &Site<'_>, node: &str, new: Option<&Claim>) -> Result<Option<Claim>> {
+        Ok(self.edit(&self.taking(site, node, new))?.out.remove(node))
+    }
+
+    /// Runs `work`, and meanwhile renews the claim on `node`. A failed renewal shows at the next [`Self::take`].
+    pub(super) fn renewing<T>(&self, site: &Site<'_>, node: &str, work: impl FnOnce() -> T) -> T {
+        let renewal = self.taking(site, node, None);
+        beside(RENEW_EVERY, || drop(self.call::<Claims>(Call::Claim(renewal.clone()))), work)
+    }
+
+    fn taking(&self, site: &Site<'_>, node: &str, new: Option<&Claim>) -> Edit {
         let skipped = self.options.skip.iter().filter_map(|name| site.node_of(site.manifest.worker(name)?, None));
-        let edit = Edit::Take {
+        Edit::Take {
             node: node.into(),
             claim: Claim { owner: self.owner.clone(), limit: self.limit(), ..new.cloned().unwrap_or_default() },
             begins: new.is_some(),
             generation: site.manifest.generation,
             ignored: skipped.map(|node| node.name.clone()).collect(),
-        };
-        Ok(self.edit(&edit)?.out.remove(node))
+        }
     }
 
     pub(super) fn release(&self, node: &str, uncordons: bool) -> Result<()> {
@@ -303,4 +333,29 @@ fn check_window(image: &Image) -> Result<()> {
     let closed =
         |until| Err(anyhow!("the window for image {} opens at {until:.0}", image.version).context(Exit::Waiting));
     image.closed_until(now()).map_or(Ok(()), closed)
+}
+
+/// Runs `work`, and calls `tick` after each `interval` until that has ended.
+fn beside<T>(interval: Duration, tick: impl Fn() + Send, work: impl FnOnce() -> T) -> T {
+    std::thread::scope(|scope| {
+        let (_working, ended) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                tick();
+            }
+        });
+        work()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lease_is_renewed_while_a_long_step_runs() {
+        let (renewed, renewals) = mpsc::channel();
+        let wait = || (0..3).filter(|_| renewals.recv_timeout(Duration::from_secs(60)).is_ok()).count();
+        assert_eq!(beside(Duration::from_millis(1), move || renewed.send(()).unwrap(), wait), 3);
+    }
 }

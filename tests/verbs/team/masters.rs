@@ -31,7 +31,7 @@ fi
 if [ -n "${LOGIN_TIME:-}" ]; then echo + >>"$SITE/open"; sleep "$LOGIN_TIME"; echo - >>"$SITE/open"; fi
 IFS=. read -r _ _ subnet last <<<"$address"
 if [ "$subnet" = 0 ]; then host=m$((last - 10)); else host=w$((subnet * 250 - 250 + last)); fi
-cd "$SITE/$host" 2>/dev/null && [ ! -e off ] ||
+cd "$SITE/$host" 2>/dev/null && [ ! -e off ] && [ ! -e no-ssh ] ||
     { echo "ssh: connect to host $address port 22: No route to host" >&2; exit 255; }
 for place in /run/ /var/ /etc/; do command=${command//$place/.$place}; done
 exec sh -c "$command"

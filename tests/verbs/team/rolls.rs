@@ -1,6 +1,7 @@
 //! Rolls of workers that fail, are interrupted, or meet another administrator's.
 
 use super::world::{APPLY, World};
+use quorate_model::kubernetes::workers::claims::Claim;
 
 const IMAGE: &str = r#"sed -i 's/^spec:/&\n  image: { version: "2" }/' manifest.yaml"#;
 
@@ -110,6 +111,70 @@ fn a_node_is_adopted_without_a_join_and_removed_only_with_consent() {
     let (code, said) = world.run("a", "sed -i '/workers:/d; /name: w/d' manifest.yaml; quorate apply --key ../key");
     assert!(code == 3 && said.contains("it removes the workers 'w1', 'w2'"), "{said}");
     world.site.write("w2/off", "");
+    world.must("a", APPLY);
+    world.check_workers();
+}
+
+fn boots(world: &World) -> Vec<usize> {
+    world.masters.workers.lock().unwrap().hosts.iter().filter(|it| it.0 != "w99").map(|it| it.1.boots).collect()
+}
+
+/// Leaves the claims of a `reboot --all` that was killed in the drain of w2, and in which w1 did not answer.
+fn abandon_reboot(world: &World) {
+    let mut model = world.masters.workers.lock().unwrap();
+    let since = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(2);
+    let claim =
+        Claim { boot: "0".into(), is_requested: true, uncordons: true, since, lease_ends: since, ..Claim::default() };
+    model.claims.out.insert("w2".into(), claim);
+    (model.claims.reboots, model.claims.reboots_at) = ([("w2".into(), "0".into())].into(), Some(since));
+    model.nodes.get_mut("w2").unwrap()["spec"]["unschedulable"] = true.into();
+}
+
+#[test]
+fn a_resumed_reboot_includes_a_worker_that_was_silent() {
+    let world = World::with_workers(2);
+    abandon_reboot(&world);
+    assert!(world.must("a", "quorate reboot --all").contains("2 of 2 workers have rebooted"));
+    assert_eq!(boots(&world), [1, 1]);
+}
+
+#[test]
+fn apply_ends_an_abandoned_reboot_without_it() {
+    let world = World::with_workers(2);
+    abandon_reboot(&world);
+    assert!(world.must("a", APPLY).contains("run 'quorate reboot --on w2'"));
+    assert_eq!(boots(&world), [0, 0]);
+    world.check_workers();
+}
+
+#[test]
+fn a_reboot_does_not_deliver_the_manifest() {
+    let world = World::with_workers(1);
+    world.must("a", &format!("{IMAGE}; {APPLY} --skip w1; quorate reboot --on w1"));
+    assert_eq!(boots(&world), [1]);
+    assert!(world.run("a", "quorate status --all").1.contains("w1  has generation"));
+}
+
+#[test]
+fn workers_get_the_manifest_while_the_api_is_down() {
+    let world = World::with_workers(1);
+    world.masters.workers.lock().unwrap().is_api_down = true;
+    let (code, said) = world.run("a", &format!("{IMAGE}; {APPLY}"));
+    assert!(code == 75 && said.contains("w1  has generation") && said.contains("need the API"), "{said}");
+}
+
+#[test]
+fn a_ready_node_without_a_login_is_not_drained_and_its_later_removal_needs_consent() {
+    let world = World::with_workers(2);
+    world.site.write("w1/no-ssh", "");
+    let (code, said) = world.run("a", &format!("sed -i '/name: w1,/d' manifest.yaml; {APPLY}"));
+    assert!(code == 75 && said.contains("No route to host") && !said.contains("w1  drain"), "{said}");
+    let (code, said) = world.run("a", "rm ../w1/no-ssh; quorate apply --key ../key");
+    assert!(code == 3 && said.contains("add '--yes'"), "{said}");
+    {
+        let model = world.masters.workers.lock().unwrap();
+        assert!(model.cordoned().is_empty() && model.nodes.contains_key("w1"));
+    }
     world.must("a", APPLY);
     world.check_workers();
 }

@@ -45,6 +45,7 @@ pub struct Model {
     invitations: usize,
     /// The lead of the masters' clocks, by which leases end without a wait.
     pub ahead: SignedDuration,
+    pub is_api_down: bool,
     /// The most workers that were out of service at once.
     pub most_out: usize,
     broken_laws: Vec<String>,
@@ -126,6 +127,7 @@ impl Masters {
     pub fn serve_call(&self, master: &str, call: Call) -> Value {
         let (manifest, mut model) = (self.manifest(master).unwrap(), self.workers.lock().unwrap());
         match call {
+            _ if model.is_api_down => json!("the API does not answer"),
             Call::List => {
                 let nodes: BTreeMap<_, _> =
                     model.nodes.keys().map(|name| (name, self.worker_node(&model, name))).collect();

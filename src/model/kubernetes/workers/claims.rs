@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// The name of the ConfigMap in kube-system, and of its key.
 pub const OBJECT: &str = "quorate-workers";
-/// An owner renews its lease before each action, and a repeated command waits this long for an interrupted one.
+/// An owner renews its lease while it works, and a repeated command waits this long for an interrupted one.
 const LEASE: SignedDuration = SignedDuration::from_secs(30);
 /// A `reboot --all` that has made no progress for this long is not resumed.
 const REBOOTS_LAST: SignedDuration = SignedDuration::from_hours(24);
@@ -40,6 +40,8 @@ pub struct Claim {
     /// The boot that has to end, and the image that has to run afterwards.
     pub boot: String,
     pub image: Option<ImageVersion>,
+    /// True if only `quorate reboot` wants this reboot. Another command ends the claim without it.
+    pub is_requested: bool,
     /// False for a Node that an administrator had cordoned.
     pub uncordons: bool,
     /// False for a Node that was not Ready before.
@@ -117,7 +119,9 @@ impl Claims {
                 if held.owner != *owner {
                     return Err(Error::Waiting("another run has taken this worker over".into()));
                 }
-                self.reboots_at = self.reboots_at.map(|_| facts.now);
+                if self.reboots.get(node) == Some(&held.boot) {
+                    self.reboots_at = Some(facts.now);
+                }
                 Ok(self.out.remove(node).is_some_and(|held| held.uncordons) && *uncordons && facts.node.is_some())
             }
             Edit::Reboots(nodes) => {
@@ -139,6 +143,9 @@ impl Claims {
         if out.len() < limit {
             return Ok(());
         }
-        Err(Error::Waiting(format!("{} is out of service, and the limit is {limit}", joined(out, ", "))))
+        Err(Error::Waiting(format!(
+            "{} is out of service, and the limit is {limit}; if no command works on it, run 'quorate apply --key KEY'",
+            joined(out, ", ")
+        )))
     }
 }

@@ -8,7 +8,7 @@ use quorate_model::kubernetes::workers::{Fleet, HostSettings, State};
 use quorate_model::kubernetes::{Error, Result, endpoint};
 use quorate_model::manifest::Manifest;
 use quorate_model::manifest::worker::Worker;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The work on one worker that needs no drain.
@@ -93,6 +93,15 @@ impl<'a> Site<'a> {
         self.fleet.iter().flat_map(|fleet| fleet.claims.out.keys()).filter(|name| !is_ours(name)).collect()
     }
 
+    /// Returns the boots that an unfinished `reboot --all` has to end. None if other commands have ended them all.
+    pub fn unfinished_reboots(&self) -> Option<&BTreeMap<String, String>> {
+        let claims = &self.fleet.as_ref()?.claims;
+        let is_due = |(name, boot): (&String, &String)| {
+            claims.out.contains_key(name) || self.named(name).is_some_and(|node| node.boot == *boot)
+        };
+        claims.reboots.iter().any(is_due).then_some(&claims.reboots)
+    }
+
     /// Returns the Node of `worker` and its listing, if it lacks that.
     pub fn unmarked(&self, worker: &Worker, state: Option<&State>) -> Option<(&WorkerNode, Listing)> {
         let (node, wanted) = (self.node_of(worker, state)?, Listing::of(worker));
@@ -102,13 +111,16 @@ impl<'a> Site<'a> {
     /// Checks that the host may become `worker`, before anything is installed or delivered.
     ///
     /// # Errors
-    /// It holds a master's keys, or belongs to another cluster.
+    /// It holds a master's keys, belongs to another cluster, or would lose its Node's name.
     pub fn admit(&self, worker: &Worker, state: &State) -> Result {
         let (address, cluster) = (worker.address, state.manifest.as_ref().map(|(cluster, _)| cluster));
         let is_foreign_node = state.membership.as_ref().is_some_and(|own| match &self.fleet {
             Some(fleet) => fleet.ca != own.ca,
             None => cluster.is_none(),
         });
+        // An adopted kubelet takes its Node's name from the host name.
+        let adopted = state.membership.as_ref().filter(|_| state.name.is_none()).map(|own| &own.node);
+        let renamed = adopted.filter(|node| worker.hostname.as_ref().is_some_and(|it| it.to_string() != **node));
         Err(Error::Refused(if cluster.is_some_and(|it| *it != self.manifest.cluster_id) {
             format!("{address} belongs to another cluster; correct the address, or reinstall that host")
         } else if state.is_master {
@@ -119,6 +131,11 @@ impl<'a> Site<'a> {
         } else if is_foreign_node {
             format!(
                 "{address} is a node of another cluster; correct the address, or drain it there and run 'kubeadm reset'"
+            )
+        } else if let Some(node) = renamed {
+            format!(
+                "{address} is the node {node}, and its kubelet would fail under a new host name; add \
+                 'host: {{ name: {node} }}' to its entry"
             )
         } else {
             return Ok(());
@@ -233,6 +250,26 @@ impl<'a> Site<'a> {
             _ => Ok(()),
         }
     }
+}
+
+/// Checks that no worker of `before` is a master of `after`. It would get a master's keys while its pods and kubelet run.
+///
+/// # Errors
+/// One is.
+pub fn check_roles(before: &Manifest, after: &Manifest) -> Result {
+    let is_master =
+        |worker: &&Worker| after.voters.iter().any(|it| it.name == worker.name || it.address == worker.address);
+    before.workers.iter().find(is_master).map_or(Ok(()), |worker| {
+        Err(Error::Refused(format!(
+            "the worker {} would become a master; first apply a manifest without it, and reinstall that host",
+            worker.name
+        )))
+    })
+}
+
+/// Returns whether `worker` can take the manifest while its Node is unknown: it is one already, and keeps its network.
+pub fn needs_no_node(worker: &Worker, state: &State) -> bool {
+    state.name.as_ref() == Some(&worker.name) && state.network == worker.network
 }
 
 /// Returns whether the host with this `state` is the one behind a departed `node`, so that its containers may be stopped.

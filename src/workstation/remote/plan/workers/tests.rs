@@ -74,6 +74,40 @@ fn a_worker_gets_only_the_steps_that_it_lacks() {
 }
 
 #[test]
+fn an_adopted_node_keeps_its_host_name() {
+    let nodes = [node("node-1", 21, None)];
+    for (name, is_admitted) in [("w1", false), ("node-1", true)] {
+        let own = format!("name: w1, host: {{ name: {name} }},");
+        let file = manifest(&[("name: w1,", &own), ("  api:", "  host: {}\n  api:")]);
+        let state = state(&file, &json!({ "manifest": null, "name": null, "membership": { "node": "node-1" } }));
+        let found = site(&file, &nodes).admit(&file.workers[0], &state);
+        assert_eq!(found.is_ok(), is_admitted, "{found:?}");
+        assert!(found.err().is_none_or(|it| it.to_string().contains("'host: { name: node-1 }'")));
+    }
+}
+
+#[test]
+fn a_worker_does_not_become_a_master_in_one_change() {
+    let before = manifest(&[]);
+    assert_eq!(check_roles(&before, &before), Ok(()));
+    for edits in [[("name: w1", "name: w9"), ("name: m3", "name: w1")], [(".21,", ".29,"), (".13,", ".21,")]] {
+        assert!(check_roles(&before, &manifest(&edits)).is_err(), "{edits:?}");
+    }
+}
+
+#[test]
+fn a_reboot_of_all_is_resumed_only_while_a_worker_is_due() {
+    let file = manifest(&[]);
+    for (boot, is_claimed, is_resumed) in [("new", false, true), ("old", true, true), ("old", false, false)] {
+        let mut site = site(&file, &[node("w1", 21, Some("w1"))]);
+        let claims = &mut site.fleet.as_mut().unwrap().claims;
+        claims.reboots.insert("w1".into(), boot.into());
+        claims.out.extend(is_claimed.then(|| ("w1".into(), Claim::default())));
+        assert_eq!(site.unfinished_reboots().is_some(), is_resumed, "{boot} {is_claimed}");
+    }
+}
+
+#[test]
 fn a_dry_run_foresees_the_reboot_of_a_former_node() {
     let (file, own) = (manifest(&[]), [node("w1", 21, Some("w1"))]);
     for (nodes, change, expected) in [
