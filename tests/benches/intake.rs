@@ -1,6 +1,6 @@
 //! The cost of verifying and reading the largest manifest that is accepted: 512 KiB of it, signed.
 //!
-//! The bound is 20 ms and 16 MB, because it is paid on every master in every run. `ssh-keygen -Y verify` does the first
+//! The bound is 60 ms and 16 MB, because it is paid on every master in every run. `ssh-keygen -Y verify` does the first
 //! half of the same work and stands beside it as the peer.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
@@ -21,7 +21,7 @@ use std::process::Command;
 use std::time::Duration;
 
 const RUNS: u32 = 50;
-const LIMIT: Duration = Duration::from_millis(20);
+const LIMIT: Duration = Duration::from_millis(60);
 const MEMORY_LIMIT_KB: u64 = 16 * 1024;
 
 fn main() {
