@@ -55,7 +55,7 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     /// Print the manifest of a new cluster
-    Init(init::InitArgs),
+    Init(Box<init::InitArgs>),
     /// Make the cluster match the manifest: with --key, plan, issue, sign, deliver and wait
     Apply(apply::ApplyArgs),
     /// Replace the manifest file by the one in force

@@ -300,7 +300,7 @@ impl World {
                 ),
                 Some(_) if has("off") => {}
                 Some(worker) => {
-                    let node = node.expect("law: a listed worker has a Node");
+                    let node = node.unwrap_or_else(|| panic!("law: a listed worker has a Node"));
                     assert!(
                         !node.is_cordoned && !model.claims.out.contains_key(name),
                         "law: no worker stays out: {name}"

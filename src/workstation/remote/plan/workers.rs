@@ -120,7 +120,7 @@ impl<'a> Site<'a> {
         });
         // An adopted kubelet takes its Node's name from the host name.
         let adopted = state.membership.as_ref().filter(|_| state.name.is_none()).map(|own| &own.node);
-        let renamed = adopted.filter(|node| worker.hostname.as_ref().is_some_and(|it| it.to_string() != **node));
+        let renamed = adopted.filter(|node| worker.hostname.as_ref().is_some_and(|it| it != *node));
         Err(Error::Refused(if cluster.is_some_and(|it| *it != self.manifest.cluster_id) {
             format!("{address} belongs to another cluster; correct the address, or reinstall that host")
         } else if state.is_master {
