@@ -16,7 +16,7 @@ use std::{fs, thread};
 
 const COLLECT: &[&str] = &["collect", "command-line"];
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-const MOST: usize = 262_144;
+const MOST: usize = 524_288;
 /// Long enough for any attempt on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -189,7 +189,7 @@ fn an_answer_that_is_not_the_file_itself_is_refused_in_its_own_words() {
     let url = "'https://HOST/site/manifest.yaml'";
     let long = format!("{url} has more than {MOST} bytes; check that it is the right file");
     let endless =
-        [b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n50000\r\n".to_vec(), vec![b'#'; 0x50000]].concat();
+        [b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n90000\r\n".to_vec(), vec![b'#'; 0x90000]].concat();
     let gzip = b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: 4\r\n\r\n\x1f\x8b\x08\x00".to_vec();
     for (answer, expected) in [
         (
@@ -327,7 +327,7 @@ fn a_file_that_is_none_is_refused_and_one_that_is_missing_is_awaited() {
     assert_eq!(outcome(5, &|path| nix::unistd::mkfifo(path, mode).unwrap()), not_a_file("a pipe"));
     assert_eq!(
         outcome(5, &|path| fs::write(path, [b' '; MOST + 1]).unwrap()),
-        "'/srv/manifest.yaml' has 262145 bytes, at most 262144 are read; check that it is the right file"
+        "'/srv/manifest.yaml' has 524289 bytes, at most 524288 are read; check that it is the right file"
     );
 }
 

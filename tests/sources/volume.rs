@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 const COLLECT: &[&str] = &["collect", "volume"];
-const WANTED: [Wanted; 1] = [Wanted { name: "manifest.yaml", most: 262_144 }];
+const WANTED: [Wanted; 1] = [Wanted { name: "manifest.yaml", most: 524_288 }];
 
 /// Returns a host with one volume, labelled QUORATE, whose files were laid out by `change`.
 fn with_volume(writer: Writer, change: impl FnOnce(&Path)) -> Host {
@@ -223,8 +223,8 @@ fn only_files_of_sensible_size_are_copied() {
     if !can_write("odd files on a volume") {
         return;
     }
-    let large = |files: &Path| fs::write(files.join("manifest.yaml"), [b' '; 262_145]).unwrap();
-    let too_large = "'manifest.yaml' has 262145 bytes, at most 262144 are read; check that it is the right file";
+    let large = |files: &Path| fs::write(files.join("manifest.yaml"), [b' '; 524_289]).unwrap();
+    let too_large = "'manifest.yaml' has 524289 bytes, at most 524288 are read; check that it is the right file";
     let not_a_file = |kind| format!("'manifest.yaml' is {kind}; put the file itself into the root directory");
     for writer in WRITERS {
         assert_eq!(refusal(&with_volume(writer, large)), too_large, "{writer:?}");
