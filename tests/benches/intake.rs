@@ -1,7 +1,6 @@
-//! The cost of verifying and reading the largest manifest that is accepted: 512 KiB of it, signed.
+//! The cost of verifying and reading a large signed manifest, which every master pays in every run.
 //!
-//! The bound is 60 ms and 16 MB, because it is paid on every master in every run. `ssh-keygen -Y verify` does the first
-//! half of the same work and stands beside it as the peer.
+//! `ssh-keygen -Y verify` does the first half of the same work and stands beside it as the peer.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -21,15 +20,25 @@ use std::process::Command;
 use std::time::Duration;
 
 const RUNS: u32 = 50;
-const LIMIT: Duration = Duration::from_millis(60);
 const MEMORY_LIMIT_KB: u64 = 16 * 1024;
 
 fn main() {
+    let before = peak_kb();
+    let json = [
+        measure("256 KiB, no workers", &filled(probes(), 256 * 1024), Duration::from_millis(20), before),
+        measure("512 KiB, 1,000 workers", &filled(workers(), MOST_BYTES), Duration::from_millis(60), before),
+    ];
+    let directory = format!("{}/target/bench", env!("CARGO_MANIFEST_DIR"));
+    fs::create_dir_all(&directory).unwrap();
+    fs::write(format!("{directory}/intake.json"), format!("{:#}\n", serde_json::json!(json.concat()))).unwrap();
+}
+
+/// Prints the figures for `manifest`, checks their bounds, and returns them. `before` is the peak memory at the start.
+fn measure(title: &str, manifest: &str, limit: Duration, before: u64) -> Vec<serde_json::Value> {
     let place = tempfile::tempdir().unwrap();
     let key = place.path().join("key");
     let made = Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key).output().unwrap();
     assert!(made.status.success(), "{made:?}");
-    let manifest = largest();
     let signature = Key::open(&key, &fs::read_to_string(&key).unwrap())
         .unwrap()
         .sign(MANIFEST_NAMESPACE, manifest.as_bytes())
@@ -39,20 +48,19 @@ fn main() {
     let allowed = format!("ops {}", fs::read_to_string(key.with_extension("pub")).unwrap());
     let clock = Clock { now: jiff::Timestamp::now(), trusted: true };
 
-    let before = peak_kb();
     let seal = || {
         let keyring = Keyring::parse(&allowed, Policy::default());
-        verify(manifest.clone().into_bytes(), &signature, &keyring, Purpose::NewInput(&clock)).unwrap()
+        verify(manifest.as_bytes().to_vec(), &signature, &keyring, Purpose::NewInput(&clock)).unwrap()
     };
     let whole = median(thread_time, || {
         seal().bytes.try_map(|bytes| parse("manifest.yaml", &bytes)).unwrap();
     });
     let grown = peak_kb().saturating_sub(before);
     let signed = median(thread_time, || drop(seal()));
-    let read = median(thread_time, || drop(yaml::document(&manifest).unwrap()));
+    let read = median(thread_time, || drop(yaml::document(manifest).unwrap()));
 
     let path = |name: &str| place.path().join(name);
-    fs::write(path("manifest.yaml"), &manifest).unwrap();
+    fs::write(path("manifest.yaml"), manifest).unwrap();
     fs::write(path("manifest.yaml.sig"), &signature).unwrap();
     fs::write(path("allowed"), &allowed).unwrap();
     let peer = median(children_time, || {
@@ -69,7 +77,7 @@ fn main() {
 
     let ms = |time: Duration| time.as_secs_f64() * 1000.0;
     let rows = [
-        ("verify and read", ms(whole), None, Some(ms(LIMIT)), "ms"),
+        ("verify and read", ms(whole), None, Some(ms(limit)), "ms"),
         ("of that: the signature", ms(signed), Some(ms(peer)), None, "ms"),
         ("of that: YAML with places", ms(read), None, None, "ms"),
         (
@@ -80,30 +88,35 @@ fn main() {
             "MB",
         ),
     ];
-    println!(
-        "{:32} {:>4} {:>9} {:>9} {:>20}",
-        "intake of a manifest of 512 KiB", "", "at most", "quorate", "ssh-keygen -Y verify"
-    );
+    println!("{:32} {:>4} {:>9} {:>9} {:>20}", title, "", "at most", "quorate", "ssh-keygen -Y verify");
     let shown = |value: Option<f64>| value.map_or("–".to_owned(), |value| format!("{value:.1}"));
     for (name, ours, peer, limit, unit) in &rows {
         println!("{name:32} {unit:>4} {:>9} {ours:>9.1} {:>20}", shown(*limit), shown(*peer));
     }
-    let directory = format!("{}/target/bench", env!("CARGO_MANIFEST_DIR"));
-    fs::create_dir_all(&directory).unwrap();
-    let json: Vec<_> = rows
+    assert!(whole < limit, "{whole:?} is above {limit:?}");
+    assert!(grown < MEMORY_LIMIT_KB, "{grown} kB is above {MEMORY_LIMIT_KB} kB");
+    rows
         .iter()
         .map(|(name, ours, peer, limit, unit)| {
-            serde_json::json!({ "name": format!("intake: {name}"), "ours": ours, "peer": peer, "limit": limit, "unit": unit,
+            serde_json::json!({ "name": format!("intake, {title}: {name}"), "ours": ours, "peer": peer, "limit": limit, "unit": unit,
                                 "ratio": limit.or(*peer).map(|other| ours / other), "runs": RUNS })
         })
-        .collect();
-    fs::write(format!("{directory}/intake.json"), format!("{:#}\n", serde_json::json!(json))).unwrap();
-    assert!(whole < LIMIT, "{whole:?} is above {LIMIT:?}");
-    assert!(grown < MEMORY_LIMIT_KB, "{grown} kB is above {MEMORY_LIMIT_KB} kB");
+        .collect()
 }
 
-/// Returns a valid manifest with the most workers, each with two labels, and comments up to the largest size.
-fn largest() -> String {
+/// Returns a valid manifest with five masters and many probes.
+fn probes() -> String {
+    let (head, tail) = include_str!("../../spec/examples/five-masters.yaml").split_once("  health:\n").unwrap();
+    let mut text = format!("{head}  health:\n");
+    for port in 1..=530 {
+        writeln!(text, "    - {{ https: \"https://127.0.0.1:{port}/livez\", interval: 1s, fall: 3, rise: 2 }}")
+            .unwrap();
+    }
+    text + tail.split_once('\n').unwrap().1
+}
+
+/// Returns a valid manifest with the most workers, each with two labels.
+fn workers() -> String {
     let (head, tail) = include_str!("../../spec/examples/workers.yaml").split_once("  workers:\n").unwrap();
     let mut text = format!("{head}  workers:\n");
     for number in 3..=quorate_model::manifest::worker::MOST_WORKERS {
@@ -114,8 +127,12 @@ fn largest() -> String {
         )
         .unwrap();
     }
-    text.push_str(tail);
-    while text.len() + 80 < MOST_BYTES {
+    text + tail
+}
+
+/// Adds comments up to `size`.
+fn filled(mut text: String, size: usize) -> String {
+    while text.len() + 80 < size {
         text.push_str("# what is written here is signed, and is read by people only: it fills the file\n");
     }
     text
