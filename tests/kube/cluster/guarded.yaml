@@ -57,6 +57,6 @@ spec:
             - |
               echo "$(date +%s) start" >>/notes/log
               while sleep 0.5; do
-                timeout 3 wget -qO /dev/null http://10.96.0.80/hostname && result=ok || result=fail
+                why=$(timeout 3 wget -qO /dev/null http://10.96.0.80/hostname 2>&1) && result=ok || result="fail $? $why"
                 echo "$(date +%s) $result" >>/notes/log
               done
