@@ -67,6 +67,16 @@ fn cluster(count: usize) -> World {
     world
 }
 
+/// Gives the masters a real master's status, because the model's has too few fields for a page.
+fn record_status(world: &World) {
+    for master in ["m1", "m2", "m3"] {
+        fs::write(world.masters.file(master, "recorded-status"), include_str!("../status/cases/lab-fine/account.json"))
+            .unwrap();
+    }
+    let said = world.must("a", "quorate status --all");
+    assert!(said.contains("3 of 3 voters healthy") && said.contains("workers are fine"), "{said}");
+}
+
 fn main() {
     let commands = [
         ("apply", APPLY),
@@ -75,7 +85,12 @@ fn main() {
     ];
     let [few, many] = [200, 1000].map(|count| {
         let world = cluster(count);
+        // Slow logins pile up. They must not use up the usual limit of open files.
+        world.must("a", "ulimit -n 1024; LOGIN_TIME=3 quorate poweroff --dry-run");
         commands.map(|(name, script)| {
+            if name.starts_with("status") {
+                record_status(&world);
+            }
             let mut runs = [(); 3].map(|()| measure(&world, script));
             runs.sort_by_key(|run| run.0);
             let (took, memory, logins) = runs[1];

@@ -133,6 +133,9 @@ impl Masters {
 
     /// Takes in what was dropped, and returns the status.
     fn reconcile(&self, name: &str) -> Value {
+        if let Ok(recorded) = fs::read_to_string(self.file(name, "recorded-status")) {
+            return serde_json::from_str(&recorded).unwrap();
+        }
         let (paths, now) = (self.paths(name), jiff::Timestamp::now());
         let Some(in_force) = intake(&paths, Clock { now, trusted: true }, Mode::Store).unwrap().in_force else {
             return json!({});
