@@ -51,8 +51,9 @@ pub fn serve(paths: &Paths) -> Result<()> {
 fn carry_out(paths: &Paths, manifest: &Manifest, me: &Worker, task: Task) -> Result<()> {
     match task {
         Task::Survey => {}
+        Task::NoteRejoin => node::note_rejoin(paths)?,
         Task::Join(invitation, shared) => node::join(paths, me, &invitation, &shared)?,
-        Task::Reconnect { endpoint, lacks_node } => node::reconnect(paths, &endpoint, lacks_node)?,
+        Task::Reconnect { endpoint } => node::reconnect(paths, &endpoint)?,
         Task::Upgrade(upgrade, shared) => node::upgrade(paths, upgrade, &shared)?,
         Task::Stage => stage(paths, manifest)?,
         Task::Reboot(boot) if boot == boot_id(paths)? => node::systemctl(&["reboot"])?,

@@ -60,9 +60,6 @@ pub fn join(paths: &Paths, me: &Worker, invitation: &Invitation, shared: &Settin
     let archive = paths.kubernetes_work().join(now().strftime("before-join-%Y%m%dT%H%M%SZ").to_string());
     let own = [certificates::KUBELET, "pki/ca.crt"].map(|name| paths.kubernetes().join(name));
     let current = ["client", "server"].map(|kind| paths.kubelet().join(format!("pki/kubelet-{kind}-current.pem")));
-    if was_node(paths) {
-        files::write(&paths.worker_rejoined(), "")?;
-    }
     for file in own.iter().chain(&current) {
         if let Some((text, name)) = files::read(file)?.zip(file.file_name()) {
             files::write(&archive.join(name), &text)?;
@@ -79,6 +76,14 @@ pub fn join(paths: &Paths, me: &Worker, invitation: &Invitation, shared: &Settin
     finish(paths, programs::kubeadm_version("kubeadm")?)
 }
 
+/// Records, until the next boot, that this host gets a new Node.
+///
+/// # Errors
+/// The file cannot be written.
+pub fn note_rejoin(paths: &Paths) -> Result {
+    files::write(&paths.worker_rejoined(), "")
+}
+
 /// Returns whether kubelet has a Node's certificate, in use or not.
 pub fn was_node(paths: &Paths) -> bool {
     paths.kubelet().join("pki/kubelet-client-current.pem").exists()
@@ -88,10 +93,7 @@ pub fn was_node(paths: &Paths) -> bool {
 ///
 /// # Errors
 /// Its kubeconfig cannot be rewritten.
-pub fn reconnect(paths: &Paths, endpoint: &str, lacks_node: bool) -> Result {
-    if lacks_node {
-        files::write(&paths.worker_rejoined(), "")?;
-    }
+pub fn reconnect(paths: &Paths, endpoint: &str) -> Result {
     let file = paths.kubernetes().join(certificates::KUBELET);
     let text = files::required(&file)?;
     let old = kubeconfig::server(&text).unwrap_or_default();

@@ -82,10 +82,12 @@ pub struct Request {
 pub enum Task {
     /// Change nothing.
     Survey,
+    /// Record that the host has to reboot, to clear its former Node's network.
+    NoteRejoin,
     /// Run `kubeadm join`.
     Join(Invitation, Settings),
     /// Point kubelet at the endpoint and restart it, which also registers a deleted Node again.
-    Reconnect { endpoint: String, lacks_node: bool },
+    Reconnect { endpoint: String },
     /// Run `kubeadm upgrade node`.
     Upgrade(super::Upgrade, Settings),
     /// Install the manifest's image into the spare slot.

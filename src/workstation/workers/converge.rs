@@ -123,8 +123,11 @@ impl<'a> Workers<'a> {
         let work = |Seen { worker, answer }: &Seen<'_>| -> Result<Vec<String>> {
             let state = answer.as_ref().map_err(Clone::clone)?.as_ref();
             let jobs = self.plan_packages(folder.packages, site, worker, state)?;
-            let mut work = Vec::from_iter(jobs.at_once.map(|_| "install packages".to_owned()));
-            let Some(state) = state else { return Ok(vec!["install quorate, given --packages".into()]) };
+            let mut work = Vec::from_iter(jobs.firewall.map(|firewall| format!("open {firewall}")));
+            let Some(state) = state else {
+                return Ok([work, vec!["install quorate, given --packages".into()]].concat());
+            };
+            work.extend(jobs.at_once.map(|_| "install packages".to_owned()));
             let steps = site.steps(worker, state, trust)?;
             work.extend(steps.iter().map(Step::to_string));
             work.extend(site.unmarked(worker, Some(state)).map(|(node, wanted)| {
@@ -140,9 +143,7 @@ impl<'a> Workers<'a> {
             let state = if steps.contains(&Step::Deliver) { &delivered } else { state };
             let reason = node.and_then(|node| goal.reason(site, worker, node, state, jobs.when_drained.is_some()));
             let reason = reason.or(site.rejoins(worker, state, &steps).then_some(plan::Reason::NewNode));
-            let is_claimed =
-                node.zip(site.fleet.as_ref()).is_some_and(|(node, fleet)| fleet.claims.out.contains_key(&node.name));
-            work.extend(is_claimed.then(|| "finish its roll".into()));
+            work.extend(node.filter(|node| site.is_claimed(node)).map(|_| "finish its roll".into()));
             work.extend(reason.map(|reason| format!("drain and reboot it {reason}")));
             Ok(work)
         };
@@ -210,7 +211,10 @@ impl<'a> Workers<'a> {
             known = None;
         }
         let (mut state, mut has_joined) = (known.map_or_else(|| self.task(worker, Task::Survey), Ok)?, false);
-        for step in site.steps(worker, &state, trust)? {
+        let steps = site.steps(worker, &state, trust)?;
+        let rejoins = site.rejoins(worker, &state, &steps);
+        let note_rejoin = || if rejoins { self.task(worker, Task::NoteRejoin).map(drop) } else { Ok(()) };
+        for step in steps {
             match (step, folder.manifest, &site.fleet) {
                 (Step::Deliver, ..) => {
                     state = self.deliver(worker, &state)?;
@@ -221,6 +225,7 @@ impl<'a> Workers<'a> {
                 (Step::Join, _, Some(fleet)) => {
                     site.check_join(worker, &state)?;
                     sayln!("{name}  {step}");
+                    note_rejoin()?;
                     let invitation: Invitation = self.call(Call::Invite)?;
                     let joined = self.task(worker, Task::Join(invitation.clone(), fleet.settings.clone()));
                     if let Err(error) = self.call::<()>(Call::Withdraw(invitation.id)) {
@@ -230,8 +235,8 @@ impl<'a> Workers<'a> {
                 }
                 (Step::Reconnect, _, Some(fleet)) => {
                     sayln!("{name}  {step}");
-                    let lacks_node = site.node_of(worker, Some(&state)).is_none();
-                    state = self.task(worker, Task::Reconnect { endpoint: fleet.endpoint.clone(), lacks_node })?;
+                    note_rejoin()?;
+                    state = self.task(worker, Task::Reconnect { endpoint: fleet.endpoint.clone() })?;
                     has_joined = true;
                 }
                 _ => {}

@@ -4,6 +4,7 @@
 //!
 //! It may use the folders `files`, `kubernetes` and `remote`.
 
+mod claims;
 mod converge;
 mod delivery;
 pub mod health;

@@ -3,7 +3,8 @@
 
 use super::{Folder, Workers};
 use crate::remote::plan::retire::removal;
-use crate::remote::plan::workers::{Site, runs};
+use crate::remote::plan::workers::Site;
+use crate::remote::plan::workers::removal::{self as plan, Host};
 use crate::remote::ssh::{Connection, at_most};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
@@ -16,11 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 impl Workers<'_> {
     /// Removes them within the limit of a roll, and drains no further one after a failed drain.
     pub(super) fn remove_departed(&self, site: &Site<'_>, folder: Folder<'_>) {
-        // A restore of etcd can bring back the annotation of a Node that the administrator has kept.
-        let was_shown =
-            |node: &WorkerNode| folder.listed_before.iter().any(|it| node.listing.iter().any(|was| was.is_of(it)));
-        let (mut nodes, unasked): (Vec<_>, Vec<_>) =
-            site.departed().partition(|node| folder.accepts_risks || was_shown(node));
+        let (nodes, unasked) = plan::by_consent(site, folder.listed_before, folder.accepts_risks);
         for WorkerNode { node, .. } in unasked {
             let why = anyhow!(
                 "was a worker, and is no longer listed; to drain and delete it, add '--yes', or to keep it, run \
@@ -29,9 +26,6 @@ impl Workers<'_> {
             );
             self.fail(&format!("node/{}", node.name), why.context(Exit::Refused));
         }
-        let is_claimed =
-            |node: &WorkerNode| site.fleet.as_ref().is_some_and(|it| it.claims.out.contains_key(&node.name));
-        nodes.sort_by_key(|node| !is_claimed(node));
         let has_stopped = AtomicBool::new(false);
         at_most(self.limit(), &nodes, |node| {
             let removed = match node.is_ready && has_stopped.load(Ordering::Relaxed) {
@@ -66,7 +60,7 @@ impl Workers<'_> {
         // This also refuses to go on if the worker has been listed again meanwhile.
         self.call::<()>(Call::Mark(site.manifest.generation, Vec::new()))?;
         let (name, has_stopped) = (&node.name, self.stop(site, node));
-        self.release(name, node.is_ready && matches!(has_stopped, Ok(false)))?;
+        self.release(name, plan::uncordons(node, &has_stopped))?;
         let remedy = format!("make sure that its host is off, and run 'kubectl delete node {name}'");
         let kept = |why: String| anyhow!("is not deleted: {why}; {remedy}");
         let step = removal(node, &has_stopped).map_err(kept).context(Exit::Failed)?;
@@ -95,15 +89,16 @@ impl Workers<'_> {
 
     /// Stops kubelet and its containers for good. Returns false if no host answers as that Node.
     fn stop(&self, site: &Site<'_>, node: &WorkerNode) -> crate::remote::Result<bool> {
-        let Some(fleet) = &site.fleet else { return Ok(false) };
         for host in self.hosts(site, node) {
             let Ok(Some(state)) = self.ask(&host, Task::Survey) else { continue };
             let is_ours = state.manifest.as_ref().is_some_and(|(cluster, _)| *cluster == site.manifest.cluster_id);
-            if runs(node, &state, fleet) {
-                sayln!("{}  stop kubelet and its containers", node.name);
-                host.retire_node()?;
-            } else if state.membership.is_some() || state.is_master || (node.is_ready && state.boot != node.boot) {
-                continue;
+            match plan::host_of(site, node, &state) {
+                Host::Running => {
+                    sayln!("{}  stop kubelet and its containers", node.name);
+                    host.retire_node()?;
+                }
+                Host::Stopped => {}
+                Host::Other => continue,
             }
             if is_ours && let Err(error) = self.send(&host, None) {
                 warnln!("warning: {} keeps its old manifest and SSH keys: {error:#}", node.name);

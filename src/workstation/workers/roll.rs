@@ -11,26 +11,18 @@ use crate::remote::plan::workers::roll::{self as plan, Goal, Move, Reason};
 use crate::remote::ssh::at_most;
 use crate::remote::workers::LOGINS;
 use anyhow::{Context, Result, anyhow};
-use jiff::SignedDuration;
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::{sayln, warnln};
 use quorate_model::kubernetes::Step;
-use quorate_model::kubernetes::workers::claims::{Claim, Claims, Edit};
+use quorate_model::kubernetes::workers::claims::Claim;
 use quorate_model::kubernetes::workers::node::WorkerNode;
 use quorate_model::kubernetes::workers::{Call, HostSettings, State, Task};
 use quorate_model::manifest::host::some_of;
 use quorate_model::manifest::image::Image;
 use quorate_model::manifest::worker::Worker;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
-
-/// No command waits for a worker that has been out for longer and does not answer.
-const GIVEN_UP_AFTER: SignedDuration = SignedDuration::from_mins(30);
-
-/// A third of a claim's lease, which one call of a drain outlasts.
-const RENEW_EVERY: Duration = Duration::from_secs(10);
 
 /// The end of a roll.
 #[derive(Debug, PartialEq, Eq)]
@@ -133,14 +125,11 @@ impl Workers<'_> {
         let mut is_back = true;
         if let Some(claim) = claim {
             sayln!("{name}  has been out of service since {:.0}", claim.since);
-            if now().duration_since(claim.since) > GIVEN_UP_AFTER {
+            if plan::is_given_up(claim, now()) {
                 self.task(worker, Task::Survey).with_context(|| format!("to go on without it, add '--skip {name}'"))?;
             }
-            let is_unwanted = claim.is_requested
-                && goal.reboots.get(turn.node) != Some(&claim.boot)
-                && self.take(site, turn.node, None)?.is_some_and(|now| now.since == claim.since)
-                && self.task(worker, Task::Survey).is_ok_and(|state| state.boot == claim.boot);
-            if is_unwanted {
+            let held = self.take(site, turn.node, None)?;
+            if goal.abandons(turn.node, claim, held.as_ref(), self.task(worker, Task::Survey).ok().as_ref()) {
                 is_back = false;
                 self.release(turn.node, true)?;
                 sayln!("{name}  takes pods again, and has not rebooted; for that, run 'quorate reboot --on {name}'");
@@ -296,66 +285,10 @@ impl Workers<'_> {
             Err(anyhow!("it was not drained, and takes pods again: {}", exit::without_class(&error)).context(exit))
         })
     }
-
-    /// Takes a `new` claim on `node`, or renews or takes over its present one. None if it has none.
-    pub(super) fn take(&self, site: &Site<'_>, node: &str, new: Option<&Claim>) -> Result<Option<Claim>> {
-        Ok(self.edit(&self.taking(site, node, new))?.out.remove(node))
-    }
-
-    /// Runs `work`, and meanwhile renews the claim on `node`. A failed renewal shows at the next [`Self::take`].
-    pub(super) fn renewing<T>(&self, site: &Site<'_>, node: &str, work: impl FnOnce() -> T) -> T {
-        let renewal = self.taking(site, node, None);
-        beside(RENEW_EVERY, || drop(self.call::<Claims>(Call::Claim(renewal.clone()))), work)
-    }
-
-    fn taking(&self, site: &Site<'_>, node: &str, new: Option<&Claim>) -> Edit {
-        let skipped = self.options.skip.iter().filter_map(|name| site.node_of(site.manifest.worker(name)?, None));
-        Edit::Take {
-            node: node.into(),
-            claim: Claim { owner: self.owner.clone(), limit: self.limit(), ..new.cloned().unwrap_or_default() },
-            begins: new.is_some(),
-            generation: site.manifest.generation,
-            ignored: skipped.map(|node| node.name.clone()).collect(),
-        }
-    }
-
-    pub(super) fn release(&self, node: &str, uncordons: bool) -> Result<()> {
-        self.edit(&Edit::Release { node: node.into(), owner: self.owner.clone(), uncordons }).map(drop)
-    }
-
-    pub(super) fn edit(&self, edit: &Edit) -> Result<Claims> {
-        // Long enough for the lease of an interrupted run to end.
-        retry(self.masters.wait.max(Duration::from_secs(40)), || self.call(Call::Claim(edit.clone())))
-    }
 }
 
 fn check_window(image: &Image) -> Result<()> {
     let closed =
         |until| Err(anyhow!("the window for image {} opens at {until:.0}", image.version).context(Exit::Waiting));
     image.closed_until(now()).map_or(Ok(()), closed)
-}
-
-/// Runs `work`, and calls `tick` after each `interval` until that has ended.
-fn beside<T>(interval: Duration, tick: impl Fn() + Send, work: impl FnOnce() -> T) -> T {
-    std::thread::scope(|scope| {
-        let (_working, ended) = mpsc::channel::<()>();
-        scope.spawn(move || {
-            while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-                tick();
-            }
-        });
-        work()
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_lease_is_renewed_while_a_long_step_runs() {
-        let (renewed, renewals) = mpsc::channel();
-        let wait = || (0..3).filter(|_| renewals.recv_timeout(Duration::from_secs(60)).is_ok()).count();
-        assert_eq!(beside(Duration::from_millis(1), move || renewed.send(()).unwrap(), wait), 3);
-    }
 }

@@ -178,3 +178,36 @@ fn a_ready_node_without_a_login_is_not_drained_and_its_later_removal_needs_conse
     world.must("a", APPLY);
     world.check_workers();
 }
+
+#[test]
+fn a_worker_whose_node_was_deleted_reboots_once_as_the_dry_run_says() {
+    let world = World::with_workers(1);
+    world.masters.workers.lock().unwrap().nodes.remove("w1");
+    for (option, expected) in [("--dry-run", [0]), ("", [1])] {
+        let said = world.must("a", &format!("{APPLY} {option}"));
+        assert!(said.contains("to clear its former node's network"), "{said}");
+        assert_eq!(boots(&world), expected);
+    }
+    world.must("a", APPLY);
+    assert_eq!(boots(&world), [1]);
+}
+
+#[test]
+fn a_refusal_after_the_drain_returns_the_worker_to_service() {
+    let world = World::with_workers(2);
+    abandon_reboot(&world);
+    world.masters.workers.lock().unwrap().hosts.get_mut("w2").unwrap().kubelet = Some(36);
+    let (code, said) = world.run("a", "quorate reboot --all");
+    assert!(code == 3 && said.contains("w2  drain") && said.contains("does not support"), "{said}");
+    let model = world.masters.workers.lock().unwrap();
+    assert!(model.cordoned().is_empty() && model.claims.out.is_empty() && model.hosts["w2"].boots == 0);
+}
+
+#[test]
+fn a_reboot_says_that_it_cannot_evict_the_pods_of_a_worker_that_is_not_ready() {
+    let world = World::with_workers(1);
+    world.site.write("w1/kubelet-is-down", "");
+    let said = world.must("a", "quorate reboot --on w1");
+    assert!(said.contains("it is not Ready, so its pods are not evicted"), "{said}");
+    assert_eq!(boots(&world), [1]);
+}

@@ -31,6 +31,9 @@ pub struct Host {
     /// No new image boots on it.
     pub is_incompatible: bool,
     has_failed: bool,
+    has_rejoined: bool,
+    /// The minor release of its installed kubelet, if that is not the cluster's.
+    pub kubelet: Option<u16>,
     /// A disruption budget keeps its pods.
     pub is_pinned: bool,
     server: String,
@@ -119,7 +122,8 @@ impl Masters {
 
     fn worker_node(&self, model: &Model, name: &str) -> Option<WorkerNode> {
         let mut node = WorkerNode::read(model.nodes.get(name)?);
-        node.node.is_ready = self.is_on(name) && self.file(name, JOINED).exists();
+        node.node.is_ready =
+            self.is_on(name) && self.file(name, JOINED).exists() && !self.file(name, "kubelet-is-down").exists();
         Some(WorkerNode { boot: model.hosts[name].boots.to_string(), ..node })
     }
 
@@ -219,12 +223,13 @@ impl Masters {
                 model.require(is_valid, "a join has a token", name);
                 self.join(&mut model, name, &invitation.kubeconfig);
             }
-            Task::Reconnect { endpoint, .. } => self.join(&mut model, name, &format!("https://{endpoint}")),
+            Task::NoteRejoin => model.hosts.get_mut(name).unwrap().has_rejoined = true,
+            Task::Reconnect { endpoint } => self.join(&mut model, name, &format!("https://{endpoint}")),
             Task::Stage => model.hosts.get_mut(name).unwrap().staged = wanted,
             Task::Reboot(boot) if boot == model.hosts[name].boots.to_string() => {
                 model.require(!self.file(name, "pods").exists(), "a worker is drained before it reboots", name);
                 let host = model.hosts.get_mut(name).unwrap();
-                host.boots += 1;
+                (host.boots, host.has_rejoined) = (host.boots + 1, false);
                 host.has_failed = host.is_incompatible && host.staged.is_some();
                 host.image = host.staged.take().filter(|_| !host.has_failed).unwrap_or(host.image);
             }
@@ -232,6 +237,7 @@ impl Masters {
         }
         let host = &model.hosts[name];
         let membership = json!({ "node": name, "ca": Digest::of(b"ca"), "server": host.server, "has_expired": false });
+        let kubelet = host.kubelet.map_or(version(), |minor| json!({ "minor": minor, "patch": 0 }));
         let slot = if host.staged.is_some() {
             "ready"
         } else if host.has_failed {
@@ -241,8 +247,8 @@ impl Masters {
         };
         json!({
             "manifest": host.manifest.as_ref().map(|it| (&it.cluster_id, it.digest)), "name": name, "is_master": false,
-            "trust": host.trust, "boot": host.boots.to_string(), "has_rejoined": false, "settings": "Applied",
-            "lacks_recovery_key": false, "kubeadm": version(), "kubelet": version(),
+            "trust": host.trust, "boot": host.boots.to_string(), "has_rejoined": host.has_rejoined, "settings": "Applied",
+            "lacks_recovery_key": false, "kubeadm": version(), "kubelet": kubelet,
             "membership": self.file(name, JOINED).exists().then_some(membership),
             "image": { "runs": host.image.to_string(), "is_on_trial": false, "slot": slot },
         })

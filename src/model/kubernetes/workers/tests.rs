@@ -75,6 +75,18 @@ fn an_abandoned_reboot_of_all_is_forgotten_after_a_day() {
 }
 
 #[test]
+fn only_its_own_reboots_keep_a_reboot_of_all_alive() {
+    for (owner, left) in [("own", 1), ("other", 0)] {
+        let mut claims = Claims::default();
+        edit(&mut claims, 0, &Edit::Reboots([("w1".into(), "seen by own".into())].into()), false).unwrap();
+        edit(&mut claims, 80_000, &take("w1", owner, 1), false).unwrap();
+        edit(&mut claims, 80_010, &release("w1", owner), false).unwrap();
+        claims.expire(Timestamp::from_second(90_000).unwrap());
+        assert_eq!(claims.reboots.len(), left, "{owner}");
+    }
+}
+
+#[test]
 fn a_patch_changes_only_the_labels_and_taints_that_were_listed() {
     let old = Listing::of(&manifest(&[]).workers[1]);
     let new = Listing::of(&manifest(&[("gpu: \"true\"", "disk: ssd"), ("gpu=true:NoS", "big:NoS")]).workers[1]);

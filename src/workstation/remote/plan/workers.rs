@@ -1,6 +1,7 @@
 //! Decides what each worker needs, and which Nodes have left the list. [`roll`] has the work that needs a drain.
 
 pub mod health;
+pub mod removal;
 pub mod roll;
 
 use quorate_model::kubernetes::workers::node::{Listing, WorkerNode};
@@ -85,6 +86,11 @@ impl<'a> Site<'a> {
             None => by_name().or_else(by_listing),
         };
         node.filter(|node| !node.is_master && !self.departed.contains(&node.name))
+    }
+
+    /// Returns whether `node` is out of service for a roll or a removal.
+    pub fn is_claimed(&self, node: &WorkerNode) -> bool {
+        self.fleet.as_ref().is_some_and(|fleet| fleet.claims.out.contains_key(&node.name))
     }
 
     /// Returns the claimed Nodes that neither a listed worker nor a removal will release.
@@ -270,11 +276,6 @@ pub fn check_roles(before: &Manifest, after: &Manifest) -> Result {
 /// Returns whether `worker` can take the manifest while its Node is unknown: it is one already, and keeps its network.
 pub fn needs_no_node(worker: &Worker, state: &State) -> bool {
     state.name.as_ref() == Some(&worker.name) && state.network == worker.network
-}
-
-/// Returns whether the host with this `state` is the one behind a departed `node`, so that its containers may be stopped.
-pub fn runs(node: &WorkerNode, state: &State, fleet: &Fleet) -> bool {
-    !state.is_master && state.membership.as_ref().is_some_and(|own| own.node == node.name && own.ca == fleet.ca)
 }
 
 #[cfg(test)]

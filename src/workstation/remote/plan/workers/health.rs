@@ -28,7 +28,7 @@ pub fn fault(site: &Site<'_>, worker: &Worker, status: &Summary) -> Option<Strin
     let Some(node) = status.worker["node"].as_str().and_then(|own| fleet.nodes.get(own)) else {
         return Some("has no node; run 'quorate apply --key KEY'".into());
     };
-    if fleet.claims.out.contains_key(&node.name) {
+    if site.is_claimed(node) {
         Some("is out of service for a roll; if that was interrupted, repeat its command".into())
     } else if !node.is_ready {
         Some(format!("is not Ready; run 'kubectl describe node {}'", node.name))

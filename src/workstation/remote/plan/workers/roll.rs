@@ -2,6 +2,7 @@
 
 use super::Site;
 use crate::remote::status::Summary;
+use jiff::{SignedDuration, Timestamp};
 use quorate_base::code::Code;
 use quorate_base::version::ImageVersion;
 use quorate_model::kubernetes::version::Version;
@@ -13,6 +14,8 @@ use quorate_model::manifest::worker::Worker;
 use quorate_model::reboot_lock::rollout::slot::Slot;
 use std::collections::BTreeMap;
 use std::fmt;
+
+const GIVEN_UP_AFTER: SignedDuration = SignedDuration::from_mins(30);
 
 /// The reasons for which one command reboots workers.
 #[derive(Debug, Clone, Default)]
@@ -83,6 +86,20 @@ impl Goal {
         .into_iter()
         .find_map(|reason| reason)
     }
+
+    /// Returns whether to end another command's `claim` without a reboot: only that command wanted one, and it has not
+    /// happened. `held` is the claim after its takeover, and `state` the host's answer after that.
+    pub fn abandons(&self, node: &str, claim: &Claim, held: Option<&Claim>, state: Option<&State>) -> bool {
+        claim.is_requested
+            && self.reboots.get(node) != Some(&claim.boot)
+            && held.is_some_and(|held| held.since == claim.since)
+            && state.is_some_and(|state| state.boot == claim.boot)
+    }
+}
+
+/// Returns whether a worker has been out of service for so long that no command waits for it unless it answers.
+pub fn is_given_up(claim: &Claim, now: Timestamp) -> bool {
+    now.duration_since(claim.since) > GIVEN_UP_AFTER
 }
 
 /// Fails if the manifest's image or network has failed on this worker. No other worker gets them then.

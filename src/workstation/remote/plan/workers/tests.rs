@@ -241,3 +241,39 @@ fn a_worker_is_wiped_only_once_it_is_neither_listed_nor_a_node() {
         assert!(found.starts_with(expected), "{found}");
     }
 }
+
+#[test]
+fn only_a_requested_reboot_that_has_not_happened_is_abandoned() {
+    let (before, after) = (State { boot: "old".into(), ..State::default() }, State::default());
+    let claim = Claim { boot: "old".into(), is_requested: true, ..Claim::default() };
+    let (later, needed) =
+        (Claim { since: jiff::Timestamp::MAX, ..claim.clone() }, Claim { is_requested: false, ..claim.clone() });
+    let (apply, reboot) = (Goal::default(), Goal { reboots: [("w1".into(), "old".into())].into(), ..Goal::default() });
+    for (case, goal, claim, held, state, expected) in [
+        ("abandoned", &apply, &claim, Some(&claim), Some(&before), true),
+        ("resumed", &reboot, &claim, Some(&claim), Some(&before), false),
+        ("for an image", &apply, &needed, Some(&needed), Some(&before), false),
+        ("ended", &apply, &claim, None, Some(&before), false),
+        ("claimed again", &apply, &claim, Some(&later), Some(&before), false),
+        ("rebooting", &apply, &claim, Some(&claim), None, false),
+        ("rebooted", &apply, &claim, Some(&claim), Some(&after), false),
+    ] {
+        assert_eq!(goal.abandons("w1", claim, held, state), expected, "{case}");
+    }
+}
+
+#[test]
+fn a_removal_stops_containers_only_on_the_nodes_own_host() {
+    use super::removal::{Host, host_of};
+    let (file, node) = (manifest(&[]), node("w1", 21, Some("w1")));
+    for (change, expected) in [
+        (json!({}), Host::Running),
+        (json!({ "membership": null }), Host::Stopped),
+        (json!({ "membership": null, "boot": "another" }), Host::Other),
+        (json!({ "membership": { "node": "w2" } }), Host::Other),
+        (json!({ "membership": { "ca": Digest::of(b"theirs") } }), Host::Other),
+        (json!({ "is_master": true }), Host::Other),
+    ] {
+        assert_eq!(host_of(&site(&file, &[]), &node, &state(&file, &change)), expected, "{change}");
+    }
+}
