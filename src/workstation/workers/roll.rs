@@ -251,7 +251,7 @@ impl Workers<'_> {
             }
             self.prepare(&Turn { packages: None, ..*turn }, claim, state.clone())
         };
-        match change() {
+        match change().map_err(with_exit_code) {
             Err(error) if matches!(exit::of(&error), Exit::Reverted | Exit::Refused) => {
                 return self.release(node, true).and(Err(error));
             }
