@@ -94,6 +94,15 @@ fn masters_that_return_after_a_recovery_are_retired_like_any_other() {
 }
 
 #[test]
+fn a_role_does_not_change_in_place_across_a_gap_of_generations() {
+    let world = World::new();
+    let edit = "s/{ name: m3,/& role: arbiter,/; s/^  generation: .*/  generation: 9/";
+    let (code, said) = world.run("a", &format!("sed -i '{edit}' manifest.yaml; {APPLY}"));
+    assert!(code == 3 && said.contains("the role of 'm3' changes"), "{said}");
+    assert!(world.in_force().arbiter().is_none());
+}
+
+#[test]
 fn a_skipped_master_keeps_its_node_until_it_is_off() {
     let world = World::with_kubernetes();
     world.masters.add_blank("m4");

@@ -203,10 +203,23 @@ fn judge_masters(before: &Manifest, after: &Manifest) -> Result<(), SuccessionEr
 /// Judges only the next generation: after a gap, a changed role looks like two replacements.
 fn judge_roles(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError> {
     let is_next = after.generation.0 == before.generation.0.saturating_add(1);
+    if is_next { same_roles(before, after) } else { Ok(()) }
+}
+
+fn same_roles(before: &Manifest, after: &Manifest) -> Result<(), SuccessionError> {
     let changed = before.voters.iter().find(|was| {
         after.voters.iter().any(|is| is.role != was.role && (is.name == was.name || is.identity == was.identity))
     });
-    changed.filter(|_| is_next).map_or(Ok(()), |was| Err(SuccessionError::RoleChanged(was.name.clone())))
+    changed.map_or(Ok(()), |was| Err(SuccessionError::RoleChanged(was.name.clone())))
+}
+
+/// Judges the roles for a workstation. It knows the cluster's `newest` manifest, so a gap hides no replacement.
+///
+/// # Errors
+/// A master of a running cluster changes its role in place.
+pub fn keeps_roles(newest: &Manifest, after: &Manifest) -> Result<(), SuccessionError> {
+    let is_change = newest.generation < after.generation && changes_running_cluster(newest, after);
+    if is_change { same_roles(newest, after) } else { Ok(()) }
 }
 
 /// Judges an unsealed manifest on a host that has agreed to a bootstrap, so that the cluster may be running.

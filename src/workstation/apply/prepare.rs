@@ -72,6 +72,7 @@ impl Change {
         })?;
         if let Some(newest) = cluster.in_force().map(|(_, it)| &it.manifest).max_by_key(|it| it.generation) {
             check_roles(newest, &draft.manifest).context(Exit::Refused)?;
+            quorate_model::manifest::succession::keeps_roles(newest, &draft.manifest).context(Exit::Refused)?;
         }
         self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
         explain_retirements(&plan.history, &cluster);
