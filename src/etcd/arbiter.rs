@@ -9,17 +9,19 @@ use super::{Action, CareStep, Desired, Observed};
 use crate::capacity::judge_arbiter;
 use quorate_base::code::Code;
 use quorate_base::plan::Step;
+use std::collections::BTreeSet;
 
 /// Returns whether this master is the arbiter, and leads.
 pub fn leads(desired: &Desired, view: &MemberList) -> bool {
     desired.is_arbiter(desired.me.as_str()) && own(desired, view).is_some_and(|own| own.id == view.leader)
 }
 
-/// Returns the hand-over to a healthy server, if one is due. The holder of a claim is about to stop its member.
-pub fn hand_back(facts: Facts<'_>) -> Option<Step<Action>> {
+/// Returns the hand-over to a healthy server, if one is due. The holder of a claim is about to stop its member, and under
+/// a `parted` leader, another member would have none.
+pub fn hand_back(facts: Facts<'_>, parted: &BTreeSet<u64>) -> Option<Step<Action>> {
     let Facts { desired, view, .. } = facts;
     let own = own(desired, view).filter(|_| leads(desired, view))?;
-    let next = successor(facts, own)?;
+    let next = successor(facts, own).filter(|next| !parted.contains(&next.id))?;
     let is_claimed = matches!(&view.claimed, Claimed::By(claim) if claim.holder.as_str() == next.name);
     let why = format!("every write waits for the leader's disk, and {} is a server", next.name);
     (!is_claimed).then_some(Step { action: Action::Care(CareStep::HandBack { to: next.id }), why })

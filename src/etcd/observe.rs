@@ -49,6 +49,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
         fragmented: BTreeSet::new(),
         serving: BTreeSet::new(),
         roomy: BTreeSet::new(),
+        parted: BTreeSet::new(),
         largest_database: None,
         free_mib: storage::free_mib(paths).filter(|_| !storage::directory(paths).join("member").exists()),
         is_last_server: false,

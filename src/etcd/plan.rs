@@ -482,7 +482,7 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         Due::Blocked(blocked) => plan.block(blocked),
     }
     if plan.steps.is_empty() {
-        plan.steps.extend(super::arbiter::hand_back(facts(desired, seen, view)));
+        plan.steps.extend(super::arbiter::hand_back(facts(desired, seen, view), &seen.parted));
     }
     plan
 }

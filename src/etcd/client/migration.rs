@@ -1,6 +1,7 @@
 //! Reaches a cluster whose members are partly quorate's and partly not, and keeps each master's progress in it.
 
 use super::messages::{KeyValue, PutRequest, RangeRequest};
+use super::metrics::Metrics;
 use super::network::{Network, Reply};
 use super::rpc::Connection;
 use super::{ClientError, Endpoint, READ_DEADLINE, WRITE_DEADLINE};
@@ -45,8 +46,8 @@ impl Network for Mixed {
         self.material.revision(name, address, cluster).await
     }
 
-    async fn quota(&self, name: &NodeName, address: IpAddr) -> Option<u64> {
-        self.material.quota(name, address).await
+    async fn metrics(&self, name: &NodeName, address: IpAddr) -> Option<Metrics> {
+        self.material.metrics(name, address).await
     }
 
     async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply {

@@ -14,6 +14,7 @@ mod liveness;
 pub mod lock;
 mod memory;
 pub mod messages;
+pub mod metrics;
 pub mod migration;
 pub mod network;
 pub mod notices;

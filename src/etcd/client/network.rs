@@ -1,6 +1,7 @@
 //! The one interface through which drivers reach other masters. A master's key material implements it with TLS, and the
 //! simulator with a model of etcd.
 
+use super::metrics::Metrics;
 use super::rpc::Connection;
 use super::{ClientError, Endpoint, kept, probe};
 use crate::cluster::PeerSeen;
@@ -23,8 +24,8 @@ pub trait Network: std::fmt::Debug {
     async fn members(&self, name: &NodeName, address: IpAddr) -> PeerSeen;
     /// Reads the revision of the member's data of `cluster` at the same port.
     async fn revision(&self, name: &NodeName, address: IpAddr, cluster: u64) -> Option<i64>;
-    /// Reads the quota that the member runs with, in bytes.
-    async fn quota(&self, name: &NodeName, address: IpAddr) -> Option<u64>;
+    /// Reads the member's metrics.
+    async fn metrics(&self, name: &NodeName, address: IpAddr) -> Option<Metrics>;
     /// Sends a request to the bootstrap agent.
     async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply;
 }
@@ -63,8 +64,8 @@ impl Network for TlsCredentials {
         probe::revision(&self.client().ok()?, name, address, cluster).await
     }
 
-    async fn quota(&self, name: &NodeName, address: IpAddr) -> Option<u64> {
-        probe::quota(&self.client().ok()?, name, address).await
+    async fn metrics(&self, name: &NodeName, address: IpAddr) -> Option<Metrics> {
+        probe::metrics(&self.client().ok()?, name, address).await
     }
 
     async fn agent(&self, from: IpAddr, name: &NodeName, to: IpAddr, request: Request<Bytes>) -> Reply {

@@ -4,6 +4,7 @@
 //! Its answer may be stale: it is evidence, never a ground for a change. Only a refused connection says that
 //! nothing listens; every other failure is unknown.
 
+use super::metrics::Metrics;
 use crate::client::http;
 use crate::client::http::HttpError;
 use crate::cluster::PeerSeen;
@@ -211,14 +212,12 @@ pub async fn revision(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr,
     serde_json::from_slice::<serde_json::Value>(answer.body()).ok()?.pointer("/header/revision")?.as_i64()
 }
 
-/// Returns the quota that the member of `name` runs with, in bytes. etcd 3.5 has it only in its metrics.
-pub async fn quota(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) -> Option<u64> {
+/// Returns the metrics of the member of `name`.
+pub async fn metrics(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) -> Option<Metrics> {
     let address = SocketAddr::new(address, CLIENT_PORT);
     let request = Request::get("/metrics").header("host", address.to_string()).body(Full::default()).ok()?;
     let (_, answer) = talk(None, tls, name, address, request, EXCHANGE_DEADLINE, METRICS_LIMIT_BYTES).await.ok()?;
-    let mut lines = std::str::from_utf8(answer.body()).ok()?.lines();
-    let bytes: f64 = lines.find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?.parse().ok()?;
-    bytes.to_string().parse().ok()
+    Some(Metrics(std::str::from_utf8(answer.body()).ok()?.into()))
 }
 
 /// Returns how many milliseconds the clock of `name` is ahead of this one's, as its etcd tells on the peer port; none

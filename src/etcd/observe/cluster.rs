@@ -14,7 +14,7 @@ use crate::plan::needs;
 use crate::recovery::current;
 use crate::task::node::Node;
 use crate::upkeep::{daily, defragment, quota, space};
-use crate::{Desired, Local, Observed, RecoverySeen, Role};
+use crate::{Desired, Local, Observed, RecoverySeen, Role, arbiter};
 use futures_util::future::join_all;
 use quorate_base::ident::NodeName;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +62,9 @@ pub async fn look(
         if quota::is_raised(desired, seen) {
             seen.roomy = with_room(seen, view, &asked, network).await;
         }
+        if arbiter::leads(desired, view) {
+            seen.parted = parted(view, &asked.serving, network).await;
+        }
         seen.conditions = asked.conditions;
         seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
         seen.largest_database = asked.answers.values().map(|answer| answer.database_bytes).max();
@@ -77,10 +80,25 @@ pub async fn look(
 async fn with_room(seen: &Observed, view: &MemberList, asked: &poll::Poll, network: &dyn Network) -> BTreeSet<u64> {
     let roomy = space::order(view, &asked.serving).into_iter().map(|listed| async move {
         let (name, address) = poll::endpoint_of(listed)?;
-        let quota = network.quota(&name, address).await?;
+        let quota = network.metrics(&name, address).await?.quota()?;
         quota::is_roomy(seen, asked.answers.get(&listed.id)?, quota).then_some(listed.id)
     });
     join_all(roomy).await.into_iter().flatten().collect()
+}
+
+/// Returns the `serving` followers that are not known to reach all other serving members.
+async fn parted(view: &MemberList, serving: &BTreeSet<u64>, network: &dyn Network) -> BTreeSet<u64> {
+    let followers = view.members.iter().filter(|listed| serving.contains(&listed.id) && listed.id != view.leader);
+    let asked = followers.map(|listed| async move {
+        let metrics = match poll::endpoint_of(listed) {
+            Some((name, address)) => network.metrics(&name, address).await,
+            None => None,
+        };
+        let reaches =
+            |peer: &u64| *peer == listed.id || metrics.as_ref().is_some_and(|it| it.reaches(listed.id, *peer));
+        (!serving.iter().all(reaches)).then_some(listed.id)
+    });
+    join_all(asked).await.into_iter().flatten().collect()
 }
 
 /// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.

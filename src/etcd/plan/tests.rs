@@ -163,6 +163,7 @@ pub(crate) fn fresh() -> Observed {
         largest_database: None,
         free_mib: None,
         is_last_server: false,
+        parted: Default::default(),
         defragmented_ago: None,
         running_quota: None,
         vanished: None,

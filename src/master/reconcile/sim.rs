@@ -396,6 +396,7 @@ impl Host for SimHost {
                 largest_database: None,
                 free_mib: None,
                 is_last_server: false,
+                parted: Default::default(),
                 defragmented_ago: None,
                 running_quota: None,
                 vanished: None,

@@ -120,7 +120,19 @@ fn hands_back(lab: &Lab, desk: &Workstation) -> Result<()> {
     let line =
         |word: &str| listed.lines().find(|line| line.contains("2380") && line.contains(word)).context("no member");
     let leader = if line(" leader ")?.contains(" m2 ") { 1 } else { 2 };
+    // VRRP and its reports still pass between the servers.
+    let other = format!("ip saddr 10.20.0.1{} tcp", 4 - leader);
+    let cut = format!(
+        "table inet cut {{ chain i {{ type filter hook input priority -300; {other} dport 2380 drop; {other} sport 2380 drop; }}; }}"
+    );
+    lab.masters[leader].must("nft", &[&cut])?;
+    // etcd gives a silent peer up after 5 s.
+    sleep(Duration::from_secs(8));
     lab.masters[leader].etcdctl(&["move-leader", line(" m1 ")?.split_whitespace().next().unwrap_or_default()])?;
+    desk.await_output("quorate status --on m1 || true", "3 of 3 voters healthy", 60)?;
+    lab.masters[0].must("systemctl", &["start", "quorate-reconcile"])?;
+    desk.run(&format!("{members} | grep -E 'm1 +leader'"))?;
+    lab.masters[leader].must("nft", &["delete table inet cut"])?;
     desk.await_output(&led_by_server, "", 90)?;
     desk.await_output("ssh root@10.20.0.11 \"journalctl -u 'quorate-*'\"", "hand leadership to member", 20)
 }
