@@ -376,7 +376,7 @@ codes! {
             "Use a faster disk, or raise 'spec.etcd.heartbeat' and 'spec.etcd.election' for a slow network."
         ArbiterDiskSmall "arbiter-disk-small" "The arbiter's database would be full before the servers', and stop all writes."
             "Give it a larger disk, or set 'spec.etcd.quota' to at most half of its disk."
-        LastServer "last-server" "A restart or defragmentation of etcd waits, because no other server has a ready API server."
+        LastServer "last-server" "A restart or defragmentation of etcd waits, because no other server is ready to take the VIP."
             "Repair the other server. It may reboot meanwhile."
         ArbiterHasKeys "arbiter-has-keys" "The arbiter was a server before, and still has Kubernetes' keys."
             "Erase its disk, and reinstall it."

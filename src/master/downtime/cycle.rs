@@ -152,7 +152,8 @@ impl<H: Host> PlannedDowntime<H> {
 
     /// Holds `owner` back on the last server. Work on Kubernetes decides that by its own urgency.
     async fn spare_api(&self, owner: Operation) -> std::result::Result<(), Safety> {
-        let is_needed = !owner.is_kubernetes() && super::relief::is_last_server(&self.host, &self.desired).await;
+        let look = async || Some(self.look().await.ok()?.1);
+        let is_needed = !owner.is_kubernetes() && super::relief::is_last_server(&self.host, &self.desired, look).await;
         is_needed.then(last_server).map_or(Ok(()), |(why, until)| Err(Safety::NotNow { why, until }))
     }
 

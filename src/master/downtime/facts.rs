@@ -18,6 +18,7 @@ use quorate_model::reboot_lock::permission::{Cluster, Facts, List, PeerReport};
 use quorate_model::reboot_lock::proof::ReleaseFacts;
 use quorate_model::reboot_lock::rollout::Place;
 use quorate_model::reboot_lock::{BootId, LockState, rollout};
+use std::net::IpAddr;
 
 /// Returns what `may_go` decides by: `outlook`, or why there is none; `formed` is what this host's own marker says.
 pub fn facts(desired: &etcd::Desired, outlook: Result<&ClusterHealth, String>, formed: bool) -> Facts {
@@ -41,6 +42,14 @@ fn list(desired: &etcd::Desired, outlook: &ClusterHealth) -> List {
         peer.told = told(outlook, &peer.name);
     }
     list
+}
+
+/// Returns the addresses of the other servers to which this one's clients could go. If this one can hold the VIP, they
+/// must be able to as well.
+pub(super) fn relievers(desired: &etcd::Desired, outlook: Option<&ClusterHealth>) -> Vec<IpAddr> {
+    let is_router = |name| outlook.and_then(|outlook| told(outlook, name)).map(|told| told.router);
+    let may_hold = is_router(&desired.me) != Some(false);
+    desired.other_servers().filter(|(name, _)| !may_hold || is_router(name) == Some(true)).map(|it| *it.1).collect()
 }
 
 /// Returns the last report of a master.

@@ -2,9 +2,10 @@
 
 use super::cycle::drain;
 use super::host::Host;
-use super::{DowntimeError, LockOutcome, PlannedDowntime};
+use super::{DowntimeError, LockOutcome, PlannedDowntime, facts};
 use futures_util::future::{join, join_all};
 use quorate_base::journal::chain;
+use quorate_etcd::cluster::ClusterHealth;
 use quorate_etcd::upkeep::{defragment, restart};
 use quorate_etcd::{Desired, Observed};
 use quorate_model::kubernetes::presence::Presence;
@@ -59,17 +60,29 @@ pub(super) async fn can_send_clients_away(host: &impl Host, desired: &Desired) -
         == HandoverDecision::HandOver
 }
 
-/// Returns whether only this server's API works, beside an arbiter. It asks the servers: their notices are too old where
-/// one fault leaves no spare.
-pub(super) async fn is_last_server(host: &impl Host, desired: &Desired) -> bool {
-    let others = desired.other_servers().map(|(_, address)| address);
-    desired.is_beside_arbiter() && observe(host, Stop::Planned, desired.address, others).await == HandoverDecision::Keep
+/// Returns whether the VIP's clients depend on this server alone, beside an arbiter. It asks the API servers, because
+/// notices are too old where one fault leaves no spare. `look` gives the notices, which say who runs a VRRP daemon.
+pub(super) async fn is_last_server(
+    host: &impl Host,
+    desired: &Desired,
+    look: impl AsyncFnOnce() -> Option<ClusterHealth>,
+) -> bool {
+    if !desired.is_beside_arbiter() {
+        return false;
+    }
+    let others = facts::relievers(desired, look().await.as_ref());
+    observe(host, Stop::Planned, desired.address, others.iter()).await == HandoverDecision::Keep
 }
 
 /// Adds that fact to `seen`, if the member is due for a pause.
-pub async fn observe_for_care(host: &impl Host, desired: &Desired, seen: &mut Observed) {
+pub async fn observe_for_care(
+    host: &impl Host,
+    desired: &Desired,
+    seen: &mut Observed,
+    look: impl AsyncFnOnce() -> Option<ClusterHealth>,
+) {
     let is_due = seen.view.is_some() && (restart::is_due(desired, seen) || defragment::is_due(desired, seen));
-    seen.is_last_server = is_due && is_last_server(host, desired).await;
+    seen.is_last_server = is_due && is_last_server(host, desired, look).await;
 }
 
 /// Takes a listed API server away from pods before its member pauses, if another master's can serve them. A failure is

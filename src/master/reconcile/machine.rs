@@ -252,7 +252,6 @@ impl Host for LinuxHost {
         );
         let began = Instant::now();
         let mut etcd = self.etcd.observe(&desired.etcd(), member).await;
-        downtime::relief::observe_for_care(&self.paths, &desired.etcd(), &mut etcd).await;
         self.downgraded = etcd.programs.downgrade().is_some();
         self.readdressed = desired.kept.is_some() && observe::has_address(desired, &network);
         let stranger = migration::ports::stranger(&self.paths, desired.me().address, &etcd.unit);
@@ -261,6 +260,7 @@ impl Host for LinuxHost {
             true => (etcd::survey::unasked(&desired.etcd(), &etcd, "quorate does not manage etcd here yet"), None),
             false => etcd::survey::survey(&desired.etcd(), &etcd).await,
         };
+        downtime::relief::observe_for_care(&self.paths, &desired.etcd(), &mut etcd, async || outlook.clone()).await;
         self.outlook = outlook.map(|outlook| (began, outlook));
         cluster.advice.extend(cautions::look(&self.paths).chain(cautions::keys_on_arbiter(&self.paths, desired.me())));
         cluster.advice.extend(super::history::advice(&self.paths, desired.manifest(), &desired.me().name, now()));

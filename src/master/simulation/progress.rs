@@ -531,3 +531,15 @@ fn planned_work_waits_on_the_last_server() {
         ends(all, 60, all[0].finish(Reboot)).await;
     });
 }
+
+#[test]
+fn care_of_etcd_waits_on_the_only_server_that_can_hold_the_vip() {
+    scenario(3, manifests::ARBITER_SEEDS + 2, async |all| {
+        all[1].break_vrrp().await;
+        super::faults::strike(&all[0].world, "S0.0.1000@0".parse().unwrap());
+        sleep(MINUTE * 20).await;
+        assert!(all[0].with(|machine| machine.lacks.contains("no other server")), "its member's restart waits");
+        all[1].change(|machine| machine.work.vrrp_fails = false);
+        ends(all, 60, all[0].finish(Reboot)).await;
+    });
+}

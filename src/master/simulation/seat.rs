@@ -84,7 +84,8 @@ impl Host for Seat {
         let mut host = self.world.with(|state| state.machines[self.me].host.clone());
         let mut seen = host.observe(desired).await;
         seen.etcd = self.look(&desired.etcd(), seen.etcd).await;
-        crate::downtime::relief::observe_for_care(self, &desired.etcd(), &mut seen.etcd).await;
+        let look = async || Some(super::downtime::absence(self, desired).look().await.ok()?.1);
+        crate::downtime::relief::observe_for_care(self, &desired.etcd(), &mut seen.etcd, look).await;
         seen.maintenance = crate::downtime::host::Host::in_maintenance(self);
         seen.api_server = self.with(|machine| machine.api_presence(self.me));
         // One daemon stands for quorate's and for the former software's.

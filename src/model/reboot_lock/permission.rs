@@ -151,7 +151,10 @@ pub fn may_ask(facts: &Facts, owner: Operation) -> Safety {
 
 /// Returns the obstacle for planned work on the only server whose API works.
 pub fn last_server() -> Wait {
-    ("no other server has a ready API server".into(), "a second one being ready (see 'quorate status --all')".into())
+    (
+        "no other server has a ready API server and can take the VIP".into(),
+        "a second one being ready (see 'quorate status --all')".into(),
+    )
 }
 
 /// Holds back a reboot that would end at the prompt for the disk's recovery key. One in maintenance has a person at hand.
