@@ -281,7 +281,6 @@ impl Router {
             unhealthy_priority: self.unhealthy_priority,
             healthy_from: self.healthy_from,
             // The only master is the preferred one, and the lowest healthy priority is its own.
-            others: self.healthy_from < OWNER - 1,
             seat: self.seat(),
             only_votes: self.only_votes,
             interval: self.advert_interval_cs,

@@ -107,7 +107,6 @@ mod tests {
             priority: 254,
             unhealthy_priority: 238,
             healthy_from: 252,
-            others: true,
             seat: None,
             only_votes: false,
             interval: centiseconds.try_into().unwrap(),

@@ -22,20 +22,17 @@
 //! things: that the kernel refused the addresses, and that it did not send.
 
 mod active;
+mod answers;
 mod backup;
-mod company;
-mod doubt;
 mod event;
 mod interval;
 mod refusal;
-mod returning;
 mod settling;
 mod unsent;
 mod vote;
 mod words;
 
 pub use active::lease;
-pub use company::WITNESS;
 pub use event::Event;
 pub use settling::settling;
 pub use vote::{Etcd, Fallback, Holder, MOST_VOTERS, Mandate, PeerQuorum, Report, Seat, VoteView};
@@ -61,8 +58,6 @@ enum Wait {
     Resignation,
     /// Its own skew to pass after the Active advertised that it is unhealthy.
     Relief,
-    /// Another master to be heard, having stood down unhealthy and alone.
-    Company,
 }
 
 /// State and what only that state has.
@@ -111,9 +106,7 @@ pub struct Machine {
     /// Until when it does not start, having resigned over refused addresses.
     held_off: Option<Time>,
     claim: Option<interval::Claim>,
-    resignations: doubt::Resignations,
-    answers: doubt::Answers,
-    company: company::Company,
+    answers: answers::Answers,
     vote: Option<vote::Vote>,
     etcd: Etcd,
     /// Advertisements of an equal that does not follow the lead family ([`Rules::lead`]).
@@ -140,9 +133,7 @@ impl Machine {
             active: None,
             held_off: None,
             claim: None,
-            resignations: doubt::Resignations::default(),
-            answers: doubt::Answers::default(),
-            company: company::Company::default(),
+            answers: answers::Answers::default(),
             defied: 0,
             former: None,
             actions,
@@ -203,7 +194,6 @@ impl Machine {
     pub fn next_timeout(&self) -> Option<Time> {
         match self.phase {
             Phase::Initialize => None,
-            Phase::Backup { down, wait: Wait::Company, .. } => Some(down),
             Phase::Backup { down, .. } => Some(self.claims_at(down)),
             Phase::Active { claimed: Some(claimed), advert, .. } => Some(claimed.until.min(advert)),
             Phase::Active { advert, announcement, refusal, .. } => {
@@ -261,7 +251,6 @@ impl Machine {
             let answered = self.priority();
             self.health = health;
             self.claim_anew(answered, now);
-            self.prove();
             self.recompute_down_timer();
             if matches!(self.phase, Phase::Active { .. }) {
                 self.advertise(now, now);
@@ -275,17 +264,13 @@ impl Machine {
         self.demote_if_late(now);
         // A manifest may correct the roles before the cluster has formed.
         if rules.only_votes && matches!(self.phase, Phase::Active { .. }) {
-            self.actions.push_back(Action::SendAdvert { priority: RESIGNING });
-            self.let_go(Reason::Stopped);
-            self.watch(Reason::Stopped, now, rules.interval);
+            self.resign(Reason::Stopped, now);
         }
         let advertised = |rules: &Rules| (rules.priority, rules.unhealthy_priority, rules.interval);
         let news = advertised(&rules) != advertised(&self.rules) || addresses_changed == AddressesChanged::Yes;
         let answered = self.priority();
         let former = std::mem::replace(&mut self.rules, rules);
-        if !self.vote.as_ref().is_some_and(|vote| vote.peers.fits(&self.rules)) {
-            self.vote = vote::Vote::new(&self.rules);
-        }
+        self.take_seat(now);
         self.claim_anew(answered, now);
         if self.rules.interval != former.interval {
             self.interval_changed(former.interval);
@@ -313,10 +298,6 @@ impl Machine {
 
     /// Acts on an advertisement, or on its copy in a report.
     fn obey(&mut self, heard: Heard, now: Time) {
-        self.in_company();
-        if heard.priority != RESIGNING {
-            self.resignations.advertised(heard.source, self.rules.interval, now);
-        }
         match self.phase {
             // R20
             Phase::Initialize => {}
@@ -330,7 +311,6 @@ impl Machine {
         self.demote_if_late(now);
         self.settle(now);
         match self.phase {
-            Phase::Backup { down, wait: Wait::Company, .. } if down <= now => self.call(now),
             Phase::Backup { down, wait, interval, .. } if self.claims_at(down) <= now => {
                 if now.since(down) > interval.span() {
                     // We slept through more than an interval, and so perhaps through an advertisement: listen first.
@@ -339,7 +319,7 @@ impl Machine {
                     self.postpone(now);
                 } else {
                     let why = match wait {
-                        Wait::Silence | Wait::Company => Reason::Silence,
+                        Wait::Silence => Reason::Silence,
                         Wait::Resignation => Reason::Resignation,
                         Wait::Relief => Reason::ActiveUnhealthy,
                     };
@@ -348,8 +328,8 @@ impl Machine {
             }
             Phase::Active { advert, announcement, .. } => {
                 if advert <= now {
-                    if self.stands_down(now) {
-                        return;
+                    if self.is_cut_off_and_failing(now) {
+                        return self.resign(Reason::Alone, now);
                     }
                     self.advertise(advert, now);
                     if now.since(advert) > self.rules.interval.span() {
@@ -403,8 +383,6 @@ impl Machine {
         self.defied = 0;
         self.end_candidacy();
         self.paced();
-        self.in_company();
-        self.prove();
         self.send(now);
         if claimed.is_none() {
             self.actions.push_back(Action::InstallVip);
@@ -413,13 +391,19 @@ impl Machine {
         }
     }
 
+    /// Active to Backup, with a resignation.
+    fn resign(&mut self, why: Reason, now: Time) {
+        self.actions.push_back(Action::SendAdvert { priority: RESIGNING });
+        self.let_go(why);
+        self.watch(why, now, self.rules.interval);
+    }
+
     /// To Backup, counting from `now` with the Active's `interval`.
     fn watch(&mut self, why: Reason, now: Time, interval: Interval) {
         let from = self.state();
         let down = self.held_off(now.after(self.down_interval(interval)));
         self.phase = Phase::Backup { down, since: now, wait: Wait::Silence, interval, better_since: None };
         self.active = None;
-        self.prove();
         if from != State::Backup {
             self.actions.push_back(Action::Moved { from, to: State::Backup, why });
         }

@@ -37,6 +37,8 @@ pub const GROUP_V4: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);
 pub const GROUP_V6: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12);
 /// Priority of an Active that resigns (RFC 9568 §5.2.4).
 pub const RESIGNING: u8 = 0;
+/// Priority by which a Backup tests whether it can send. It claims nothing.
+pub const NO_CLAIM: u8 = 1;
 /// Priority of the owner of the addresses (RFC 9568 §5.2.4).
 pub const OWNER: u8 = 255;
 /// Room for the longest message: 8 octets, 255 IPv6 addresses.

@@ -15,10 +15,8 @@ use super::health::damping::Damping;
 use super::health::probation::Probation;
 use super::health::stranding::Stranding;
 use super::links::{Links, Sockets};
-use super::machine::{
-    Action, AddressesChanged, Event, Heard, Machine, Obstacle, Preempt, Rules, Sources, State, WITNESS,
-};
-use super::packet::{self, ChecksumForm, Datagram, Discard, Family, OWNER, Outgoing, Remark, Version};
+use super::machine::{Action, AddressesChanged, Event, Heard, Machine, Obstacle, Preempt, Rules, Sources, State};
+use super::packet::{self, ChecksumForm, Datagram, Discard, Family, NO_CLAIM, OWNER, Outgoing, Remark, Version};
 use super::recording::{Entry, Recording, Track};
 use super::reporter::RouterReport;
 use super::source;
@@ -70,7 +68,7 @@ pub struct Router {
     fence: Fence,
     /// Its link was down and has not been usable since.
     was_down: bool,
-    /// The time when its link came back, while it runs with lowered priorities.
+    /// The time when its link came back, until any switch port would forward.
     returned: Option<Time>,
     probes: ProbeTable,
     probation: Probation,
@@ -200,24 +198,16 @@ impl Router {
         self.fence = fence;
         self.preempt = self.probation.preempt(self.config.preempt, now);
         let rules = Rules { preempt: self.preempt, ..self.config.rules(fence) };
-        self.handle(Event::Reconfigured(if self.returned.is_some() { rules.returning() } else { rules }, changed), now);
+        self.handle(Event::Reconfigured(rules, changed), now);
     }
 
     /// Repeats the MLD report after the link came back: a snooping switch has forgotten the group, and drops reports
-    /// until the port forwards. Restores the priorities once any port would forward.
+    /// until the port forwards.
     pub fn attend_return(&mut self, links: &Links, now: Time) {
-        let Some(since) = self.returned else { return };
-        if now.since(since) >= FORWARDS_WITHIN {
-            self.end_return(now);
-        } else if let Some(port) = links.port_of(self.link, Family::V6) {
+        self.returned.take_if(|since| now.since(*since) >= FORWARDS_WITHIN);
+        if let Some(port) = self.returned.and_then(|_| links.port_of(self.link, Family::V6)) {
             // The next call, a second later, tries again.
             let _ = port.report_group();
-        }
-    }
-
-    fn end_return(&mut self, now: Time) {
-        if self.returned.take().is_some() {
-            self.apply_rules(self.fence, AddressesChanged::No, now);
         }
     }
 
@@ -237,7 +227,6 @@ impl Router {
                 self.obstacle = None;
                 if std::mem::take(&mut self.was_down) {
                     self.returned = Some(now);
-                    self.apply_rules(self.fence, AddressesChanged::No, now);
                 }
                 self.handle(Event::Link(sources), now);
                 match (before, self.place) {
@@ -291,7 +280,7 @@ impl Router {
         let priority = self.weigh(advert.priority, now);
         let heard = Heard { source: datagram.source, priority, interval: advert.interval };
         let moment = self.moment(at, now);
-        self.note_rival(datagram.source, advert.priority, moment, now);
+        self.note_rival(datagram.source, advert.priority, now);
         self.handle(Event::Heard(heard), moment);
         // Until the machine believes a longer interval, it would time out between two advertisements of the holder.
         let outwaits = self.machine.next_timeout().is_some_and(|at| at > moment.after(advert.interval.span()));
@@ -306,13 +295,10 @@ impl Router {
         if self.machine.state() == State::Backup { at.min(now) } else { now }
     }
 
-    fn note_rival(&mut self, source: IpAddr, priority: u8, moment: Time, now: Time) {
-        self.rival = (priority > WITNESS).then_some((source, now));
-        if priority != WITNESS {
+    fn note_rival(&mut self, source: IpAddr, priority: u8, now: Time) {
+        self.rival = (priority > NO_CLAIM).then_some((source, now));
+        if priority != NO_CLAIM {
             self.healthy_rival = (priority >= self.config.healthy_from).then_some(now);
-        }
-        if self.machine.advert_due().is_none() && priority > WITNESS {
-            self.end_return(moment);
         }
     }
 
@@ -353,24 +339,18 @@ impl Router {
         sent
     }
 
-    /// Sends one advertisement to one other master, in the family of its address, and returns whether it left.
-    pub fn send_to(&self, links: &Links, sources: Sources, priority: u8, to: IpAddr) -> bool {
-        let mut sent = Sent::default();
-        if let Some(outlet) = self.families.iter().find(|outlet| outlet.family == Family::of(to)) {
-            self.send_one(links, sources, priority, outlet, to, &mut sent);
-        }
-        sent.left
-    }
-
-    /// Tries whether the kernel still refuses what it refused last, as a Backup that has no other reason to send: by a
-    /// witness' word to the Active, which changes nothing there.
+    /// Tests whether the kernel still refuses to send, as a Backup that has no other reason to. Its advertisement goes to
+    /// the Active alone, and changes nothing there.
     pub fn ask_to_send(&mut self, links: &Links) {
         if self.silenced > 0
             && self.machine.state() == State::Backup
             && let Some(active) = self.machine.active()
         {
-            let left = self.send_to(links, self.machine.sources(), WITNESS, active);
-            self.silenced = if left { self.silenced - 1 } else { TRIES };
+            let mut sent = Sent::default();
+            if let Some(outlet) = self.families.iter().find(|outlet| outlet.family == Family::of(active)) {
+                self.send_one(links, self.machine.sources(), NO_CLAIM, outlet, active, &mut sent);
+            }
+            self.silenced = if sent.left { self.silenced - 1 } else { TRIES };
         }
     }
 

@@ -62,11 +62,17 @@ pub struct Conflict {
     pub mac: Mac,
     /// True when this host holds the address too; otherwise it waits.
     pub held: bool,
+    /// True when that host has reported as a master before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_master: bool,
 }
 
 impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { address, link, mac, .. } = self;
+        if self.is_master && !self.held {
+            return write!(f, "the master with MAC {mac} holds {address} on '{link}', and this one does not hear it");
+        }
         write!(f, "address conflict: the host with MAC {mac} answers for {address} on '{link}'")
     }
 }

@@ -2,10 +2,10 @@
 
 use crate::lab::{Lab, VIP, on_wires, router};
 use crate::wait::until_true;
-use quorate_vrrp::machine::{Reason, State};
+use quorate_vrrp::machine::State;
 use serde_json::json;
 use std::net::TcpListener;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const PORT: u16 = 6443;
 
@@ -109,7 +109,6 @@ fn a_probe_that_succeeds_on_no_master_leaves_the_vip_with_one_and_each_says_so()
         let active = lab.settled();
         let moves = |lab: &Lab| lab.hosts[active].router().map(|router| router.transitions);
         let before = moves(&lab);
-        // Longer than the 30 intervals after which one that fails and hears no other master stands down.
         std::thread::sleep(Duration::from_secs(4));
         assert_eq!((lab.settled(), moves(&lab)), (active, before));
         assert!(lab.hosts[active].has(VIP));
@@ -117,51 +116,5 @@ fn a_probe_that_succeeds_on_no_master_leaves_the_vip_with_one_and_each_says_so()
             let complaint = host.state().unwrap().unhealthy[0].to_string();
             assert!(complaint.contains("127.0.0.1:6443"), "{complaint}");
         }
-    });
-}
-
-#[test]
-fn a_cut_off_active_that_fails_stands_down_and_a_healthy_one_wins_its_clients_back() {
-    on_wires(|| {
-        let mut lab = Lab::new(3);
-        let client = lab.hosts.pop().unwrap();
-        let mut servers: Vec<_> = (0..2).map(|at| Some(serve(&lab, at))).collect();
-        for (at, priority) in [(0, 254), (1, 253)] {
-            lab.hosts[at].configure_whole(&json!({
-                "routers": [router(priority, &json!({ "healthyFrom": 253 }))],
-                "probes": [{ "target": { "tcp": format!("127.0.0.1:{PORT}") }, "intervalMs": 250, "fall": 3, "rise": 2 }]
-            }));
-            lab.hosts[at].start();
-        }
-        for (at, wanted) in [(0, 254), (1, 253)] {
-            until_true("both to be healthy", || lab.hosts[at].router().is_some_and(|router| router.priority == wanted));
-        }
-        let active = lab.settled();
-        // A socket without an accept answers 128 probes: half a minute.
-        // No advertisement reaches any host; everything else does.
-        for host in &lab.hosts {
-            host.sh("nft add table netdev deaf; \
-                     nft 'add chain netdev deaf in { type filter hook ingress device eth0 priority -600; policy accept; }'; \
-                     nft add rule netdev deaf in ip protocol 112 drop");
-        }
-        lab.hosts[1 - active].comes_to(State::Active);
-        std::thread::sleep(Duration::from_secs(4));
-        assert_eq!(lab.hosts[active].router().unwrap().state, State::Active, "healthy and alone as far as it knows");
-        servers[active] = None;
-        lab.hosts[active].comes_to(State::Backup);
-        assert_eq!(lab.hosts[active].router().unwrap().why, Some(Reason::Alone));
-        // It learned this while both answered, and has no reason to doubt it.
-        client.sh(&format!("ip neigh replace {VIP} lladdr {} dev eth0 nud reachable", lab.hosts[active].mac()));
-        let (stays, since) = (lab.hosts[1 - active].mac(), Instant::now());
-        until_true("the client to learn who holds the VIP", || {
-            client.sh(&format!("ip neigh show {VIP} dev eth0")).contains(&stays)
-        });
-        let learned = since.elapsed();
-        assert!(learned < Duration::from_secs(20), "five seconds are enough, not {learned:?}");
-        std::thread::sleep(Duration::from_secs(2));
-        assert!(!lab.hosts[active].has(VIP), "{}", lab.hosts[active].log());
-        assert!(lab.hosts[1 - active].has(VIP), "{}", lab.hosts[1 - active].log());
-        lab.hosts.iter().for_each(|host| drop(host.sh("nft delete table netdev deaf")));
-        assert_eq!(lab.settled(), 1 - active);
     });
 }

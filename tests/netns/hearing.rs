@@ -88,7 +88,7 @@ fn a_master_whose_link_returns_leaves_the_vip_with_the_working_active() {
     on_wires(|| {
         let (v4, v6) = (json!({}), json!({ "addresses": ["fe80::70:33", "fd00:77::100"] }));
         for (changes, forwards_late) in [(&v6, false), (&v6, true), (&v4, true)] {
-            let mut lab = Lab::new(2);
+            let mut lab = Lab::new(3);
             lab.wires.switch.run("ip address add fe80::ff/64 dev br0 nodad");
             lab.wires.switch.run(&format!("ip link set br0 {SNOOPING}"));
             lab.start(changes);
@@ -96,10 +96,11 @@ fn a_master_whose_link_returns_leaves_the_vip_with_the_working_active() {
             // Snooping is in force by now. From here on a host may take a minute to answer a query.
             lab.wires.switch.run("ip link set br0 type bridge mcast_query_response_interval 6000");
             lab.port(0, "down");
-            lab.hosts[1].comes_to(State::Active);
+            let is_active = |at: &usize| lab.hosts[*at].router().is_some_and(|router| router.state == State::Active);
+            let holder = crate::wait::until("a successor", || (1..3).find(is_active));
             lab.hosts[0].comes_to(State::Initialize);
             let own_moves = lab.hosts[0].router().unwrap().transitions;
-            let moves = lab.hosts[1].router().unwrap().transitions;
+            let moves = lab.hosts[holder].router().unwrap().transitions;
             if forwards_late {
                 lab.port(0, "nomaster up");
                 lab.hosts[0].comes_to(State::Active);
@@ -108,8 +109,8 @@ fn a_master_whose_link_returns_leaves_the_vip_with_the_working_active() {
             let heard = || lab.hosts[0].router().map_or(0, |router| router.counters.received);
             let before = heard();
             until_true("the returned master to hear the Active", || heard() > before + 10);
-            assert_eq!(lab.settled(), 1, "{changes}");
-            assert_eq!(lab.hosts[1].router().unwrap().transitions, moves, "{changes}");
+            assert_eq!(lab.settled(), holder, "{changes}");
+            assert_eq!(lab.hosts[holder].router().unwrap().transitions, moves, "{changes}");
             assert!(forwards_late || lab.hosts[0].router().unwrap().transitions == own_moves + 1, "it became Active");
         }
     });

@@ -76,27 +76,6 @@ fn one_frame_with_an_interval_of_40_seconds_delays_no_takeover() {
     });
 }
 
-#[test]
-fn a_storm_of_forged_resignations_is_few_transitions_and_few_lines() {
-    on_wires(|| {
-        let (lab, active) = two_and_a_stranger();
-        let (own, backup) = (lab.hosts[active].wire.v4, &lab.hosts[1 - active]);
-        let before = backup.log().len();
-        stranger(&lab, |socket| {
-            let frame = forged(own, 0, 10);
-            let end = Instant::now() + Duration::from_secs(4);
-            while Instant::now() < end {
-                socket.send(&frame).unwrap();
-                std::thread::sleep(Duration::from_millis(3));
-            }
-        });
-        let router = backup.router().unwrap();
-        assert!(router.transitions < 20, "{} transitions in 4 s", router.transitions);
-        assert!(backup.log().len() - before < 20_000, "{}", backup.log());
-        assert_eq!(lab.settled(), active);
-    });
-}
-
 /// Returns what the unit of the daemon sets for `key`.
 fn unit(key: &str) -> String {
     let text =

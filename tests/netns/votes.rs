@@ -194,7 +194,7 @@ fn a_deaf_backup_whose_etcd_works_finds_the_holder_by_arp() {
         let site = Site::new(3, |_, _| json!({}));
         site.survives(|| {
             site.fault(&["oifname p0 meta l4proto { 112, udp }"], &[]);
-            until_true("the search", || !site.lab.hosts[0].state().unwrap().conflicts.is_empty());
+            until_true("the search", || site.lab.hosts[0].state().unwrap().conflicts.iter().any(|it| it.is_master));
         });
     });
 }
@@ -210,5 +210,19 @@ fn a_switch_that_drops_reports_leaves_plain_vrrp() {
         site.fault(&["udp dport 2383"], &[0, 1, 2]);
         site.lab.hosts[HOLDER].kill_with_guardian();
         site.lab.settled();
+    });
+}
+
+#[test]
+fn a_cut_off_holder_stops_answering_and_does_not_take_the_vip_back() {
+    on_wires(|| {
+        let site = Site::new(3, |_, _| json!({}));
+        site.fault(&["iifname p1", "oifname p1"], &[HOLDER]);
+        let (next, old) = (site.successor(), &site.lab.hosts[HOLDER]);
+        old.comes_to(State::Backup);
+        assert_eq!(old.router().unwrap().why, Some(Reason::Alone));
+        until_true("the address to go", || !old.has(crate::lab::VIP));
+        site.survives(|| sleep(LONG));
+        assert_eq!(site.lab.settled(), next);
     });
 }

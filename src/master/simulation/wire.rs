@@ -7,7 +7,7 @@ use super::laws::{Law, Laws};
 use super::{State, manifests};
 use quorate_vrrp::config::{Config, Fence, Router};
 use quorate_vrrp::health::Health;
-use quorate_vrrp::machine::{self, Action, AddressesChanged, Event, Heard, Sources, WITNESS};
+use quorate_vrrp::machine::{self, Action, AddressesChanged, Etcd, Event, Heard, Sources};
 use quorate_vrrp::time::Time;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -16,8 +16,8 @@ use std::time::Duration;
 /// The delay of a packet.
 const DELAY: Duration = Duration::from_micros(700);
 
-/// Longer than anything takes that follows from one piece of news: an unhealthy Active that is alone stands down after
-/// half a minute, and then another one starts.
+/// Longer than anything takes that follows from one piece of news: an unhealthy Active that is cut off resigns after
+/// 35 s, and then another one starts.
 const QUIET: Duration = Duration::from_secs(90);
 
 /// The part of it in which nothing moves any more.
@@ -33,6 +33,8 @@ pub(super) struct Condition {
     pub(super) runs: Option<Router>,
     pub(super) frozen: bool,
     pub(super) healthy: bool,
+    /// True when its etcd member answers quorum reads.
+    pub(super) has_quorum: bool,
     pub(super) is_arbiter: bool,
 }
 
@@ -43,7 +45,7 @@ struct Daemon {
     /// The end of the time for which the kernel answers for the VIP.
     lease: Time,
     /// The packets that came and were not read yet.
-    queue: VecDeque<Heard>,
+    queue: VecDeque<Event>,
 }
 
 #[derive(Debug)]
@@ -60,7 +62,7 @@ pub(super) struct Wire {
     cut: BTreeSet<(usize, usize)>,
     whole: BTreeMap<(usize, usize), Time>,
     /// In flight: when it arrives, where, and what.
-    flying: VecDeque<(Time, usize, Heard)>,
+    flying: VecDeque<(Time, usize, Event)>,
 }
 
 impl Wire {
@@ -136,12 +138,12 @@ impl Wire {
                 daemon.queue.clear();
             }
             (None, Some(config)) => {
-                daemon.machine = Some(machine::Machine::new(plain_rules(config)));
+                daemon.machine = Some(machine::Machine::new(config.rules(Fence::Lease)));
                 events.extend([Event::Health(health), Event::Link(sources(at))]);
             }
             (Some(old), Some(new)) => {
                 if old != new {
-                    events.push(Event::Reconfigured(plain_rules(new), AddressesChanged::No));
+                    events.push(Event::Reconfigured(new.rules(Fence::Lease), AddressesChanged::No));
                 }
                 // A thawed daemon reads what came for it (vrrp/driver/event_loop), and then that its probes timed out.
                 if before.frozen && !now.frozen {
@@ -153,18 +155,14 @@ impl Wire {
                 }
             }
         }
-        for event in events {
-            if let Some(machine) = &mut self.daemons[at].machine {
-                machine.handle(event, self.now);
-            }
-            self.act(at, laws);
-        }
+        events.into_iter().for_each(|event| self.handle(at, event, laws));
     }
 
     fn run_until(&mut self, end: Time, laws: &mut Laws) {
         loop {
             let awake = self.daemons.iter().filter(|daemon| !daemon.is.frozen);
-            let timers = awake.filter_map(|daemon| daemon.machine.as_ref()?.next_timeout());
+            let timers =
+                awake.flat_map(|daemon| &daemon.machine).flat_map(|it| [it.next_timeout(), it.report_due()]).flatten();
             let next = timers.chain(self.flying.front().map(|(arrival, ..)| *arrival)).min();
             let Some(next) = next.filter(|next| *next <= end) else { break };
             self.now = self.now.max(next);
@@ -182,28 +180,37 @@ impl Wire {
         if self.daemons[at].is.frozen {
             return;
         }
-        while let Some(heard) = self.daemons[at].queue.pop_front() {
-            if let Some(machine) = &mut self.daemons[at].machine {
-                machine.handle_packet(heard, self.now);
-            }
-            self.act(at, laws);
+        while let Some(packet) = self.daemons[at].queue.pop_front() {
+            self.handle(at, packet, laws);
         }
-        if let Some(machine) = &mut self.daemons[at].machine
-            && machine.next_timeout().is_some_and(|due| due <= self.now)
-        {
-            machine.handle_timeout(self.now);
-            self.act(at, laws);
+        let (daemon, now) = (&self.daemons[at], self.now);
+        if let Some(machine) = daemon.machine.as_ref().filter(|it| it.next_timeout().is_some_and(|due| due <= now)) {
+            let since = if let Etcd::Quorum { since, .. } = machine.etcd() { since } else { now };
+            let etcd = if daemon.is.has_quorum { Etcd::Quorum { since, last: now } } else { Etcd::Unknown };
+            [Event::Etcd(etcd), Event::Timeout].into_iter().for_each(|event| self.handle(at, event, laws));
         }
+        if self.daemons[at].machine.as_ref().and_then(machine::Machine::report_due).is_some_and(|due| due <= now) {
+            self.handle(at, Event::ReportDue, laws);
+        }
+    }
+
+    fn handle(&mut self, at: usize, event: Event, laws: &mut Laws) {
+        if let Some(machine) = &mut self.daemons[at].machine {
+            machine.handle(event, self.now);
+        }
+        self.act(at, laws);
     }
 
     fn act(&mut self, at: usize, laws: &mut Laws) {
         while let Some(action) = self.daemons[at].machine.as_mut().and_then(machine::Machine::poll_action) {
             match action {
-                Action::SendAdvert { priority } => (0..self.daemons.len()).for_each(|to| self.send(at, to, priority)),
-                Action::Witness { to } => {
-                    let to = (0..self.daemons.len()).find(|other| manifests::address(*other) == to);
-                    to.into_iter().for_each(|to| self.send(at, to, WITNESS));
+                Action::SendAdvert { priority } => {
+                    let Some(interval) = self.daemons[at].is.runs.as_ref().map(|it| it.advert_interval_cs) else {
+                        continue;
+                    };
+                    self.send(at, &Event::Heard(Heard { source: manifests::address(at), priority, interval }));
                 }
+                Action::SendReport(report) => self.send(at, &Event::Report(report)),
                 Action::Moved { .. } => self.moved = self.now,
                 Action::ExtendLease { until } => {
                     self.daemons[at].lease = until;
@@ -214,18 +221,16 @@ impl Wire {
                     let now = self.now;
                     self.daemons[at].machine.iter_mut().for_each(|machine| machine.handle_vip_accepted(now));
                 }
-                Action::SendReport(_) | Action::RenewVip | Action::Announce | Action::Remark(_) => {}
+                Action::RenewVip | Action::Announce | Action::Remark(_) => {}
             }
         }
     }
 
-    fn send(&mut self, from: usize, to: usize, priority: u8) {
-        let Some(router) = self.daemons[from].is.runs.as_ref().filter(|_| from != to && self.reach(from, to)) else {
-            return;
-        };
-        if self.daemons[to].is.runs.is_some() {
-            let heard = Heard { source: manifests::address(from), priority, interval: router.advert_interval_cs };
-            self.flying.push_back((self.now.after(DELAY), to, heard));
+    fn send(&mut self, from: usize, packet: &Event) {
+        for to in 0..self.daemons.len() {
+            if to != from && self.reach(from, to) && self.daemons[to].is.runs.is_some() {
+                self.flying.push_back((self.now.after(DELAY), to, packet.clone()));
+            }
         }
     }
 
@@ -249,12 +254,13 @@ impl Wire {
         let holds = |at: usize| self.answers(at);
         let all = || (0..self.daemons.len()).filter(takes_part);
         for at in all().filter(|at| self.daemons[*at].is.healthy) {
-            if !holds(at) && !all().any(|other| holds(other) && self.reach(at, other)) {
+            // A holder stays if only a peer hears it.
+            let hears_holder = |peer: usize| all().any(|other| holds(other) && self.reach(peer, other));
+            if !all().any(|peer| self.reach(at, peer) && hears_holder(peer)) {
                 laws.break_it(Law::AHolder, format!("machine {at} is healthy, and reaches no holder of the VIP"));
             }
         }
-        // A master that fails since its start, and is cut off, cannot know that another one does not
-        // (vrrp/machine/company).
+        // In a partition, an unhealthy holder may not be heard by a healthy majority.
         let is_whole = self.cut.is_empty();
         if is_whole
             && let Some(ill) = all().find(|at| holds(*at) && !self.daemons[*at].is.healthy)
@@ -266,11 +272,6 @@ impl Wire {
             laws.break_it(Law::AHolder, "the VIP moves although nothing happens".to_owned());
         }
     }
-}
-
-/// Returns the rules without the pre-vote, whose reports would multiply the events. `vrrp/machine/explored` checks it.
-fn plain_rules(router: &Router) -> machine::Rules {
-    machine::Rules { seat: None, ..router.rules(Fence::Lease) }
 }
 
 fn sources(at: usize) -> Sources {
@@ -299,6 +300,7 @@ impl State {
                 runs: machine.runs.clone().filter(|_| machine.on),
                 frozen: machine.frozen_ms > self.etcd.now,
                 healthy: self.serves_api(at),
+                has_quorum: self.votes(at),
                 is_arbiter: machine.is_arbiter(at),
             }
         };

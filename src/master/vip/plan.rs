@@ -13,6 +13,10 @@ use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
 use quorate_vrrp::machine;
 use quorate_vrrp::state::{ObservedState, RouterState};
 
+const PATH_PASSES: &str = "IP protocol 112 and UDP port 2383 reaching this host from the other masters";
+const GIVEN_UP: &str = "that host giving the address up, or a generation with a free one; if it is a router with proxy ARP, \
+                        one with 'detectConflicts: false' under 'vip'";
+
 /// Returns the steps that bring the daemon to the desired configuration.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
     let mut plan = Plan::default();
@@ -39,9 +43,12 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
         ObservedState::Present(state) => {
             state.routers.iter().filter_map(waiting).for_each(|blocked| plan.block(blocked));
             for conflict in state.conflicts.iter().filter(|conflict| !conflict.held) {
-                let unblock = "that host giving the address up, or a generation with a free one; if it is a router \
-                               with proxy ARP, one with 'detectConflicts: false' under 'vip'";
-                plan.block(blocked(Code::AddressConflict, &conflict.to_string(), unblock));
+                let (code, unblock) = if conflict.is_master {
+                    (Code::VrrpPathBroken, PATH_PASSES)
+                } else {
+                    (Code::AddressConflict, GIVEN_UP)
+                };
+                plan.block(blocked(code, &conflict.to_string(), unblock));
             }
         }
         ObservedState::Absent => {

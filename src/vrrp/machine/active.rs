@@ -47,9 +47,6 @@ impl Machine {
             self.announce_soon(now);
             return;
         }
-        if self.is_witness(heard) {
-            return;
-        }
         let lead = Family::of(heard.source) == self.rules.lead;
         let source = self.sources.of(Family::of(heard.source));
         if heard.priority == OWNER && own == OWNER {

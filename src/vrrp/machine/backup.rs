@@ -11,31 +11,27 @@ impl Machine {
     /// §6.4.2.
     pub(super) fn heard_as_backup(&mut self, heard: Heard, now: Time) {
         let is_former = self.knows_another(heard.source);
-        let Phase::Backup { interval, better_since, down, wait, .. } = &mut self.phase else { return };
+        let Phase::Backup { interval, better_since, down, .. } = &mut self.phase else { return };
         if heard.priority == RESIGNING {
             // F7. A former Active that died frozen is resigned for when its successor is Active already: heeding that
             // would start a third one over a successor that happens not to answer at once.
-            if is_former || !self.resignations.heeds(heard.source, now) {
+            if is_former {
                 return;
             }
             // The sender is leaving, so no Active is known.
-            let (interval, end) = (*interval, (*wait != Wait::Company).then_some(*down));
+            let (interval, end) = (*interval, *down);
             *better_since = None;
             self.active = None;
             let skew = self.skew(interval);
             // It never makes us wait longer: a flood of them would keep the addresses from every router.
-            if end.is_none_or(|end| now.after(skew) < end) {
+            if now.after(skew) < end {
                 self.rearm(skew, Wait::Resignation, now);
             }
             return;
         }
-        self.witness(heard, now);
         if self.preempts(heard.priority, now) {
             // F9: discarded, so that the timer runs out.
             self.follow(heard.source);
-            if let Phase::Backup { wait: Wait::Company, .. } = self.phase {
-                self.rearm(self.down_interval(self.rules.interval), Wait::Silence, now);
-            }
             // The last word of one that has yielded to its successor already is no reason to take over from that.
             if !is_former {
                 self.relieve(heard.priority, now);
@@ -83,7 +79,7 @@ impl Machine {
     fn relieve(&mut self, priority: u8, now: Time) {
         let Phase::Backup { interval, down, .. } = self.phase else { return };
         let skew = self.skew(interval);
-        if self.health == Health::Healthy && self.is_unhealthy(priority) && now.after(skew) < down {
+        if self.health == Health::Healthy && self.rules.is_unhealthy(priority) && now.after(skew) < down {
             self.rearm(skew, Wait::Relief, now);
         }
     }
@@ -91,7 +87,7 @@ impl Machine {
     /// Returns whether an advertisement of `priority` is one to preempt, minding the delay (F20).
     pub(super) fn preempts(&mut self, priority: u8, now: Time) -> bool {
         let own = self.priority();
-        let unhealthy = own >= self.rules.healthy_from && self.is_unhealthy(priority);
+        let unhealthy = own >= self.rules.healthy_from && self.rules.is_unhealthy(priority);
         let Phase::Backup { better_since, .. } = &mut self.phase else { return false };
         if priority >= own || self.rules.only_votes {
             *better_since = None;
@@ -110,16 +106,6 @@ impl Machine {
         }
     }
 
-    /// Returns whether a master of this cluster that advertises `priority` is unhealthy. A generation with more
-    /// masters, which may have come to others and not here yet, has unhealthy ones lower still, by less than the step
-    /// between the two kinds. Below them are those of other speakers, such as keepalived's usual 100, and say nothing
-    /// of health.
-    pub(super) fn is_unhealthy(&self, priority: u8) -> bool {
-        let step = self.rules.priority.saturating_sub(self.rules.unhealthy_priority);
-        let lowest = self.rules.healthy_from.saturating_sub(step.saturating_mul(2)).saturating_add(1);
-        (lowest..self.rules.healthy_from.saturating_sub(self.rules.return_penalty())).contains(&priority)
-    }
-
     pub(super) fn rearm(&mut self, span: Duration, waiting: Wait, now: Time) {
         let end = self.held_off(now.after(span));
         if let Phase::Backup { down, since, wait, .. } = &mut self.phase {
@@ -134,8 +120,6 @@ impl Machine {
             let span = match wait {
                 Wait::Silence | Wait::Relief => self.down_interval(interval),
                 Wait::Resignation => self.skew(interval),
-                Wait::Company if self.health == Health::Unhealthy => return,
-                Wait::Company => self.down_interval(interval),
             };
             let wait = if wait == Wait::Resignation { wait } else { Wait::Silence };
             self.rearm(span, wait, since);

@@ -159,6 +159,8 @@ const CALM: Bounds = Bounds {
     first: 0,
     votes: false,
     etcd: false,
+    strands: false,
+    dead: None,
     arbiter: None,
 };
 

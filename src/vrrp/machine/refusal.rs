@@ -3,7 +3,6 @@
 
 use super::words::{Action, Reason};
 use super::{Machine, Phase};
-use crate::packet::RESIGNING;
 use crate::time::Time;
 use std::time::Duration;
 
@@ -37,9 +36,7 @@ impl Machine {
             return;
         }
         self.held_off = Some(now.after(HOLD_OFF));
-        let why = Reason::VipRefused;
-        self.actions.extend([Action::SendAdvert { priority: RESIGNING }, Action::RemoveVip { why }]);
-        self.watch(why, now, self.rules.interval);
+        self.resign(Reason::VipRefused, now);
     }
 
     /// The kernel took the addresses after it had refused them: the neighbours have not been told where they are.

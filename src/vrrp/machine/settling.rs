@@ -63,7 +63,6 @@ impl Machine {
 
     /// The lease of what was sent, the addresses, and the neighbours.
     pub(super) fn hold(&mut self, until: Time, now: Time) {
-        self.prove();
         self.actions.extend([Action::ExtendLease { until }, Action::InstallVip]);
         self.announce(0, now);
     }

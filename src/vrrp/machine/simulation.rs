@@ -91,9 +91,6 @@ impl Wire {
             match action {
                 Action::SendAdvert { .. } if self.nodes[at].gagged => self.nodes[at].machine.handle_unsent(self.now),
                 Action::SendAdvert { priority } => (0..NODES).for_each(|to| self.carry(at, to, priority)),
-                Action::Witness { to } if !self.nodes[at].gagged => {
-                    (0..NODES).filter(|other| address(*other) == to).for_each(|to| self.carry(at, to, WITNESS));
-                }
                 Action::Moved { .. } => self.nodes[at].transitions += 1,
                 Action::ExtendLease { until } => {
                     for other in (0..NODES).filter(|other| *other != at) {
@@ -217,7 +214,6 @@ fn rules(at: usize, preempt: Preempt) -> Rules {
         priority,
         unhealthy_priority: priority - 16,
         healthy_from: 252,
-        others: true,
         seat: None,
         only_votes: false,
         interval: Interval::SECOND,
@@ -326,38 +322,6 @@ fn settled() -> Wire {
     wire
 }
 
-/// The time that an unhealthy Active that hears no other router goes on, and others take to start.
-const STANDS_DOWN: Duration = Duration::from_secs(35);
-
-#[test]
-fn a_cut_off_active_that_fails_stands_down_and_comes_back_with_the_others() {
-    let mut wire = settled();
-    strike(&mut wire, &[(0, Fault::Cut(0)), (500, Fault::Unhealthy(0))]);
-    wire.run_until(wire.now.after(STANDS_DOWN));
-    assert_eq!(wire.actives(), [1], "the side that has something to offer, and it alone");
-    let before = wire.nodes[0].transitions;
-    wire.run_until(wire.now.after(CALM * 4));
-    assert_eq!((wire.actives(), wire.nodes[0].transitions), (vec![1], before), "it does not come back by itself");
-    wire.suffer(Fault::Join(0));
-    wire.run_until(wire.now.after(CALM));
-    assert_eq!(wire.actives(), [1]);
-    assert_eq!(wire.nodes[0].machine.active(), Some(address(1)));
-}
-
-#[test]
-fn a_master_that_is_alone_and_healthy_stays_and_one_that_recovers_starts_again() {
-    let mut wire = settled();
-    strike(&mut wire, &[(0, Fault::Cut(0))]);
-    wire.run_until(wire.now.after(CALM * 10));
-    assert_eq!((wire.actives(), wire.nodes[0].transitions), (vec![0, 1], 2));
-    strike(&mut wire, &[(0, Fault::Unhealthy(0))]);
-    wire.run_until(wire.now.after(STANDS_DOWN));
-    assert_eq!(wire.actives(), [1]);
-    strike(&mut wire, &[(0, Fault::Healthy(0))]);
-    wire.run_until(wire.now.after(Duration::from_secs(10)));
-    assert_eq!(wire.actives(), [0, 1], "healthy and alone as far as it knows");
-}
-
 #[test]
 fn where_every_master_fails_one_stays_and_nothing_moves() {
     let mut wire = settled();
@@ -365,19 +329,6 @@ fn where_every_master_fails_one_stays_and_nothing_moves() {
     wire.run_until(wire.now.after(CALM * 10));
     assert_eq!(wire.actives(), [0]);
     assert!(wire.nodes.iter().all(|node| node.transitions <= 2), "two of them are the start");
-}
-
-#[test]
-fn masters_that_all_stood_down_find_each_other_again() {
-    let mut wire = settled();
-    for at in 0..NODES {
-        strike(&mut wire, &[(0, Fault::Cut(at)), (0, Fault::Unhealthy(at))]);
-    }
-    wire.run_until(wire.now.after(CALM * 2));
-    assert_eq!(wire.actives(), [0_usize; 0]);
-    (0..NODES).for_each(|at| wire.suffer(Fault::Join(at)));
-    wire.run_until(wire.now.after(Duration::from_secs(10)));
-    assert_eq!(wire.actives().len(), 1);
 }
 
 /// Another host says in the Active's name that it is unhealthy, again and again.

@@ -1,6 +1,6 @@
 mod active;
 mod backup;
-mod doubt;
+mod forged;
 mod refusal;
 mod settling;
 mod unsent;
@@ -23,7 +23,6 @@ fn rules(priority: u8) -> Rules {
         priority,
         unhealthy_priority: priority.saturating_sub(16).max(1),
         healthy_from: 1,
-        others: true,
         seat: None,
         only_votes: false,
         interval: SECOND,
@@ -377,7 +376,6 @@ fn letter(action: &Action) -> char {
         Announce => 'G',
         Action::Moved { .. } => 'M',
         Action::Remark(_) => 'o',
-        Action::Witness { .. } => 'W',
         Action::SendReport(_) => 'V',
     }
 }

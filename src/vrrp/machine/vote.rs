@@ -13,6 +13,7 @@ pub use view::VoteView;
 
 use super::{Action, Heard, Machine, Phase, Preempt, Reason, Rules, SILENT_INTERVALS};
 use crate::health::Health;
+use crate::health::stranding::RECONNECTS_WITHIN;
 use crate::packet::{RESIGNING, Version};
 use crate::time::Time;
 use peers::{Peer, Peers};
@@ -23,6 +24,8 @@ use std::time::Duration;
 const LONE_WAIT: Duration = Duration::from_secs(2);
 /// A peer that has been silent for this many intervals was lost before the holder, not with it.
 const LOST_EARLIER: u32 = 8;
+/// An unhealthy holder without a majority resigns after this many intervals, and the time that etcd needs to reconnect.
+const RESIGNS_AFTER: u32 = 30;
 
 /// A voter's state.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -83,6 +86,35 @@ pub enum PeerQuorum {
 }
 
 impl Machine {
+    /// Starts a new table of peers if the rules have changed their meaning. A holder keeps its mandate, because its
+    /// peers go on backing it under its former rank until they get its next report.
+    pub(super) fn take_seat(&mut self, now: Time) {
+        if self.vote.as_ref().is_some_and(|vote| vote.peers.fits(&self.rules)) {
+            return;
+        }
+        let mandate = if self.advert_due().is_some() { self.mandate(now) } else { Mandate::Never };
+        self.vote = Vote::new(&self.rules).map(|new| Vote {
+            had_mandate: mandate > Mandate::Never,
+            granted_until: if mandate == Mandate::Current {
+                now.after(new.peers.lifetime())
+            } else {
+                new.granted_until
+            },
+            ..new
+        });
+    }
+
+    /// Returns whether this holder has to resign. It would answer clients' ARP beside the majority's holder, and cannot
+    /// serve them. It waits first, because a resignation resets connections that would outlive a short outage.
+    pub(super) fn is_cut_off_and_failing(&self, now: Time) -> bool {
+        let Some(Vote { peers, .. }) = &self.vote else { return false };
+        let patience = RECONNECTS_WITHIN + peers.interval.span() * RESIGNS_AFTER;
+        self.health == Health::Unhealthy
+            && !matches!(self.etcd, Etcd::Quorum { .. } | Etcd::Slow { .. })
+            && peers.fallback(now).is_none()
+            && !peers.is_majority(peers.within(patience, now).count())
+    }
+
     /// Decides whether a Backup whose down timer has ended may claim now.
     pub(super) fn may_claim(&mut self, now: Time) -> bool {
         let Some(tally) = self.vote.as_ref().map(|vote| self.tally(&vote.peers, now)) else { return true };
@@ -119,7 +151,7 @@ impl Machine {
     }
 
     fn tally(&self, peers: &Peers, now: Time) -> Tally {
-        let is_relieved = |holder: &Holder| self.health == Health::Healthy && self.is_unhealthy(holder.priority);
+        let is_relieved = |holder: &Holder| self.health == Health::Healthy && self.rules.is_unhealthy(holder.priority);
         let consents = |peer: &&Peer| peers.hearsay(peer, now).is_none_or(|holder| is_relieved(&holder));
         let has_consent = peers.is_majority(peers.connected(now).filter(consents).count());
         let is_preempted = |holder: &Holder| {
@@ -142,7 +174,7 @@ impl Machine {
     /// Returns whether a master without a majority has shown, since `from`, that it can serve clients.
     fn serves_alone(&self, from: Time, now: Time) -> bool {
         match self.etcd {
-            Etcd::Unwatched => now >= from && (self.health == Health::Healthy || !self.company.proven),
+            Etcd::Unwatched => now >= from && self.health == Health::Healthy,
             // If the quorum has just come back, so has the network, and the holder is about to be heard.
             Etcd::Quorum { since, last } => {
                 let interval = self.rules.interval.span();
@@ -187,7 +219,7 @@ impl Machine {
         let peers = &self.vote.as_ref()?.peers;
         let rival = peers.fresh(now).find(|peer| peer.sends_from(heard.source))?;
         let both_vote = !peers.is_plain(now) && !rival.report.is_plain;
-        let same_health = self.is_unhealthy(heard.priority) == (self.health == Health::Unhealthy);
+        let same_health = self.rules.is_unhealthy(heard.priority) == (self.health == Health::Unhealthy);
         let (theirs, ours) = (rival.report.holding()?.mandate, self.mandate(now));
         (both_vote && same_health && theirs != ours).then_some(theirs > ours)
     }
@@ -197,9 +229,6 @@ impl Machine {
         self.demote_if_late(now);
         let Some(Vote { peers, .. }) = &mut self.vote else { return };
         peers.record_report(report, now);
-        if peers.back_us(now) {
-            self.in_company();
-        }
         // VRRPv2 discards an advertisement with another interval (RFC 3768 §7.1).
         let advert =
             report.advert.filter(|_| self.rules.version == Version::V3 || report.interval == self.rules.interval);
@@ -218,13 +247,15 @@ impl Machine {
             return false;
         };
         let own = (self.health == Health::Healthy, self.mandate(now));
-        let mut others = peers.fresh(now).filter_map(|peer| peers.hearsay(peer, now));
+        // A peer that follows plain VRRP may know this master by another rank.
+        let mut others =
+            peers.fresh(now).filter(|peer| !peer.report.is_plain).filter_map(|peer| peers.hearsay(peer, now));
         others.any(|holder| holder.mandate == Mandate::Current && self.standing(&holder) > own)
     }
 
     /// Returns what ranks holders ahead of their priority: health, then a mandate.
     fn standing(&self, holder: &Holder) -> (bool, Mandate) {
-        (!self.is_unhealthy(holder.priority), holder.mandate)
+        (!self.rules.is_unhealthy(holder.priority), holder.mandate)
     }
 
     /// Returns the source of the best holder that this Backup or a peer hears.

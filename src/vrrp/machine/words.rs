@@ -1,7 +1,7 @@
 //! The words of the virtual router: its states, its inputs, its outputs, and the reasons of its transitions.
 
 use super::{Report, Seat};
-use crate::packet::{Family, Remark, Version};
+use crate::packet::{Family, OWNER, Remark, Version};
 use crate::time::{Interval, Time};
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -43,8 +43,6 @@ pub struct Rules {
     pub unhealthy_priority: u8,
     /// An Active that advertises less is unhealthy: a healthy Backup takes over even where preemption is off.
     pub healthy_from: u8,
-    /// True when the cluster has other masters.
-    pub others: bool,
     /// Its position in the pre-vote; without one it follows plain VRRP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seat: Option<Seat>,
@@ -61,6 +59,25 @@ pub struct Rules {
     pub settling: Duration,
     /// The time that an installed address stays without being renewed.
     pub lifetime: Duration,
+}
+
+impl Rules {
+    /// Returns whether a master that advertises `priority` is unhealthy. The range leaves room for a longer list of
+    /// masters, which may reach others first. Lower priorities, such as keepalived's 100, say nothing of health.
+    pub(super) fn is_unhealthy(&self, priority: u8) -> bool {
+        let lowest = self.healthy_from.saturating_sub(self.step().saturating_mul(2)).saturating_add(1);
+        (lowest..self.healthy_from.min(OWNER - self.step())).contains(&priority)
+    }
+
+    /// Returns whether a master of this cluster can advertise `priority`.
+    pub fn is_of_cluster(&self, priority: u8) -> bool {
+        [priority, priority.saturating_add(self.step())].iter().any(|it| (self.healthy_from..OWNER).contains(it))
+    }
+
+    /// Returns how much less an unhealthy master advertises.
+    fn step(&self) -> u8 {
+        self.priority.saturating_sub(self.unhealthy_priority)
+    }
 }
 
 /// The source addresses of the interface, by family.
@@ -141,7 +158,7 @@ pub enum Reason {
     VipRefused,
     /// The kernel refuses to send the advertisements.
     CannotSend,
-    /// Its probes fail and no other master is heard: it is cut off, or alone with nothing to offer.
+    /// Its probes fail, and it has lost the majority.
     Alone,
     /// Other software holds the addresses too, during a migration.
     Displaced,
@@ -167,7 +184,7 @@ impl Reason {
             Reason::LateWake => "it woke up so late that another one may have taken over",
             Reason::VipRefused => "the kernel refuses the addresses",
             Reason::CannotSend => "the kernel refuses to send its advertisements",
-            Reason::Alone => "its probes fail and it hears no other master",
+            Reason::Alone => "its probes fail and it hears no majority of the masters",
             Reason::Displaced => "other software holds the addresses",
             Reason::Obstacle(Obstacle::NoSocket) => "the kernel gives no socket on the link",
             Reason::Obstacle(Obstacle::CannotSend) => "the kernel refuses to send its advertisements",
@@ -192,11 +209,6 @@ pub enum Action {
     },
     /// Send a report to each other voter.
     SendReport(Report),
-    /// Tell an unhealthy Active, and it alone, that another unhealthy master hears it: priority 1.
-    Witness {
-        /// The Active.
-        to: IpAddr,
-    },
     /// The advertisement just sent allows answering for the addresses until then, and no longer.
     ExtendLease {
         /// Before any peer's Active_Down_Interval can have passed.

@@ -42,9 +42,14 @@ impl Router {
         let moment = self.moment(at, now);
         if let Some(priority) = report.advert.filter(|_| report.interval == self.config.advert_interval_cs) {
             self.peer = Some(sender);
-            self.note_rival(datagram.source, priority, moment, now);
+            self.note_rival(datagram.source, priority, now);
         }
         self.handle(Event::Report(report), moment);
+    }
+
+    /// Returns whether reports have come from `mac`.
+    pub fn is_voter(&self, mac: Mac) -> bool {
+        self.contacts.by_rank.iter().flatten().any(|(_, known)| *known == mac)
     }
 
     /// Sends a report to each peer.

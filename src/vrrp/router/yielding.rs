@@ -4,8 +4,8 @@
 //! releases them as soon as a search finds a second holder. A claim without a majority needs such a search too.
 
 use super::Router;
-use crate::machine::{Event, State, WITNESS};
-use crate::packet::{OWNER, RESIGNING};
+use crate::machine::{Event, State};
+use crate::packet::{NO_CLAIM, OWNER, RESIGNING};
 use crate::time::Time;
 use quorate_base::ident::Mac;
 use std::collections::VecDeque;
@@ -26,7 +26,7 @@ pub(super) struct Evidence {
 impl Router {
     /// Returns the priority that the machine gets. Other software counts as the owner, which no Backup preempts.
     pub(super) fn weigh(&mut self, priority: u8, now: Time) -> u8 {
-        if !self.config.yields || priority == WITNESS {
+        if !self.config.yields || priority == NO_CLAIM {
             return priority;
         }
         let hands_over = priority == RESIGNING || self.config.rules(self.fence).is_of_cluster(priority);

@@ -9,6 +9,9 @@ use quorate_etcd::change::MEMBER_LIST;
 use quorate_model::quorum;
 use quorate_system::systemd::Unit;
 
+/// The codes with which the plan says that another host answers for the VIP.
+const FOUND_BY_ARP: [Code; 2] = [Code::AddressConflict, Code::VrrpPathBroken];
+
 pub(super) fn etcd(status: &Status) -> Option<Finding> {
     let finding = |code, verdict, what: &str, why: &str, remedy: String| {
         Some(Finding { code, verdict, part: Some(Part::Etcd), what: what.into(), why: why.into(), remedy })
@@ -70,7 +73,7 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
             "its link or its address is missing; another master may well be active",
         ),
         Some(VrrpRole::Active) if planned => return None,
-        Some(VrrpRole::Backup) if status.blocked.iter().any(|it| it.code == Code::AddressConflict) => return None,
+        Some(VrrpRole::Backup) if status.blocked.iter().any(|it| FOUND_BY_ARP.contains(&it.code)) => return None,
         // IPv6 advertisements come from a link-local address, which names no master. A Backup hears them or takes over,
         // unless the pre-vote keeps it from that.
         Some(VrrpRole::Backup) if vip.addresses.first().is_some_and(|vip| vip.is_ipv6()) && !is_cut_off => return None,
@@ -215,9 +218,10 @@ pub(super) fn reserve(status: &Status) -> Option<Finding> {
 
 pub(super) fn spare_server(status: &Status) -> Option<Finding> {
     let servers = super::Servers::of(status).filter(|servers| servers.fit < 2)?;
-    let name = servers.unfit.first()?;
+    // An unfit server may be cut off from a healthy one.
+    let name = servers.unfit.iter().find(|it| Some(*it) == status.host.as_ref()).or(servers.unfit.first())?;
     let what = if servers.fit == 0 {
-        "every server has a fault"
+        "no server is known to be without a fault"
     } else {
         "no spare left: only one server is known to be without a fault"
     };
@@ -268,6 +272,17 @@ mod tests {
         ]);
         status.blocked = serde_json::from_value(blocked).unwrap();
         assert_eq!(etcd(&status).unwrap().verdict, Verdict::Down);
+    }
+
+    #[test]
+    fn an_unfit_server_names_itself_before_one_that_it_cannot_reach() {
+        let document = include_str!("../../../../tests/status/cases/arbiter-one-server/status.json");
+        let mut status: Status = serde_json::from_str(document).unwrap();
+        status.masters.iter_mut().for_each(|master| master.health = Health::Unhealthy);
+        for server in status.masters.clone().into_iter().filter(|master| master.role.is_server()) {
+            status.host = Some(server.name.clone());
+            assert!(spare_server(&status).unwrap().remedy.starts_with(&format!("repair {} ", server.name)));
+        }
     }
 
     #[test]

@@ -114,7 +114,14 @@ impl Loop {
                 unanswered &= search.is_some() && holders.clone().next().is_none();
                 let holder = holders.find(|mac| held || Some(**mac) != router.peer);
                 is_displaced |= held && holder.is_some() && router.may_be_displaced();
-                found.extend(holder.map(|mac| Conflict { address, link: router.config.link.clone(), mac: *mac, held }));
+                let link = &router.config.link;
+                found.extend(holder.map(|&mac| Conflict {
+                    address,
+                    link: link.clone(),
+                    mac,
+                    held,
+                    is_master: router.is_voter(mac),
+                }));
                 all_free &= held || (search.is_some() && holder.is_none());
             }
             may_reload &= all_free || router.unchecked;

@@ -8,7 +8,7 @@ use crate::config::{Fence, Router};
 use crate::departure;
 use crate::fact::Acceptance;
 use crate::lease::Claim;
-use crate::machine::{self, Action, Event, Reason, State, WITNESS};
+use crate::machine::{self, Action, Event, Reason, State};
 use crate::reporter::Note;
 use crate::router::Sent;
 use crate::socket;
@@ -30,10 +30,6 @@ impl Loop {
                 }
                 Action::SendReport(report) => {
                     self.routers[at].send_report(&self.links, &report, socket::now().unwrap_or_default());
-                }
-                Action::Witness { to } => {
-                    let sources = self.routers[at].machine.sources();
-                    self.routers[at].send_to(&self.links, sources, WITNESS, to);
                 }
                 Action::InstallVip | Action::RenewVip => {
                     let lifetime = self.routers[at].config.lifetime(self.fence);

@@ -18,7 +18,7 @@ pub(super) enum Fault {
     Kill,
     /// The probes change their mind.
     Flip,
-    /// A configuration comes into force that gives the host the priority of the next one, or its own back.
+    /// A configuration comes into force that gives the host the priority and rank of the next one, or its own back.
     Reload,
     /// The kernel refuses the addresses, for any time.
     Refuse,
@@ -34,6 +34,8 @@ pub(super) enum Fault {
     CutPair,
     /// One host stops hearing all others, and they it, for any time.
     CutOff,
+    /// The first two hosts are parted from all others, for any time.
+    CutTwo,
     /// No packet arrives anywhere, for any time.
     CutAll,
 }
@@ -65,6 +67,10 @@ pub(super) struct Bounds {
     pub(super) votes: bool,
     /// True when each host has an etcd member, which reads while it exchanges packets with a majority.
     pub(super) etcd: bool,
+    /// True when a host becomes unhealthy once its member has had no quorum for a while.
+    pub(super) strands: bool,
+    /// A host that has died before the first fault, for good.
+    pub(super) dead: Option<u8>,
     /// The host that only votes.
     pub(super) arbiter: Option<u8>,
 }
@@ -81,7 +87,6 @@ pub(super) fn rules(at: u8, bounds: &Bounds) -> Rules {
         priority,
         unhealthy_priority: priority - 96,
         healthy_from: 144,
-        others: bounds.routers > 1,
         seat: bounds.votes.then_some(Seat { rank: at, voters: bounds.routers }),
         only_votes: bounds.arbiter == Some(at),
         interval: Interval::SECOND,

@@ -1,7 +1,7 @@
 //! Time in the explored world: it is always now. When a tick passes, everything that a machine remembers moves into the
 //! past instead, so that two states that differ by the hour alone are one, and what can be reached is finite.
 
-use super::super::{Announcement, Etcd, Machine, Phase, SILENT_INTERVALS, doubt};
+use super::super::{Announcement, Etcd, Health, Machine, Phase, SILENT_INTERVALS, answers};
 use crate::time::{Interval, Time};
 use std::time::Duration;
 
@@ -40,12 +40,6 @@ pub(super) fn age(machine: &mut Machine, span: Duration) {
     }
     age_vote(machine, span);
     machine.held_off.iter_mut().for_each(pass);
-    machine.company.witnessed.iter_mut().for_each(pass);
-    let doubt::Resignations { heeded, doubted } = &mut machine.resignations;
-    heeded.iter_mut().chain(doubted.iter_mut()).for_each(|(_, time)| pass(time));
-    // What is over decides nothing.
-    *heeded = heeded.filter(|(_, at)| NOW.since(*at) < Interval::SECOND.span() * SILENT_INTERVALS);
-    *doubted = doubted.filter(|(_, until)| NOW < *until);
 }
 
 /// Lets `span` pass for the pre-vote. Each time stops ageing where the rules stop looking.
@@ -54,12 +48,13 @@ fn age_vote(machine: &mut Machine, span: Duration) {
     if let Etcd::Quorum { since, .. } = &mut machine.etcd {
         pass(since, SILENT_INTERVALS);
     }
+    let may_resign = machine.advert_due().is_some() && machine.health == Health::Unhealthy;
     let Some(vote) = &mut machine.vote else { return };
-    let deadlines = [&mut vote.periodic, &mut vote.due, &mut vote.granted_until];
+    let deadlines = [&mut vote.periodic, &mut vote.due, &mut vote.granted_until, &mut vote.peers.differ_until];
     deadlines.into_iter().chain(&mut vote.lone_from).for_each(|time| pass(time, 0));
     let lifetime = vote.peers.lifetime();
     for peer in vote.peers.table.iter_mut().flatten() {
-        pass(&mut peer.reported, 8);
+        pass(&mut peer.reported, if may_resign { 36 } else { 8 });
         pass(&mut peer.since, 2);
         peer.advertised.iter_mut().for_each(|(_, at)| pass(at, 3));
         peer.advertised.take_if(|(_, at)| NOW.since(*at) >= lifetime);
@@ -69,7 +64,7 @@ fn age_vote(machine: &mut Machine, span: Duration) {
 /// Forgets what decides nothing here: announcements, the lifetime that is behind the lease, how many answers are left,
 /// and whose longer interval was heard, where all have one.
 pub(super) fn forget(machine: &mut Machine) {
-    machine.answers = doubt::Answers::default();
+    machine.answers = answers::Answers::default();
     machine.claim = None;
     if let Phase::Active { announcement, renewed, .. } = &mut machine.phase {
         *announcement = Announcement { at: NEVER, last: NOW, repeated: 0 };

@@ -7,19 +7,24 @@ use std::collections::BTreeSet;
 /// One fault of the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Cut {
-    OneWay { from: u8, to: u8 },
+    OneWay {
+        from: u8,
+        to: u8,
+    },
     Pair(u8, u8),
     Off(u8),
+    /// Hosts 0 and 1 are parted from the others.
+    Two,
     All,
 }
 
 impl Cut {
     pub(super) fn drops(self, from: u8, to: u8) -> bool {
-        from != to && Self::of_path(from, to).iter().any(|(_, cut)| *cut == self)
+        from != to && Self::of_path(from, to).any(|(_, cut)| cut == self)
     }
 
     /// Returns all cuts that drop the packets of one path.
-    fn of_path(from: u8, to: u8) -> [(Fault, Self); 5] {
+    fn of_path(from: u8, to: u8) -> impl Iterator<Item = (Fault, Self)> {
         [
             (Fault::CutOneWay, Self::OneWay { from, to }),
             (Fault::CutPair, Self::Pair(from.min(to), from.max(to))),
@@ -27,6 +32,8 @@ impl Cut {
             (Fault::CutOff, Self::Off(to)),
             (Fault::CutAll, Self::All),
         ]
+        .into_iter()
+        .chain(((from < 2) != (to < 2)).then_some((Fault::CutTwo, Self::Two)))
     }
 }
 
@@ -43,6 +50,10 @@ impl Cuts {
         self.0.remove(&cut);
     }
 
+    pub(super) fn is_only(&self, cut: Cut) -> bool {
+        self.0.iter().eq([&cut])
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -53,7 +64,7 @@ impl Cuts {
 
     /// Returns the cuts that may begin or end before a packet on this path arrives. No other moment differs from these.
     pub(super) fn changes(&self, from: u8, to: u8, may: impl Fn(Fault) -> bool) -> impl Iterator<Item = Event> {
-        Cut::of_path(from, to).into_iter().filter_map(move |(fault, cut)| {
+        Cut::of_path(from, to).filter_map(move |(fault, cut)| {
             if self.0.contains(&cut) { Some(Event::Mend(cut)) } else { may(fault).then_some(Event::Cut(cut)) }
         })
     }

@@ -24,13 +24,14 @@ fn no_cut_displaces_a_holder_that_a_majority_hears() {
     }
 }
 
-/// Follows one random way for 40 intervals. Faults and repairs are rare, so that they last for some intervals.
+/// Follows one random way. Faults and repairs are rare, so that they last for some intervals, or until a member strands.
 fn walk(bounds: &Bounds, first: &World, seed: u64) {
+    let (intervals, rarity) = if bounds.strands { (80, 2000) } else { (40, 600) };
     let (mut chance, mut world, mut tick, mut story) = (Chance::of(seed, 0), first.clone(), 0, Vec::new());
     let is_routine = |event: &Event| matches!(event, Event::Tick | Event::Fire(_) | Event::Deliver(_));
-    while tick < 40 * 32 {
+    while tick < intervals * 32 {
         let (routine, rare): (Vec<_>, Vec<_>) = world.events(bounds).into_iter().partition(is_routine);
-        let one_in = if routine == [Event::Tick] { 600 } else { 10 * u64::from(bounds.routers) };
+        let one_in = if routine == [Event::Tick] { rarity } else { rarity / 60 * u64::from(bounds.routers) };
         let events = if !rare.is_empty() && chance.once_in(one_in) { rare } else { routine };
         let event = chance.one_of(&events).unwrap();
         tick += u32::from(event == Event::Tick);
@@ -66,5 +67,29 @@ fn an_arbiter_decides_between_two_servers_and_never_claims() {
     for bounds in [last, highest, Bounds { etcd: false, ..last }, Bounds { routers: 5, ..last }] {
         let first = World::first(&bounds);
         (0..if wide() { 600 } else { 10 }).for_each(|seed| walk(&bounds, &first, seed));
+    }
+}
+
+#[test]
+fn a_holder_keeps_the_vip_when_ranks_change() {
+    let reload = Bounds { kinds: &[Fault::Reload], ..VOTERS };
+    holds("3 voters, one dead, a new rank", &Bounds { dead: Some(2), ..reload });
+    let all = Bounds { faults: 3, ..reload };
+    let lossy = Bounds { kinds: &[Fault::Reload, Fault::Lose], dead: Some(2), ..all };
+    for bounds in [all, lossy, Bounds { arbiter: Some(0), ..lossy }, Bounds { routers: 5, faults: 5, ..all }] {
+        let first = World::first(&bounds);
+        (0..if wide() { 600 } else { 10 }).for_each(|seed| walk(&bounds, &first, seed));
+    }
+}
+
+#[test]
+fn stranded_members_keep_the_laws_and_a_minority_of_five_does_not_claim() {
+    let minority =
+        Bounds { routers: 5, first: 0, strands: true, kinds: &[Fault::CutTwo], together: MEET_WITHIN, ..VOTERS };
+    let kinds = &[Fault::CutOff, Fault::CutPair, Fault::Crash, Fault::Flip];
+    let three = Bounds { routers: 3, kinds, faults: 3, ..minority };
+    for bounds in [minority, three, Bounds { arbiter: Some(2), ..three }] {
+        let first = World::first(&bounds);
+        (0..if wide() { 300 } else { 10 }).for_each(|seed| walk(&bounds, &first, seed));
     }
 }

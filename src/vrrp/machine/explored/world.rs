@@ -2,7 +2,7 @@
 //! what is sent arrives at any tick within a bound.
 
 use super::super::{
-    Action, AddressesChanged, Etcd, Event as Input, Health, Heard, Machine, Preempt, Report, Sources, VoteView, WITNESS,
+    Action, AddressesChanged, Etcd, Event as Input, Health, Heard, Machine, Preempt, Report, Rules, Sources, VoteView,
 };
 use super::bounds::{Bounds, Fault, address, bound_of_silence, rules};
 use super::clock::{self, NOW};
@@ -24,6 +24,10 @@ struct Node {
     life: Life,
     refused: bool,
     gagged: bool,
+    /// Its own probes fail.
+    fails: bool,
+    /// The ticks for which its member has had no quorum, up to those after which it is stranded.
+    leaderless: u32,
     /// Until when the kernel answers for the addresses, by this host's clock.
     lease: Time,
     installed: bool,
@@ -100,6 +104,8 @@ impl World {
             life: Life::Down,
             refused: false,
             gagged: false,
+            fails: false,
+            leaderless: 0,
             lease: Time::default(),
             installed: false,
             queue: Vec::new(),
@@ -116,6 +122,13 @@ impl World {
                 node.machine.active() == Some(address(first)) && node.machine.vote_view(NOW).is_none_or(is_whole)
             };
             world = world.until(bounds, |world| world.nodes.iter().all(heard) && world.flying.is_empty());
+            if let Some(dead) = bounds.dead {
+                world.down(dead, bounds);
+                world.hearers = world.hearers.and_then(|hearers| hearers_after(hearers, Event::Crash(dead), bounds));
+                let is_forgotten =
+                    |node: &Node| node.machine.vote_view(NOW).is_some_and(|it| it.silent.contains(&dead));
+                world = world.until(bounds, |it| is_forgotten(&it.nodes[usize::from(first)]) && it.flying.is_empty());
+            }
             world.calmed();
         }
         world
@@ -173,6 +186,7 @@ impl World {
                     }
                 }
                 Life::Frozen => events.push(Event::Thaw(at)),
+                Life::Down if bounds.dead == Some(at) => {}
                 Life::Down => events.push(Event::Start(at)),
             }
         }
@@ -258,16 +272,15 @@ impl World {
             }
             Event::Flip(at) => {
                 world.spend();
-                let machine = &mut world.nodes[usize::from(at)].machine;
-                let other = if machine.health == Health::Healthy { Health::Unhealthy } else { Health::Healthy };
-                machine.handle(Input::Health(other), NOW);
-                world.act(at, bounds);
+                world.nodes[usize::from(at)].fails ^= true;
+                world.probe(at, bounds);
             }
             Event::Reload(at) => {
                 world.spend();
                 let machine = &mut world.nodes[usize::from(at)].machine;
                 let own = rules(at, bounds);
-                let next = if machine.rules == own { rules((at + 1) % bounds.routers, bounds) } else { own };
+                let moved = Rules { only_votes: own.only_votes, ..rules((at + 1) % bounds.routers, bounds) };
+                let next = if machine.rules == own { moved } else { own };
                 machine.handle(Input::Reconfigured(next, AddressesChanged::No), NOW);
                 world.act(at, bounds);
             }
@@ -283,6 +296,18 @@ impl World {
         world
     }
 
+    /// Tells a host's machine its health.
+    fn probe(&mut self, at: u8, bounds: &Bounds) {
+        let node = &mut self.nodes[usize::from(at)];
+        let health =
+            if node.fails || node.leaderless == stranded_after(at) { Health::Unhealthy } else { Health::Healthy };
+        if node.life == Life::Up && node.machine.health != health {
+            node.machine.handle(Input::Health(health), NOW);
+            self.calmed();
+            self.act(at, bounds);
+        }
+    }
+
     fn spend(&mut self) {
         self.faults -= 1;
         self.calmed();
@@ -296,7 +321,7 @@ impl World {
         let node = &mut self.nodes[usize::from(at)];
         node.machine = Machine::new(rules(at, bounds));
         (node.life, node.lease, node.installed) = (Life::Down, Time::default(), false);
-        (node.refused, node.gagged) = (false, false);
+        (node.refused, node.gagged, node.fails, node.leaderless) = (false, false, false, 0);
         node.queue.clear();
         self.flying.retain(|flying| flying.to != at);
     }
@@ -334,9 +359,8 @@ impl World {
             let node = &mut self.nodes[own];
             match action {
                 Action::SendAdvert { .. } if node.gagged => node.machine.handle(Input::Unsent, NOW),
-                Action::SendAdvert { priority } => self.send(at, priority, None, |_| true),
-                Action::SendReport(report) => self.send(at, 0, Some(report), |_| true),
-                Action::Witness { to } if !node.gagged => self.send(at, WITNESS, None, |other| address(other) == to),
+                Action::SendAdvert { priority } => self.send(at, priority, None),
+                Action::SendReport(report) => self.send(at, 0, Some(report)),
                 Action::ExtendLease { until } => node.lease = until.after(clock::tick() * u32::from(bounds.slack)),
                 Action::InstallVip | Action::RenewVip if node.refused => node.machine.handle(Input::VipRefused, NOW),
                 Action::InstallVip | Action::RenewVip => {
@@ -345,15 +369,15 @@ impl World {
                 }
                 Action::RemoveVip { .. } => (node.lease, node.installed) = (Time::default(), false),
                 Action::Moved { .. } => self.moves = self.moves.saturating_add(1),
-                Action::Witness { .. } | Action::Announce | Action::Remark(_) => {}
+                Action::Announce | Action::Remark(_) => {}
             }
         }
         clock::forget(&mut self.nodes[own].machine);
     }
 
-    fn send(&mut self, from: u8, priority: u8, report: Option<Report>, hears: impl Fn(u8) -> bool) {
+    fn send(&mut self, from: u8, priority: u8, report: Option<Report>) {
         for (to, node) in (0_u8..).zip(&self.nodes) {
-            if to != from && node.life != Life::Down && hears(to) {
+            if to != from && node.life != Life::Down {
                 self.flying.push(Flying { to, from, priority, age: 0, report });
             }
         }
@@ -365,15 +389,17 @@ impl World {
         let answering = self.nodes.iter().filter(|node| node.answers()).count();
         self.together = if answering > 1 && self.cuts.is_empty() { self.together + 1 } else { 0 };
         let sound = |node: &Node| node.life != Life::Frozen && !node.refused && !node.gagged;
-        // Unhealthy masters alone stand down for good (company.rs): the VIP is promised where one is healthy.
+        // Without etcd's evidence, a voter that lacks a majority claims only if it is healthy.
         let fit = |node: &Node| {
-            node.life == Life::Up && node.machine.health == Health::Healthy && !node.machine.rules.only_votes
+            let may_claim = node.machine.health == Health::Healthy || bounds.etcd || !bounds.votes;
+            node.life == Life::Up && may_claim && !node.machine.rules.only_votes
         };
         let calm = self.nodes.iter().all(sound) && self.nodes.iter().any(fit);
         let reads: Vec<_> = (0..bounds.routers).map(|at| self.reaches_majority(at)).collect();
         let promised = self.nodes.iter().zip(&reads).any(|(node, reads)| fit(node) && *reads);
         let calm = calm && (promised || !bounds.etcd);
-        for (node, reads) in self.nodes.iter_mut().zip(reads).filter(|_| bounds.etcd) {
+        for (at, (node, reads)) in (0..).zip(self.nodes.iter_mut().zip(reads)).filter(|_| bounds.etcd) {
+            node.leaderless = if reads || !bounds.strands { 0 } else { stranded_after(at).min(node.leaderless + 1) };
             let since = if let Etcd::Quorum { since, .. } = node.machine.etcd { since } else { NOW };
             node.machine.etcd = if reads { Etcd::Quorum { since, last: NOW } } else { Etcd::Unknown };
         }
@@ -387,6 +413,7 @@ impl World {
             node.lease = if node.answers() { clock::aged(node.lease, span) } else { Time::default() };
             node.queue.iter_mut().for_each(|(arrived, _)| *arrived = clock::aged(*arrived, span));
         }
+        (0..bounds.routers).for_each(|at| self.probe(at, bounds));
     }
 
     fn reaches_majority(&self, at: u8) -> bool {
@@ -407,6 +434,9 @@ impl World {
         if bounds.arbiter.is_some_and(|at| self.nodes[usize::from(at)].machine.advert_due().is_some()) {
             return Err("the arbiter claims".into());
         }
+        if self.cuts.is_only(Cut::Two) && bounds.faults == 1 && self.nodes[1].machine.advert_due().is_some() {
+            return Err("a Backup claims in a minority".into());
+        }
         if self.together > bounds.together {
             let names = (0_u8..).zip(&self.nodes).filter(|(_, node)| node.answers()).map(|(at, _)| at);
             return Err(format!("two answer for {} ticks: {:?}", self.together, names.collect::<Vec<_>>()));
@@ -419,6 +449,11 @@ impl World {
         }
         Ok(())
     }
+}
+
+/// Returns the ticks without a quorum after which a host is stranded. Members notice that one after the other.
+fn stranded_after(at: u8) -> u32 {
+    (12 + 4 * u32::from(at)) * clock::TICKS
 }
 
 /// Returns the hosts that have still always heard the first Active; none if they are no majority with it, or it fails.

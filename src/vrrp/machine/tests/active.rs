@@ -198,8 +198,7 @@ fn announcements_repeat_five_times_in_three_seconds_and_then_every_5_seconds() {
 
 #[test]
 fn an_unhealthy_active_does_not_refresh_its_announcements_and_tells_its_promotion_all_the_same() {
-    let alone = Rules { others: false, ..rules(100) };
-    let mut subject = Subject::backup(alone);
+    let mut subject = Subject::backup(rules(100));
     subject.machine.handle_health(Health::Unhealthy, subject.now);
     let mut announced = 0;
     let begin = subject.now;

@@ -2,7 +2,10 @@
 
 use crate::config::{Fence, Router};
 use crate::health::Health;
-use crate::machine::{Action, Etcd, Event, Fallback, Holder, Machine, Mandate, Report, Seat, Sources, State};
+use crate::machine::{
+    Action, AddressesChanged, Etcd, Event, Fallback, Heard, Holder, Machine, Mandate, Report, Rules, Seat, Sources,
+    State,
+};
 use crate::time::{Interval, Time};
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -15,6 +18,14 @@ struct Voter {
 
 fn sources(rank: u8) -> Sources {
     Sources { v4: Some(Ipv4Addr::new(10, 0, 0, rank + 1)), v6: None }
+}
+
+fn rules(rank: u8, voters: u8) -> Rules {
+    let router = serde_json::json!({
+        "vrid": 51, "link": "eth0", "priority": 254 - rank, "unhealthyPriority": 238 - rank, "healthyFrom": 255 - voters,
+        "advertIntervalCs": 100, "preempt": "never", "transport": "multicast", "addresses": ["10.0.0.100"]
+    });
+    serde_json::from_value::<Router>(router).unwrap().rules(Fence::Lease)
 }
 
 /// Returns the report of a peer that hears all others, and backs the holder of rank `backs`.
@@ -35,11 +46,7 @@ fn report(rank: u8, backs: Option<u8>) -> Report {
 
 impl Voter {
     fn started(health: Health) -> Self {
-        let router = serde_json::json!({
-            "vrid": 51, "link": "eth0", "priority": 254, "unhealthyPriority": 238, "healthyFrom": 252,
-            "advertIntervalCs": 100, "preempt": "never", "transport": "multicast", "addresses": ["10.0.0.100"]
-        });
-        let mut machine = Machine::new(serde_json::from_value::<Router>(router).unwrap().rules(Fence::Lease));
+        let mut machine = Machine::new(rules(0, 3));
         let now = Time::from_nanos(1 << 40);
         for event in [Event::Health(health), Event::Etcd(Etcd::Unknown), Event::Link(sources(0))] {
             machine.handle(event, now);
@@ -51,6 +58,18 @@ impl Voter {
         let mut voter = Self::started(Health::Healthy);
         voter.hears(5, &[report(1, Some(1)), report(2, Some(1))]);
         voter
+    }
+
+    /// Returns a holder that the third master backs.
+    fn holder() -> Self {
+        let mut voter = Self::started(Health::Healthy);
+        voter.hears(5, &[]);
+        voter.hears(5, &[report(2, Some(0))]);
+        voter
+    }
+
+    fn handle(&mut self, event: Event) {
+        self.machine.handle(event, self.now);
     }
 
     /// Gets `reports` at the start of each of so many seconds, and returns its actions.
@@ -152,4 +171,62 @@ fn a_master_that_starts_cut_off_announces_only_once_it_is_backed() {
     let did = voter.hears(20, &[]);
     assert!(did.contains(&Action::InstallVip) && !did.contains(&Action::Announce));
     assert!(voter.hears(1, &[report(2, Some(0))]).contains(&Action::Announce));
+}
+
+#[test]
+fn a_failing_holder_resigns_without_a_majority_and_claims_again_with_one() {
+    let since = Time::default();
+    for (health, etcd, resigns) in [
+        (Health::Unhealthy, Etcd::NoLeader { since }, true),
+        (Health::Unhealthy, Etcd::Unwatched, true),
+        (Health::Unhealthy, Etcd::Quorum { since, last: since }, false),
+        (Health::Healthy, Etcd::Unwatched, false),
+    ] {
+        let mut voter = Voter::holder();
+        [Event::Health(health), Event::Etcd(etcd)].into_iter().for_each(|event| voter.handle(event));
+        voter.hears(30, &[]);
+        assert_eq!(voter.machine.state(), State::Active, "a short outage resets no client");
+        assert_eq!(voter.hears(60, &[]).contains(&Action::SendAdvert { priority: 0 }), resigns, "{health:?} {etcd:?}");
+        assert_eq!(voter.machine.state() == State::Backup, resigns);
+        // An arbiter sends only reports.
+        voter.hears(5, &[report(2, None)]);
+        assert_eq!(voter.machine.state(), State::Active);
+    }
+}
+
+#[test]
+fn a_holder_does_not_yield_to_its_own_former_rank() {
+    for (lag, is_plain) in [(2, false), (20, true)] {
+        let mut voter = Voter::holder();
+        voter.handle(Event::Reconfigured(rules(1, 3), AddressesChanged::No));
+        let did = voter.hears(lag, &[Report { is_plain, ..report(2, Some(0)) }]);
+        assert!(!did.iter().any(|action| matches!(action, Action::RemoveVip { .. })), "{did:?}");
+    }
+}
+
+#[test]
+fn a_peer_with_a_new_rank_is_forgotten_under_its_former_one() {
+    let mut voter = Voter::started(Health::Healthy);
+    voter.hears(5, &[report(1, Some(1))]);
+    for _ in 0..5 {
+        voter.handle(Event::Heard(Heard {
+            source: sources(1).v4.unwrap().into(),
+            priority: 252,
+            interval: Interval::SECOND,
+        }));
+        voter.hears(1, &[Report { sources: sources(1), ..report(2, Some(2)) }]);
+    }
+    assert_eq!(voter.machine.vote_view(voter.now).unwrap().holders, [2].into());
+}
+
+#[test]
+fn a_backup_in_a_minority_of_five_does_not_relieve_its_holder() {
+    let of_five = |rank, hears| Report { seat: Seat { rank, voters: 5 }, hears, ..report(rank, Some(1)) };
+    let mut voter = Voter::started(Health::Healthy);
+    voter.handle(Event::Reconfigured(rules(0, 5), AddressesChanged::No));
+    voter.hears(5, &[1, 2, 3, 4].map(|rank| of_five(rank, 0b11111 & !(1 << rank))));
+    voter.hears(15, &[of_five(1, 0b1)]);
+    let backs = Some(Holder { rank: 1, priority: 237, mandate: Mandate::Lapsed });
+    voter.hears(10, &[Report { backs, advert: Some(237), ..of_five(1, 0b1) }]);
+    assert_eq!(voter.machine.state(), State::Backup);
 }

@@ -1,8 +1,8 @@
 //! The last messages from each of the other voters, and their times.
 
 use super::report::{Holder, Mandate, Report, Seat};
-use crate::machine::{Heard, Rules, WITNESS};
-use crate::packet::{Family, RESIGNING};
+use crate::machine::{Heard, Rules};
+use crate::packet::{Family, NO_CLAIM, RESIGNING};
 use crate::time::{Interval, Time};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -46,7 +46,7 @@ pub(in crate::machine) struct Peers {
     pub adverts_without_copy: u8,
     pub copies_without_advert: u8,
     /// Until this time, a peer is known to run other settings.
-    differ_until: Time,
+    pub differ_until: Time,
     had_majority: bool,
 }
 
@@ -93,6 +93,10 @@ impl Peers {
             None => before.and_then(|peer| peer.advertised).filter(|_| report.holding().is_some()),
         };
         let since = before.map_or(now, |peer| peer.since);
+        // Its advertisements would keep the row of its former rank alive.
+        for row in &mut self.table {
+            row.take_if(|peer| peer.report.sources.of(self.lead) == report.sources.of(self.lead));
+        }
         self.table[usize::from(rank)] = Some(Peer { report, reported: now, since, advertised });
         self.had_majority |= self.is_majority(self.connected(now).count());
         if self.back_us(now) {
@@ -102,7 +106,7 @@ impl Peers {
 
     /// Records an advertisement that came by VRRP.
     pub fn record_advert(&mut self, heard: Heard, now: Time) {
-        if heard.priority == WITNESS {
+        if heard.priority == NO_CLAIM {
             return;
         }
         self.copies_without_advert = 0;
@@ -141,11 +145,12 @@ impl Peers {
         others >= usize::from(self.seat.voters / 2)
     }
 
-    /// Returns whether the masters that ran within `age`, by this one's and its peers' account, have none to spare.
+    /// Returns whether the masters that ran within `age`, by this one's and its peers' account, are a majority
+    /// with none to spare.
     pub fn was_bare_majority(&self, age: Duration, now: Time) -> bool {
         let ranks = self.within(age, now).fold(0, |all, peer| all | peer.report.hears | 1 << peer.report.seat.rank);
         let others = (0..self.seat.voters).filter(|rank| *rank != self.seat.rank && ranks & 1 << rank != 0).count();
-        others > 0 && !self.is_majority(others - 1)
+        self.is_majority(others) && !self.is_majority(others.saturating_sub(1))
     }
 
     /// Returns whether a majority backs this master as the holder.

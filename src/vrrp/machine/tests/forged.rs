@@ -86,38 +86,6 @@ fn a_rollout_of_another_interval_starts_nobody_whoever_has_it_first() {
 }
 
 #[test]
-fn resignations_in_the_name_of_an_active_that_goes_on_are_believed_once() {
-    let mut subject = Subject::backup(rules(100));
-    subject.hear(200, GREATER);
-    let mut moves = 0;
-    // 15 seconds of a forged resignation every 3 ms, beside the Active.
-    for turn in 0..5000_u32 {
-        subject.after(ms(3));
-        let mut did = subject.hear(RESIGNING, GREATER);
-        while subject.machine.next_timeout().is_some_and(|due| due <= subject.now) {
-            subject.machine.handle_timeout(subject.now);
-            did.extend(subject.did());
-        }
-        // It answers whoever claims to be Active, and advertises each second.
-        if subject.state() == State::Active || turn % 333 == 0 {
-            did.extend(subject.hear(200, GREATER));
-        }
-        moves += did.iter().filter(|action| matches!(action, Action::Moved { .. })).count();
-    }
-    assert!(moves <= 2, "{moves} transitions");
-    assert_eq!(subject.state(), State::Backup);
-    // The Active dies in the storm: silence is what counts.
-    for _ in 0..2000 {
-        subject.after(ms(3)).hear(RESIGNING, GREATER);
-        if subject.waits() == ms(0) {
-            break;
-        }
-    }
-    subject.begin();
-    assert_eq!(subject.state(), State::Active);
-}
-
-#[test]
 fn a_resignation_never_makes_a_backup_wait_longer() {
     let mut subject = Subject::backup(rules(100));
     for source in (0..200).map(|octet| format!("10.9.1.{octet}")) {
