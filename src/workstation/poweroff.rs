@@ -8,7 +8,7 @@ use crate::files::input;
 use crate::masters;
 use crate::remote::plan::poweroff::{self as plan, Action, Answers, Group, Treatment};
 use crate::remote::poll::{Poll, poll};
-use crate::remote::ssh::{Connection, Kind, Login, at_most};
+use crate::remote::ssh::{Connection, Kind, Login, in_parallel};
 use crate::remote::{self, HURRIED_LOGIN};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
@@ -28,8 +28,6 @@ const THROTTLED_FOR: Duration = Duration::from_secs(30);
 /// The time for a last login to a master that hung. It outlasts the timeouts of a name or directory server that is off.
 const LATE_LOGIN: Duration = Duration::from_secs(60);
 const SILENT_WITHIN: Duration = Duration::from_secs(40);
-/// The most logins at once. Each has three pipes, and a process may usually open 1,024 files.
-const LOGINS: usize = 200;
 /// Long enough for the answer to arrive before sshd stops.
 const MOMENT: Duration = Duration::from_secs(2);
 
@@ -75,12 +73,12 @@ impl Failures {
         self.0 += 1;
     }
 
-    /// Runs one stage on all `hosts`, and drops those that are off or hang.
+    /// Runs one stage on all `hosts` at once, and drops those that are off or hang.
     fn stage(&mut self, hosts: &mut Vec<Connection>, what: &str, act: impl Fn(&Connection) -> remote::Result + Sync) {
         if !hosts.is_empty() {
             sayln!("{}  {what}", joined(hosts.iter().map(|host| &host.name), ", "));
         }
-        let mut errors = at_most(LOGINS, hosts, |host| persist(|| act(host))).into_iter().map(Result::err);
+        let mut errors = in_parallel(hosts, |host| persist(|| act(host))).into_iter().map(Result::err);
         hosts.retain(|_| {
             let error = errors.next().flatten().inspect(|error| self.add(error));
             error.and_then(|error| error.unreachable()).is_none_or(|kind| kind == Kind::Throttled)
@@ -108,14 +106,14 @@ pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
     };
     if let Some(deadline) = deadline {
         std::thread::scope(|scope| {
-            scope.spawn(|| at_most(LOGINS, &late, |host| arm_late(host, &file, &found.answers, deadline)));
+            scope.spawn(|| in_parallel(&late, |host| arm_late(host, &file, &found.answers, deadline)));
             let masters = arm(masters, &found, deadline, &mut failures);
             let workers = arm(list(&masters, &mut failures), &found, deadline, &mut failures);
             shut_down(masters, workers, &mut failures);
         });
     } else {
         let all = [list(&masters, &mut failures), masters].concat();
-        for (host, answer) in all.iter().zip(at_most(LOGINS, &all, |host| persist(|| host.ping()))) {
+        for (host, answer) in all.iter().zip(in_parallel(&all, |host| persist(|| host.ping()))) {
             answer.map_or_else(|error| failures.add(error), |()| sayln!("{}  would power off", host.name));
         }
     }
@@ -177,7 +175,7 @@ fn all_workers(
     failures: &mut Failures,
 ) -> Vec<Connection> {
     let listed: Vec<_> = manifest.workers.iter().map(|worker| login.to(worker)).collect();
-    let answers = at_most(LOGINS, &listed, |host| persist(|| host.check_worker(&manifest.cluster_id)));
+    let answers = in_parallel(&listed, |host| persist(|| host.check_worker(&manifest.cluster_id)));
     let mut found: Vec<_> =
         listed.iter().zip(&answers).filter(|(_, it)| it.is_ok()).map(|(host, _)| host.clone()).collect();
     if with_others {
@@ -200,7 +198,7 @@ fn other_nodes(
     if masters.is_empty() {
         failures.add("the workers stay on, because no master can list them");
     }
-    let lists = at_most(LOGINS, masters, |master| {
+    let lists = in_parallel(masters, |master| {
         let cluster = manifest.cluster_id.clone();
         let request = Request { cluster, master: master.name.clone(), settings: Default::default(), step: Step::Nodes };
         persist(|| master.kubernetes_within::<Vec<Node>>(LISTED_WITHIN_S, &request))
@@ -236,7 +234,7 @@ fn shut_down(mut masters: Vec<Connection>, mut workers: Vec<Connection>, failure
         hosts.splice(places.start..places.start, chosen);
     }
     let all = [workers, masters].concat();
-    for (host, is_silent) in all.iter().zip(at_most(LOGINS, &all, falls_silent)) {
+    for (host, is_silent) in all.iter().zip(in_parallel(&all, falls_silent)) {
         match is_silent {
             true => sayln!("{}  no longer answers", host.name),
             false => failures.add(format!("{} may still be on; look at its console", host.name)),

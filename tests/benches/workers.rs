@@ -85,8 +85,6 @@ fn main() {
     ];
     let [few, many] = [200, 1000].map(|count| {
         let world = cluster(count);
-        // Slow logins pile up. They must not use up the usual limit of open files.
-        world.must("a", "ulimit -n 1024; LOGIN_TIME=3 quorate poweroff --dry-run");
         commands.map(|(name, script)| {
             if name.starts_with("status") {
                 record_status(&world);
