@@ -7,8 +7,12 @@ use quorate_vrrp::pace::{Pace, WINDOW_MS};
 fn scene() -> Scene {
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
     setrlimit(Resource::RLIMIT_NOFILE, most, most).unwrap();
-    // Two masters: a third that never reports could be keepalived, beside which no reset is paced.
-    Scene::new(&json!({ "healthyFrom": 253 }))
+    // Three masters with the pre-vote. The third only votes, so the successor is known.
+    let mut scene = Scene::new(&json!({}));
+    let arbiter = &mut scene.lab.hosts[POD];
+    arbiter.configure(&[router(252, &json!({ "addresses": [VIP6, VIP], "onlyVotes": true }))]);
+    arbiter.start();
+    scene
 }
 
 /// Returns idle connections, so many `times` those that are reset at once, after the Backup has heard of them.
