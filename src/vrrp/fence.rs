@@ -292,6 +292,8 @@ pub struct Ground {
     pub orders: BTreeSet<Order>,
     /// The VIPs and ports of API servers, for [`admission`].
     pub servers: BTreeSet<(IpAddr, u16)>,
+    /// The time for which that limits connections.
+    pub window_ms: u32,
 }
 
 impl Ground {
@@ -300,8 +302,11 @@ impl Ground {
         let leases = config.routers.iter().map(|router| lease(router.advert_interval_cs));
         let orders: BTreeSet<Order> = leases.flat_map(Order::for_lease).collect();
         let apis = config.routers.iter().filter_map(|router| Some((&router.addresses, router.api.as_ref()?.port)));
+        let windows =
+            config.routers.iter().filter(|it| it.api.is_some()).map(|it| admission::window_ms(it.advert_interval_cs));
         Self {
             servers: apis.flat_map(|(vips, port)| vips.iter().map(move |vip| (*vip, port))).collect(),
+            window_ms: windows.min().unwrap_or_default(),
             orders: orders.into_iter().take(ORDERS_MAX).collect(),
             addresses: config.routers.iter().flat_map(|router| router.addresses.iter().copied()).collect(),
             links: config.routers.iter().map(|router| router.link.clone()).collect(),
@@ -332,7 +337,7 @@ pub fn tables(ground: &Ground, exists: impl Fn(&str) -> bool) -> [Table; 3] {
             vec![accept(Test::ToLoopback), accept(Test::Reset), drop(Field::Ip4From), drop(Field::Ip6From)],
         ),
     ];
-    inet.extend(admission::chains(&ground.servers, Pace::here().processors.into()));
+    inet.extend(admission::chains(&ground.servers, Pace::here().processors.into(), ground.window_ms));
     inet.extend(ground.servers.iter().any(|(vip, _)| vip.is_ipv6()).then(adoption::chain));
     let netdev = ground.links.iter().filter(|link| exists(link)).enumerate().flat_map(|(number, link)| {
         let incoming = vec![drop(Field::Ip4To), asked.clone(), drop(Field::Ip6To)];

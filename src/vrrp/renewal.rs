@@ -6,7 +6,6 @@
 
 use super::announce::{BROADCAST, ETHERTYPE_ARP, ETHERTYPE_IPV6};
 use super::fence::Set;
-use super::pace::WINDOW_MS;
 use super::packet::{fold, sum};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -14,6 +13,8 @@ use std::time::Duration;
 
 /// The high octet of the marks, VRRP's protocol number. The rest is the timeout in milliseconds.
 const MARK: u32 = 112 << 24;
+/// The mark of [`Order::Limit`], whose timeout only the rule has.
+pub const LIMIT_MARK: u32 = MARK | 0xff_ffff;
 const ETHERTYPE_IPV4: [u8; 2] = [0x08, 0x00];
 /// The protocol number for "no next header" (RFC 8200 §4.7).
 const NO_PAYLOAD: u8 = 59;
@@ -25,8 +26,8 @@ pub enum Order {
     End,
     /// Starts or renews it, for this many milliseconds.
     Hold(u32),
-    /// Leaves it as it is, and starts the limit of [`super::admission`].
-    Limit,
+    /// Leaves it as it is, and starts the limit of [`super::admission`] for this many milliseconds.
+    Limit(u32),
 }
 
 impl Order {
@@ -46,7 +47,7 @@ impl Order {
         match self {
             Self::End => MARK,
             Self::Hold(timeout_ms) => MARK | timeout_ms,
-            Self::Limit => MARK | 0xff_ffff,
+            Self::Limit(_) => LIMIT_MARK,
         }
     }
 
@@ -55,7 +56,7 @@ impl Order {
         match self {
             Self::End => (Set::Held, None),
             Self::Hold(timeout_ms) => (Set::Held, Some(timeout_ms)),
-            Self::Limit => (Set::Taken, Some(WINDOW_MS)),
+            Self::Limit(timeout_ms) => (Set::Taken, Some(timeout_ms)),
         }
     }
 

@@ -5,7 +5,7 @@ fn ground(addresses: &[&str], links: &[&str]) -> Ground {
         addresses: addresses.iter().map(|text| text.parse().unwrap()).collect(),
         links: links.iter().map(ToString::to_string).collect(),
         orders: [Order::Hold(270)].into(),
-        servers: BTreeSet::new(),
+        ..Ground::default()
     }
 }
 
