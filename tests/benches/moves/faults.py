@@ -3,6 +3,7 @@
 import signal
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from lab import HOLDER, drop
 from setups import Unprobed
@@ -35,9 +36,15 @@ def hand_over(lab, clients):
     lab.signal(HOLDER, clients.setup.process, signal.SIGTERM)
 
 
-def cut_power(lab, _clients):
-    drop(port(HOLDER))
-    lab.signal_all(HOLDER, signal.SIGSTOP)
+def cut_power(lab, _clients, master=HOLDER):
+    drop(port(master))
+    lab.signal_all(master, signal.SIGSTOP)
+
+
+def reboot(lab, clients):
+    for name in (clients.setup.process, "api", "haproxy"):
+        lab.end(HOLDER, name)
+    cut_power(lab, clients)
 
 
 def kill(lab, clients):
@@ -78,7 +85,9 @@ TABLES = {
     "few": {"power": POWER, "kill": KILL, "freeze": Fault("API server frozen", freeze, ends_watches=True)},
     "many": {
         "handover": Fault("hand-over", hand_over, ends_watches=True),
+        "reboot": Fault("reboot", reboot, ends_watches=True),
         "power": POWER,
+        "backup": Fault("a Backup's power cut", partial(cut_power, master="m1")),
         "kill": KILL,
         "saturated": Fault("saturated masters", saturate, 15, held_s=UNDAMPED_S),
     },

@@ -11,6 +11,7 @@ import subprocess
 import time
 from pathlib import Path
 
+ROOT = Path(__file__).resolve().parents[3]
 MASTERS = {f"m{number}": f"10.20.0.1{number}" for number in (1, 2, 3)}
 # Every run starts with this holder. m1 outranks it, and m3 does not.
 HOLDER = "m2"
@@ -139,6 +140,12 @@ class Lab:
     def signal(self, master, name, number):
         self.processes[master, name].send_signal(number)
 
+    def end(self, master, name):
+        """Stop a process as systemd does, if the master has it."""
+        if self.runs(master, name):
+            self.signal(master, name, signal.SIGTERM)
+            self.processes[master, name].wait(90)
+
     def signal_all(self, master, number):
         for (where, _), process in self.processes.items():
             if where == master and process.poll() is None:
@@ -164,7 +171,8 @@ class Lab:
         flags = f"""--etcd-servers=http://127.0.0.1:2379 --advertise-address={MASTERS[master]} --authorization-mode=RBAC
             --tls-cert-file=/run/api.crt --tls-private-key-file=/run/api.key --client-ca-file=/run/ca.crt
             --service-account-issuer=https://lab --service-account-key-file=/run/ca.key
-            --service-account-signing-key-file=/run/ca.key --service-cluster-ip-range=10.96.0.0/16"""
+            --service-account-signing-key-file=/run/ca.key --service-cluster-ip-range=10.96.0.0/16
+            --shutdown-delay-duration=3s --shutdown-watch-termination-grace-period=2s"""
         self.start(master, "api", [self.programs["api"], *flags.split()])
 
     def heal(self):

@@ -4,7 +4,8 @@ from statistics import median
 
 from faults import TABLES
 
-SETUPS = {"quorate": "quorate", "baseline": "baseline", "pinned": "pinned VIP", "keepalived": "keepalived and HAProxy"}
+SETUPS = {"quorate": "quorate", "baseline": "baseline", "pinned": "pinned VIP", "manual": "quorate and HAProxy",
+          "keepalived": "keepalived and HAProxy"}
 # The heading and the number of decimals of each figure.
 FIGURES = {
     "gap": ("write gap, s", 2), "failed": ("failed writes", 0), "resets": ("resets", 0), "moves": ("moves", 0),
@@ -14,7 +15,7 @@ FIGURES = {
 COLUMNS = {
     "partial": ["gap", "failed", "resets", "moves", "two"],
     "few": ["gap", "failed", "moves"],
-    "many": ["gap", "moves", "lost", "back", "relists", "connections"],
+    "many": ["gap", "failed", "moves", "lost", "back", "relists", "connections"],
 }
 
 

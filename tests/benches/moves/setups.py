@@ -5,7 +5,7 @@ import signal
 import time
 from pathlib import Path
 
-from lab import HOLDER, KEEPALIVED_VIP, MASTERS, PREFERRED, VIP, on, run, until
+from lab import HOLDER, KEEPALIVED_VIP, MASTERS, PREFERRED, ROOT, VIP, on, run, until
 
 API = {"https": "https://127.0.0.1:6443/livez"}
 ETCD = {"http": "http://127.0.0.1:2381/livez?exclude=serializable_read"}
@@ -20,15 +20,15 @@ class Quorate:
 
     address, port, process = VIP, 6443, "vrrpd"
 
-    def __init__(self, lab, name, daemon):
-        self.lab, self.name, self.daemon = lab, name, daemon
+    def __init__(self, lab, name, daemon, interval_cs=10):
+        self.lab, self.name, self.daemon, self.interval_cs = lab, name, daemon, interval_cs
         self.held_since = None
 
     def config(self, master):
         priority = 254 - list(MASTERS).index(master)
         router = {"vrid": 51, "link": "eth0", "priority": priority, "unhealthyPriority": priority - 16,
-                  "healthyFrom": 252, "advertIntervalCs": 10, "preempt": "never", "transport": "multicast",
-                  "addresses": [VIP], "api": {"port": 6443, "probes": [API, ETCD]}}
+                  "healthyFrom": 252, "advertIntervalCs": self.interval_cs, "preempt": "never",
+                  "transport": "multicast", "addresses": [VIP], "api": {"port": 6443, "probes": [API, ETCD]}}
         timing = {"intervalMs": 300, "fall": 3, "rise": 3}
         probes = [{"target": API, **timing}, {"target": ETCD, "expect": [200, 404], **timing}]
         return {"routers": [router], "probes": probes}
@@ -95,10 +95,10 @@ class Keepalived:
     def __init__(self, lab, backend_port):
         self.lab, self.backend_port = lab, backend_port
 
-    def start(self):
+    def haproxy(self):
         servers = [f"server {master} {address}:{self.backend_port} check check-ssl verify none\n"
                    for master, address in MASTERS.items()]
-        Path("/run/haproxy.cfg").write_text(f"""
+        return f"""
             defaults
                 mode tcp
                 option redispatch
@@ -114,7 +114,10 @@ class Keepalived:
                 bind :{self.port}
                 balance roundrobin
                 option httpchk GET {CHECK}
-                {"".join(servers)}""")
+                {"".join(servers)}"""
+
+    def start(self):
+        Path("/run/haproxy.cfg").write_text(self.haproxy())
         for master in MASTERS:
             self.lab.start(master, "haproxy", ["haproxy", "-db", "-f", "/run/haproxy.cfg"])
         for master in sorted(MASTERS, key=lambda master: master != HOLDER):
@@ -152,4 +155,26 @@ class Keepalived:
 
     def stop(self):
         self.lab.stop(self.process)
+        self.lab.stop("haproxy")
+
+
+class Manual(Quorate):
+    """quorate and HAProxy, as docs/haproxy.md sets them up."""
+
+    port = 8443
+
+    def config(self, master):
+        config = super().config(master)
+        probe = {**config["probes"][0], "target": {"http": "http://127.0.0.1:8404/health"}}
+        return {**config, "probes": [*config["probes"], probe]}
+
+    def start(self):
+        page = (ROOT / "docs/haproxy.md").read_text()
+        Path("/run/haproxy.cfg").write_text(page.split("```haproxy")[1].split("```")[0].rstrip() + "\n")
+        for master in MASTERS:
+            self.lab.start(master, "haproxy", ["haproxy", "-db", "-f", "/run/haproxy.cfg"])
+        super().start()
+
+    def stop(self):
+        super().stop()
         self.lab.stop("haproxy")
