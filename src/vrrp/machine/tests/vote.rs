@@ -208,13 +208,15 @@ fn a_holder_does_not_yield_to_its_own_former_rank() {
 fn a_peer_with_a_new_rank_is_forgotten_under_its_former_one() {
     let mut voter = Voter::started(Health::Healthy);
     voter.hears(5, &[report(1, Some(1))]);
+    voter.hears(1, &[Report { sources: sources(1), ..report(2, Some(2)) }]);
+    // Only its advertisements arrive.
     for _ in 0..5 {
         voter.handle(Event::Heard(Heard {
             source: sources(1).v4.unwrap().into(),
             priority: 252,
             interval: Interval::SECOND,
         }));
-        voter.hears(1, &[Report { sources: sources(1), ..report(2, Some(2)) }]);
+        voter.hears(1, &[]);
     }
     assert_eq!(voter.machine.vote_view(voter.now).unwrap().holders, [2].into());
 }
