@@ -116,6 +116,8 @@ fn one_that_has_to_stop_is_alive_and_not_ready(lab: &Lab) -> anyhow::Result<()> 
         ensure!(answers("/readyz"), "it is not");
         Ok(())
     })?;
+    // Until its probe has passed often enough, the VRRP daemon resets this server's clients.
+    healthy_everywhere(lab)?;
     let start = Instant::now();
     master.must("systemctl", &["kill", "--kill-whom=main", "--signal=TERM", "kube-apiserver.service"])?;
     let ends = |path| {
