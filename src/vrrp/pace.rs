@@ -17,7 +17,7 @@ const AT_ONCE: usize = 16;
 const PER_STEP: usize = 2;
 /// The time between two steps.
 const STEP_MS: u32 = 100;
-/// The most steps. They end a second before the window, so that the limit on new connections covers the last.
+/// The most steps. They end a second before the window, so that a full limit on new connections covers the last.
 const STEPS: u32 = (WINDOW_MS - 1000) / STEP_MS;
 
 /// The pace for a host. It assumes that the masters are alike.
