@@ -1,10 +1,14 @@
 //! The world of the exploration: hosts with the machine that ships, a kernel that keeps leases, and a wire on which
 //! what is sent arrives at any tick within a bound.
 
+mod choices;
+mod laws;
+
+use self::laws::hearers_after;
 use super::super::{
     Action, AddressesChanged, Etcd, Event as Input, Health, Heard, Machine, Preempt, Report, Rules, Sources, VoteView,
 };
-use super::bounds::{Bounds, Fault, address, bound_of_silence, rules};
+use super::bounds::{Bounds, address, rules};
 use super::clock::{self, NOW};
 use super::cuts::{Cut, Cuts};
 use crate::time::{Interval, Time};
@@ -143,73 +147,6 @@ impl World {
             self = self.after(*arrival.or(due).unwrap_or(&Event::Tick), bounds);
         }
         self
-    }
-
-    /// Returns all that may happen next.
-    pub(super) fn events(&self, bounds: &Bounds) -> Vec<Event> {
-        let mut events = Vec::new();
-        let may = |fault: Fault| self.faults > 0 && bounds.kinds.contains(&fault);
-        let mut waits = false;
-        for (at, node) in (0_u8..).zip(&self.nodes) {
-            let coming = || self.flying.iter().filter(move |flying| flying.to == at);
-            if let Some(late) = node.due() {
-                // What was received is drained before timers.
-                if coming().all(|flying| flying.age < bounds.delay) {
-                    events.push(Event::Fire(at));
-                }
-                waits |= late >= clock::tick() * u32::from(bounds.late);
-            }
-            match node.life {
-                // A host that stops between two things that concern it stops before the second.
-                Life::Up => {
-                    let concerned = node.due().is_some() || coming().next().is_some();
-                    if may(Fault::Freeze) && concerned {
-                        events.push(Event::Freeze(at));
-                    }
-                    if may(Fault::Crash) && concerned {
-                        events.push(Event::Crash(at));
-                    }
-                    if may(Fault::Kill) {
-                        events.push(Event::Kill(at));
-                    }
-                    if may(Fault::Flip) {
-                        events.push(Event::Flip(at));
-                    }
-                    if may(Fault::Reload) {
-                        events.push(Event::Reload(at));
-                    }
-                    if node.refused || may(Fault::Refuse) {
-                        events.push(Event::Refuse(at, !node.refused));
-                    }
-                    if node.gagged || may(Fault::Gag) {
-                        events.push(Event::Gag(at, !node.gagged));
-                    }
-                }
-                Life::Frozen => events.push(Event::Thaw(at)),
-                Life::Down if bounds.dead == Some(at) => {}
-                Life::Down => events.push(Event::Start(at)),
-            }
-        }
-        let mut before: Option<&Flying> = None;
-        for flying in &self.flying {
-            // Reports rely on the order of one sender's packets, which a switch keeps.
-            let is_behind =
-                |it: &Flying| it == flying || (bounds.votes && (it.to, it.from) == (flying.to, flying.from));
-            if !before.replace(flying).is_some_and(is_behind) {
-                events.push(Event::Deliver(*flying));
-                events.extend(self.cuts.changes(flying.from, flying.to, may));
-                if may(Fault::Lose) {
-                    events.push(Event::Lose(*flying));
-                }
-                if may(Fault::Repeat) {
-                    events.push(Event::Repeat(*flying));
-                }
-            }
-        }
-        if !waits && self.flying.iter().all(|flying| flying.age < bounds.delay) {
-            events.push(Event::Tick);
-        }
-        events
     }
 
     /// Returns the world once `event` has happened.
@@ -421,54 +358,11 @@ impl World {
         let reached = running.filter(|(other, _)| !self.cuts.drops(at, *other) && !self.cuts.drops(*other, at));
         reached.count() > self.nodes.len() / 2
     }
-
-    /// Checks what must hold in every state.
-    pub(super) fn check(&self, bounds: &Bounds) -> Result<(), String> {
-        // Without etcd's evidence, a host that is cut off takes itself for the last one, and answers too. So does one
-        // that starts while it is cut off, but that one draws no clients to itself.
-        let draws_clients = |node: &&Node| node.answers() && !node.machine.started_cut_off(NOW);
-        let has_rival = bounds.etcd && self.nodes.iter().filter(draws_clients).count() > 1;
-        if self.hearers.is_some() && (has_rival || !self.nodes[usize::from(bounds.first)].answers()) {
-            return Err("displaced: a holder that serves, and that a majority hears".into());
-        }
-        if bounds.arbiter.is_some_and(|at| self.nodes[usize::from(at)].machine.advert_due().is_some()) {
-            return Err("the arbiter claims".into());
-        }
-        if self.cuts.is_only(Cut::Two) && bounds.faults == 1 && self.nodes[1].machine.advert_due().is_some() {
-            return Err("a Backup claims in a minority".into());
-        }
-        if self.together > bounds.together {
-            let names = (0_u8..).zip(&self.nodes).filter(|(_, node)| node.answers()).map(|(at, _)| at);
-            return Err(format!("two answer for {} ticks: {:?}", self.together, names.collect::<Vec<_>>()));
-        }
-        if self.idle > bound_of_silence(bounds) {
-            return Err(format!("none answers for {} ticks, and nothing is wrong", self.idle));
-        }
-        if self.moves > 2 * bounds.routers + 2 {
-            return Err(format!("{} transitions without a fault", self.moves));
-        }
-        Ok(())
-    }
 }
 
 /// Returns the ticks without a quorum after which a host is stranded. Members notice that one after the other.
 fn stranded_after(at: u8) -> u32 {
     (12 + 4 * u32::from(at)) * clock::TICKS
-}
-
-/// Returns the hosts that have still always heard the first Active; none if they are no majority with it, or it fails.
-fn hearers_after(hearers: u8, event: Event, bounds: &Bounds) -> Option<u8> {
-    let lost: u8 = match event {
-        Event::Freeze(at) | Event::Crash(at) | Event::Kill(at) => 1 << at,
-        Event::Flip(at) | Event::Refuse(at, _) | Event::Gag(at, _) if at == bounds.first => return None,
-        // When the whole network stops, no other host is a better holder.
-        Event::Cut(cut) if cut != Cut::All => {
-            (0..bounds.routers).filter(|to| cut.drops(bounds.first, *to)).map(|to| 1 << to).sum()
-        }
-        _ => 0,
-    };
-    let left = hearers & !lost;
-    (lost & (1 << bounds.first) == 0 && left.count_ones() >= u32::from(bounds.routers / 2)).then_some(left)
 }
 
 trait RetainOnce {
