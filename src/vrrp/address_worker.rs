@@ -6,7 +6,6 @@
 //! announced. It retries nothing: it tells the loop what was refused, and the machine decides.
 
 use super::address::{self, Stranger};
-use super::adoption;
 use super::announce;
 use super::client_worker::{Key, News, NewsQueue};
 use super::departure::Departure;
@@ -14,7 +13,7 @@ use super::departures::{Clients, Departures, Waiting};
 use super::fact::{Acceptance, EventQueue, Fact};
 use super::machine::Reason;
 use super::netlink::{NetlinkError, Route};
-use super::pace::Pace;
+use super::pace::{self, Pace};
 use super::reporter::{Note, Notes};
 use super::socket::{self, FrameSocket};
 use super::time::Time;
@@ -195,9 +194,9 @@ impl AddressWorker {
         let Leave { vrid, place, addresses, patience } = leave;
         let addresses: BTreeSet<IpAddr> = addresses.iter().copied().collect();
         let clients = self.clients.count(&addresses);
-        let for_list = clients.and_then(Pace::needed_for).map_or(Duration::ZERO, |_| adoption::WAIT);
+        let head_start = clients.and_then(Pace::needed_for).map_or(Duration::ZERO, |_| pace::HEAD_START);
         let (settled, expired, ended) = patience.map_or((now, now, None), |patience| {
-            (now.after(patience.pause + for_list), now.after(patience.lease), Some(patience.ended))
+            (now.after(patience.pause + head_start), now.after(patience.lease), Some(patience.ended))
         });
         let departure = Departure { settled, expired };
         let waiting = Waiting { whose: vrid, index: place.index, addresses, clients, departure, ended };
@@ -215,9 +214,6 @@ impl AddressWorker {
                 let _ = address::install(route, index, *address, address::FOR_A_RESET);
             }
         }
-        let mut adopted = self.news.adopted.take(|vip| waiting.addresses.contains(vip));
-        // The successor may not reach a client behind another link, such as a pod of this host.
-        adopted.retain(|client| route.leaves_by(client.address, index));
         let remove = || {
             for address in &waiting.addresses {
                 if let Err(error) = address::remove(route, index, *address) {
@@ -225,7 +221,7 @@ impl AddressWorker {
                 }
             }
         };
-        let (reset, error) = clients.part_sparing(&waiting.addresses, adopted, remove);
+        let (reset, error) = clients.part(&waiting.addresses, remove);
         if reset > 0 || error.is_some() {
             notes.tell(Note::ClientsReset { addresses: waiting.addresses.clone(), reset, error });
         }

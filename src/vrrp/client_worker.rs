@@ -7,7 +7,6 @@
 //! again.
 
 use super::admission;
-use super::adoption::{Adopted, Evidence};
 use super::client_list::{self, Client, ClientTable, Terms};
 use super::fact::Acceptance;
 use super::fence::LOOPBACK;
@@ -90,8 +89,6 @@ pub enum News {
 /// The queue of news.
 #[derive(Debug, Clone)]
 pub struct NewsQueue {
-    /// The answer to the news that a router is no longer Active.
-    pub adopted: Adopted,
     news: SyncSender<News>,
     wake_up: Arc<EventFd>,
 }
@@ -104,8 +101,7 @@ impl NewsQueue {
     pub fn new() -> io::Result<(Self, Inbox)> {
         let wake_up = Arc::new(EventFd::from_flags(EfdFlags::EFD_NONBLOCK | EfdFlags::EFD_CLOEXEC)?);
         let (news, queue) = sync_channel(QUEUE);
-        let adopted = Adopted::default();
-        Ok((Self { adopted: adopted.clone(), news, wake_up: Arc::clone(&wake_up) }, Inbox { adopted, queue, wake_up }))
+        Ok((Self { news, wake_up: Arc::clone(&wake_up) }, Inbox { queue, wake_up }))
     }
 
     /// Tells without waiting. Refused when the thread does not keep up.
@@ -122,7 +118,6 @@ impl NewsQueue {
 /// The end of the queue at this thread.
 #[derive(Debug)]
 pub struct Inbox {
-    adopted: Adopted,
     queue: Receiver<News>,
     wake_up: Arc<EventFd>,
 }
@@ -133,10 +128,6 @@ struct Known {
     position: Position,
     table: ClientTable,
     tickling: Option<Tickling>,
-    /// Set until the tickles are seen to work. No list names the waiting clients before that.
-    awaited: Option<Evidence>,
-    /// The time when it stopped being Active, for a second or two in which it listens for its successor.
-    left: Option<Time>,
 }
 
 /// The parts that the thread works with.
@@ -178,18 +169,17 @@ impl ClientWorker {
             let _ = inbox.wake_up.read();
             loop {
                 match inbox.queue.try_recv() {
-                    Ok(News::Stands(position)) => self.stands(*position, &inbox.adopted, now),
+                    Ok(News::Stands(position)) => self.stands(*position),
                     Ok(News::TakenOver(key, why)) => self.taken_over(&key, why, now),
                     Err(TryRecvError::Empty) => break,
                     Err(TryRecvError::Disconnected) => return,
                 }
             }
-            self.hear(&mut buffer, &inbox.adopted, now);
+            self.hear(&mut buffer, now);
             self.tickle(now);
             self.shed(now);
             if now.since(self.turned) >= EVERY {
                 self.turned = now;
-                self.expire(&inbox.adopted, now);
                 self.open_ports();
                 self.tell(now);
             }
@@ -199,46 +189,22 @@ impl ClientWorker {
     /// Returns how long nothing is to be done unless something comes.
     fn left(&self, now: Time) -> Duration {
         let rounds = self.routers.values().filter_map(|known| known.tickling.as_ref()?.next());
-        let looks = self.routers.values().filter_map(|known| known.awaited?.next_look(now));
-        let next = rounds
-            .chain(looks)
-            .chain(self.shedding.map(|shedding| shedding.next))
-            .min()
-            .map_or(EVERY, |at| at.since(now));
+        let next = rounds.chain(self.shedding.map(|shedding| shedding.next)).min().map_or(EVERY, |at| at.since(now));
         next.min(self.turned.after(EVERY).since(now))
     }
 
-    fn stands(&mut self, position: Position, adopted: &Adopted, now: Time) {
+    fn stands(&mut self, position: Position) {
         let key = position.key.clone();
-        let new = || Known {
-            position: position.clone(),
-            table: ClientTable::default(),
-            tickling: None,
-            awaited: None,
-            left: None,
-        };
+        let new = || Known { position: position.clone(), table: ClientTable::default(), tickling: None };
         let known = self.routers.entry(key.clone()).or_insert_with(new);
-        if position.state == State::Active {
-            adopted.take(|vip| position.terms.vips.contains(vip));
-        } else if known.position.state == State::Active {
-            (known.tickling, known.left) = (None, Some(now));
+        if position.state != State::Active {
+            known.tickling = None;
         }
         known.position = position;
-        if known.position.state == State::Initialize && known.left.is_none() {
+        if known.position.state == State::Initialize {
             self.routers.remove(&key);
         }
         self.open_ports();
-    }
-
-    /// Forgets stopped routers, and adopted clients that no release is about to use.
-    fn expire(&mut self, adopted: &Adopted, now: Time) {
-        self.routers.retain(|_, known| {
-            known.left = known.left.filter(|left| now.since(*left) < EVERY);
-            if known.left.is_none() {
-                adopted.take(|vip| known.position.terms.vips.contains(vip));
-            }
-            known.position.state != State::Initialize || known.left.is_some()
-        });
     }
 
     /// Opens the sockets that are wanted and missing, and closes the others.
@@ -284,11 +250,7 @@ impl ClientWorker {
         }
         let pace = pace.filter(|_| !known.position.has_strangers);
         known.tickling = Some(Tickling::new(&clients, pace, why, now));
-        // This sends resets too, so it comes before the count.
         self.end(&clients.into_iter().collect());
-        if let Some(known) = self.routers.get_mut(key) {
-            known.awaited = pace.map(|pace| Evidence::expect(pace.at_once(), resets_sent(), now));
-        }
     }
 
     /// Ends the connections that programs of this host have among these: over IPv6 they would go on sending to the one
@@ -301,7 +263,7 @@ impl ClientWorker {
     }
 
     /// Takes the lists that wait.
-    fn hear(&mut self, buffer: &mut ListBuffer, adopted: &Adopted, now: Time) {
+    fn hear(&mut self, buffer: &mut ListBuffer, now: Time) {
         let mut flood = false;
         for ((link, _), port) in &self.ports {
             for taken in 1..=AT_ONCE {
@@ -311,12 +273,7 @@ impl ClientWorker {
                 let Ok((vrid, clients)) = client_list::read(octets) else { continue };
                 let Some(known) = self.routers.get_mut(&Key { link: link.clone(), vrid }) else { continue };
                 let Ok(clients) = known.position.terms.accept(source, ttl, clients) else { continue };
-                let is_active = known.position.state == State::Active;
-                // A successor's list can arrive before the news of this master's own resignation.
-                if is_active || known.left.is_some() {
-                    adopted.add(&clients);
-                }
-                if !is_active {
+                if known.position.state != State::Active {
                     known.table.hear(clients, known.position.terms.keep, now);
                 }
             }
@@ -331,11 +288,6 @@ impl ClientWorker {
         for known in self.routers.values_mut() {
             let Some(tickling) = &mut known.tickling else { continue };
             send_to(&tickling.due(now), known.position.index);
-            if known.awaited.take_if(|evidence| evidence.is_in(resets_sent())).is_some() {
-                send_list(&self.ports, &known.position, tickling.waiting(now));
-            } else if let Some(count) = known.awaited.as_mut().and_then(|evidence| evidence.second_sample(now)) {
-                tickling.hasten(count, now);
-            }
             if tickling.next().is_none() {
                 known.tickling = None;
             }
@@ -370,7 +322,7 @@ impl ClientWorker {
         let pace = Pace::here();
         for known in self.routers.values().filter(holds) {
             let own = connections.iter().filter(|(client, _)| known.position.terms.is_client(client));
-            let waiting = known.tickling.iter().filter(|_| known.awaited.is_none()).flat_map(|it| it.waiting(now));
+            let waiting = known.tickling.iter().flat_map(|it| it.waiting(now));
             send_list(&self.ports, &known.position, pace.rank(own.copied().collect()).into_iter().chain(waiting));
         }
     }
@@ -427,11 +379,4 @@ fn send_to(clients: &[Client], index: u32) {
             }
         }
     }
-}
-
-/// Returns the TCP resets that this network namespace has sent, in both address families.
-fn resets_sent() -> Option<u64> {
-    let table = std::fs::read_to_string("/proc/self/net/snmp").ok()?;
-    let mut rows = table.lines().filter(|line| line.starts_with("Tcp:")).map(str::split_whitespace);
-    rows.next()?.zip(rows.next()?).find(|(name, _)| *name == "OutRsts")?.1.parse().ok()
 }

@@ -1,11 +1,9 @@
 //! Addresses that were let go while clients are connected to them: kept on their link until the connections are reset.
 //! *When* that is stands in [`super::departure`].
 
-use super::client_list::Client;
 use super::departure::{Departure, Gate, Next};
 use super::inet_diag::Diag;
 use super::netlink::NetlinkError;
-use super::pace::{self, Pace};
 use super::time::Time;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -33,37 +31,15 @@ impl Clients {
     /// Resets the clients of `addresses`, has these taken off by `remove`, and resets those that came in between: a
     /// program on this host meets no fence. Returns how many were reset, and what went wrong.
     pub fn part(&mut self, addresses: &BTreeSet<IpAddr>, remove: impl FnOnce()) -> (usize, Option<NetlinkError>) {
-        self.part_sparing(addresses, BTreeSet::new(), remove)
-    }
-
-    /// Does the same, but ends the `adopted` connections only after the removal, so their clients get no reset. A few
-    /// that wait for an answer still get one.
-    pub fn part_sparing(
-        &mut self,
-        addresses: &BTreeSet<IpAddr>,
-        mut adopted: BTreeSet<Client>,
-        remove: impl FnOnce(),
-    ) -> (usize, Option<NetlinkError>) {
-        if !adopted.is_empty()
-            && let Some(Ok(mut waiting)) = self.0.as_mut().map(|diag| diag.traffic(None))
-        {
-            waiting.retain(|(client, traffic)| adopted.contains(client) && pace::awaits_answer(traffic));
-            for (client, _) in waiting.iter().take(Pace::here().at_once()) {
-                adopted.remove(client);
-            }
-        }
-        let (first, error) = self.reset(addresses, &adopted);
+        let (first, error) = self.reset(addresses);
         remove();
-        let (second, again) = self.reset(addresses, &BTreeSet::new());
-        (first + second.saturating_sub(adopted.len()), error.or(again))
+        let (second, again) = self.reset(addresses);
+        (first + second, error.or(again))
     }
 
-    fn reset(&mut self, addresses: &BTreeSet<IpAddr>, spared: &BTreeSet<Client>) -> (usize, Option<NetlinkError>) {
+    fn reset(&mut self, addresses: &BTreeSet<IpAddr>) -> (usize, Option<NetlinkError>) {
         let Some(diag) = self.0.as_mut() else { return (0, None) };
-        let reset = diag.at(addresses).and_then(|mut connections| {
-            connections.retain(|connection| !spared.contains(&connection.client()));
-            diag.reset(&connections)
-        });
+        let reset = diag.at(addresses).and_then(|connections| diag.reset(&connections));
         reset.map_or_else(|error| (0, Some(error)), |count| (count, None))
     }
 }

@@ -29,7 +29,6 @@ mod text;
 pub use text::text;
 
 use super::admission;
-use super::adoption;
 use super::config::Config;
 use super::firewall::Net;
 use super::machine::lease;
@@ -213,8 +212,6 @@ pub enum Test {
     ToLoopback,
     /// It ends a TCP connection of this host.
     Reset,
-    /// Its source is not an address of this host.
-    SourceGone,
     /// It opens a TCP connection.
     Syn,
     /// The field is not in [`Set::Admitted`]. The test then puts it there for this many milliseconds.
@@ -338,7 +335,6 @@ pub fn tables(ground: &Ground, exists: impl Fn(&str) -> bool) -> [Table; 3] {
         ),
     ];
     inet.extend(admission::chains(&ground.servers, Pace::here().processors.into(), ground.window_ms));
-    inet.extend(ground.servers.iter().any(|(vip, _)| vip.is_ipv6()).then(adoption::chain));
     let netdev = ground.links.iter().filter(|link| exists(link)).enumerate().flat_map(|(number, link)| {
         let incoming = vec![drop(Field::Ip4To), asked.clone(), drop(Field::Ip6To)];
         let outgoing = vec![

@@ -273,7 +273,7 @@ pub fn run(
 ) {
     if lease.lacks_limit {
         let warning = "new connections are not limited after a takeover, which can overload a large cluster's API \
-                       server; install the kernel modules nft_limit, nft_reject_inet and nft_fib_inet, and reboot";
+                       server; install the kernel modules nft_limit and nft_reject_inet, and reboot";
         notes.tell(Note::Warning(warning.to_owned()));
     }
     let Ok(mut rested) = socket::now() else { return };

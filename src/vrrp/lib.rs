@@ -13,7 +13,7 @@
 //! | [`source`] | which address a router sends from |
 //! | [`fence`], [`renewal`] | the kernel lease that lets go of the VIP when the daemon cannot |
 //! | [`departure`], [`departures`], [`inet_diag`] | the clients of an address that is let go, and when they are reset |
-//! | [`pace`], [`adoption`], [`admission`] | the rate at which clients return after a takeover |
+//! | [`pace`], [`admission`] | the rate at which clients return after a takeover |
 //! | [`lull`] | the moment of a planned hand-over |
 //! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor makes them find out |
 //! | [`conflict`], [`conflict_worker`] | other hosts that answer for a virtual address |
@@ -37,7 +37,6 @@
 pub mod address;
 pub mod address_worker;
 pub mod admission;
-pub mod adoption;
 pub mod announce;
 pub mod arguments;
 pub mod claim;

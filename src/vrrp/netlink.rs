@@ -79,22 +79,17 @@ impl Route {
         exchange(&self.socket, &mut self.sequence, attempt, message, NLM_F_ACK | flags).map(|_| ())
     }
 
-    /// Returns whether the route to `address` leaves by the link with `index`.
-    pub fn leaves_by(&mut self, address: IpAddr, index: u32) -> bool {
-        self.look_up(address, None).is_some_and(|route| route.attributes.contains(&RouteAttribute::Oif(index)))
-    }
-
     /// Returns whether packets for `address` on the link with `index` are delivered to this host.
     pub fn is_local(&mut self, address: IpAddr, index: u32) -> bool {
-        self.look_up(address, Some(index)).is_some_and(|route| route.header.kind == RouteType::Local)
+        self.look_up(address, index).is_some_and(|route| route.header.kind == RouteType::Local)
     }
 
-    fn look_up(&mut self, address: IpAddr, link: Option<u32>) -> Option<RouteMessage> {
+    fn look_up(&mut self, address: IpAddr, link: u32) -> Option<RouteMessage> {
         let mut message = RouteMessage::default();
         (message.header.address_family, message.header.destination_prefix_length) =
             if address.is_ipv4() { (AddressFamily::Inet, 32) } else { (AddressFamily::Inet6, 128) };
         message.attributes.push(RouteAttribute::Destination(address.into()));
-        message.attributes.extend(link.map(RouteAttribute::Oif));
+        message.attributes.push(RouteAttribute::Oif(link));
         let request = RouteNetlinkMessage::GetRoute(message);
         let answers = exchange(&self.socket, &mut self.sequence, "look up a route", request, NLM_F_ACK);
         answers.into_iter().flatten().find_map(|answer| match answer {

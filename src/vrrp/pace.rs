@@ -11,6 +11,9 @@ use std::time::Duration;
 /// The longest time for which a takeover holds clients back. A leader tries to renew its lease every 2 s and gives up
 /// after 10 s, so at least one of its attempts comes later.
 pub const WINDOW_MS: u32 = 7000;
+/// The time for which a former holder with many clients delays its resets. The busiest clients, which its successor
+/// resets first, can reconnect before the others use up the limit on new connections.
+pub const HEAD_START: Duration = Duration::from_millis(300);
 /// The clients that reconnect at once, for each processor.
 const AT_ONCE: usize = 16;
 /// The clients that follow in each step, for each processor. A slow one serves about that many small kubelets.
@@ -65,7 +68,7 @@ impl Pace {
 }
 
 /// Returns whether the server has written nothing since the client's last bytes.
-pub fn awaits_answer(traffic: &Traffic) -> bool {
+fn awaits_answer(traffic: &Traffic) -> bool {
     traffic.has_unread || traffic.received_ago < traffic.sent_ago
 }
 

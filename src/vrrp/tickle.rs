@@ -104,11 +104,6 @@ impl Tickling {
         ranks.into_iter().map(|rank| self.clients[rank].1).collect()
     }
 
-    /// Lets the next `count` waiting clients begin now.
-    pub fn hasten(&mut self, count: usize, now: Time) {
-        self.clients.iter_mut().filter(|(start, _)| *start > now).take(count).for_each(|(start, _)| *start = now);
-    }
-
     /// Returns the clients whose turn has not come, by rank.
     pub fn waiting(&self, now: Time) -> impl Iterator<Item = Client> {
         self.clients.iter().filter(move |(start, _)| *start > now).map(|(_, client)| *client)

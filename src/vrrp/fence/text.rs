@@ -73,7 +73,6 @@ impl fmt::Display for Rule {
                     write!(f, "{key} != @{set} update @{set} {{ {key} timeout {timeout_ms}ms }} ")?;
                 }
                 Test::Over(rate) => write!(f, "limit rate over {rate}/second burst {rate} packets ")?,
-                Test::SourceGone => f.write_str("fib saddr type != local fib saddr . oif type != local ")?,
                 Test::Syn => f.write_str("tcp flags & (syn | ack) == syn ")?,
                 Test::ToLoopback => write!(f, "oif {LOOPBACK} ")?,
                 Test::Reset => f.write_str("tcp flags == (rst | ack) ")?,

@@ -248,7 +248,6 @@ fn test_of(family: Family, test: Test) -> Vec<Expressions> {
         Test::FromLoopback => return meta_is(MetaKey::Iif, LOOPBACK.to_ne_bytes().to_vec()),
         Test::ToLoopback => return meta_is(MetaKey::Oif, LOOPBACK.to_ne_bytes().to_vec()),
         Test::Reset => return tcp_flags([is(vec![RST | ACK])]),
-        Test::SourceGone => return source_gone(),
         Test::Syn => return tcp_flags([masked(vec![SYN | ACK]), is(vec![SYN])]),
         Test::Over(per_second) => return vec![over_limit(per_second)],
         Test::FirstWithin(field, timeout_ms) => {
@@ -387,19 +386,6 @@ fn over_limit(per_second: u32) -> Expressions {
         DefaultNla::new(flags, inverted.to_be_bytes().to_vec()),
     ];
     Expressions::Other { expression_type: "limit".into(), attributes }
-}
-
-/// Looks the source up in the routes, and on the outgoing link, which also finds a link-local or very new address.
-fn source_gone() -> Vec<Expressions> {
-    // NFTA_FIB_*, NFT_FIB_RESULT_ADDRTYPE, and NFTA_FIB_F_*.
-    let (register, result, flags, address_type, source, outgoing) = (1, 2, 3, 3, 1, 16);
-    let is_not_local = |by| {
-        let attributes = [(register, u32::from(Register::Reg1)), (result, address_type), (flags, by)];
-        let attributes = attributes.map(|(kind, value)| DefaultNla::new(kind, value.to_be_bytes().to_vec())).into();
-        let local = u32::from(libc::RTN_LOCAL).to_ne_bytes().to_vec();
-        [Expressions::Other { expression_type: "fib".into(), attributes }, holds(Operator::NotEqual, local)]
-    };
-    [source, source | outgoing].into_iter().flat_map(is_not_local).collect()
 }
 
 fn reject() -> Expressions {

@@ -29,66 +29,45 @@ fn await_resets(crowd: Vec<TcpStream>) {
     }
 }
 
-fn hand_over_is_paced(mut scene: Scene, vip: &str) {
-    let mut crowd = crowd(&scene, vip, 5);
-    // A client that is too new for the list.
-    crowd.push(connect(&scene.lab.hosts[CLIENT], vip).unwrap().0);
-    let start = Instant::now();
-    scene.lab.hosts[scene.active].stop();
-    assert_eq!(connections(&scene.lab.hosts[scene.active]), 0);
+/// Ends the holder without a word to its clients, and waits for its successor.
+fn cut_power(scene: &mut Scene) {
+    scene.lab.port(scene.active, "down");
+    scene.lab.hosts[scene.active].kill();
     scene.lab.hosts[scene.active].release();
+    scene.lab.hosts[1 - scene.active].comes_to(State::Active);
+}
+
+fn power_cut_is_paced(mut scene: Scene, vip: &str) {
+    let crowd = crowd(&scene, vip, 5);
+    let start = Instant::now();
+    cut_power(&mut scene);
     await_resets(crowd);
     let took = start.elapsed();
-    let seen = scene.lab.hosts[1 - scene.active].sh("(ip neighbour; nstat -as TcpOutRsts '*InAddrErrors') | xargs");
-    assert!(took > Duration::from_secs(3), "all were reset within {took:?}; the successor has: {seen}");
+    assert!(took > Duration::from_secs(3), "all were reset within {took:?}");
 }
 
 #[test]
-fn the_successor_paces_the_resets_after_the_old_daemon_has_exited() {
-    on_wires(|| hand_over_is_paced(scene(), VIP));
+fn the_successor_paces_the_resets_after_a_power_cut() {
+    on_wires(|| power_cut_is_paced(scene(), VIP));
 }
 
 #[test]
 fn the_successor_paces_the_resets_over_ipv6() {
-    on_wires(|| hand_over_is_paced(scene(), VIP6));
+    on_wires(|| power_cut_is_paced(scene(), VIP6));
 }
 
 #[test]
-fn the_successor_paces_the_resets_although_its_first_tickles_are_lost() {
+fn a_hand_over_resets_firewalled_clients_beside_others() {
     on_wires(|| {
-        let scene = scene();
-        // A tickle has 40 bytes.
-        let rule = format!("tcp sequence 0 quota until {} bytes drop", Pace::here().at_once() * 40);
+        let mut scene = scene();
+        let crowd = crowd(&scene, VIP, 5);
+        let ports = crowd.iter().skip(1).step_by(4).map(|it| it.local_addr().unwrap().port().to_string());
+        let rule = format!("tcp dport {{ {} }} tcp sequence 0 drop", ports.collect::<Vec<_>>().join(", "));
         scene.lab.hosts[CLIENT]
             .sh(&format!("nft 'table inet host {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'"));
-        hand_over_is_paced(scene, VIP);
+        scene.lab.hosts[scene.active].stop();
+        await_resets(crowd);
     });
-}
-
-/// Hands over while `host` drops the incoming packets that match `rule`, and awaits every client's reset.
-fn all_are_reset_despite(host: fn(&Scene) -> usize, rule: &str) {
-    let mut scene = scene();
-    let filter =
-        format!("nft 'table inet host {{ chain input {{ type filter hook input priority 0; {rule} drop; }}; }}'");
-    scene.lab.hosts[host(&scene)].sh(&filter);
-    let crowd = crowd(&scene, VIP, 5);
-    scene.lab.hosts[scene.active].stop();
-    await_resets(crowd);
-}
-
-#[test]
-fn the_old_holder_resets_all_clients_if_its_successor_has_no_list() {
-    on_wires(|| all_are_reset_despite(|scene| 1 - scene.active, "udp dport 2383"));
-}
-
-#[test]
-fn the_old_holder_resets_all_clients_if_its_successors_firewall_drops_their_replies() {
-    on_wires(|| all_are_reset_despite(|scene| 1 - scene.active, "ct state new,invalid tcp flags & syn == 0"));
-}
-
-#[test]
-fn the_old_holder_resets_all_clients_if_their_firewall_drops_tickles() {
-    on_wires(|| all_are_reset_despite(|_| CLIENT, "tcp sequence 0"));
 }
 
 #[test]
@@ -96,34 +75,10 @@ fn no_client_is_left_waiting_beside_a_master_that_never_reports() {
     on_wires(|| {
         let mut scene = Scene::new(&json!({}));
         let crowd = crowd(&scene, VIP, 5);
-        scene.lab.hosts[scene.active].stop();
+        cut_power(&mut scene);
+        until_true("the tickles", || scene.lab.hosts[1 - scene.active].log().contains("clients of the former Active"));
+        sleep(Duration::from_secs(1));
         scene.lab.hosts[1 - scene.active].stop();
-        await_resets(crowd);
-    });
-}
-
-#[test]
-fn the_old_holder_resets_its_own_pods_which_the_successor_cannot_reach() {
-    on_wires(|| {
-        let mut scene = scene();
-        let pod = crate::wire::namespace::Namespace::new();
-        scene.lab.hosts[scene.active].sh(&format!(
-            "ip link add cni0 type veth peer name eth0 netns {} && ip address add 10.244.0.1/24 dev cni0 && \
-             ip link set cni0 up",
-            pod.path()
-        ));
-        for line in ["address add 10.244.0.2/24 dev eth0", "link set eth0 up", "route add default via 10.244.0.1"] {
-            pod.run(&format!("ip {line}"));
-        }
-        let dial = |_| {
-            let mut stream = TcpStream::connect((VIP, PORT)).unwrap();
-            stream.set_read_timeout(Some(PATIENCE)).unwrap();
-            assert!(stream.read(&mut [0; 64]).unwrap() > 0);
-            stream
-        };
-        let crowd = pod.within(|| (0..Pace::here().at_once() * 3).map(dial).collect());
-        sleep(Duration::from_secs(2));
-        scene.lab.hosts[scene.active].stop();
         await_resets(crowd);
     });
 }
@@ -135,7 +90,8 @@ fn a_second_move_reaches_the_clients_that_still_wait() {
         let (first, second) = (scene.active, 1 - scene.active);
         // Enough to fill the whole window.
         let clients = crowd(&scene, VIP, 10);
-        scene.lab.hosts[first].stop();
+        cut_power(&mut scene);
+        scene.lab.port(first, "up");
         // The new daemon can know them only from its successor's lists.
         scene.lab.hosts[first].start();
         sleep(Duration::from_secs(2));
