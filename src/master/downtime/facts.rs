@@ -44,12 +44,9 @@ fn list(desired: &etcd::Desired, outlook: &ClusterHealth) -> List {
     list
 }
 
-/// Returns the addresses of the other servers to which this one's clients could go. If this one can hold the VIP, they
-/// must be able to as well.
-pub(super) fn relievers(desired: &etcd::Desired, outlook: Option<&ClusterHealth>) -> Vec<IpAddr> {
-    let is_router = |name| outlook.and_then(|outlook| told(outlook, name)).map(|told| told.router);
-    let may_hold = is_router(&desired.me) != Some(false);
-    desired.other_servers().filter(|(name, _)| !may_hold || is_router(name) == Some(true)).map(|it| *it.1).collect()
+/// Returns the addresses of the other servers that could take the VIP.
+pub(super) fn relievers(desired: &etcd::Desired, facts: &Facts) -> Vec<IpAddr> {
+    desired.other_servers().filter(|(name, _)| facts.routers().any(|it| it == *name)).map(|it| *it.1).collect()
 }
 
 /// Returns the last report of a master.

@@ -70,7 +70,12 @@ pub(super) async fn is_last_server(
     if !desired.is_beside_arbiter() {
         return false;
     }
-    let others = facts::relievers(desired, look().await.as_ref());
+    let outlook = look().await;
+    let others = match outlook.as_ref().and_then(|outlook| facts::told(outlook, &desired.me)) {
+        // This server has no VIP to give up.
+        Some(own) if !own.router => desired.other_servers().map(|it| *it.1).collect(),
+        _ => facts::relievers(desired, &facts::facts(desired, outlook.as_ref().ok_or_else(String::new), true)),
+    };
     observe(host, Stop::Planned, desired.address, others.iter()).await == HandoverDecision::Keep
 }
 
@@ -139,10 +144,8 @@ impl<H: Host> PlannedDowntime<H> {
     /// Returns whether the VIP leaves, or ends as waiting.
     async fn hands_over(&self, job: Job) -> Result<bool> {
         let Some(stop) = job.stop.filter(|_| job.locking != Locking::Skip) else { return Ok(false) };
-        let facts = self.facts().await;
-        let routers =
-            self.desired.other_servers().filter(|(name, _)| facts.routers().any(|it| it == *name)).map(|it| it.1);
-        match observe(&self.host, stop, self.desired.address, routers).await {
+        let others = facts::relievers(&self.desired, &self.facts().await);
+        match observe(&self.host, stop, self.desired.address, others.iter()).await {
             HandoverDecision::HandOver => Ok(true),
             // Only the drain's note keeps the lock of an owner that outlives the process.
             HandoverDecision::InPlace => Ok(!job.owner.ends_with_process()),

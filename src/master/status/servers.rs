@@ -42,6 +42,10 @@ fn is_fit(status: &Status, server: &MasterStatus) -> bool {
 
 impl fmt::Display for Servers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A server that is cut off from the others cannot tell that they are unfit.
+        if self.fit == 0 {
+            return f.write_str("no server is known to be fit");
+        }
         write!(f, "{} of {} servers fit, may lose ", self.fit, self.fit + self.unfit.len())?;
         match self.may_lose {
             0 => f.write_str("no further server"),
