@@ -9,6 +9,10 @@ use anyhow::Result;
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
 
+/// The objects that give the leases of pods a priority level of their own. Kubernetes queues them with all other
+/// requests of service accounts, and answers 429 when lists fill that level.
+pub const LEASE_PRIORITY: &str = include_str!("lease-priority.json");
+
 /// Returns the text of the configuration. The certificate of the API server covers every
 /// name and address by which a client may reach it. Each API server asks the etcd member beside it: that one answers
 /// exactly when its master works.
