@@ -85,6 +85,7 @@ impl Outside {
             .context("cannot start the lab in namespaces of its own")?;
         let outcome = wait_or_end(&mut inside, &awaited);
         self.cgroup.remove();
+        remove_shares(&self.cgroup.name);
         let code = outcome?.code().and_then(|code| u8::try_from(code).ok());
         Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
     }
@@ -132,6 +133,30 @@ impl Inside {
         cgroup.create()?;
         Ok(cgroup)
     }
+
+    /// Gives a host the same share of the processors as each other one. Returns the further group that it has to join,
+    /// if the processor controller has a hierarchy of its own.
+    pub fn share_for(&self, host: &str) -> anyhow::Result<Option<PathBuf>> {
+        let set = |file: PathBuf, value| fs::write(&file, value).with_context(|| format!("'{}'", file.display()));
+        if !Path::new(PROCESSOR_HIERARCHY).join("cpu.shares").exists() {
+            return self
+                .cgroup
+                .places()
+                .iter()
+                .try_for_each(|it| set(it.join("cgroup.subtree_control"), "+cpu"))
+                .map(|()| None);
+        }
+        let all = Path::new(PROCESSOR_HIERARCHY).join(&self.cgroup.name);
+        let own = all.join(host);
+        fs::create_dir_all(&own)?;
+        set(all.join("cpu.shares"), "4096")?;
+        // Some kernels refuse the VRRP daemon's real-time policy in a group without a budget.
+        if own.join("cpu.rt_runtime_us").exists() {
+            set(all.join("cpu.rt_runtime_us"), "800000")?;
+            set(own.join("cpu.rt_runtime_us"), "100000")?;
+        }
+        Ok(Some(own))
+    }
 }
 
 /// A control group, in every hierarchy that systemd uses on this host. Containers that shared one would take each
@@ -154,6 +179,7 @@ impl Cgroup {
                 let owner = name.strip_prefix(CGROUP_PREFIX);
                 if owner.is_some_and(|pid| !Path::new("/proc").join(pid).exists()) {
                     Self::named(&name).remove();
+                    remove_shares(&name);
                 }
             }
         }
@@ -183,14 +209,6 @@ impl Cgroup {
     /// Removes the group with all below it. Killed processes leave it within moments; one that is still not empty
     /// after that is the next sweep's.
     fn remove(&self) {
-        fn remove_below(place: &Path) {
-            for entry in fs::read_dir(place).into_iter().flatten().flatten() {
-                if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                    remove_below(&entry.path());
-                }
-            }
-            let _ = fs::remove_dir(place);
-        }
         for _ in 0..40 {
             self.places().iter().for_each(|place| remove_below(place));
             if !self.places().iter().any(|place| place.exists()) {
@@ -200,6 +218,22 @@ impl Cgroup {
         }
     }
 }
+
+fn remove_below(place: &Path) {
+    for entry in fs::read_dir(place).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            remove_below(&entry.path());
+        }
+    }
+    let _ = fs::remove_dir(place);
+}
+
+fn remove_shares(lab: &str) {
+    remove_below(&Path::new(PROCESSOR_HIERARCHY).join(lab));
+}
+
+/// The processor controller on a host with control groups version 1.
+const PROCESSOR_HIERARCHY: &str = "/sys/fs/cgroup/cpu";
 
 /// Returns where systemd keeps its groups: one unified hierarchy, or a named one beside a unified one.
 fn hierarchies() -> Vec<PathBuf> {

@@ -49,6 +49,8 @@ pub struct Fittings {
     pub root: Option<PathBuf>,
     /// True to mount that root read-only, as the disk image does.
     pub read_only: bool,
+    /// True to give it an equal share of the processors, so that its load does not starve other hosts.
+    pub own_share: bool,
 }
 
 #[derive(Debug)]
@@ -164,7 +166,12 @@ impl Master {
         let cgroup = inside.cgroup_of(&self.name)?;
         let console = File::options().create(true).append(true).open(self.console())?;
         // Into the control group before the first line of nspawn, which takes the group it starts in for its own.
-        let join = cgroup.places().into_iter().map(|place| format!("echo $$ >{}/cgroup.procs; ", place.display()));
+        let share = if self.fittings.own_share { inside.share_for(&self.name)? } else { None };
+        let join = cgroup
+            .places()
+            .into_iter()
+            .chain(share)
+            .map(|place| format!("echo $$ >{}/cgroup.procs; ", place.display()));
         let bind = |what: &str, place: &str| format!("{}:{place}", self.directory.join(what).display());
         let bare = self.fittings.bare;
         let link = if bare { self.bare_link()? } else { format!("--network-veth-extra={}:eth0", self.port()) };

@@ -105,7 +105,12 @@ impl Whole {
         fit(lab, "worker", &plain)?;
         let mut worker = lab.new_master(9)?;
         worker.name = "w1".into();
-        worker.fit(Fittings { root: Some(plain), directories: programs(version)?, ..Fittings::default() });
+        worker.fit(Fittings {
+            root: Some(plain),
+            directories: programs(version)?,
+            own_share: true,
+            ..Fittings::default()
+        });
         lab.workers = vec![worker];
         Ok(Self { root, _dns: Daemon::dnsmasq("--local=/#/")? })
     }
@@ -122,7 +127,7 @@ impl Whole {
         let image = if version == OLD { "1" } else { "2" };
         desk.attach(host, seed)?;
         let (root, directories) = (Some(self.root.clone()), programs(version)?);
-        host.fit(Fittings { root, read_only: true, directories, ..host.fittings.clone() });
+        host.fit(Fittings { root, read_only: true, own_share: true, directories, ..host.fittings.clone() });
         host.give_boot_partition(image, &[&format!("bareos_{image}.efi")])
     }
 
