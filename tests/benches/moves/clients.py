@@ -20,6 +20,7 @@ class Crowd:
     # One for each of HAProxy's backends.
     writers: int = 3
     write_every_ms: int = 200
+    listers: int = 0
 
 
 class Clients:

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from functools import partial
 
 from lab import HOLDER, drop
-from setups import Unprobed
 
 
 @dataclass
@@ -32,10 +31,6 @@ def port(master, match=""):
     return [f"prerouting iifname {master} {match}", f"postrouting oifname {master} {match}"]
 
 
-def hand_over(lab, clients):
-    lab.signal(HOLDER, clients.setup.process, signal.SIGTERM)
-
-
 def cut_power(lab, _clients, master=HOLDER):
     drop(port(master))
     lab.signal_all(master, signal.SIGSTOP)
@@ -47,20 +42,12 @@ def reboot(lab, clients):
     cut_power(lab, clients)
 
 
-def kill(lab, clients):
-    lab.signal(HOLDER, "api", signal.SIGKILL)
-    # Only a pinned VIP needs the restart. In other set-ups it would take the other masters' processors.
-    if isinstance(clients.setup, Unprobed):
-        lab.processes[HOLDER, "api"].wait()
-        lab.start_api(HOLDER)
-
-
-def freeze(lab, _clients):
-    lab.signal(HOLDER, "api", signal.SIGSTOP)
+def signalling(name, number):
+    return lambda lab, _clients: lab.signal(HOLDER, name, number)
 
 
 def saturate(_lab, clients):
-    clients.spawn("listers", 50)
+    clients.spawn("listers", clients.crowd.listers)
 
 
 # A new holder ignores its server's slowness for a minute.
@@ -68,7 +55,7 @@ UNDAMPED_S = 61
 isolate_etcd = dropping(*port(HOLDER, "tcp dport 2380"), *port(HOLDER, "tcp sport 2380"))
 cut_pair = dropping("forward iifname m2 oifname m3", "forward iifname m3 oifname m2")
 POWER = Fault("power cut", cut_power, ends_watches=True)
-KILL = Fault("API server killed", kill)
+KILL = Fault("API server killed", signalling("api", signal.SIGKILL))
 TABLES = {
     "partial": {
         "cut": Fault("a Backup is cut off from its peers", dropping("forward iifname m1", "forward oifname m1"), 10),
@@ -82,9 +69,14 @@ TABLES = {
         "etcd": Fault("the holder's etcd loses its peers", isolate_etcd, 10, held_s=UNDAMPED_S),
         "etcd-again": Fault("a new holder's etcd loses its peers", isolate_etcd, 10, after_takeover=True),
     },
-    "few": {"power": POWER, "kill": KILL, "freeze": Fault("API server frozen", freeze, ends_watches=True)},
+    "few": {
+        "power": POWER,
+        "power-leader": Fault("power cut of etcd's leader", cut_power, etcd_leader=HOLDER, ends_watches=True),
+        "kill": KILL,
+        "freeze": Fault("API server frozen", signalling("api", signal.SIGSTOP)),
+        "etcd-freeze": Fault("etcd frozen", signalling("etcd", signal.SIGSTOP)),
+    },
     "many": {
-        "handover": Fault("hand-over", hand_over, ends_watches=True),
         "reboot": Fault("reboot", reboot, ends_watches=True),
         "power": POWER,
         "backup": Fault("a Backup's power cut", partial(cut_power, master="m1")),

@@ -88,7 +88,16 @@ def make_keys():
     run("sh", "-ec", f"""cd /run; openssl genrsa -out ca.key 2048; openssl genrsa -out api.key 2048
         openssl req -x509 -key ca.key -subj /CN=ca -out ca.crt
         openssl req -x509 -key api.key -subj /CN=api -out api.crt -CA ca.crt -CAkey ca.key \
-            -addext basicConstraints=CA:FALSE -addext subjectAltName={names}""")
+            -addext basicConstraints=CA:FALSE -addext subjectAltName={names}
+        openssl req -x509 -key api.key -subj /O=system:masters/CN=admin -out admin.crt -CA ca.crt -CAkey ca.key \
+            -addext basicConstraints=CA:FALSE""")
+
+
+def add_lease_priority(kubectl):
+    """Create the objects that `quorate kubernetes up` gives a new cluster."""
+    run(kubectl, f"--server=https://{MASTERS['m1']}:6443", "--certificate-authority=/run/ca.crt",
+        "--client-certificate=/run/admin.crt", "--client-key=/run/api.key", "--cache-dir=/run/kubectl",
+        "apply", "--server-side", "--filename", ROOT / "src/model/kubernetes/lease-priority.json")
 
 
 def is_ready(master):

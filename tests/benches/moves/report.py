@@ -5,7 +5,7 @@ from statistics import median
 from faults import TABLES
 
 SETUPS = {"quorate": "quorate", "baseline": "baseline", "pinned": "pinned VIP", "manual": "quorate and HAProxy",
-          "keepalived": "keepalived and HAProxy"}
+          "keepalived": "keepalived and HAProxy", "tuned": "keepalived and HAProxy, tuned"}
 # The heading and the number of decimals of each figure.
 FIGURES = {
     "gap": ("write gap, s", 2), "failed": ("failed writes", 0), "resets": ("resets", 0), "moves": ("moves", 0),

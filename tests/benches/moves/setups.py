@@ -66,15 +66,6 @@ class Quorate:
             run(*on(master), self.daemon, "--unfence", f"/run/{master}.json")
 
 
-class Unprobed(Quorate):
-    """A pinned VIP for faults that may end its holder: it moves only then, and knows nothing of the API server."""
-
-    def config(self, master):
-        routers = super().config(master)["routers"]
-        del routers[0]["api"]
-        return {"routers": routers}
-
-
 class OwnAddress:
     """A pinned VIP for network faults: the holder's own address. It needs the relay of Keepalived."""
 
@@ -91,12 +82,13 @@ class Keepalived:
     """keepalived and HAProxy on each master, with the timing of kubeadm's guide."""
 
     name, address, port, process = "keepalived", KEEPALIVED_VIP, 8443, "keepalived"
+    check_timing, script_timing, advert_timing = "", "interval 3\nfall 10", ""
 
     def __init__(self, lab, backend_port):
         self.lab, self.backend_port = lab, backend_port
 
     def haproxy(self):
-        servers = [f"server {master} {address}:{self.backend_port} check check-ssl verify none\n"
+        servers = [f"server {master} {address}:{self.backend_port} check check-ssl verify none {self.check_timing}\n"
                    for master, address in MASTERS.items()]
         return f"""
             defaults
@@ -134,15 +126,15 @@ class Keepalived:
             }}
             vrrp_script api {{
                 script "/usr/bin/curl -sfk --max-time 2 -o /dev/null https://127.0.0.1:{self.port}{CHECK}"
-                interval 3
+                {self.script_timing}
                 weight -2
-                fall 10
                 rise 2
             }}
             vrrp_instance api {{
                 state {"MASTER" if master == HOLDER else "BACKUP"}
                 interface eth0
                 virtual_router_id 77
+                {self.advert_timing}
                 priority {101 if master == HOLDER else 100}
                 virtual_ipaddress {{
                     {self.address}
@@ -156,6 +148,13 @@ class Keepalived:
     def stop(self):
         self.lab.stop(self.process)
         self.lab.stop("haproxy")
+
+
+class Tuned(Keepalived):
+    """The same with quorate's advertisement interval, and checks that are too fast for many clients."""
+
+    name, script_timing, advert_timing = "tuned", "interval 1\nfall 1", "version 3\nadvert_int 0.1"
+    check_timing = "inter 300ms fastinter 50ms fall 2 on-marked-down shutdown-sessions"
 
 
 class Manual(Quorate):

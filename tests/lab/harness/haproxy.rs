@@ -1,27 +1,12 @@
 //! HAProxy on a master, in front of all API servers.
 
 use super::master::Master;
-use super::{carried, checkout, kube};
+use super::{carried, checkout};
 use anyhow::Context as _;
-use std::fmt::Write as _;
 
 pub const UNIT: &str = "haproxy.service";
 pub const PORT: u16 = 8443;
 pub const PROGRAM: &str = "/usr/sbin/haproxy";
-
-/// Returns the settings in kubeadm's guide to high availability.
-pub fn of_kubeadm(all: &[Master]) -> anyhow::Result<String> {
-    let mut config = format!(
-        "global\n  maxconn 1000\n\
-         listen api\n  bind :{PORT}\n  mode tcp\n  balance roundrobin\n  option redispatch\n  retries 1\n  \
-         timeout connect 5s\n  timeout client 20s\n  timeout server 20s\n  timeout check 10s\n  \
-         option httpchk GET /healthz\n"
-    );
-    for Master { name, address, .. } in all {
-        writeln!(config, "  server {name} {address}:{} check check-ssl verify none", kube::PORT)?;
-    }
-    Ok(config)
-}
 
 /// Returns the settings in the manual, whose addresses are the lab's.
 pub fn of_manual() -> anyhow::Result<String> {
@@ -43,8 +28,7 @@ fn block(language: &str) -> anyhow::Result<String> {
 pub fn start(master: &Master, config: &str) -> anyhow::Result<()> {
     master.put_file("/run/haproxy.cfg", config.as_bytes())?;
     let command = format!("{} -db -f /run/haproxy.cfg", carried::command("haproxy"));
-    // At a shutdown, keepalived gives the VIP up first.
-    let mut words = vec!["--collect", "--unit", UNIT, "--property=Before=keepalived.service"];
+    let mut words = vec!["--collect", "--unit", UNIT];
     words.extend(command.split(' '));
     master.must("systemd-run", &words).map(drop)
 }
