@@ -11,7 +11,8 @@ impl World {
         // Without etcd's evidence, a host that is cut off takes itself for the last one, and answers too. So does one
         // that starts while it is cut off, but that one draws no clients to itself.
         let draws_clients = |node: &&Node| node.answers() && !node.machine.started_cut_off(NOW);
-        let has_rival = bounds.etcd && self.nodes.iter().filter(draws_clients).count() > 1;
+        // It announces nothing between the holder's advertisement and the report that follows it.
+        let has_rival = bounds.etcd && self.flying.is_empty() && self.nodes.iter().filter(draws_clients).count() > 1;
         if self.hearers.is_some() && (has_rival || !self.nodes[usize::from(bounds.first)].answers()) {
             return Err("displaced: a holder that serves, and that a majority hears".into());
         }
