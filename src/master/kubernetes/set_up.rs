@@ -35,7 +35,6 @@ impl Local<'_> {
         self.start(Work::Init, &[], etcd_has_cluster)?;
         // A whole init uploads this master's 'resolvConf', which a worker without systemd-resolved lacks.
         self.upload_kubelet_config(&self.settings()?)?;
-        self.apply(quorate_model::kubernetes::generated::LEASE_PRIORITY)?;
         self.await_own_certificate()?;
         self.finish()
     }

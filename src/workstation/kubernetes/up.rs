@@ -72,6 +72,8 @@ pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
             None => sayln!("{name}  has joined already"),
         }
     }
+    let leases = Step::Apply(generated::LEASE_PRIORITY.into());
+    masters.change(first, "give pods' leases their own queue", || masters.ask(first, leases))?;
     if let Some(is_schedulable) = args.schedulable {
         let what = if is_schedulable { "reserve memory and admit pods" } else { "keep new pods off" };
         for name in surveys.iter().map(|master| &master.name) {
