@@ -93,6 +93,9 @@ impl Machine {
             return;
         }
         let mandate = if self.advert_due().is_some() { self.mandate(now) } else { Mandate::Never };
+        // A master that has lost its majority must not pass for the first one of a new cluster.
+        let is_cut_off = |peers: &Peers| peers.had_majority && !peers.is_majority(peers.fresh(now).count());
+        let had_majority = self.vote.as_ref().is_some_and(|vote| is_cut_off(&vote.peers));
         self.vote = Vote::new(&self.rules).map(|new| Vote {
             had_mandate: mandate > Mandate::Never,
             granted_until: if mandate == Mandate::Current {
@@ -102,6 +105,7 @@ impl Machine {
             },
             ..new
         });
+        self.vote.iter_mut().for_each(|vote| vote.peers.had_majority = had_majority);
     }
 
     /// Returns whether this holder has to resign. It would answer clients' ARP beside the majority's holder, and cannot

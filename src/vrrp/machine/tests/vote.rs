@@ -195,6 +195,29 @@ fn a_failing_holder_resigns_without_a_majority_and_claims_again_with_one() {
 }
 
 #[test]
+fn a_new_rank_does_not_let_a_cut_off_master_hold_the_vip() {
+    for seconds in [10, 60] {
+        let mut voter = Voter::holder();
+        let no_leader = Event::Etcd(Etcd::NoLeader { since: Time::default() });
+        [Event::Health(Health::Unhealthy), no_leader].into_iter().for_each(|event| voter.handle(event));
+        voter.hears(seconds, &[]);
+        voter.handle(Event::Reconfigured(rules(2, 3), AddressesChanged::No));
+        voter.hears(60, &[]);
+        assert_eq!(voter.machine.state(), State::Backup, "a reload after {seconds} s");
+    }
+}
+
+#[test]
+fn an_advertisement_ahead_of_a_peers_first_report_does_not_end_the_pre_vote() {
+    let mut voter = Voter::started(Health::Healthy);
+    let heard = Heard { source: [10, 0, 0, 2].into(), priority: 253, interval: Interval::SECOND };
+    for expected in [Fallback::NoMajorityYet, Fallback::NoMajorityYet, Fallback::NoReports] {
+        voter.handle(Event::Heard(heard));
+        assert_eq!(voter.machine.vote_view(voter.now).unwrap().fallback, Some(expected));
+    }
+}
+
+#[test]
 fn a_holder_does_not_yield_to_its_own_former_rank() {
     for (lag, is_plain) in [(2, false), (20, true)] {
         let mut voter = Voter::holder();

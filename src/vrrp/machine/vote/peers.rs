@@ -47,7 +47,7 @@ pub(in crate::machine) struct Peers {
     pub copies_without_advert: u8,
     /// Until this time, a peer is known to run other settings.
     pub differ_until: Time,
-    had_majority: bool,
+    pub had_majority: bool,
 }
 
 impl Peers {
@@ -112,7 +112,8 @@ impl Peers {
         self.copies_without_advert = 0;
         let lifetime = self.lifetime();
         let Some(peer) = self.table.iter_mut().flatten().find(|peer| peer.sends_from(heard.source)) else {
-            self.adverts_without_copy = FILTERED_AFTER;
+            // A voter's first report follows its advertisements in both families, so only a third one shows a stranger.
+            self.adverts_without_copy = (self.adverts_without_copy + 1).clamp(FILTERED_AFTER - 2, FILTERED_AFTER);
             return;
         };
         let follows = peer.advertised.replace((heard.priority, now)).is_some_and(|(_, at)| now.since(at) < lifetime);

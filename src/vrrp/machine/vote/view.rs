@@ -25,6 +25,14 @@ pub struct VoteView {
 }
 
 impl VoteView {
+    /// Returns the masters that a majority of the `voters` has lost. Only those that this master hears are witnesses.
+    pub fn lost_by_majority(&self, voters: usize) -> BTreeSet<u8> {
+        let unheard = self.unheard.iter().filter(|(to, _)| *to == self.rank).map(|(_, from)| *from);
+        let absent: BTreeSet<u8> = unheard.chain(self.silent.iter().copied()).collect();
+        let has_majority = voters.saturating_sub(absent.len()) > voters / 2;
+        if has_majority && self.fallback.is_none() { self.silent.clone() } else { BTreeSet::new() }
+    }
+
     /// Returns this view with only the faults that `earlier` has too. Every start and takeover shows some briefly.
     #[must_use]
     pub fn confirmed_by(&self, earlier: &Self) -> Self {

@@ -4,15 +4,22 @@ use super::super::bounds::{Bounds, bound_of_silence};
 use super::super::clock::NOW;
 use super::super::cuts::Cut;
 use super::{Event, Node, World};
+use crate::machine::{Etcd, Fallback, Machine};
+use crate::time::Interval;
 
 impl World {
     /// Checks what must hold in every state.
     pub(in super::super) fn check(&self, bounds: &Bounds) -> Result<(), String> {
         // Without etcd's evidence, a host that is cut off takes itself for the last one, and answers too. So does one
         // that starts while it is cut off, but that one draws no clients to itself.
-        let draws_clients = |node: &&Node| node.answers() && !node.machine.started_cut_off(NOW);
-        // It announces nothing between the holder's advertisement and the report that follows it.
-        let has_rival = bounds.etcd && self.flying.is_empty() && self.nodes.iter().filter(draws_clients).count() > 1;
+        // Here its etcd member is back with the link, up to an interval before it hears the holder.
+        let is_just_back = |machine: &Machine| {
+            let is_new = machine.vote_view(NOW).is_some_and(|view| view.fallback == Some(Fallback::NoMajorityYet));
+            is_new && matches!(machine.etcd, Etcd::Quorum { since, .. } if NOW.since(since) <= Interval::SECOND.span())
+        };
+        let draws_clients =
+            |node: &&Node| node.answers() && !node.machine.started_cut_off(NOW) && !is_just_back(&node.machine);
+        let has_rival = bounds.etcd && self.nodes.iter().filter(draws_clients).count() > 1;
         if self.hearers.is_some() && (has_rival || !self.nodes[usize::from(bounds.first)].answers()) {
             return Err("displaced: a holder that serves, and that a majority hears".into());
         }
