@@ -7,6 +7,7 @@ use super::cluster::claim::Claimed;
 use super::cluster::fit::own;
 use super::{Action, CareStep, Desired, Observed};
 use crate::capacity::judge_arbiter;
+use crate::client::metrics::Metrics;
 use quorate_base::code::Code;
 use quorate_base::plan::Step;
 use std::collections::BTreeSet;
@@ -27,6 +28,15 @@ pub fn hand_back(facts: Facts<'_>, parted: &BTreeSet<u64>) -> Option<Step<Action
     (!is_claimed).then_some(Step { action: Action::Care(CareStep::HandBack { to: next.id }), why })
 }
 
+/// Returns the `followers` at either end of a broken path among the `serving` members. Often only one end notices: a
+/// former leader keeps its idle peer as active.
+pub fn parted(followers: &[(u64, Option<Metrics>)], serving: &BTreeSet<u64>) -> BTreeSet<u64> {
+    let paths = followers.iter().flat_map(|(id, metrics)| serving.iter().map(move |peer| (*id, metrics, *peer)));
+    let broken =
+        paths.filter(|(id, metrics, peer)| id != peer && !metrics.as_ref().is_some_and(|it| it.reaches(*id, *peer)));
+    broken.flat_map(|(id, _, peer)| [id, peer]).collect()
+}
+
 /// Returns the cause and the remedy if this is the arbiter, and its member could be full before a server's.
 pub fn too_small(desired: &Desired, seen: &Observed) -> Option<(String, String)> {
     let free = seen.free_mib.map(|mib| mib << 20);
@@ -42,4 +52,21 @@ pub fn outgrown(desired: &Desired, seen: &Observed) -> Option<Advice> {
     let remedy =
         judge_arbiter(desired.settings.quota, seen.disk_bytes, None, seen.database_bytes).map_or(remedy, |it| it.1);
     Some(Advice { code: Code::ArbiterDiskSmall, what, remedy })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_is_broken_for_both_ends_if_one_says_so() {
+        let follower = |id: u64, peers: [(u64, u8); 2]| {
+            let line = |(peer, up)| format!("etcd_network_active_peers{{Local=\"{id}\",Remote=\"{peer}\"}} {up}\n");
+            (id, Some(Metrics(peers.map(line).concat())))
+        };
+        for (up, expected) in [(1, vec![]), (0, vec![2, 3])] {
+            let followers = [follower(2, [(1, 1), (3, 1)]), follower(3, [(1, 1), (2, up)])];
+            assert_eq!(Vec::from_iter(parted(&followers, &[1, 2, 3].into())), expected);
+        }
+    }
 }

@@ -86,19 +86,14 @@ async fn with_room(seen: &Observed, view: &MemberList, asked: &poll::Poll, netwo
     join_all(roomy).await.into_iter().flatten().collect()
 }
 
-/// Returns the `serving` followers that are not known to reach all other serving members.
+/// Returns the `serving` followers whose path to another serving member is not known to work.
 async fn parted(view: &MemberList, serving: &BTreeSet<u64>, network: &dyn Network) -> BTreeSet<u64> {
     let followers = view.members.iter().filter(|listed| serving.contains(&listed.id) && listed.id != view.leader);
     let asked = followers.map(|listed| async move {
-        let metrics = match poll::endpoint_of(listed) {
-            Some((name, address)) => network.metrics(&name, address).await,
-            None => None,
-        };
-        let reaches =
-            |peer: &u64| *peer == listed.id || metrics.as_ref().is_some_and(|it| it.reaches(listed.id, *peer));
-        (!serving.iter().all(reaches)).then_some(listed.id)
+        let Some((name, address)) = poll::endpoint_of(listed) else { return (listed.id, None) };
+        (listed.id, network.metrics(&name, address).await)
     });
-    join_all(asked).await.into_iter().flatten().collect()
+    crate::arbiter::parted(&join_all(asked).await, serving)
 }
 
 /// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.
