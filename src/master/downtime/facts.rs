@@ -44,9 +44,10 @@ fn list(desired: &etcd::Desired, outlook: &ClusterHealth) -> List {
     list
 }
 
-/// Returns the addresses of the other servers that could take the VIP.
-pub(super) fn relievers(desired: &etcd::Desired, facts: &Facts) -> Vec<IpAddr> {
-    desired.other_servers().filter(|(name, _)| facts.routers().any(|it| it == *name)).map(|it| *it.1).collect()
+/// Returns the addresses of the other servers that could take the VIP. The `silent` ones cannot, whatever they reported.
+pub(super) fn relievers(desired: &etcd::Desired, facts: &Facts, silent: &[IpAddr]) -> Vec<IpAddr> {
+    let reported = desired.other_servers().filter(|(name, _)| facts.routers().any(|it| it == *name));
+    reported.map(|it| *it.1).filter(|address| !silent.contains(address)).collect()
 }
 
 /// Returns the last report of a master.

@@ -36,6 +36,8 @@ pub trait Host: Node {
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), DowntimeError>;
     /// Stops the VRRP daemon, which hands the VIP over.
     fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
+    /// Returns the addresses of the masters whose VRRP daemon a majority has lost. Their notices say so only later.
+    fn silent_routers(&self) -> Vec<IpAddr>;
     /// Observes the API server of the master at `address`.
     fn api_server(&self, address: IpAddr) -> impl Future<Output = Server>;
     /// Returns the part that its own API server has for pods.
@@ -110,6 +112,16 @@ impl Host for Paths {
 
     async fn api_server(&self, address: IpAddr) -> Server {
         api_server::observe(self, address).await
+    }
+
+    fn silent_routers(&self) -> Vec<IpAddr> {
+        let state =
+            fs::read(self.vrrpd_state()).ok().and_then(|text| sanitize::json::<quorate_vrrp::state::State>(&text).ok());
+        let Some(view) = state.and_then(|state| state.routers.into_iter().next()?.vote) else { return Vec::new() };
+        let Ok(Some(in_force)) = crate::intake::in_force(self) else { return Vec::new() };
+        let voters = &in_force.manifest.get().voters;
+        let lost = view.lost_by_majority(voters.len());
+        lost.into_iter().filter_map(|rank| Some(voters.get(usize::from(rank))?.address)).collect()
     }
 
     fn api_presence(&self) -> Presence {

@@ -74,7 +74,10 @@ pub(super) async fn is_last_server(
     let others = match outlook.as_ref().and_then(|outlook| facts::told(outlook, &desired.me)) {
         // This server has no VIP to give up.
         Some(own) if !own.router => desired.other_servers().map(|it| *it.1).collect(),
-        _ => facts::relievers(desired, &facts::facts(desired, outlook.as_ref().ok_or_else(String::new), true)),
+        _ => {
+            let facts = facts::facts(desired, outlook.as_ref().ok_or_else(String::new), true);
+            facts::relievers(desired, &facts, &host.silent_routers())
+        }
     };
     observe(host, Stop::Planned, desired.address, others.iter()).await == HandoverDecision::Keep
 }
@@ -144,7 +147,7 @@ impl<H: Host> PlannedDowntime<H> {
     /// Returns whether the VIP leaves, or ends as waiting.
     async fn hands_over(&self, job: Job) -> Result<bool> {
         let Some(stop) = job.stop.filter(|_| job.locking != Locking::Skip) else { return Ok(false) };
-        let others = facts::relievers(&self.desired, &self.facts().await);
+        let others = facts::relievers(&self.desired, &self.facts().await, &self.host.silent_routers());
         match observe(&self.host, stop, self.desired.address, others.iter()).await {
             HandoverDecision::HandOver => Ok(true),
             // Only the drain's note keeps the lock of an owner that outlives the process.

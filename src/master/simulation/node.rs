@@ -125,6 +125,11 @@ impl Host for Seat {
         Ok(())
     }
 
+    fn silent_routers(&self) -> Vec<IpAddr> {
+        let is_silent = |at: &usize| self.world.with(|state| state.machines[*at].runs.is_none());
+        (0..manifests::MACHINES).filter(|at| !is_silent(&self.me) && is_silent(at)).map(manifests::address).collect()
+    }
+
     async fn api_server(&self, address: IpAddr) -> Server {
         let at = (0..manifests::MACHINES).find(|at| manifests::address(*at) == address).unwrap();
         self.world.with(|state| match (state.etcd.reach(self.me, at), state.serves_api(at)) {

@@ -543,3 +543,14 @@ fn care_of_etcd_waits_on_the_only_server_that_can_hold_the_vip() {
         ends(all, 60, all[0].finish(Reboot)).await;
     });
 }
+
+#[test]
+fn planned_work_waits_before_the_other_server_has_reported_its_stopped_daemon() {
+    scenario(3, manifests::ARBITER_SEEDS + 2, async |all| {
+        all[1].with(|machine| machine.work.vrrp_fails = true);
+        all[1].end_vrrp();
+        assert!(!all[0].attempt(Reboot).await);
+        all[1].change(|machine| machine.work.vrrp_fails = false);
+        ends(all, 60, all[0].finish(Reboot)).await;
+    });
+}
