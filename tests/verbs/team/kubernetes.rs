@@ -66,6 +66,7 @@ impl Masters {
             }
             "Compare" => return json!({ "names": [], "lines": ["replace the file"], "lost": [] }),
             "Configure" => write(name, "configured", &step[kind]["files"].to_string()),
+            "Apply" => write(name, "applied", step[kind].as_str().unwrap()),
             "Publish" => return json!([]),
             "Renew" => write(name, "cache", &id),
             "Restart" => {
