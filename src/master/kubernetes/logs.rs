@@ -1,6 +1,7 @@
 //! Reads the logs that kubelet keeps of the static pods.
 
-use super::{files, health, pods};
+use super::kubelet::Kubelet;
+use super::{files, health, pods, programs};
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::{sanitize, untrusted};
@@ -34,8 +35,11 @@ pub(super) fn crashes(paths: &Paths, name: &str, earlier: &[PathBuf]) -> Option<
     (is_down && logs(new).any(|(count, _)| count >= RESTARTS)).then(|| Error::Failed(format!("{name} keeps exiting")))
 }
 
-/// Adds the last lines of the first component that is down.
+/// Adds the last lines of the first component that is down. kubelet comes first, because it starts the others.
 pub(super) fn explain(paths: &Paths, error: Error) -> Error {
+    if let Some(line) = kubelet_failure(paths) {
+        return Error::Failed(format!("kubelet does not stay up, and its journal ends with: {line} ({error})"));
+    }
     let is_down =
         |name: &&str| pods::read(paths, name).ok().flatten().is_some_and(|it| health::answers(&it) == Some(false));
     match pods::ALL.into_iter().filter(is_down).find_map(|name| Some((name, last_lines(paths, name)?))) {
@@ -44,6 +48,14 @@ pub(super) fn explain(paths: &Paths, error: Error) -> Error {
         }
         None => error,
     }
+}
+
+/// Returns kubelet's last line, if its port is closed.
+fn kubelet_failure(paths: &Paths) -> Option<String> {
+    Kubelet::read(paths).ok().filter(|kubelet| kubelet.answers() == Some(false))?;
+    // This field leaves systemd's own lines about the unit out.
+    let words = ["_SYSTEMD_UNIT=kubelet.service", "--boot", "--lines=1", "--output=cat", "--quiet"];
+    programs::run("journalctl", &words).ok().map(|line| sanitize::line(line.trim())).filter(|line| !line.is_empty())
 }
 
 /// Returns the logs of each static pod's last two runs, with names for the support bundle.

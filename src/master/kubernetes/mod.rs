@@ -71,7 +71,7 @@ impl Local<'_> {
             kubelet: programs::kubelet_version()?,
             unfinished: work::unfinished(self.paths)?,
             upgrading_to: self.upgrade_target().filter(|_| is_upgrading),
-            unhealthy: self.health().err().map(|error| error.to_string()),
+            unhealthy: self.health().err().map(|error| logs::explain(self.paths, error).to_string()),
         })
     }
 

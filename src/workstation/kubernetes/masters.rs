@@ -13,7 +13,10 @@ use quorate_model::kubernetes::{Request, Step, Survey, generated};
 use quorate_model::manifest::Manifest;
 use serde::de::DeserializeOwned;
 use std::path::Path;
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
+
+const PROGRESS_EVERY: Duration = Duration::from_secs(30);
 
 /// The masters of a manifest.
 #[derive(Debug)]
@@ -73,6 +76,27 @@ impl Masters {
     pub(crate) fn ask_once<T: DeserializeOwned>(&self, name: &NodeName, step: Step) -> Result<T> {
         let (cluster, settings) = (self.manifest.cluster_id.clone(), self.settings.clone());
         Ok(self.to(name)?.kubernetes(&Request { cluster, master: name.clone(), settings, step })?)
+    }
+
+    /// Sends a request that can take minutes, and meanwhile prints what the master's control plane still lacks.
+    pub fn ask_with_progress(&self, name: &NodeName, step: Step) -> Result<()> {
+        let (running, ended) = channel::<()>();
+        std::thread::scope(|scope| {
+            scope.spawn(move || {
+                while ended.recv_timeout(PROGRESS_EVERY) == Err(RecvTimeoutError::Timeout) {
+                    match self.ask_once(name, Step::Survey) {
+                        Ok(Survey { unhealthy: Some(why), .. }) => {
+                            sayln!("{name}  not ready yet: {}", sanitize::line(&why))
+                        }
+                        Ok(_) => sayln!("{name}  its control plane runs"),
+                        Err(error) => sayln!("{name}  its state is unknown: {error:#}"),
+                    }
+                }
+            });
+            let answer = self.ask(name, step);
+            drop(running);
+            answer
+        })
     }
 
     /// Saves a snapshot of etcd on a master, before an upgrade.

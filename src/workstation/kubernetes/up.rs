@@ -56,7 +56,9 @@ pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
         (Some(_), Some(keys)) => {
             masters.change(first, "start the restored cluster", || masters.ask(first, Step::Restore(keys)))?;
         }
-        (Some(_), None) => masters.change(first, "run kubeadm init", || masters.ask(first, Step::Init))?,
+        (Some(_), None) => {
+            masters.change(first, "run kubeadm init", || masters.ask_with_progress(first, Step::Init))?
+        }
         (None, _) if args.config.is_some() || !files.0.is_empty() => {
             sayln!(
                 "the cluster exists, so your settings change no running master; 'quorate kubernetes configure' does"

@@ -1,7 +1,8 @@
 //! Judges from a master's status document how far it has come with a manifest.
 
-use super::status::Summary;
+use super::status::{Finding, Summary};
 use jiff::Timestamp;
+use quorate_base::code::Code;
 use quorate_base::exit::Exit;
 use quorate_model::manifest::Manifest;
 use std::time::Duration;
@@ -10,6 +11,19 @@ use std::time::Duration;
 pub const STUCK_FOR: Duration = Duration::from_secs(45);
 /// A skipped master that is only restarting is healthy again by then.
 const SKIPPED_FOR: Duration = Duration::from_secs(20);
+
+/// Findings that masters have while they join, leave or restart. None of them is itself what a run waits for.
+const EXPECTED: [Code; 9] = [
+    Code::ProbeFailing,
+    Code::NoSpare,
+    Code::NoSpareServer,
+    Code::MemberAbsent,
+    Code::MemberUnhealthy,
+    Code::EtcdStranded,
+    Code::KubernetesComponentDown,
+    Code::KubernetesNodeNotReady,
+    Code::KubernetesDrift,
+];
 
 /// The progress of one master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,8 +79,8 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
             _ => (Progress::Pending, "delivered".into()),
         };
     }
-    // A failing probe never delays convergence, and every new master has one until Kubernetes is set up.
-    let first = status.findings.iter().find(|it| it.verdict != "fine" && it.code != "probe-failing");
+    let is_expected = |it: &Finding| it.verdict == "degraded" && EXPECTED.iter().any(|code| it.code == code.name());
+    let first = status.findings.iter().find(|it| it.verdict != "fine" && !is_expected(it));
     // During a recovery, the lost quorum comes first in status, and would hide a refusal.
     let is_stuck = matches!(status.phase.as_str(), "refused" | "failed");
     let first = status.findings.iter().find(|it| is_stuck && it.verdict == status.phase).or(first);
