@@ -424,7 +424,8 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
     }
     let Some(view) = &seen.view else {
         let why = format!("this master reaches no quorum of etcd cluster {:x}", status.cluster);
-        plan.block(Code::NoQuorum.waiting(HEALTHY, why, "a majority of the members being up and connected"));
+        let until = "a majority of the members being up and connected; if they run, allow TCP port 2380 between them";
+        plan.block(Code::NoQuorum.waiting(HEALTHY, why, until));
         return plan;
     };
     if view.cluster != status.cluster {

@@ -75,7 +75,8 @@ fn a_browser_lays_out_every_case_without_anything_cut_off() {
         assert_eq!(seen["wide"], false, "{name} is wider than the window");
         assert_eq!(seen["masters"], case.status.masters.len(), "{name}: a box for each master");
         assert_eq!(seen["rows"], case.status.masters.len(), "{name}: a row for each master");
-        assert_eq!(seen["findings"], account.findings.len(), "{name}: every finding is shown");
+        let causes = quorate_master::status::findings::causes(&case.status, now());
+        assert_eq!(seen["findings"], causes.len(), "{name}: every cause is shown");
         assert_eq!(seen["verdict"], account.verdict.to_string(), "{name}");
         assert_eq!(seen["account"], serde_json::json!(account.verdict), "{name}: the account reads back");
         assert_ne!(seen["colour"], "rgb(27, 31, 36)", "{name}: the verdict has a colour of its own");

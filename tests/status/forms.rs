@@ -2,7 +2,7 @@
 
 use super::cases::{all, named, now};
 use quorate_master::status::changes::changes;
-use quorate_master::status::findings::{Account, Finding, Verdict, findings, verdict};
+use quorate_master::status::findings::{Account, Finding, Verdict, causes, findings, verdict};
 use quorate_master::status::human::Paint;
 use quorate_master::status::{Status, human, metrics};
 
@@ -99,10 +99,59 @@ fn every_finding_says_what_to_do_and_behind_the_causes_the_worst_stands_first() 
         let found = findings(&case.status, now());
         assert!(found.iter().all(|finding| !finding.what.is_empty() && !finding.remedy.is_empty()), "{}", case.name);
         let part = case.status.hindrance.as_ref().map(|hindrance| hindrance.part);
-        let causes = found.iter().take_while(|finding| part.is_some() && finding.part == part).count();
-        assert!(found[causes..].is_sorted_by(|one, other| one.verdict >= other.verdict), "{}", case.name);
-        assert_eq!(causes > 0, part.is_some(), "{}: the cause stands first", case.name);
+        let causes = causes(&case.status, now());
+        let local = causes.iter().take_while(|cause| part.is_some() && cause.finding.part == part).count();
+        let worst = causes[local..].iter().map(|it| it.effects.iter().chain([&it.finding]).map(|it| it.verdict).max());
+        assert!(worst.is_sorted_by(|one, other| one >= other), "{}", case.name);
+        assert_eq!(local > 0, part.is_some(), "{}: the cause stands first", case.name);
     }
+}
+
+/// Returns the codes of each cause and its effects, once `change` is laid over a case.
+fn folded(case: &str, change: &serde_json::Value) -> Vec<String> {
+    let mut status = serde_json::to_value(&named(case).status).unwrap();
+    quorate_model::kubernetes::settings::merge(&mut status, change);
+    let status: Status = serde_json::from_value(status).unwrap();
+    let alarms =
+        causes(&status, now()).into_iter().filter(|it| it.finding.verdict > Verdict::Fine || !it.effects.is_empty());
+    let line = |it: quorate_master::status::findings::Cause| {
+        let effects: Vec<_> = it.effects.iter().map(|effect| effect.code.to_string()).collect();
+        format!("{}: {}", it.finding.what, effects.join(" "))
+    };
+    alarms.map(line).collect()
+}
+
+fn control_plane(components: &serde_json::Value, not_ready: &[&str]) -> serde_json::Value {
+    serde_json::json!({ "certificates": [], "components": components, "unreadable": [], "notReady": not_ready })
+}
+
+#[test]
+fn a_dead_master_explains_its_own_node_and_silence_but_not_anothers() {
+    let votes = serde_json::json!([{
+        "routerId": 51, "link": "eth0", "fallback": null, "holders": ["m2"], "silent": ["m1"], "broken": [], "etcdStranded": false,
+    }]);
+    let with =
+        |nodes| serde_json::json!({ "votes": votes, "kubernetes": control_plane(&serde_json::json!({}), nodes) });
+    assert_eq!(
+        folded("active-master-dead", &with(&["m1"])),
+        ["m1 does not answer: no-spare kubernetes-node-not-ready prevote-incomplete"]
+    );
+    assert_eq!(folded("active-master-dead", &with(&["m1", "w1"])).len(), 2);
+    let mut both = with(&["m1"]);
+    both["votes"][0]["silent"] = serde_json::json!(["m1", "m3"]);
+    both["turn"] = serde_json::to_value(&named("maintenance").status.turn).unwrap();
+    both["turn"]["holder"] = "m3".into();
+    assert!(folded("active-master-dead", &both)[0].ends_with("prevote-incomplete"));
+}
+
+#[test]
+fn a_crashing_kubelet_comes_before_what_it_cannot_start() {
+    let components = serde_json::json!({ "kube-scheduler": false, "kubelet": false, "container-runtime": true });
+    let change = serde_json::json!({ "kubernetes": control_plane(&components, &["m1"]) });
+    assert_eq!(
+        folded("probe-failing", &change),
+        ["kubelet is down on this master: probe-failing kubernetes-component-down kubernetes-node-not-ready"]
+    );
 }
 
 #[test]

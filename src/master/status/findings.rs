@@ -6,6 +6,7 @@
 
 mod api;
 mod backup;
+mod causes;
 mod cluster;
 mod encryption;
 mod host;
@@ -18,6 +19,7 @@ mod units;
 mod vote;
 
 pub use backup::line as backup_line;
+pub use causes::Cause;
 pub use host::{is_stale, speaks_until};
 pub use units::fallen;
 
@@ -96,7 +98,7 @@ pub struct Account<'a> {
     /// The API's reserve, in a cluster with an arbiter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub servers: Option<Servers>,
-    /// Worst first.
+    /// Worst first, and each cause before its effects.
     pub findings: Vec<Finding>,
     /// The document as reconcile wrote it.
     #[serde(flatten)]
@@ -126,12 +128,22 @@ pub fn verdict(status: &Status, now: Timestamp) -> Verdict {
         Phase::Refused => Verdict::Refused,
         Phase::Failed => Verdict::Failed,
     };
-    findings(status, now).iter().map(|finding| finding.verdict).fold(phase, Verdict::max)
+    unfolded(status, now).iter().map(|finding| finding.verdict).fold(phase, Verdict::max)
+}
+
+/// Returns all findings, each cause before its effects.
+pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
+    causes(status, now).into_iter().flat_map(|cause| [cause.finding].into_iter().chain(cause.effects)).collect()
+}
+
+/// Returns the same findings, grouped by cause.
+pub fn causes(status: &Status, now: Timestamp) -> Vec<Cause> {
+    causes::fold(status, &unfolded(status, now))
 }
 
 /// Returns everything worth saying: first what keeps this host from knowing or doing the rest, by dependency and not by
 /// severity; then worst first, and among equals the cause before its effects.
-pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
+fn unfolded(status: &Status, now: Timestamp) -> Vec<Finding> {
     let mut found = Vec::new();
     found.extend(host::stale(status, now));
     // Before what fails because of it.
@@ -162,8 +174,8 @@ pub fn findings(status: &Status, now: Timestamp) -> Vec<Finding> {
     found.extend(image::roll(status));
     found.extend(image::age(status, now));
     encryption::disk(status, &mut found);
-    found.extend(storm::finding(status, now));
     cluster::masters(status, &mut found);
+    found.extend(storm::finding(status, now));
     cluster::generations(status, &mut found);
     found.extend(cluster::reserve(status));
     vote::votes(status, &mut found);

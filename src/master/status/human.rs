@@ -1,6 +1,6 @@
 //! The status document for people: one screen, the answer first, what to do about it last.
 
-use super::findings::{Finding, Verdict, backup_line, findings, is_stale, verdict};
+use super::findings::{Cause, Finding, Verdict, backup_line, causes, findings, is_stale, verdict};
 use super::{
     Certificate, EtcdStatus, Health, MasterStatus, MemberRole, Phase, Status, VipStatus, VrrpCounters, VrrpRole,
     elapsed,
@@ -86,7 +86,7 @@ pub fn render_urgent(status: &Status, now: Timestamp, paint: Paint) -> String {
     let found = findings(status, now);
     // Writing to a String cannot fail; the Result is the trait's.
     let _ = headline(&mut out, status, now, &found, paint)
-        .and_then(|()| advice(&mut out, &found, status.activity.is_some(), paint))
+        .and_then(|()| advice(&mut out, &causes(status, now), status.activity.is_some(), paint))
         .and_then(|()| table(&mut out, status, paint));
     out
 }
@@ -102,15 +102,22 @@ fn screen(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fm
     let found = findings(status, now);
     headline(out, status, now, &found, paint)?;
     writeln!(out)?;
+    // While a master is missing, rows without news would push the cause off the screen.
+    let is_brief =
+        status.masters.iter().any(|it| it.health == Health::Unhealthy && Some(&it.name) != status.host.as_ref());
     row(out, "host", &host(status, now, paint))?;
     if let Some(manifest) = &status.manifest {
-        let origin = manifest.origin.as_ref().map_or_else(String::new, |origin| format!(", from {origin}"));
+        let origin = manifest
+            .origin
+            .as_ref()
+            .filter(|_| !is_brief)
+            .map_or_else(String::new, |origin| format!(", from {origin}"));
         row(out, "manifest", &format!("generation {} ({}){origin}", manifest.generation, manifest.digest.short()))?;
     }
     if let Some(vip) = &status.vip {
         row(out, "vip", &address(vip, paint))?;
-        moves(out, vip, now, paint)?;
-        if let Some(counters) = &vip.counters {
+        moves(out, vip, if is_brief { 1 } else { MOVES_SHOWN }, now, paint)?;
+        if let Some(counters) = vip.counters.as_ref().filter(|_| !is_brief) {
             row(out, "vrrp", &adverts(counters))?;
         }
     }
@@ -132,15 +139,17 @@ fn screen(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fm
     if let Some(state) = &status.backup {
         row(out, "backup", &backup_line(state, now))?;
     }
-    units(out, status, paint)?;
-    guarded(out, status, paint)?;
-    certificates(out, status, now, paint)?;
-    probes(out, status, paint)?;
+    if !is_brief {
+        units(out, status, paint)?;
+        guarded(out, status, paint)?;
+        certificates(out, status, now, paint)?;
+        probes(out, status, paint)?;
+    }
     if !status.masters.is_empty() {
         table(out, status, paint)?;
     }
     work(out, status, now, paint)?;
-    advice(out, &found, status.activity.is_some(), paint)
+    advice(out, &causes(status, now), status.activity.is_some(), paint)
 }
 
 /// Returns the master that is away on purpose, for what, and for how long.
@@ -233,9 +242,9 @@ const MOVES_SHOWN: usize = 3;
 /// Older moves explain nothing that is on this screen; the page keeps them.
 const MOVES_WITHIN_S: i64 = 60 * 60;
 
-fn moves(out: &mut String, vip: &VipStatus, now: Timestamp, paint: Paint) -> fmt::Result {
+fn moves(out: &mut String, vip: &VipStatus, most: usize, now: Timestamp, paint: Paint) -> fmt::Result {
     let recent = vip.transitions.iter().rev().filter(|moved| elapsed::seconds(moved.at, now) <= MOVES_WITHIN_S);
-    for moved in recent.take(MOVES_SHOWN) {
+    for moved in recent.take(most) {
         let ago = elapsed::words(elapsed::seconds(moved.at, now));
         let text = format!("{ago} ago here: {} → {}, {}", vrrp(moved.from).0, vrrp(moved.to).0, moved.why);
         row(out, "", &paint.tone(Tone::Faint, &text))?;
@@ -393,12 +402,12 @@ fn work(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fmt:
     Ok(())
 }
 
-fn advice(out: &mut String, found: &[Finding], at_work: bool, paint: Paint) -> fmt::Result {
+fn advice(out: &mut String, found: &[Cause], at_work: bool, paint: Paint) -> fmt::Result {
     if found.is_empty() {
         let words = if at_work { "nothing to do but wait" } else { "nothing to do" };
         return writeln!(out, "\n{}", paint.tone(Tone::Faint, words));
     }
-    for finding in found {
+    for Cause { finding, effects } in found {
         let (word, tone) = match finding.verdict {
             Verdict::Fine => ("note".to_owned(), Tone::Faint),
             verdict => (verdict.to_string(), verdict.tone()),
@@ -411,6 +420,8 @@ fn advice(out: &mut String, found: &[Finding], at_work: bool, paint: Paint) -> f
             indented(out, if awaited { "why    " } else { "why  " }, &finding.why)?;
         }
         indented(out, if awaited { "until  " } else { "do   " }, &finding.remedy)?;
+        let also = effects.iter().map(|effect| format!("{}{}\n", effect.what, paint.code(effect.code)));
+        indented(out, if awaited { "also   " } else { "also " }, &also.collect::<String>())?;
     }
     Ok(())
 }

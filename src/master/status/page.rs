@@ -4,7 +4,7 @@
 //! own content policy forbids both), so it can be opened from a ticket. Every text of the document is escaped: a
 //! manifest's words must not become markup.
 
-use super::findings::{Account, Finding, Verdict};
+use super::findings::{self, Account, Cause, Verdict};
 use super::human::{self, Tone};
 use super::{Status, elapsed, picture};
 use jiff::Timestamp;
@@ -73,7 +73,7 @@ fn page(out: &mut String, status: &Status, now: Timestamp) -> fmt::Result {
         status.at,
         elapsed::words(account.age_seconds)
     )?;
-    advice(out, &account.findings, status)?;
+    advice(out, &findings::causes(status, now), status)?;
     if !status.masters.is_empty() {
         writeln!(out, "<section><h2>Cluster</h2>\n{}", picture::cluster(status))?;
         masters(out, status)?;
@@ -91,7 +91,7 @@ fn page(out: &mut String, status: &Status, now: Timestamp) -> fmt::Result {
     writeln!(out, "<script type=\"application/json\" id=\"account\">{data}</script>\n</body>\n</html>")
 }
 
-fn advice(out: &mut String, found: &[Finding], status: &Status) -> fmt::Result {
+fn advice(out: &mut String, found: &[Cause], status: &Status) -> fmt::Result {
     writeln!(out, "<section id=\"findings\"><h2>What to do</h2>")?;
     match &status.activity {
         Some(activity) if found.is_empty() => {
@@ -101,7 +101,7 @@ fn advice(out: &mut String, found: &[Finding], status: &Status) -> fmt::Result {
         None if found.is_empty() => writeln!(out, "<p>Nothing.</p>")?,
         Some(_) | None => {}
     }
-    for finding in found {
+    for Cause { finding, effects } in found {
         let (word, tone) = match finding.verdict {
             Verdict::Fine => ("note".to_owned(), Tone::Faint),
             verdict => (verdict.to_string(), verdict.tone()),
@@ -118,7 +118,16 @@ fn advice(out: &mut String, found: &[Finding], status: &Status) -> fmt::Result {
             writeln!(out, "<p class=\"why\">{}</p>", Escaped(&finding.why))?;
         }
         let label = if human::awaited(finding.verdict) { "until" } else { "do" };
-        writeln!(out, "<p><b>{label}</b> {}</p></article>", Escaped(&finding.remedy))?;
+        write!(out, "<p><b>{label}</b> {}</p>", Escaped(&finding.remedy))?;
+        for effect in effects {
+            write!(
+                out,
+                "<p class=\"why\">also: {}{}</p>",
+                Escaped(&effect.what),
+                human::Paint::Plain.code(effect.code)
+            )?;
+        }
+        writeln!(out, "</article>")?;
     }
     writeln!(out, "</section>")
 }

@@ -174,7 +174,15 @@ impl Bus {
         if proxy.load_state().await? != "loaded" {
             return Ok((UnitState::Missing, None));
         }
-        let state = match proxy.active_state().await? {
+        let mut active = proxy.active_state().await?;
+        // systemd retries such a unit without end, and never calls it failed.
+        if active == ActiveState::Activating
+            && proxy.sub_state().await? == "auto-restart"
+            && !self.was_executed(name).await?
+        {
+            active = ActiveState::Failed;
+        }
+        let state = match active {
             ActiveState::Active => UnitState::Active,
             ActiveState::Inactive => UnitState::Inactive,
             ActiveState::Failed => {

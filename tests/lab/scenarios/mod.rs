@@ -7,6 +7,7 @@ mod backup;
 mod boot;
 mod builders;
 mod care;
+mod causes;
 mod chaos;
 mod converge;
 mod current;
@@ -206,6 +207,7 @@ pub const OPERATIONS: &[Named<Lab>] = scenarios![
     oncall::status_names_a_dead_master,
     current::status_and_metrics_follow_a_lost_and_a_returning_master_without_the_timer,
     recorded::the_recorded_cases_of_status_are_what_hosts_show,
+    causes::the_first_finding_names_each_single_fault_and_its_remedy_repairs_it,
     oncall::status_names_a_full_disk,
     oncall::status_names_an_expired_certificate,
     oncall::status_names_a_wrong_interface_and_a_refused_manifest,

@@ -1,7 +1,7 @@
 //! The faults in the cluster, as seen from this host: quorum, VIP, the other masters.
 
 use super::{Finding, Verdict, units};
-use crate::status::{EtcdStatus, Health, MemberRole, Status, VrrpRole, storm};
+use crate::status::{EtcdStatus, Health, MasterStatus, MemberRole, Status, VrrpRole, storm};
 use jiff::Timestamp;
 use quorate_base::code::Code;
 use quorate_base::plan::Part;
@@ -31,8 +31,8 @@ pub(super) fn etcd(status: &Status) -> Option<Finding> {
                 "etcd has no quorum",
                 &format!("{why}; without it the API server can neither write nor read consistently"),
                 format!(
-                    "bring masters back until {} of {all} run etcd; nothing is lost meanwhile. \
-                     Beyond repair: 'quorate help recovery'",
+                    "bring masters back until {} of {all} run etcd; nothing is lost meanwhile. If they \
+                     run, check the network, and TCP port 2380 to and from this master. Beyond repair: 'quorate help recovery'",
                     quorum::quorum(all)
                 ),
             )
@@ -112,7 +112,18 @@ pub(super) fn vip(status: &Status, now: Timestamp) -> Option<Finding> {
     })
 }
 
+/// Returns whether [`masters`] has made this finding about this host's member.
+pub(super) fn is_own_member(status: &Status, finding: &Finding) -> bool {
+    let mut own = Vec::new();
+    members(status, |master| Some(&master.name) == status.host.as_ref(), &mut own);
+    own.contains(finding)
+}
+
 pub(super) fn masters(status: &Status, found: &mut Vec<Finding>) {
+    members(status, |_| true, found);
+}
+
+fn members(status: &Status, is_meant: impl Fn(&MasterStatus) -> bool, found: &mut Vec<Finding>) {
     let answering_is_due = match &status.etcd {
         // There is no member yet that could answer; the plan names the masters it waits for.
         EtcdStatus::Unformed => false,
@@ -122,7 +133,7 @@ pub(super) fn masters(status: &Status, found: &mut Vec<Finding>) {
     if !answering_is_due {
         return;
     }
-    for master in &status.masters {
+    for master in status.masters.iter().filter(|master| is_meant(master)) {
         let name = &master.name;
         let here = Some(name) == status.host.as_ref();
         let (code, verdict, what, why, remedy) = match (master.member, master.health) {
@@ -164,8 +175,8 @@ pub(super) fn masters(status: &Status, found: &mut Vec<Finding>) {
                 format!("{name} does not answer"),
                 format!("its etcd member was asked at {}", master.address),
                 format!(
-                    "check {name} (power, network, 'quorate status' there); it rejoins by itself. Gone for good: \
-                     'quorate help recovery'"
+                    "check {name} (power, network, 'quorate status' there); it rejoins by itself. If it is gone for \
+                     good, replace it in 'spec.masters'"
                 ),
             ),
             _ => continue,

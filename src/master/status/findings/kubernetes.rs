@@ -20,9 +20,17 @@ const REMEDIES: [(Renewer, &str); 3] = [
     ),
 ];
 
+/// Returns whether a finding of a component that is down names this one.
+pub(super) fn is_about(finding: &Finding, component: &str) -> bool {
+    finding.what.split(' ').next() == Some(component)
+}
+
 fn why_down(name: &str) -> (&'static str, String) {
     match name {
-        KUBELET => ("its port is closed", "read 'journalctl -u kubelet', then run 'systemctl start kubelet'".into()),
+        KUBELET => (
+            "its port is closed: it is stopped, or keeps exiting",
+            "fix what 'journalctl -u kubelet -n 20' shows, then run 'systemctl start kubelet'".into(),
+        ),
         RUNTIME => (
             "nothing listens on its socket",
             "for containerd, read 'journalctl -u containerd', then run 'systemctl start containerd'".into(),

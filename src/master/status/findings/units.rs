@@ -27,10 +27,37 @@ pub(super) fn units(status: &Status, found: &mut Vec<Finding>) {
             let act = format!("'journalctl -u {name} -n 50' says why; 'quorate reconcile' starts it");
             (Some(part), why, restart(&seen.state, name, &act))
         };
-        let how = fallen(&seen.state)?;
-        let what = format!("{} {how}", seen.unit);
-        Some(Finding { code: Code::UnitDown, verdict: Verdict::Degraded, part, what, why: why.into(), remedy })
+        let mut what = format!("{} {}", seen.unit, fallen(&seen.state)?);
+        let (mut why, mut remedy) = (why.to_owned(), remedy);
+        if let Some(step) = failed_step(&seen.state) {
+            let name = seen.unit.trim_end_matches(".service");
+            what = format!("systemd could not start {}", seen.unit);
+            why = format!("it could not {step}, so the program never ran; {why}");
+            remedy = format!(
+                "fix what 'journalctl -u {name} -n 20' and 'systemctl cat {name}' show, then run 'systemctl daemon-reload && quorate reconcile'"
+            );
+        }
+        Some(Finding { code: Code::UnitDown, verdict: Verdict::Degraded, part, what, why, remedy })
     }));
+}
+
+/// Returns the step at which systemd failed to prepare the unit's process, by the exit codes of systemd.exec(5).
+fn failed_step(state: &UnitState) -> Option<&'static str> {
+    let UnitState::Failed { result, status } = state else { return None };
+    Some(match status {
+        Some(203) => "execute the program",
+        Some(216 | 217) => "find the unit's user or group",
+        Some(226) => "set up the unit's mounts",
+        Some(233 | 238..=241) => "set up the unit's directories",
+        Some(200..=245) => "set up the unit's sandbox",
+        _ if result == "resources" => "read a file that the unit names",
+        _ => return None,
+    })
+}
+
+/// Returns whether a failed step was the start of this part's unit.
+pub(super) fn is_start_of(failure: &Finding, part: Part) -> bool {
+    failure.what.contains(if part == Part::Etcd { Unit::Etcd } else { Unit::Vrrpd }.name())
 }
 
 /// Returns whether `unit` should run on this host and does not. The plan says of a unit that it keeps back why it does.

@@ -72,7 +72,7 @@ fn incomplete(vote: &VoteStatus) -> Option<Finding> {
         None => (
             format!("this master does not hear {} on virtual router {}", joined(&vote.silent, ", "), vote.router_id),
             "a silent master is down, in maintenance or cut off, or follows plain VRRP without a pre-vote",
-            REMEDY,
+            "read 'quorate status' there; if its VRRP daemon runs and is of this release, allow UDP port 2383",
         ),
     };
     Some(finding(Code::PrevoteIncomplete, Verdict::Fine, what, why.into(), remedy))
