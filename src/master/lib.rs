@@ -27,4 +27,5 @@ pub mod status;
 pub mod support_bundle;
 pub mod update;
 pub mod vip;
+pub mod withdrawal;
 pub mod worker_service;

@@ -6,7 +6,7 @@ use crate::downtime::inhibitor::{HoldBackError, inhibit_shutdown};
 use crate::downtime::system::System as _;
 use crate::reconcile::follow::follow;
 use crate::reconcile::observe;
-use crate::runtime;
+use crate::{runtime, withdrawal};
 use anyhow::{Context, Result, anyhow};
 use futures_util::StreamExt as _;
 use quorate_base::exit::Exit;
@@ -40,12 +40,14 @@ pub async fn hand_over(paths: &Paths) -> Result<Exit> {
 /// Hands the VIP over when logind announces a shutdown that another program delays: kubelet ends the API server in that
 /// time, before any unit stops. Without a delay [`hand_over`] comes early enough, and serves while it waits for the turn.
 ///
-/// This is the only resident process that may start units, so it also starts a run when the cluster changes.
+/// This is the only resident process that may start units and use the API. So it also starts a run when the cluster
+/// changes, and withdraws a dead master's pods.
 pub async fn await_shutdown(paths: &Paths) -> Result<Exit> {
-    let runtime = runtime::start()?;
-    let paths = paths.clone();
-    // In a thread of its own: it reads files, and a stalled disk must not delay the handover.
-    std::thread::Builder::new().spawn(move || runtime.block_on(follow(&paths))).context("cannot start")?;
+    // In threads of their own: they read files, and a stalled disk must not delay the handover.
+    let (runtime, own) = (runtime::start()?, paths.clone());
+    std::thread::Builder::new().spawn(move || runtime.block_on(follow(&own))).context("cannot start")?;
+    let (runtime, own) = (runtime::start()?, paths.clone());
+    std::thread::Builder::new().spawn(move || runtime.block_on(withdrawal::watch(&own))).context("cannot start")?;
     let bus = Bus::connect().await.context("cannot ask systemd")?;
     let mut shutdowns = bus.shutdowns().await?;
     while let Some(begins) = shutdowns.next().await {

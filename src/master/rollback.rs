@@ -118,6 +118,7 @@ fn observe(paths: &Paths) -> Result<HostState> {
         arbiter: manifest.and_then(|it| Some(it.arbiter()?.name.clone())),
         has_workers: manifest.is_some_and(|it| !it.workers.is_empty()),
         approves_kubelets: manifest.and_then(|it| it.api.as_ref()).is_some_and(|api| api.kubelet_certificates),
+        withdraws_pods: manifest.and_then(|it| it.api.as_ref()).is_some_and(|api| api.withdraw_pods),
         is_api_stopped: api_server::presence(paths) == Presence::Stopped,
         // The second check asks the API, which may hang.
         must_switch_back: !wants_vip && api_server::is_switched(paths),

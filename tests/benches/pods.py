@@ -11,7 +11,6 @@ import mmap
 import os
 import statistics
 import subprocess
-import threading
 import time
 from collections import defaultdict
 from contextlib import suppress
@@ -31,8 +30,6 @@ FAULT_S = 15
 RECONCILE = "quorate-reconcile.timer quorate-reconcile.path quorate-reconcile.service quorate-kubernetes.timer"
 QUORATE = f"{RECONCILE} quorate-shutdown-watch.service quorate-handover.service quorate-vrrpd.service"
 CARRIED = "/var/carried/ld-linux-x86-64.so.2 --library-path /var/carried /var/carried/"
-# keepalived runs under its loader's name.
-FAVOURED = {"kube-apiserver", "etcd", "probe", "coredns", "ld-linux-x86-64"}
 DROP_IN = "/run/systemd/system/quorate-etcd.service.d"
 
 
@@ -74,22 +71,6 @@ def pin_programs():
             address = libc.mmap(None, size, mmap.PROT_READ, mmap.MAP_SHARED, file.fileno(), 0)
             if libc.mlock(ctypes.c_void_p(address), size):
                 raise OSError(ctypes.get_errno(), "cannot lock a program in memory")
-
-
-def favour_requests():
-    """Let the programs on a request's path run first. Real nodes do not wait for each other's systemd and kubelet."""
-    seen = set()
-    while True:
-        for process in set(Path("/proc").glob("[0-9]*")) - seen:
-            with suppress(OSError):
-                name = (process / "comm").read_text().strip()
-                if name in FAVOURED and "quorate-lab" in (process / "cgroup").read_text():
-                    (process / "autogroup").write_text("-15")
-                # systemd and runc rename a process when they start its program.
-                if not name.startswith(("(", "runc", "systemd")):
-                    seen.add(process)
-        seen = {process for process in seen if process.exists()}
-        time.sleep(1)
 
 
 def holder():
@@ -192,6 +173,18 @@ def place_dns(name):
     wait("the probes", do_all_clients_work)
 
 
+def move_controllers(name):
+    """Make this master's controller manager lead. The others pause until it does, and exit if they led."""
+    get = "kubectl -n kube-system get lease kube-controller-manager -o jsonpath={.spec.holderIdentity}"
+    if not desk(get).startswith(name):
+        others = [other for other in MASTERS if other != name]
+        for other in others:
+            on(other, "kill -STOP $(pidof kube-controller-manager)", check=False)
+        wait("the controllers", lambda: desk(get).startswith(name))
+        for other in others:
+            on(other, "kill -CONT $(pidof kube-controller-manager)", check=False)
+
+
 def lasting(name, strike, repair):
     on(name, strike)
     time.sleep(FAULT_S)
@@ -218,6 +211,27 @@ def power_cut(_, name):
     lab("off", name)
     time.sleep(FAULT_S)
     lab("heal")
+
+
+def worst_power_cut(setup, name):
+    """Leave the master off until lookups work again, so that its return does not end their failures."""
+    lab("off", name)
+    time.sleep(FAULT_S)
+    wait("the lookups", lambda: all(it[2:] != ("dns", "fail") for it in events(["w1"], time.time() - 6)))
+    if setup == "vip":
+        screen = on(next(it for it in MASTERS if it != name), "script -qc 'stty cols 80; quorate status' /dev/null", check=False)
+        print(screen, flush=True)
+    lab("heal")
+
+
+def renew(*_):
+    desk("quorate kubernetes renew")
+
+
+def configure(*_):
+    flag = rf"/event-ttl/,+1d; 0,/^\( *\)extraArgs:/s||&\n\1- name: event-ttl\n\1  value: {int(time.time()) % 9000 + 60}m|"
+    desk(f"kubectl -n kube-system get configmap kubeadm-config -o yaml | sed '{flag}' >stored.yaml")
+    desk("quorate kubernetes configure --config stored.yaml")
 
 
 def cut_off(_, name):
@@ -248,7 +262,9 @@ def reboot(setup, name):
 ROWS = {
     "maintenance, etcd stopped": maintenance,
     "etcd restarts on all masters": restarts,
-    "power cut": power_cut,
+    "kubernetes renew": renew,
+    "kubernetes configure": configure,
+    "power cut with CoreDNS and the controllers": worst_power_cut,
     "power cut of a Backup": power_cut,
     "power cut of the arbiter": power_cut,
     "a Backup is cut off": cut_off,
@@ -269,6 +285,8 @@ def measure(nodes, start, end):
         gaps[client] = round(max(gaps[client], *(b - a for a, b in pairwise([start, *times, end]))), 2)
     lost = {it[1:3] for it in seen if it[3] == "lost" and it[2].endswith("svc")}
     failed = {f"{client} failed": sum(it[2:] == (client, "fail") for it in seen) for client in ("dns", "web", "write-svc")}
+    # A lookup that fails has waited for the probe's limit of 5 s.
+    failed["dns until"] = max([0, *(it[0] - 5 - start for it in seen if it[2:] == ("dns", "fail"))])
     return {**gaps, **failed, "leases": len(lost), "start": round(start), "seconds": round(end - start)}
 
 
@@ -283,8 +301,10 @@ def run(setup, row):
     elif "arbiter" in row:
         name = ARBITER
     renew_clients(setup)
-    if event is reboot:
+    if event in (reboot, worst_power_cut):
         place_dns(name)
+    if event is worst_power_cut:
+        move_controllers(name)
     time.sleep(2)
     start = time.time()
     event(setup, name)
@@ -292,13 +312,13 @@ def run(setup, row):
     if setup == "vip":
         wait("the probes", do_all_clients_work)
     end = time.time()
-    survivors = [node for node in [*MASTERS, "w1"] if node != name or event not in (power_cut, cut_off, reboot)]
+    survivors = [node for node in [*MASTERS, "w1"] if node != name or event not in (power_cut, worst_power_cut, cut_off, reboot)]
     return {"setup": label(setup), "row": row, **measure(survivors, start, end)}
 
 
 def table(runs):
     columns = {"writes, s": "write-svc", "watches, s": "watch-svc", "writes by the VIP, s": "write-vip"}
-    columns |= {"leases lost": "leases", "failed lookups": "dns failed"}
+    columns |= {"leases lost": "leases", "failed lookups": "dns failed", "the last began after, s": "dns until"}
     print(f"| event | set-up | {' | '.join(columns)} | runs |\n{'|---' * (len(columns) + 3)}|")
     for row in ROWS:
         for at, (setup, title) in enumerate((SETUPS | {"arbiter": "the same with an arbiter"}).items()):
@@ -319,10 +339,10 @@ def main():
     runs = [json.loads(line) for line in RUNS.read_text().splitlines()]
     rows = [row for row in ROWS if any(part in row for part in options.only or [""])]
     rows = [row for row in rows if ARBITER or "arbiter" not in row]
-    threading.Thread(target=favour_requests, daemon=True).start()
     for setup in ["vip"] if ARBITER else options.setup or SETUPS:
         done = [run["row"] for run in runs if run["setup"] == label(setup)]
         missing = [row for number in range(options.runs) for row in rows if done.count(row) <= number]
+        missing = [row for row in missing if setup != "stock" or ROWS[row] not in (renew, configure)]
         # After a series of faults, kube-proxy waits up to a minute between its lists, and would miss an eviction.
         missing.sort(key=lambda row: ROWS[row] is not reboot)
         if missing:

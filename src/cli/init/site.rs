@@ -125,10 +125,16 @@ fn master(text: &str) -> Result<Master, String> {
 /// Returns `spec.api` for a new cluster with kubeadm.
 pub(super) fn api(endpoint: Option<&HostName>) -> Option<String> {
     let endpoint = endpoint.map(|name| format!("endpoint: {}", json!(name.0)));
-    let [port, renew, hardened, service, kubelets] =
-        ["port: 6443", "renew: true", "hardened: true", "service: vip", "kubeletCertificates: true"]
-            .map(|it| Some(it.into()));
-    mapping("api", [port, endpoint, renew, hardened, service, kubelets])
+    let [port, renew, hardened, service, kubelets, withdraw] = [
+        "port: 6443",
+        "renew: true",
+        "hardened: true",
+        "service: vip",
+        "kubeletCertificates: true",
+        "withdrawPods: true",
+    ]
+    .map(|it| Some(it.into()));
+    mapping("api", [port, endpoint, renew, hardened, service, kubelets, withdraw])
 }
 
 /// Returns a YAML list of quoted texts.

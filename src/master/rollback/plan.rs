@@ -27,6 +27,7 @@ pub(super) struct HostState {
     pub arbiter: Option<NodeName>,
     pub has_workers: bool,
     pub approves_kubelets: bool,
+    pub withdraws_pods: bool,
     /// Planned work has stopped the API server.
     pub is_api_stopped: bool,
     /// The API server does not list itself in the `kubernetes` Service, although the manifest no longer asks for that.
@@ -65,6 +66,11 @@ pub(super) fn unknown_features(state: &HostState, release: Release) -> Vec<Strin
             "- It does not know 'spec.api.kubeletCertificates'. Remove that, and from then on approve each kubelet's request \
              with 'kubectl certificate approve':\n    quorate apply --key KEY"
                 .into(),
+        );
+    }
+    if state.withdraws_pods && release < Release::Current {
+        found.push(
+            "- It does not know 'spec.api.withdrawPods'. Remove that, and run\n    quorate apply --key KEY".into(),
         );
     }
     found
@@ -250,16 +256,17 @@ mod tests {
     }
 
     #[test]
-    fn the_fields_for_workers_are_named_before_a_rollback_to_0_6() {
+    fn the_new_fields_are_named_before_a_rollback_to_0_6() {
         let state = HostState {
             has_workers: true,
             approves_kubelets: true,
+            withdraws_pods: true,
             arbiter: "m3".parse().ok(),
             ..HostState::default()
         };
         let said = unknown_features(&state, Release::Before0_7).concat();
         assert!(
-            ["'spec.workers'", "'spec.workerDefaults'", "'spec.api.kubeletCertificates'"]
+            ["'spec.workers'", "'spec.workerDefaults'", "'spec.api.kubeletCertificates'", "'spec.api.withdrawPods'"]
                 .iter()
                 .all(|it| said.contains(it))
         );

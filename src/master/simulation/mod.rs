@@ -21,6 +21,7 @@
 //! | [`laws`] | what must never be |
 //! | [`explored`] | few masters, and every order of what happens to them |
 //! | [`wire`] | the virtual router of each, on their link |
+//! | [`withdrawal`] | the verdict that a master is dead |
 //! | [`story`] | one seed from beginning to end, and the shortest one that breaks the same law |
 //!
 //! Not simulated: signatures, corruption, a raised quota. An idle host runs again after a change, or after growing
@@ -51,6 +52,7 @@ mod story;
 mod tests;
 mod unit;
 mod wire;
+mod withdrawal;
 mod work;
 mod workstation;
 

@@ -86,6 +86,11 @@ impl Wire {
         self.daemons[machine].machine.as_ref().map_or(machine::State::Initialize, machine::Machine::state)
     }
 
+    /// Returns the view of the voters that `machine` has, if it holds the VIP.
+    pub(super) fn holder_view(&self, machine: usize) -> Option<machine::VoteView> {
+        self.daemons[machine].machine.as_ref().filter(|it| it.state() == machine::State::Active)?.vote_view(self.now)
+    }
+
     fn reach(&self, one: usize, other: usize) -> bool {
         !self.cut.contains(&(one.min(other), one.max(other)))
     }

@@ -63,6 +63,13 @@ apiServer:
         // Writing to a String cannot fail.
         let _ = writeln!(text, "    - \"{name}\"");
     }
+    if manifest.api.as_ref().is_some_and(|api| api.withdraw_pods) {
+        for component in ["controllerManager", "scheduler"] {
+            let _ = writeln!(text, "{component}:\n  extraArgs:   # a dead leader's lease ends after 12 s, not 15");
+            text += "    - { name: leader-elect-lease-duration, value: 12s }\n";
+            text += "    - { name: leader-elect-retry-period, value: 1s }\n";
+        }
+    }
     text += &networking(manifest);
     let (ca, client) = match manifest.api {
         Some(_) => ("/run/quorate/apiserver/ca.crt", "/run/quorate/apiserver"),

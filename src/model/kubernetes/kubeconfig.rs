@@ -137,6 +137,11 @@ pub fn certificate(text: &str) -> Option<String> {
     decoded(text, "/users/0/user/client-certificate-data")
 }
 
+/// Returns that certificate's PEM key.
+pub fn key(text: &str) -> Option<String> {
+    decoded(text, "/users/0/user/client-key-data")
+}
+
 /// Returns its CA's certificate.
 pub fn authority(text: &str) -> Option<String> {
     decoded(text, "/clusters/0/cluster/certificate-authority-data")

@@ -28,6 +28,7 @@ pub mod serving;
 pub mod settings;
 pub mod state;
 pub mod version;
+pub mod withdrawal;
 pub mod workers;
 pub mod workloads;
 

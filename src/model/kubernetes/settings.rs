@@ -25,6 +25,9 @@ pub(super) const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
 /// The folder of kubeadm's certificates.
 pub const PKI: &str = "/etc/kubernetes/pki";
 
+const LEADER_TIMES: [&str; 3] =
+    ["leader-elect-lease-duration", "leader-elect-renew-deadline", "leader-elect-retry-period"];
+
 /// kubeadm's documents by kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings(pub BTreeMap<String, Value>);
@@ -202,7 +205,11 @@ impl Site<'_> {
             let at = format!("/{at}");
             if let Some((Value::Array(ours), theirs)) = generated.pointer_mut(&at).zip(cluster.pointer(&at)) {
                 let is_same = |one: &Value, other: &Value| {
-                    one["name"] == other["name"] || one.get("mountPath").is_some_and(|it| *it == other["mountPath"])
+                    // The three times of a leader election must fit each other.
+                    let is_timing = |it: &Value| LEADER_TIMES.iter().any(|name| it["name"] == *name);
+                    (is_timing(one) && is_timing(other))
+                        || one["name"] == other["name"]
+                        || one.get("mountPath").is_some_and(|it| *it == other["mountPath"])
                 };
                 ours.retain(|item| !items(theirs).any(|it| is_same(item, it)));
             }

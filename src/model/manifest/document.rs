@@ -247,6 +247,9 @@ object! {
         /// Approves a kubelet's serving certificate if it has only that host's names and addresses in this manifest. In a
         /// new cluster, kubelets request one, and the API servers verify it.
         "kubeletCertificates" kubelet_certificates: bool = default("false: kubelets sign their own"),
+        /// Takes a dead master's pods out of their Services within seconds, and shortens the leader leases of the scheduler
+        /// and the controller manager.
+        "withdrawPods" withdraw_pods: bool = default("false: Kubernetes takes about a minute"),
         /// The endpoints of the 'kubernetes' Service. With `vip`, pods fail over with the VIP, and its holder serves them
         /// all. A change restarts kubeadm's API servers, one at a time.
         "service" service: ApiService = default("masters: each API server lists its own address"),

@@ -353,6 +353,8 @@ pub struct Api {
     pub hardened: bool,
     /// True when masters approve the serving certificates of the listed hosts' kubelets.
     pub kubelet_certificates: bool,
+    /// True when the VIP's holder takes a dead master's pods out of their Services.
+    pub withdraw_pods: bool,
     /// The endpoints of the `kubernetes` Service.
     pub service: ApiService,
     /// The DNS name of the VIP.

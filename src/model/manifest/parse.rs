@@ -321,7 +321,8 @@ fn api(written: document::Api, networks: Option<&document::Networks>) -> Option<
     let service = written.service.map(|written| written.value).unwrap_or_default();
     let hardened = written.hardened.is_some_and(|written| written.value);
     let kubelet_certificates = written.kubelet_certificates.is_some_and(|written| written.value);
-    Some(Api { port, user, serving, renew, hardened, kubelet_certificates, service, endpoint, names })
+    let withdraw_pods = written.withdraw_pods.is_some_and(|written| written.value);
+    Some(Api { port, user, serving, renew, hardened, kubelet_certificates, withdraw_pods, service, endpoint, names })
 }
 
 /// Returns the probe of an API server where the manifest names it and no probe. Not `/readyz`: that fails as soon as it

@@ -48,6 +48,8 @@ pub fn pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot(lab:
                 "first_workload",
                 "check_reservation",
                 "move_vip",
+                "mark_no_pod",
+                "heal_wrong_verdict",
                 "switch_service masters",
                 "change_network",
                 "switch_service vip",
@@ -102,7 +104,7 @@ pub fn the_previous_release_is_upgraded_under_a_writing_client(lab: &mut Lab) ->
         let site = Whole::new(lab, desk, OLD)?;
         steps(desk, &["write_seeds"])?;
         site.boot(lab, desk, OLD)?;
-        steps(desk, &["form", "start_kubernetes", "join_worker", "deploy_without_probes", "export_credentials"])?;
+        steps(desk, &["form", "start_kubernetes", "join_worker", "deploy", "export_credentials"])?;
         let _writer = writer(desk, "10.20.0.100")?;
         steps(desk, &["upgrade_under_writes", "check"])
     })

@@ -75,6 +75,13 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         ),
         _ => {}
     }
+    if old.withdraw_pods != new.withdraw_pods {
+        let (what, then) = match new.withdraw_pods {
+            true => ("within seconds", "'quorate kubernetes configure' then shortens the leader leases"),
+            false => ("only after about a minute", "the leader leases stay as they are"),
+        };
+        effects.add(Part::Manifest, format!("a dead master's pods leave their Services {what}"), then, None);
+    }
     if old.hardened != new.hardened {
         effects.add(Part::Manifest, format!("'spec.api.hardened' is {}", new.hardened), AT_CREATION, None);
     }
