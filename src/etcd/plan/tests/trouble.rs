@@ -254,7 +254,10 @@ fn fault_05_data_that_went_back_in_time_is_not_started() {
 fn a_member_that_a_peer_refuses_does_not_wait_for_a_majority() {
     let awaited = |seen: &Observed| plan(&desired(), seen).blocked.remove(0).unblock;
     let mut seen = Observed { view: None, ..healthy() };
-    assert_eq!(awaited(&seen), "a majority of the members being up and connected");
+    assert_eq!(
+        awaited(&seen),
+        "a majority of the members being up and connected; if they run, allow TCP port 2380 between them"
+    );
     seen.peers.insert(name(2), PeerSeen::HangsUp { why: "closed".into() });
     assert_eq!(awaited(&seen), "etcd accepting this host's certificate");
     let remedy = seen.shut_out().unwrap().remedy;
