@@ -258,7 +258,7 @@ fn one_follower_takes_a_backup_and_it_brings_back_a_cluster_of_which_nothing_els
 
 #[test]
 fn three_blank_masters_are_back_from_a_backup_in_a_time_that_is_told() {
-    // 'QUORATE_RUNS=10' measures for tests/benches/results.md.
+    // 'QUORATE_RUNS=10' repeats the measurement.
     let runs = std::env::var("QUORATE_RUNS").map_or(1, |text| text.parse().unwrap());
     with_etcdutl(NEWEST, |world| async move {
         let (mut hosts, lost) = formed(&world).await;

@@ -135,7 +135,7 @@ fn into(lab: &mut Lab, store: &Store) -> anyhow::Result<()> {
     }
     ensure!(store.files() == files, "a second one within the hour: {:?}", store.files());
 
-    // QUORATE_RUNS=10 measures for tests/benches/results.md.
+    // QUORATE_RUNS=10 repeats the measurement.
     let runs = std::env::var("QUORATE_RUNS").map_or(Ok(1), |text| text.parse())?;
     let file =
         files.iter().find(|name| name.ends_with(".age")).context("no backup")?.rsplit('/').next().context("no name")?;
