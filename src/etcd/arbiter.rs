@@ -28,10 +28,10 @@ pub fn hand_back(facts: Facts<'_>, parted: &BTreeSet<u64>) -> Option<Step<Action
     (!is_claimed).then_some(Step { action: Action::Care(CareStep::HandBack { to: next.id }), why })
 }
 
-/// Returns the `followers` at either end of a broken path among the `serving` members. Often only one end notices: a
+/// Returns the `followers` at either end of a broken path among the `running` members. Often only one end notices: a
 /// former leader keeps its idle peer as active.
-pub fn parted(followers: &[(u64, Option<Metrics>)], serving: &BTreeSet<u64>) -> BTreeSet<u64> {
-    let paths = followers.iter().flat_map(|(id, metrics)| serving.iter().map(move |peer| (*id, metrics, *peer)));
+pub fn parted(followers: &[(u64, Option<Metrics>)], running: &BTreeSet<u64>) -> BTreeSet<u64> {
+    let paths = followers.iter().flat_map(|(id, metrics)| running.iter().map(move |peer| (*id, metrics, *peer)));
     let broken =
         paths.filter(|(id, metrics, peer)| id != peer && !metrics.as_ref().is_some_and(|it| it.reaches(*id, *peer)));
     broken.flat_map(|(id, _, peer)| [id, peer]).collect()

@@ -63,7 +63,8 @@ pub async fn look(
             seen.roomy = with_room(seen, view, &asked, network).await;
         }
         if arbiter::leads(desired, view) {
-            seen.parted = parted(view, &asked.serving, network).await;
+            // A member that was cut off from the former leader answers, but may not serve yet.
+            seen.parted = parted(view, &asked.answers.keys().copied().collect(), network).await;
         }
         seen.conditions = asked.conditions;
         seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
@@ -86,14 +87,14 @@ async fn with_room(seen: &Observed, view: &MemberList, asked: &poll::Poll, netwo
     join_all(roomy).await.into_iter().flatten().collect()
 }
 
-/// Returns the `serving` followers whose path to another serving member is not known to work.
-async fn parted(view: &MemberList, serving: &BTreeSet<u64>, network: &dyn Network) -> BTreeSet<u64> {
-    let followers = view.members.iter().filter(|listed| serving.contains(&listed.id) && listed.id != view.leader);
+/// Returns the `running` followers whose path to another running member is not known to work.
+async fn parted(view: &MemberList, running: &BTreeSet<u64>, network: &dyn Network) -> BTreeSet<u64> {
+    let followers = view.members.iter().filter(|listed| running.contains(&listed.id) && listed.id != view.leader);
     let asked = followers.map(|listed| async move {
         let Some((name, address)) = poll::endpoint_of(listed) else { return (listed.id, None) };
         (listed.id, network.metrics(&name, address).await)
     });
-    crate::arbiter::parted(&join_all(asked).await, serving)
+    crate::arbiter::parted(&join_all(asked).await, running)
 }
 
 /// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.
