@@ -155,6 +155,17 @@ fn a_crashing_kubelet_comes_before_what_it_cannot_start() {
 }
 
 #[test]
+fn a_damaged_kubelet_configuration_explains_its_node() {
+    let mut seen = control_plane(&serde_json::json!({}), &["m1"]);
+    seen["unreadable"] = serde_json::json!(["cannot read '/var/lib/kubelet/config.yaml': line 63 is not valid"]);
+    let change = serde_json::json!({ "host": "m1", "kubernetes": seen });
+    assert_eq!(folded("converged", &change), ["kubelet's configuration is unreadable: kubernetes-node-not-ready"]);
+    let worker = serde_json::json!({ "name": "w1", "down": [], "unreadable": change["kubernetes"]["unreadable"][0] });
+    let on_worker = folded("converged", &serde_json::json!({ "worker": worker }));
+    assert_eq!(on_worker, ["kubelet's configuration is unreadable: "]);
+}
+
+#[test]
 fn a_full_file_system_is_named_before_what_fails_because_of_it() {
     let found = findings(&named("disk-full").status, now());
     assert_eq!(found[0].what, "the file system at '/var/lib/etcd' is full");

@@ -34,6 +34,8 @@ enum Subject {
     Peer,
     Runtime,
     Kubelet,
+    /// kubelet may still run with its earlier settings.
+    KubeletFile,
     Probe,
     /// A static pod other than the API server.
     Component,
@@ -82,6 +84,7 @@ fn subject(status: &Status, finding: &Finding) -> Subject {
         Code::KubernetesComponentDown if kubernetes::is_about(finding, RUNTIME) => Subject::Runtime,
         Code::KubernetesComponentDown if kubernetes::is_about(finding, KUBELET) => Subject::Kubelet,
         Code::KubernetesComponentDown => Subject::Component,
+        Code::KubernetesFileUnreadable if finding.what == kubernetes::KUBELET_FILE => Subject::KubeletFile,
         Code::ProbeFailing => Subject::Probe,
         Code::NoSpare
         | Code::NoSpareServer
@@ -142,6 +145,7 @@ fn explains(status: &Status, cause: Subject, subject: Subject, effect: &Finding)
                 || is(&[Code::NoSpareServer, Code::VrrpChanged])
                 || is_own_node
         }
+        Subject::KubeletFile => is_own_node,
         FailedStart | Component | Symptom | Subject::Other => false,
     }
 }

@@ -8,6 +8,7 @@ use quorate_model::kubernetes::state::{Certificate, ClosedBy, Drift, KUBELET, RU
 
 pub(super) const RENEW: &str = "run 'quorate kubernetes renew' on the workstation; with 'spec.api.renew', \
                                 'journalctl -u quorate-kubernetes' shows why the master has not done so";
+pub(super) const KUBELET_FILE: &str = "kubelet's configuration is unreadable";
 const REMEDIES: [(Renewer, &str); 3] = [
     (Renewer::Kubeadm, RENEW),
     (
@@ -23,6 +24,13 @@ const REMEDIES: [(Renewer, &str); 3] = [
 /// Returns whether a finding of a component that is down names this one.
 pub(super) fn is_about(finding: &Finding, component: &str) -> bool {
     finding.what.split(' ').next() == Some(component)
+}
+
+/// Returns the headline and the remedy for a file that cannot be read. `otherwise` is for all but kubelet's configuration.
+fn describe_unreadable(why: &str, otherwise: (&'static str, &'static str)) -> (&'static str, &'static str) {
+    let remedy = "correct that file, then run 'systemctl restart kubelet'; 'kubectl -n kube-system get configmap \
+                  kubelet-config -o yaml' shows the cluster's settings";
+    if why.contains("/kubelet/config.yaml'") { (KUBELET_FILE, remedy) } else { otherwise }
 }
 
 fn why_down(name: &str) -> (&'static str, String) {
@@ -49,7 +57,8 @@ pub(super) fn worker(status: &Status, found: &mut Vec<Finding>) {
     };
     if let Some(why) = &seen.unreadable {
         let remedy = "move /etc/kubernetes/kubelet.conf away, and run 'quorate apply --key KEY' on the workstation";
-        add(Code::KubernetesFileUnreadable, Verdict::Degraded, "a file of kubelet is unreadable", why, remedy);
+        let (what, remedy) = describe_unreadable(why, ("a file of kubelet is unreadable", remedy));
+        add(Code::KubernetesFileUnreadable, Verdict::Degraded, what, why, remedy);
     } else if seen.node.is_none() {
         let remedy = "'quorate apply --key KEY' on the workstation, or for a new cluster 'quorate kubernetes up'";
         add(
@@ -100,13 +109,8 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
     for why in &seen.unreadable {
         let remedy = "copy /etc/kubernetes away, then restore that file: another master has the same CAs, and \
                       /var/lib/quorate/kubernetes has the other files from before each renewal ('quorate help recovery')";
-        add(
-            Code::KubernetesFileUnreadable,
-            Verdict::Degraded,
-            "a file of the control plane is unreadable",
-            why,
-            remedy,
-        );
+        let (what, remedy) = describe_unreadable(why, ("a file of the control plane is unreadable", remedy));
+        add(Code::KubernetesFileUnreadable, Verdict::Degraded, what, why, remedy);
     }
     for (name, _) in seen.components.iter().filter(|(_, is_up)| !**is_up) {
         let (why, remedy) = why_down(name);
