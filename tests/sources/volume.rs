@@ -159,7 +159,8 @@ fn a_volume_without_long_names_is_refused_as_a_whole_and_says_what_to_write() {
     let host = with_volume(Writer::Fat12, |_| {});
     let image = host.labels().join("QUORATE");
     let mut bytes = fs::read(&image).unwrap();
-    for entry in bytes[..64 * 1024].chunks_exact_mut(32).filter(|entry| entry[11] == 0x0f && entry[26..28] == [0, 0]) {
+    let (entries, _) = bytes[..64 * 1024].as_chunks_mut::<32>();
+    for entry in entries.iter_mut().filter(|entry| entry[11] == 0x0f && entry[26..28] == [0, 0]) {
         entry[0] = 0xe5;
     }
     fs::write(&image, bytes).unwrap();

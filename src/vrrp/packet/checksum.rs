@@ -20,9 +20,9 @@ pub(super) fn pseudo_header_of(protocol: u8, source: IpAddr, destination: IpAddr
 
 /// Returns sum of 16-bit words (RFC 1071). An IP datagram holds 32768 of them at most, so 32 bits do not overflow.
 pub(crate) fn sum(octets: &[u8]) -> u32 {
-    let pairs = octets.chunks_exact(2);
-    let last = pairs.remainder().first().map_or(0, |octet| u32::from(*octet) << 8);
-    pairs.map(|pair| u32::from(u16::from_be_bytes([pair[0], pair[1]]))).sum::<u32>() + last
+    let (pairs, remainder) = octets.as_chunks();
+    let last = remainder.first().map_or(0, |octet| u32::from(*octet) << 8);
+    pairs.iter().map(|pair| u32::from(u16::from_be_bytes(*pair))).sum::<u32>() + last
 }
 
 /// Folds the carries in.

@@ -171,7 +171,7 @@ struct Entry {
 fn entries(directory: &[u8]) -> Vec<Entry> {
     let mut entries = Vec::new();
     let mut long = LongName::default();
-    for raw in directory.chunks_exact(ENTRY) {
+    for raw in directory.as_chunks::<ENTRY>().0 {
         match raw[0] {
             0 => break,
             0xe5 => long = LongName::default(),
@@ -209,8 +209,8 @@ impl LongName {
         if number == 0 || number != self.missing || checksum != self.checksum {
             return *self = Self::default();
         }
-        let part = [1..11, 14..26, 28..32].into_iter().flat_map(|range| raw[range].chunks_exact(2));
-        let part: Vec<u16> = part.map(|pair| u16::from_le_bytes([pair[0], pair[1]])).collect();
+        let part = [1..11, 14..26, 28..32].into_iter().flat_map(|range| raw[range].as_chunks::<2>().0);
+        let part: Vec<u16> = part.map(|pair| u16::from_le_bytes(*pair)).collect();
         self.units.splice(0..0, part);
         self.missing -= 1;
     }

@@ -157,7 +157,7 @@ fn entry(bytes: Bytes<'_>, record: &[u8], names: Names) -> Result<Entry, VolumeE
 }
 
 fn ucs2(name: &[u8]) -> String {
-    let units = name.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]]));
+    let units = name.as_chunks().0.iter().map(|pair| u16::from_be_bytes(*pair));
     char::decode_utf16(units).map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
 }
 
