@@ -7,7 +7,7 @@
 
 use super::address::{self, Stranger};
 use super::announce;
-use super::client_worker::{Key, News, NewsQueue};
+use super::client_news::{Key, News, NewsQueue};
 use super::departure::Departure;
 use super::departures::{Clients, Departures, Waiting};
 use super::fact::{Acceptance, EventQueue, Fact};

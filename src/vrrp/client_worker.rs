@@ -7,8 +7,8 @@
 //! again.
 
 use super::admission;
-use super::client_list::{self, Client, ClientTable, Terms};
-use super::fact::Acceptance;
+use super::client_list::{self, Client, ClientTable};
+use super::client_news::{Inbox, Key, News, Position};
 use super::fence::LOOPBACK;
 use super::inet_diag::Diag;
 use super::machine::{Reason, State};
@@ -21,15 +21,11 @@ use super::shedding::Shedding;
 use super::socket::{self, FrameSocket, ListBuffer, ListPort, RawSender};
 use super::tickle::{self, Tickling};
 use super::time::Time;
-use nix::sys::eventfd::{EfdFlags, EventFd};
-use quorate_base::ident::Vrid;
 use quorate_base::journal::chain;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::IpAddr;
 use std::os::fd::AsFd;
-use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
+use std::sync::mpsc::TryRecvError;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -40,87 +36,6 @@ const EVERY: Duration = Duration::from_secs(1);
 const AT_ONCE: usize = 32;
 /// A rest between so many packets sent or received, for whatever else the host has to do.
 const REST: Duration = Duration::from_millis(2);
-/// Room for the positions of 255 routers that move a few times.
-const QUEUE: usize = 1024;
-
-/// The virtual router, by link, identifier and family: one id may be in use on two links.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Key {
-    /// Kernel name of its link.
-    pub link: String,
-    /// Its id.
-    pub vrid: Vrid,
-}
-
-/// The position of a router, as far as its clients are concerned.
-#[derive(Debug, Clone)]
-pub struct Position {
-    /// The one that is meant.
-    pub key: Key,
-    /// In Initialize it is forgotten.
-    pub state: State,
-    /// The port of a failing API server, whose clients are reset.
-    pub failing_port: Option<u16>,
-    /// True if it serves the API, whose clients are paced.
-    pub has_api: bool,
-    /// True if a peer may be other software, which would not take on clients that still wait.
-    pub has_strangers: bool,
-    /// The link.
-    pub index: u32,
-    /// The family in which lists travel: one, as for the comparison of equals.
-    pub family: Family,
-    /// The address that they come from.
-    pub source: Option<IpAddr>,
-    /// The addresses that they go to.
-    pub destinations: Arc<[IpAddr]>,
-    /// The terms on which it accepts.
-    pub terms: Terms,
-}
-
-/// News of the loop for this thread.
-#[derive(Debug)]
-pub enum News {
-    /// A router stands differently now.
-    Stands(Box<Position>),
-    /// It took over for this reason, and has announced its new place.
-    TakenOver(Key, Reason),
-}
-
-/// The queue of news.
-#[derive(Debug, Clone)]
-pub struct NewsQueue {
-    news: SyncSender<News>,
-    wake_up: Arc<EventFd>,
-}
-
-impl NewsQueue {
-    /// Returns a queue of bounded length, and its other end.
-    ///
-    /// # Errors
-    /// When the kernel has no descriptor left.
-    pub fn new() -> io::Result<(Self, Inbox)> {
-        let wake_up = Arc::new(EventFd::from_flags(EfdFlags::EFD_NONBLOCK | EfdFlags::EFD_CLOEXEC)?);
-        let (news, queue) = sync_channel(QUEUE);
-        Ok((Self { news, wake_up: Arc::clone(&wake_up) }, Inbox { queue, wake_up }))
-    }
-
-    /// Tells without waiting. Refused when the thread does not keep up.
-    pub fn tell(&self, news: News) -> Acceptance {
-        if self.news.try_send(news).is_err() {
-            return Acceptance::Refused;
-        }
-        // Only a full counter is refused, and then the wake-up is pending already.
-        let _ = self.wake_up.write(1);
-        Acceptance::Accepted
-    }
-}
-
-/// The end of the queue at this thread.
-#[derive(Debug)]
-pub struct Inbox {
-    queue: Receiver<News>,
-    wake_up: Arc<EventFd>,
-}
 
 /// One virtual router here.
 #[derive(Debug)]

@@ -15,7 +15,7 @@
 //! | [`departure`], [`departures`], [`inet_diag`] | the clients of an address that is let go, and when they are reset |
 //! | [`pace`], [`admission`] | the rate at which clients return after a takeover |
 //! | [`lull`] | the moment of a planned hand-over |
-//! | [`client_list`], [`tickle`], [`client_worker`] | the clients of an Active that vanishes, and how its successor makes them find out |
+//! | [`client_list`], [`tickle`], [`client_news`], [`client_worker`] | the clients of an Active that vanishes, and how its successor makes them find out |
 //! | [`conflict`], [`conflict_worker`] | other hosts that answer for a virtual address |
 //! | [`firewall`] | who may connect to the ports that the manifest guards |
 //! | [`health`] | whether this master is fit to hold the VIP |
@@ -41,6 +41,7 @@ pub mod announce;
 pub mod arguments;
 pub mod claim;
 pub mod client_list;
+pub mod client_news;
 pub mod client_worker;
 pub mod config;
 pub mod conflict;

@@ -6,7 +6,7 @@ mod yielding;
 
 use super::address_worker::Place;
 use super::client_list::Terms;
-use super::client_worker::{Key, Position};
+use super::client_news::{Key, Position};
 use super::config::{self, Fence, Transport};
 use super::counters::Counters;
 use super::fact::LinkView;

@@ -13,7 +13,7 @@ mod stop;
 use super::{DriverError, kernel};
 use crate::address::{self, Found};
 use crate::address_worker::Work;
-use crate::client_worker::NewsQueue;
+use crate::client_news::NewsQueue;
 use crate::config::{Fence, Probe};
 use crate::counters::Counters;
 use crate::fact::{Acceptance, EventQueue, Fact, LinkView};

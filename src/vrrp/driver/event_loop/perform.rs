@@ -3,7 +3,7 @@
 use super::Loop;
 use crate::address::Stranger;
 use crate::address_worker::{AddressCommand, Leave, Patience, Task, Work};
-use crate::client_worker::{Key, News};
+use crate::client_news::{Key, News};
 use crate::config::{Fence, Router};
 use crate::departure;
 use crate::fact::Acceptance;
