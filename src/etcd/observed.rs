@@ -126,7 +126,7 @@ impl Observed {
     }
 
     /// Returns what to report in place of a lost quorum, if this host has no quorum read and a peer refuses it. The
-    /// cluster may be healthy, and have revoked this host's certificate while it was off.
+    /// cluster may be healthy, and have revoked this host's certificate or replaced its CA while it was off.
     pub fn shut_out(&self) -> Option<Advice> {
         let refusing = self.peers.iter().filter(|(_, port)| matches!(port, PeerSeen::HangsUp { .. }));
         let names: Vec<_> = refusing.map(|(name, _)| name.as_str()).collect();
@@ -140,7 +140,7 @@ impl Observed {
         };
         Some(Advice {
             code: Code::EtcdUnknown,
-            what: format!("etcd on {} refuses this host, whose certificate may be revoked", names.join(", ")),
+            what: format!("etcd on {} refuses this host, whose certificate or CA may be retired", names.join(", ")),
             remedy: format!(
                 "run 'quorate etcd members' on {first}. If it has a quorum and does not list {member}, switch this \
                  host off. Otherwise run 'quorate status --all' on the workstation"

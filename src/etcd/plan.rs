@@ -50,7 +50,7 @@ pub fn plan(desired: &Desired, seen: &Observed) -> Plan<Action> {
     }
     if let Some(advice) = seen.shut_out() {
         for blocked in plan.blocked.iter_mut().filter(|blocked| blocked.code == Code::NoQuorum) {
-            *blocked = blocked.code.waiting(&blocked.what, &advice.what, "etcd accepting this host's certificate");
+            *blocked = Code::EtcdUnknown.waiting(&blocked.what, &advice.what, "etcd accepting this host's certificate");
         }
     }
     // Before anything else, and also where everything else is blocked: a later generation depends on it.

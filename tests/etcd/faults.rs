@@ -267,6 +267,19 @@ fn a_certificate_of_a_ca_that_the_peers_do_not_trust_yet_is_not_taken_for_revoke
 }
 
 #[test]
+fn a_master_that_missed_a_ca_replacement_reports_no_lost_quorum() {
+    with_etcd(NEWEST, |world| async move {
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        hosts[2].kill_etcd();
+        World::new(world.etcd.clone()).issue(&hosts[2].paths.node_pki(), "m3", address(3));
+        let seen = hosts[2].observe().await;
+        let advice = seen.shut_out().unwrap_or_else(|| panic!("{:?}", seen.peers));
+        assert!(advice.what.starts_with("etcd on m1, m2 refuses"), "{}", advice.what);
+    });
+}
+
+#[test]
 fn fault_22_a_master_at_a_new_address_is_a_new_member() {
     with_etcd(NEWEST, |world| async move {
         let mut hosts = hosts(&world, &[1, 2, 3]);

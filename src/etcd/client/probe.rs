@@ -186,6 +186,21 @@ pub async fn members(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) 
     }
 }
 
+/// Returns whether the peer's etcd runs, but will never talk to this host: it has revoked this host's certificate, or has
+/// one from a CA that this host does not know.
+fn is_shut_out(error: &ProbeError) -> bool {
+    use rustls::CertificateError::{BadSignature, UnknownIssuer};
+    match error {
+        ProbeError::Http { .. } => true,
+        // A new CA may have the name of the old one.
+        ProbeError::Tls { source, .. } => matches!(
+            source.get_ref().and_then(|cause| cause.downcast_ref()),
+            Some(rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature))
+        ),
+        _ => false,
+    }
+}
+
 async fn members_once(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr) -> PeerSeen {
     let address = SocketAddr::new(address, PEER_PORT);
     let request = Request::get("/members").header("host", address.to_string()).body(Full::default());
@@ -195,7 +210,7 @@ async fn members_once(tls: &Arc<ClientConfig>, name: &NodeName, address: IpAddr)
     };
     match answer {
         Err(ProbeError::Refused(_)) => PeerSeen::NotListening,
-        Err(error @ ProbeError::Http { .. }) => PeerSeen::HangsUp { why: sanitize::line(&error.to_string()) },
+        Err(error) if is_shut_out(&error) => PeerSeen::HangsUp { why: sanitize::line(&error.to_string()) },
         Err(error) => PeerSeen::Silent { why: sanitize::line(&error.to_string()) },
         Ok(answer) => read_members(&answer)
             .unwrap_or_else(|why| PeerSeen::Silent { why: format!("{address} gave no member list: {why}") }),

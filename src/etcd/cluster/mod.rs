@@ -60,7 +60,8 @@ pub enum PeerSeen {
         /// The error, as text.
         why: String,
     },
-    /// It proves who it is, and closes the connection without a TLS alert, as etcd does for a revoked certificate.
+    /// It proves who it is, and closes the connection without a TLS alert, as etcd does for a revoked certificate. Or
+    /// its certificate is from a CA that this host does not know.
     HangsUp {
         /// The error, as text.
         why: String,

@@ -260,6 +260,7 @@ fn a_member_that_a_peer_refuses_does_not_wait_for_a_majority() {
     );
     seen.peers.insert(name(2), PeerSeen::HangsUp { why: "closed".into() });
     assert_eq!(awaited(&seen), "etcd accepting this host's certificate");
+    assert_eq!(plan(&desired(), &seen).blocked[0].code, Code::EtcdUnknown, "help for no-quorum points to a recovery");
     let remedy = seen.shut_out().unwrap().remedy;
     assert!(remedy.contains("on m2") && remedy.contains("does not list member 3,"), "{remedy}");
     assert_eq!(Observed { peers: seen.peers, ..healthy() }.shut_out(), None, "a quorum read outweighs it");

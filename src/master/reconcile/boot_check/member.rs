@@ -28,6 +28,11 @@ struct Excuses {
     is_full: bool,
 }
 
+/// Returns whether the other masters explain a member that does not start. A single master has none to blame.
+fn lacks_peers(is_quorum_lost: bool, masters: usize, warnings: &[Code]) -> bool {
+    warnings.contains(&Code::EtcdUnknown) || (is_quorum_lost && masters > 1)
+}
+
 /// Returns whether the image passes after these looks at etcd's unit; none while that needs another look.
 fn passes(looks: &[UnitSeen], excuses: Excuses) -> Option<bool> {
     let (last, earlier) = looks.split_last()?;
@@ -47,8 +52,8 @@ pub async fn check(paths: &Paths, status: &Status, is_rollout: bool) -> Result<(
     if status.host.is_none() || (status.etcd == EtcdStatus::Unformed && !is_rollout) {
         return Ok(());
     }
-    let is_refused = status.warnings.iter().any(|warning| warning.code == Code::EtcdUnknown);
-    let lacks_peers = is_refused || (status.masters.len() > 1 && matches!(status.etcd, EtcdStatus::NoQuorum { .. }));
+    let warnings: Vec<_> = status.warnings.iter().map(|warning| warning.code).collect();
+    let lacks_peers = lacks_peers(matches!(status.etcd, EtcdStatus::NoQuorum { .. }), status.masters.len(), &warnings);
     let is_full = storage::free_mib(paths).is_some_and(|free| free < ROOM_MIB);
     let excuses = Excuses { may_be_stopped: !is_rollout, lacks_peers, is_full };
     let (bus, mut looks) = (Bus::connect().await?, Vec::new());
@@ -74,6 +79,12 @@ mod tests {
             .take(LOOKS)
             .collect();
         (1..=LOOKS).find_map(|count| passes(&looks[..count], excuses)).unwrap()
+    }
+
+    #[test]
+    fn peers_that_refuse_a_member_or_have_no_quorum_excuse_it() {
+        assert!(lacks_peers(false, 3, &[Code::EtcdUnknown]) && lacks_peers(true, 3, &[]));
+        assert!(!lacks_peers(false, 3, &[Code::NoSpare]) && !lacks_peers(true, 1, &[]));
     }
 
     #[test]
