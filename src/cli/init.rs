@@ -183,7 +183,9 @@ spec:
             10 + number
         );
     }
-    text.extend([&pin, vrrp]);
+    let peer_sync =
+        "  # peerSync: true             # lets a master that was off fetch newer generations from its peers\n";
+    text.extend([peer_sync, &pin, vrrp]);
     text + &format!(
         "  health:                      # a master whose own API server fails gives way to a healthy one
     - {API_PROBE}

@@ -96,7 +96,8 @@ fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<()> {
         Pinning::No(why) => {
             if manifest.exists() {
                 sayln!(
-                    "if the cluster runs, a new pin stops its etcd: instead, run 'quorate pki replace' ('quorate help trust')"
+                    "a new pin stops a running cluster's etcd; 'quorate pki replace' avoids that if all masters are healthy \
+                     ('quorate help trust')"
                 );
             }
             sayln!("pin it in the manifest:  spec: {{ pki: {{ ca: \"sha256:{fingerprint}\" }} }}  ({file}: {why})");
