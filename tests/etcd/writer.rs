@@ -123,7 +123,9 @@ pub async fn measured<T>(world: &World, masters: &[u8], during: impl Future<Outp
     let _late = timeout(Duration::from_secs(10), set.run_until(first)).await;
     writer.abort();
     let _stopped = set.run_until(writer).await;
-    let Account { acknowledged, longest, .. } = account.take();
+    let Account { acknowledged, longest, last } = account.take();
+    // A gap that lasts to the end has no write after it.
+    let longest = longest.max(last.map_or(Duration::ZERO, |last| last.elapsed()));
     assert!(!acknowledged.is_empty(), "the writer never got through");
     let (reader, found) = read_back(&mut writers).await;
     let lost: Vec<_> = acknowledged.difference(&found).collect();

@@ -191,13 +191,15 @@ impl User {
         Ok(Self { done, thread })
     }
 
-    /// Shows what kubectl said from the last answer before the power was cut to the second one after it.
+    /// Shows what kubectl said around its longest time without an answer.
     fn tell(self, story: &Story, cut: Instant) -> anyhow::Result<()> {
         self.done.store(true, Ordering::Relaxed);
         let typed = self.thread.join().map_err(|_| anyhow::anyhow!("kubectl's user panicked"))??;
-        let last = typed.iter().rposition(|typed| typed.ended <= cut).context("kubectl had no answer before")?;
-        let next = typed.iter().position(|typed| typed.ended > cut && typed.answered);
-        let next = next.context("kubectl had no answer after the power was cut")?;
+        let answers: Vec<usize> = (0..typed.len()).filter(|at| typed[*at].answered).collect();
+        // A request that began before the cut may end just after it, so the first answer after the cut is no recovery.
+        let pairs = answers.windows(2).map(|pair| (pair[0], pair[1])).filter(|(_, next)| typed[*next].ended > cut);
+        let longest = pairs.max_by_key(|(last, next)| typed[*next].ended - typed[*last].ended);
+        let (last, next) = longest.context("kubectl had no answer after the power was cut")?;
         let line = |typed: &Typed| {
             let (sign, time) = if typed.ended <= cut { ('-', cut - typed.ended) } else { ('+', typed.ended - cut) };
             format!("{sign}{:.2} s  {}", time.as_secs_f64(), typed.said)

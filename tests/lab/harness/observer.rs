@@ -100,19 +100,19 @@ impl Observer {
         Ok(Self { seen, over, thread: Some(thread) })
     }
 
-    /// Returns the longest time after `moment` in which no answer came, between two that came.
+    /// Returns the longest time after `moment` in which no answer came.
     pub fn longest_gap_since(&self, moment: Stamp) -> Duration {
         self.gaps_since(moment).into_iter().map(|(_, length)| length).max().unwrap_or_default()
     }
 
-    /// Returns each time after `moment` between two answers: how long after it that began, and its length.
+    /// Returns each time without an answer from `moment` until now: how long after it that began, and its length.
     pub fn gaps_since(&self, moment: Stamp) -> Vec<(Duration, Duration)> {
         let seen = self.seen();
         let answers = seen.iter().filter_map(|sighting| match sighting {
             Sighting::Answered { at, .. } if *at > moment => Some(*at),
             _ => None,
         });
-        let answers: Vec<Stamp> = answers.collect();
+        let answers: Vec<Stamp> = [moment].into_iter().chain(answers).chain(Stamp::now().ok()).collect();
         answers.windows(2).map(|pair| (pair[0].since(moment), pair[1].since(pair[0]))).collect()
     }
 

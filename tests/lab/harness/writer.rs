@@ -38,7 +38,7 @@ pub struct Written {
     pub failed: usize,
     /// Acknowledged writes that got the revision of an earlier one: etcd had lost that.
     pub repeated: usize,
-    /// The longest time between two acknowledged writes.
+    /// The longest time without an acknowledged write.
     pub longest: Duration,
 }
 
@@ -142,6 +142,8 @@ async fn write_until(members: &[Member], over: &AtomicBool, pause: Duration) -> 
         });
         sleep(pause).await;
     }
+    let open_gap = account.borrow().last.elapsed();
     sleep(ATTEMPT).await;
-    account.borrow().written
+    let written = account.borrow().written;
+    Written { longest: written.longest.max(open_gap), ..written }
 }

@@ -16,11 +16,11 @@ const LIVELY: Duration = Duration::from_secs(10);
 /// The id of what the journal says about the turn (docs/reference/metrics.md).
 const TURN_ID: &str = "MESSAGE_ID=7c81db05a5494d258aba2b2e563aa709";
 
-/// Writes keys one after the other and leaves the time of each answer, in nanoseconds, until it is told to end: a
-/// signal would end the program that entered the container, and not this one in it.
+/// Writes keys one after the other and leaves the time of each answer, in nanoseconds, and of its end. A file
+/// ends it: a signal would end the program that entered the container, and not this one in it.
 const WRITER: &str = "while [ ! -e /run/lab-writer-ends ]; do etcdctl --dial-timeout=1s --command-timeout=5s \\
     --endpoints=https://127.0.0.1:2379 --cacert=/run/quorate/etcd/ca.crt --cert=/run/quorate/etcd/node.crt \\
-    --key=/run/quorate/etcd/node.key put lab/turn x >/dev/null && date +%s%N; done";
+    --key=/run/quorate/etcd/node.key put lab/turn x >/dev/null && date +%s%N; done; date +%s%N";
 
 pub fn an_ordered_reboot_of_the_active_hands_over_first_and_no_other_master_goes_meanwhile(
     lab: &mut Lab,
