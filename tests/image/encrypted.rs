@@ -1,12 +1,13 @@
 //! An encrypted disk from its installation to its wipe, with nothing but the console and SSH. Each start follows a power cut.
 
-use crate::boards::{OTHER_UUID, UPDATE, update_and_fall_back, voter, with_update};
+use crate::boards::{self, OTHER_UUID, UPDATE, update_and_fall_back, voter, with_update};
 use crate::harness::master::Master;
 use crate::harness::workstation::{KUBERNETES, Workstation, blocks};
 use crate::harness::{must, wait};
 use crate::metal::{BOOT, M1, SLOW_VRRP, SSH, seed_for_one};
 use crate::server::Server;
 use crate::site::Site;
+use crate::versions::ENCRYPTED_RELEASE;
 use anyhow::{Result, ensure};
 use base64ct::{Base64, Encoding as _};
 use std::fs;
@@ -46,11 +47,31 @@ fn count_value() -> String {
     format!("LC_ALL=C grep --count --null-data --fixed-strings '{VALUE}' <(tr -s '\\0' <disk.raw)")
 }
 
-pub fn a_plain_disk_of_the_last_release_updates_and_shows_its_data(site: &mut Site) -> Result<()> {
+pub fn a_plain_disk_of_the_fifth_release_updates_and_shows_its_data(site: &mut Site) -> Result<()> {
     let desk = update_and_fall_back(site, Server { nvme: true, ..Server::default() })?;
     write_value(&desk)?;
     take_out(site, &desk)?;
     desk.run(&format!("{}; rm disk.raw", count_value())).map(drop)
+}
+
+pub fn an_encrypted_disk_of_the_last_release_opens_by_its_tpm_and_by_its_recovery_key(site: &mut Site) -> Result<()> {
+    let server = with_update(site, Server::default())?;
+    let desk = boards::install(site, &site.disk_of(ENCRYPTED_RELEASE)?, server.clone())?;
+    voter(&desk)?;
+    write_value(&desk)?;
+    desk.expect(APPLY, 0, "its disk's recovery key is in")?;
+    desk.run(&format!("{SSH} '{UPDATE} && sync'"))?;
+    site.start(server.clone())?;
+    serves(&desk, 1)?;
+    desk.await_output(&format!("{SSH} ls /boot/EFI/Linux"), "bareos_1.efi", BOOT)?;
+
+    site.start(Server { without_tpm: true, ..server.clone() })?;
+    site.machine.await_on_console(PROMPT, 1)?;
+    site.machine.type_line(desk.run("cat recovery-keys/m1-*.txt")?.trim())?;
+    desk.await_output(&format!("sleep 5; {SSH} ls /var/lib/quorate"), "manifests", BOOT)?;
+    desk.run(&format!("{SSH} 'bootctl set-oneshot bareos_0.efi && sync'"))?;
+    site.start(server)?;
+    serves(&desk, 0)
 }
 
 type Step = fn(&mut Site, &Workstation, &Server) -> Result<()>;

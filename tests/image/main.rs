@@ -75,7 +75,8 @@ const BOARDS: &[Named<Site>] = scenarios![
 ];
 
 const ENCRYPTED: &[Named<Site>] = scenarios![
-    encrypted::a_plain_disk_of_the_last_release_updates_and_shows_its_data,
+    encrypted::a_plain_disk_of_the_fifth_release_updates_and_shows_its_data,
+    encrypted::an_encrypted_disk_of_the_last_release_opens_by_its_tpm_and_by_its_recovery_key,
     encrypted::an_unattended_installation_lives_through_updates_and_a_new_board,
     encrypted::a_replaced_master_is_wiped_and_takes_a_new_seed,
 ];

@@ -76,11 +76,12 @@ fn image_name() -> &'static str {
 impl Site {
     /// Returns a disk image of this suite's [`release`], as version 0.
     pub fn released_disk(&self) -> anyhow::Result<PathBuf> {
-        versions::released_disk(
-            release().context("this suite has no release")?,
-            0,
-            &versions::directory(&self.programs).join("desk/allowed_signers"),
-        )
+        self.disk_of(release().context("this suite has no release")?)
+    }
+
+    /// Returns a disk image of this release, as version 0.
+    pub fn disk_of(&self, commit: &str) -> anyhow::Result<PathBuf> {
+        versions::released_disk(commit, 0, &versions::directory(&self.programs).join("desk/allowed_signers"))
     }
 
     /// Returns a file of the build with encryption and an unattended medium, which is version 0.
@@ -129,6 +130,9 @@ impl World for Site {
         let directory = versions::directory(programs);
         let trust = Desk::kept(&directory.join("desk"), &programs.quorate())?.trust();
         release().map(|commit| versions::released_disk(commit, 0, &trust)).transpose()?;
+        if crate::suite() == "encrypted" {
+            versions::released_disk(versions::ENCRYPTED_RELEASE, 0, &trust)?;
+        }
         let encrypts = matches!(crate::suite().as_str(), "encrypted" | "sync-latency");
         // A fallback to a release needs its etcd series.
         let etcd = if release().is_some() || encrypts { "ETCD=3.5" } else { "ETCD=3.6" };

@@ -48,10 +48,14 @@ pub fn root(directory: &Path) -> anyhow::Result<PathBuf> {
     root.context("the root of version 1 was not split off")
 }
 
+/// The release whose disk is built with encryption.
+pub const ENCRYPTED_RELEASE: &str = "76ba25e4";
+
 /// Returns the disk image of a release, which is built once.
 pub fn released_disk(commit: &str, version: u8, trust: &Path) -> anyhow::Result<PathBuf> {
-    let built =
-        must(Command::new(checkout().join("tests/image/released")).arg(commit).arg(trust).arg(version.to_string()))?;
+    let variables: &[&str] = if commit == ENCRYPTED_RELEASE { &["ENCRYPT=yes", "ETCD=3.5"] } else { &[] };
+    let mut script = Command::new(checkout().join("tests/image/released"));
+    let built = must(script.arg(commit).arg(trust).arg(version.to_string()).args(variables))?;
     Ok(String::from_utf8(built.stdout)?.trim().into())
 }
 

@@ -37,6 +37,7 @@ const PACKAGE_UPGRADES: &[Named<Lab>] = scenarios![
 
 /// Its part on the whole cluster, which runs alone.
 const CLUSTER_UPGRADES: &[Named<Lab>] = scenarios![
+    kubernetes::a_whole_cluster_of_the_last_release_is_upgraded_and_rolled_back,
     kubernetes::a_whole_cluster_of_the_fifth_release_is_upgraded_and_rolled_back,
     kubernetes::a_whole_cluster_of_the_fourth_release_is_freed_upgraded_and_rolled_back,
 ];

@@ -1,7 +1,7 @@
 //! A whole cluster that a release has set up changes to this tree and back. This file switches the machines;
 //! tests/kube/upgrade has the administrator's commands and the checks.
 
-use super::{FIFTH, FOURTH, until};
+use super::{FIFTH, FOURTH, LAST, until};
 use crate::harness::daemon::Daemon;
 use crate::harness::network::{BRIDGE, Cable, VIP};
 use crate::harness::whole::{self, NEW, Whole};
@@ -48,31 +48,44 @@ fn fail_over_between_releases(lab: &Lab, desk: &Workstation) -> Result<()> {
     Ok(())
 }
 
+pub fn a_whole_cluster_of_the_last_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, desk| there_and_back(lab, desk, LAST))
+}
+
 pub fn a_whole_cluster_of_the_fifth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
-    seeded(lab, |lab, desk| {
-        let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(FIFTH).join("quorate");
-        let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
-        site.install(lab, desk, &old)?;
-        desk.use_program(&old);
-        site.set_up(lab, desk)?;
-        steps(desk, &["export_credentials", "back_up_old", &format!("copy_earlier '{}'", old.display()), "mark"])?;
-        let _clients = clients(desk)?;
-        desk.use_program(&new);
-        for (program, begin, end) in [(&new, "begin_reboot", "finish_upgrade"), (&old, "roll_back", "check rollback")] {
-            site.install(lab, desk, program)?;
-            for number in [1, 2, 3] {
-                reboot(lab, desk, &site, begin, number)?;
-                steps(desk, &["finish_reboot", &format!("runs {number} '{}'", program.display())])?;
-                if number == 1 {
-                    steps(desk, &["await_servers"])?;
-                    fail_over_between_releases(lab, desk)?;
-                }
+    seeded(lab, |lab, desk| there_and_back(lab, desk, FIFTH))
+}
+
+fn there_and_back(lab: &mut Lab, desk: &mut Workstation, commit: &str) -> Result<()> {
+    let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(commit).join("quorate");
+    let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
+    site.install(lab, desk, &old)?;
+    desk.use_program(&old);
+    site.set_up(lab, desk)?;
+    steps(desk, &["export_credentials", "back_up_old", &format!("copy_earlier '{}'", old.display()), "mark"])?;
+    let has_history = commit != FIFTH;
+    if has_history {
+        steps(desk, &["copy_history"])?;
+    }
+    let _clients = clients(desk)?;
+    desk.use_program(&new);
+    for (program, begin, end) in [(&new, "begin_reboot", "finish_upgrade"), (&old, "roll_back", "check rollback")] {
+        site.install(lab, desk, program)?;
+        for number in [1, 2, 3] {
+            reboot(lab, desk, &site, begin, number)?;
+            steps(desk, &["finish_reboot", &format!("runs {number} '{}'", program.display())])?;
+            if number == 1 {
+                steps(desk, &["await_servers"])?;
+                fail_over_between_releases(lab, desk)?;
             }
-            steps(desk, &[end])?;
         }
-        desk.use_program(&old);
-        steps(desk, &["change_etcd 13000", "check afterwards", "check_holders"])
-    })
+        steps(desk, &[end])?;
+        if has_history {
+            steps(desk, &["check_history"])?;
+        }
+    }
+    desk.use_program(&old);
+    steps(desk, &["change_etcd 13000", "check afterwards", "check_holders"])
 }
 
 pub fn a_whole_cluster_of_the_fourth_release_is_freed_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
