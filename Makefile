@@ -1,6 +1,6 @@
 # Everything a newcomer needs, as root on Debian 12 or newer with a Rust toolchain.
 
-.PHONY: help install packages demo lab cluster check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test picture site prepare clean
+.PHONY: help install packages demo lab cluster check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test download release-check picture site prepare clean
 
 help:
 	@echo "make install         install both programs into ~/.cargo/bin (PREFIX=/usr/local)"
@@ -10,11 +10,13 @@ help:
 	@echo "make packages        build what 'quorate apply --packages' installs (docs/packages.md)"
 	@echo "make image TRUST=F   build the BareOS disk image (docs/image.md)"
 	@echo "make dist            build a whole release, for both architectures (docs/packages.md)"
+	@echo "make download        build the files that a tag offers (CONTRIBUTING.md)"
 	@echo "make site            build the manual as a site, in target/site"
 	@echo
 	@echo "make check           run the linters and the quick tests"
 	@echo "make test            run the main tests; CI adds the linters with LINT=1"
 	@echo "make test-SUITE      run a long suite, or test-all (CONTRIBUTING.md)"
+	@echo "make release-check   run each suite that has not passed for this version"
 	@echo "make etcd ETCD=3.6   run the etcd faults with another etcd"
 	@echo "make dist-test       test the packages on Debian 12 and 13"
 	@echo "make image-test      boot, update and roll the image in QEMU"
@@ -135,9 +137,14 @@ dist:
 	@dist/prepare
 	@dist/make
 
-dist-test: prepare
-	@dist/prepare
-	@dist/test
+dist-test: test-dist
+
+download:
+	@FORMAT=rpm dist/prepare --packages
+	@dist/download
+
+release-check:
+	@tests/release-check $(if $(STALE),--stale) $(SUITES)
 
 picture: prepare
 	@dist/picture spec/demo.svg '$$ make demo' $(MAKE) --silent demo

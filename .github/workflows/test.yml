@@ -8,20 +8,32 @@ on:
 permissions:
   contents: read
 jobs:
-  test:
+  list:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.target == 'test-lifecycle' && 240 || 90 }}
+    outputs:
+      targets: ${{ steps.list.outputs.targets }}
+    steps:
+      - uses: actions/checkout@v4
+      # The long suites run at night and on request.
+      - id: list
+        run: |
+          case $GITHUB_EVENT_NAME in
+          push | pull_request) targets=test ;;
+          *) targets=$(tests/run --list | sed 's/^/test-/') ;;
+          esac
+          echo "targets=$(jq --raw-input --compact-output --null-input '[inputs]' <<<"$targets")" >>"$GITHUB_OUTPUT"
+  test:
+    needs: list
+    runs-on: ubuntu-24.04
+    # The longer limit is the most that GitHub allows.
+    timeout-minutes: ${{ matrix.target == 'test' && 90 || 360 }}
     strategy:
       fail-fast: false
       matrix:
-        # The long suites run at night and on request.
-        target: >-
-          ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test"]' ||
-          '["test-simulation", "test-drills", "test-encrypted", "test-etcd", "test-lab-core", "test-lab-operations", "test-servers", "test-migration",
-            "test-upgrade", "test-install", "test-metal", "test-boards", "test-kubernetes", "test-lifecycle",
-            "test-chaos", "test-upgrade-kubernetes", "test-image-patch", "test-image-boot", "test-image-update", "test-image-roll", "dist-test"]') }}
+        target: ${{ fromJSON(needs.list.outputs.targets) }}
     container:
-      image: rust:bookworm
+      # Each release of Clippy adds warnings, and the linters deny them.
+      image: rust:1.95-bookworm
       # The tests make namespaces, loop devices and containers.
       options: --privileged --init --cgroupns=host --volume /dev:/dev
     env:
@@ -37,4 +49,10 @@ jobs:
           go-version-file: image/etcd/3.5/go.mod
           cache: false
       - run: git config --global --add safe.directory '*' && rustup component add clippy rustfmt
+      # The Go programs and earlier releases that the long suites build.
+      - uses: actions/cache@v4
+        if: matrix.target != 'test'
+        with:
+          path: /var/cache/quorate
+          key: ${{ matrix.target }}-${{ hashFiles('**/go.sum', 'tests/kube/cluster/version') }}
       - run: make ${{ matrix.target }}

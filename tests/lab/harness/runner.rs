@@ -32,7 +32,7 @@ pub struct Audited {
 }
 
 /// Returns the whole test program: runs the scenarios whose name contains one of the arguments, or all, but for those
-/// with the text of a `--skip=`.
+/// with the text of a `--skip=`, and those that `PASSED_SCENARIOS` names (tests/release-check).
 pub fn main<W: World>(scenarios: &[Named<W>]) -> anyhow::Result<ExitCode> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if arguments.iter().any(|argument| argument == "--list") {
@@ -45,10 +45,12 @@ pub fn main<W: World>(scenarios: &[Named<W>]) -> anyhow::Result<ExitCode> {
     }
     let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
     let skipped: Vec<&str> = arguments.iter().filter_map(|argument| argument.strip_prefix("--skip=")).collect();
+    let passed = std::env::var("PASSED_SCENARIOS").unwrap_or_default();
     let chosen: Vec<Named<W>> = scenarios
         .iter()
         .filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|part| name.contains(*part)))
         .filter(|(name, _)| !skipped.iter().any(|part| name.contains(part)))
+        .filter(|(name, _)| !passed.split(' ').any(|it| it == *name))
         .copied()
         .collect();
     let filtered = scenarios.len() - chosen.len();

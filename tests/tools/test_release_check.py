@@ -1,0 +1,95 @@
+"""Runs tests/release-check and tests/run in a repository whose cargo is a stand-in with three scenarios."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+CLONE = Path(__file__).resolve().parents[2]
+# Each scenario ends as the file 'target/NAME' says, by default well.
+CARGO = """#!/bin/bash
+[[ $* != *--no-run* ]] || exit 0
+passed=0 failed=0
+for name in one two three; do
+    [[ " $PASSED_SCENARIOS " != *" $name "* ]] || continue
+    echo $name >>target/ran
+    case $(cat target/$name 2>/dev/null) in
+    fails) echo "test $name ... FAILED (6.0 s)" && failed=$((failed + 1)) && continue ;;
+    skips) echo "SKIPPED: no peer" ;;
+    edits) echo changed >src/code ;;
+    esac
+    echo "test $name ... ok (90.0 s)" && passed=$((passed + 1))
+done
+echo "test result: ok. $passed passed; $failed failed; 0 ignored"
+[ $failed = 0 ] && [ ! -e target/crash ]
+"""
+
+
+class ReleaseCheck(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in ("Makefile", "Cargo.toml", ".gitignore", "dist/version", "tests/run", "tests/release-check",
+                     "tests/count.awk", "tests/skips"):
+            (self.root / name).parent.mkdir(exist_ok=True)
+            shutil.copy(CLONE / name, self.root / name)
+        for name, text in {"target/cargo": CARGO, "tests/lab/prepare": "#!/bin/sh\n", "src/code": ""}.items():
+            self.write(name, text)
+        self.commit()
+
+    def write(self, name, text):
+        (self.root / name).parent.mkdir(exist_ok=True)
+        (self.root / name).write_text(text)
+        (self.root / name).chmod(0o755)
+
+    def commit(self):
+        script = "git init -q && git add . && git -c user.name=test -c user.email=test@example.net commit -qm test"
+        subprocess.run(script, shell=True, cwd=self.root, check=True)
+
+    def check(self, is_passed, ran, *variables):
+        self.write("target/ran", "")
+        environment = {"PATH": f"{self.root}/target:{os.environ['PATH']}"}
+        done = subprocess.run(["make", "release-check", "SUITES=drills", *variables], cwd=self.root, env=environment,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        self.assertEqual((done.returncode == 0, (self.root / "target/ran").read_text().split()), (is_passed, ran.split()),
+                         done.stdout)
+        return done.stdout
+
+    def test_only_a_failed_scenario_is_repeated_and_its_failure_stays_visible(self):
+        self.write("target/two", "fails")
+        self.assertRegex(self.check(False, "one two three"), r"\| drills \| two \| FAILED \| \w{8} \| 0\.1 \|")
+        self.write("target/two", "")
+        said = self.check(True, "two")
+        self.assertIn("| two | passed, 1 earlier failure |", said)
+        self.assertIn("| servers | | not run |", said)
+        self.check(True, "")
+
+    def test_a_skipped_scenario_is_no_pass(self):
+        self.write("target/three", "skips")
+        self.assertIn("| three | SKIPPED |", self.check(False, "one two three"))
+        self.check(False, "three")
+        self.assertIn("ALLOW_SKIPS changes", self.check(False, "", "ALLOW_SKIPS=1"))
+
+    def test_a_step_that_fails_after_its_scenarios_is_repeated_whole(self):
+        self.write("target/crash", "")
+        self.check(False, "one two three")
+        (self.root / "target/crash").unlink()
+        self.check(True, "one two three")
+
+    def test_passes_that_predate_src_are_named_and_repeated_on_request(self):
+        self.write("target/two", "fails")
+        self.check(False, "one two three")
+        self.write("target/two", "")
+        self.write("src/code", "fixed")
+        self.assertIn("commit or stash", self.check(False, ""))
+        self.commit()
+        said = self.check(True, "two")
+        self.assertIn("| one | passed, predates src |", said)
+        self.assertIn("change to src: drills", said)
+        self.assertIn("change to src: none", self.check(True, "one three", "STALE=1"))
+
+    def test_no_result_is_recorded_once_the_tree_has_changed(self):
+        self.write("target/one", "edits")
+        self.assertIn("commit or stash", self.check(False, "one two three"))
+        self.assertNotIn("one", next((self.root / "tests/checks").iterdir()).read_text().split())
