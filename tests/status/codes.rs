@@ -13,7 +13,7 @@ const HEAD: &str = "# Codes
 <!-- Generated from src/base/code/table.rs by 'UPDATE=1 cargo test --test status'. -->
 
 `quorate status` and `quorate plan` show a code in brackets after each finding. It is `code` in JSON and `QUORATE_CODE` in
-the journal. Texts may change between releases; codes do not. `quorate help CODE` prints an entry of this page.
+the journal. Texts may change between releases; codes do not. `quorate help CODE` prints the remedy.
 ";
 
 #[test]
@@ -21,10 +21,9 @@ fn the_reference_page_matches_the_table() {
     let mut page = String::new();
     for codes in Code::ALL.chunk_by(|one, next| one.part() == next.part()) {
         let part = codes[0].part().map_or("General".into(), |part| part.to_string());
-        page += &format!("\n## {part}\n\n| code | cause | remedy |\n|---|---|---|\n");
+        page += &format!("\n## {part}\n\n| code | cause |\n|---|---|\n");
         for code in codes {
-            let (cause, remedy) = code.explanation();
-            page += &format!("| `{code}` | {cause} | {remedy} |\n");
+            page += &format!("| `{code}` | {} |\n", code.explanation().0);
         }
     }
     page += &format!("\n## Manifest rules\n\n{RULE_REMEDY} 'quorate help RULE' explains each of these:\n\n");
