@@ -7,10 +7,10 @@ use super::cluster::claim::Claimed;
 use super::cluster::fit::own;
 use super::{Action, CareStep, Desired, Observed};
 use crate::capacity::judge_arbiter;
-use crate::client::metrics::Metrics;
 use quorate_base::code::Code;
+use quorate_base::ident::NodeName;
 use quorate_base::plan::Step;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns whether this master is the arbiter, and leads.
 pub fn leads(desired: &Desired, view: &MemberList) -> bool {
@@ -28,13 +28,11 @@ pub fn hand_back(facts: Facts<'_>, parted: &BTreeSet<u64>) -> Option<Step<Action
     (!is_claimed).then_some(Step { action: Action::Care(CareStep::HandBack { to: next.id }), why })
 }
 
-/// Returns the `followers` at either end of a broken path among the `running` members. Often only one end notices: a
-/// former leader keeps its idle peer as active.
-pub fn parted(followers: &[(u64, Option<Metrics>)], running: &BTreeSet<u64>) -> BTreeSet<u64> {
-    let paths = followers.iter().flat_map(|(id, metrics)| running.iter().map(move |peer| (*id, metrics, *peer)));
-    let broken =
-        paths.filter(|(id, metrics, peer)| id != peer && !metrics.as_ref().is_some_and(|it| it.reaches(*id, *peer)));
-    broken.flat_map(|(id, _, peer)| [id, peer]).collect()
+/// Returns the `running` followers at either end of a broken path, by the masters that each finds `unreached`. Often
+/// only one end can tell: a member without a leader publishes nothing.
+pub fn parted(running: &BTreeMap<NodeName, u64>, unreached: &BTreeMap<NodeName, BTreeSet<NodeName>>) -> BTreeSet<u64> {
+    let paths = unreached.iter().flat_map(|(from, peers)| peers.iter().map(move |to| (from, to)));
+    paths.filter_map(|(from, to)| Some([*running.get(from)?, *running.get(to)?])).flatten().collect()
 }
 
 /// Returns the cause and the remedy if this is the arbiter, and its member could be full before a server's.
@@ -60,13 +58,12 @@ mod tests {
 
     #[test]
     fn a_path_is_broken_for_both_ends_if_one_says_so() {
-        let follower = |id: u64, peers: [(u64, u8); 2]| {
-            let line = |(peer, up)| format!("etcd_network_active_peers{{Local=\"{id}\",Remote=\"{peer}\"}} {up}\n");
-            (id, Some(Metrics(peers.map(line).concat())))
-        };
-        for (up, expected) in [(1, vec![]), (0, vec![2, 3])] {
-            let followers = [follower(2, [(1, 1), (3, 1)]), follower(3, [(1, 1), (2, up)])];
-            assert_eq!(Vec::from_iter(parted(&followers, &[1, 2, 3].into())), expected);
+        let name = |number: u64| format!("m{number}").parse::<NodeName>().unwrap();
+        let unreached = BTreeMap::from([(name(2), [name(3)].into())]);
+        for (running, expected) in [(vec![2, 3], vec![2, 3]), (vec![2], vec![])] {
+            let running = running.into_iter().map(|id| (name(id), id)).collect();
+            assert_eq!(Vec::from_iter(parted(&running, &unreached)), expected);
+            assert!(parted(&running, &BTreeMap::new()).is_empty());
         }
     }
 }

@@ -5,6 +5,7 @@
 //! `task` and `upkeep`.
 
 pub mod cluster;
+pub mod paths;
 
 use super::change::watch::{Record, Watched};
 use super::local::boot::boot_s;

@@ -14,9 +14,4 @@ impl Metrics {
     pub fn quota(&self) -> Option<u64> {
         self.value("etcd_server_quota_backend_bytes")
     }
-
-    /// Returns whether `member`, whose metrics these are, has a working connection to `peer`.
-    pub fn reaches(&self, member: u64, peer: u64) -> bool {
-        self.value(&format!(r#"etcd_network_active_peers{{Local="{member:x}",Remote="{peer:x}"}}"#)) > Some(0)
-    }
 }

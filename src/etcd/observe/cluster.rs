@@ -64,7 +64,7 @@ pub async fn look(
         }
         if arbiter::leads(desired, view) {
             // A member that was cut off from the former leader answers, but may not serve yet.
-            seen.parted = parted(view, &asked.answers.keys().copied().collect(), network).await;
+            seen.parted = super::paths::parted(desired, view, asked.answers.keys().copied().collect(), network).await;
         }
         seen.conditions = asked.conditions;
         seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();
@@ -85,16 +85,6 @@ async fn with_room(seen: &Observed, view: &MemberList, asked: &poll::Poll, netwo
         quota::is_roomy(seen, asked.answers.get(&listed.id)?, quota).then_some(listed.id)
     });
     join_all(roomy).await.into_iter().flatten().collect()
-}
-
-/// Returns the `running` followers whose path to another running member is not known to work.
-async fn parted(view: &MemberList, running: &BTreeSet<u64>, network: &dyn Network) -> BTreeSet<u64> {
-    let followers = view.members.iter().filter(|listed| running.contains(&listed.id) && listed.id != view.leader);
-    let asked = followers.map(|listed| async move {
-        let Some((name, address)) = poll::endpoint_of(listed) else { return (listed.id, None) };
-        (listed.id, network.metrics(&name, address).await)
-    });
-    crate::arbiter::parted(&join_all(asked).await, running)
 }
 
 /// Returns the owners of learners whose host answers at its peer port, if only that nothing listens there.

@@ -70,20 +70,8 @@ impl Network for Seat {
         unreachable!("no simulated site is renumbered")
     }
 
-    async fn metrics(&self, name: &NodeName, _: IpAddr) -> Option<Metrics> {
-        let at = self.reach(name).await.ok()?;
-        self.world.with(|state| {
-            let id = |host: usize| Some(state.etcd.hosts[host].disk.as_ref()?.member);
-            let line = |peer| {
-                let is_active = u8::from(state.etcd.reach(at, peer) && state.etcd.runs(peer));
-                Some(format!(
-                    "etcd_network_active_peers{{Local=\"{:x}\",Remote=\"{:x}\"}} {is_active}\n",
-                    id(at)?,
-                    id(peer)?
-                ))
-            };
-            Some(Metrics((0..state.etcd.hosts.len()).filter_map(line).collect()))
-        })
+    async fn metrics(&self, _: &NodeName, _: IpAddr) -> Option<Metrics> {
+        unreachable!("no simulated quota is raised")
     }
 
     async fn agent(&self, _: IpAddr, name: &NodeName, _: IpAddr, request: hyper::Request<Bytes>) -> Reply {

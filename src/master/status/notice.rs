@@ -1,15 +1,16 @@
 //! The notice that each master leaves in etcd at the end of a run, so that status on any of them shows all.
 //!
 //! A notice stands under a lease: a master that stops running reconcile falls silent by itself. It is news, not
-//! evidence: no plan rests on it.
+//! evidence: it can only hold work back.
 
 use super::findings::local_fault;
 use super::{Phase, Status, VrrpRole};
 use quorate_base::code::Code;
-use quorate_base::ident::{Digest, Generation};
+use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_model::kubernetes::drift::KeyDigests;
 use quorate_model::reboot_lock::rollout::Told;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// One master's notice.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +41,9 @@ pub struct Notice {
     /// The digests of its API server's shared keys.
     #[serde(default, skip_serializing_if = "KeyDigests::is_empty")]
     pub kubernetes_keys: KeyDigests,
+    /// Beside an arbiter, the servers whose peer port it does not reach.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unreached: BTreeSet<NodeName>,
 }
 
 impl Notice {
@@ -62,6 +66,7 @@ impl Notice {
             image: None,
             certificates: Vec::new(),
             kubernetes_keys: KeyDigests::new(),
+            unreached: BTreeSet::new(),
         })
     }
 }

@@ -126,14 +126,17 @@ fn hands_back(lab: &Lab, desk: &Workstation) -> Result<()> {
         "table inet cut {{ chain i {{ type filter hook input priority -300; {other} dport 2380 drop; {other} sport 2380 drop; }}; }}"
     );
     lab.masters[leader].must("nft", &[&cut])?;
-    // etcd gives a silent peer up after 5 s.
-    sleep(Duration::from_secs(8));
+    until("the leader's notice of the cut", || {
+        Ok(lab.masters[leader].etcdctl(&["get", &format!("/quorate/masters/m{}", leader + 1)])?.contains("unreached"))
+    })?;
     lab.masters[leader].etcdctl(&["move-leader", line(" m1 ")?.split_whitespace().next().unwrap_or_default()])?;
     desk.await_output("quorate status --on m1 || true", "3 of 3 voters healthy", 60)?;
-    lab.masters[0].must("systemctl", &["start", "quorate-reconcile"])?;
+    // The first call may join a run that began earlier.
+    (0..2).try_for_each(|_| lab.masters[0].must("systemctl", &["start", "quorate-reconcile"]).map(drop))?;
     desk.run(&format!("{members} | grep -E 'm1 +leader'"))?;
     lab.masters[leader].must("nft", &["delete table inet cut"])?;
-    desk.await_output(&led_by_server, "", 90)?;
+    // One run on the servers, and then one on the arbiter.
+    desk.await_output(&led_by_server, "", 120)?;
     desk.await_output("ssh root@10.20.0.11 \"journalctl -u 'quorate-*'\"", "hand leadership to member", 20)
 }
 
