@@ -18,6 +18,9 @@ pub struct HelpArgs {
     /// A command, a topic (tolerance, trust, genesis, recovery), or a code from 'status', 'plan' or 'check'
     #[arg(value_name = "COMMAND|TOPIC|CODE", value_parser = Offered, hide_possible_values = true)]
     about: Option<String>,
+    /// One of that command's subcommands
+    #[arg(value_name = "SUBCOMMAND")]
+    subcommand: Option<String>,
 }
 
 /// Takes any word, so that [`run`] can say what there is, and offers the topics to completion.
@@ -80,11 +83,17 @@ pub fn run(args: &HelpArgs) -> Result<Exit> {
         sayln!("\n'quorate help CODE' explains a code that 'status', 'plan' or 'check' shows in brackets.");
         return Ok(Exit::Fine);
     };
+    command.build();
+    if let Some(inner) = &args.subcommand {
+        let verb = command.find_subcommand_mut(about).and_then(|verb| verb.find_subcommand_mut(inner));
+        let verb = verb.ok_or_else(|| unknown(&format!("{about} {inner}"))).context(Exit::Usage)?;
+        super::shown(&verb.render_long_help());
+        return Ok(Exit::Fine);
+    }
     if let Some(topic) = TOPICS.iter().find(|topic| topic.name == about) {
         say!("{}", topic.shown());
         return Ok(Exit::Fine);
     }
-    command.build();
     match command.find_subcommand_mut(about) {
         Some(verb) => super::shown(&verb.render_long_help()),
         None => {
@@ -172,9 +181,16 @@ mod tests {
         for topic in TOPICS.iter() {
             assert!(!topic.title().is_empty() && topic.body().lines().count() > 10, "{}", topic.name);
         }
-        let error = run(&HelpArgs { about: Some("quorom".into()) }).unwrap_err();
+        let error = run(&HelpArgs { about: Some("quorom".into()), subcommand: None }).unwrap_err();
         assert_eq!(exit::of(&error), Exit::Usage);
         assert!(format!("{error:#}").contains("tolerance, trust, genesis, recovery"));
+    }
+
+    #[test]
+    fn a_subcommand_is_explained_if_it_exists() {
+        let help = |inner: &str| run(&HelpArgs { about: Some("pki".into()), subcommand: Some(inner.into()) });
+        assert_eq!(help("issue").unwrap(), Exit::Fine);
+        assert_eq!(exit::of(&help("isue").unwrap_err()), Exit::Usage);
     }
 
     #[test]

@@ -400,7 +400,7 @@ codes! {
         RecoveryExpired "recovery-expired" "'spec.etcd.recovery' has expired."
             "If you still need it, repeat 'quorate recover' with the same options and '--from' master, then apply."
         RecoveryNotNeeded "recovery-not-needed" "A majority of the cluster to be recovered is running."
-            "Reconnect the masters. If the master in 'from' then reports this too, replace 'recovery' with 'formed'."
+            "Reconnect the masters. If the master in 'from' then reports this too, 'quorate apply --key KEY' cancels the recovery."
         RecoveryConflict "recovery-conflict"
             "Another recovery may have begun, or the manifest contradicts the one under way."
             "Sign the change that the message gives; see 'quorate help recovery'."

@@ -105,6 +105,26 @@ pub fn a_full_database_gets_room_and_a_larger_quota_also_beside_a_dead_master(la
     })
 }
 
+pub fn without_peer_sync_a_returning_master_gets_the_raised_quota_by_a_repeated_apply(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let (desk, page) = (set_up(lab)?, emergency("The database is full")?);
+        desk.run(&format!("sed -i /peerSync/d manifest.yaml; {} --yes", page[1]))?;
+        lab.masters[2].cut_power()?;
+        await_service(&lab.masters[0])?;
+        until("an alarm that stays", || {
+            fill_database(&lab.masters[0], &jiff::Timestamp::now().to_string(), usize::MAX)?;
+            Ok(desk.run("quorate status --on m1 || true")?.contains("spec.etcd.quota"))
+        })?;
+        desk.edit("128MiB", "192MiB")?;
+        desk.expect(&format!("{} --skip m3", page[1]), 0, "m2  restarted etcd with the raised quota")?;
+        await_service(&lab.masters[1])?;
+        lab.boot_all()?;
+        desk.await_output("quorate status --on m3 || true", "generation", 90)?;
+        desk.run(&page[1])?;
+        await_health(lab, &desk)
+    })
+}
+
 pub fn a_full_disk_expired_certificates_and_a_held_lock_are_repaired_also_beside_a_dead_master(
     lab: &mut Lab,
 ) -> Result<()> {

@@ -92,6 +92,7 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
 /// The emergency pages: `make test-drills`.
 pub const DRILLS: &[Named<Lab>] = scenarios![
     drills::a_full_database_gets_room_and_a_larger_quota_also_beside_a_dead_master,
+    drills::without_peer_sync_a_returning_master_gets_the_raised_quota_by_a_repeated_apply,
     drills::a_full_disk_expired_certificates_and_a_held_lock_are_repaired_also_beside_a_dead_master,
     drills::a_corrupt_member_is_replaced_also_beside_a_dead_master,
     drills::a_survivor_serves_alone_and_then_lost_masters_return_or_new_ones_join,
