@@ -10,7 +10,17 @@ use crate::capacity::judge_arbiter;
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
 use quorate_base::plan::Step;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A server's probes of the other servers' peer ports.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Paths {
+    /// Its member's raft term before the probes.
+    pub term: u64,
+    /// The servers that did not answer.
+    pub unreached: BTreeSet<NodeName>,
+}
 
 /// Returns whether this master is the arbiter, and leads.
 pub fn leads(desired: &Desired, view: &MemberList) -> bool {
@@ -22,17 +32,22 @@ pub fn leads(desired: &Desired, view: &MemberList) -> bool {
 pub fn hand_back(facts: Facts<'_>, parted: &BTreeSet<u64>) -> Option<Step<Action>> {
     let Facts { desired, view, .. } = facts;
     let own = own(desired, view).filter(|_| leads(desired, view))?;
-    let next = successor(facts, own).filter(|next| !parted.contains(&next.id))?;
+    let mut conditions = facts.conditions.clone();
+    conditions.retain(|id, _| !parted.contains(id));
+    let next = successor(Facts { conditions: &conditions, ..facts }, own)?;
     let is_claimed = matches!(&view.claimed, Claimed::By(claim) if claim.holder.as_str() == next.name);
     let why = format!("every write waits for the leader's disk, and {} is a server", next.name);
     (!is_claimed).then_some(Step { action: Action::Care(CareStep::HandBack { to: next.id }), why })
 }
 
-/// Returns the `running` followers at either end of a broken path, by the masters that each finds `unreached`. Often
-/// only one end can tell: a member without a leader publishes nothing.
-pub fn parted(running: &BTreeMap<NodeName, u64>, unreached: &BTreeMap<NodeName, BTreeSet<NodeName>>) -> BTreeSet<u64> {
-    let paths = unreached.iter().flat_map(|(from, peers)| peers.iter().map(move |to| (from, to)));
-    paths.filter_map(|(from, to)| Some([*running.get(from)?, *running.get(to)?])).flatten().collect()
+/// Returns the `running` followers at either end of a broken path, and those that have not probed in the leader's `term`.
+/// Often only one end can tell: a member without a leader publishes nothing. A server without a report is not waited
+/// for: 0.6.0 makes none, and the notice of a master that has stopped reconciling expires.
+pub fn parted(running: &BTreeMap<NodeName, u64>, reports: &BTreeMap<NodeName, Paths>, term: u64) -> BTreeSet<u64> {
+    let paths = reports.iter().flat_map(|(from, report)| report.unreached.iter().map(move |to| (from, to)));
+    let broken = paths.filter_map(|(from, to)| Some([*running.get(from)?, *running.get(to)?])).flatten();
+    let outdated = reports.iter().filter(|(_, report)| report.term < term).filter_map(|(name, _)| running.get(name));
+    broken.chain(outdated.copied()).collect()
 }
 
 /// Returns the cause and the remedy if this is the arbiter, and its member could be full before a server's.
@@ -57,13 +72,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_broken_for_both_ends_if_one_says_so() {
-        let name = |number: u64| format!("m{number}").parse::<NodeName>().unwrap();
-        let unreached = BTreeMap::from([(name(2), [name(3)].into())]);
-        for (running, expected) in [(vec![2, 3], vec![2, 3]), (vec![2], vec![])] {
-            let running = running.into_iter().map(|id| (name(id), id)).collect();
-            assert_eq!(Vec::from_iter(parted(&running, &unreached)), expected);
-            assert!(parted(&running, &BTreeMap::new()).is_empty());
+    fn a_server_is_parted_by_either_ends_report_or_until_it_probes_in_this_term() {
+        let name = |number: &u64| format!("m{number}").parse::<NodeName>().unwrap();
+        for (running, term, unreached, expected) in [
+            (vec![2, 3], 5, vec![], vec![]),
+            (vec![2, 3], 5, vec![3], vec![2, 3]),
+            (vec![2], 5, vec![3], vec![]),
+            (vec![2, 3], 4, vec![], vec![2]),
+            (vec![3], 4, vec![], vec![]),
+        ] {
+            let reports = [(name(&2), Paths { term, unreached: unreached.iter().map(name).collect() })].into();
+            let running = running.into_iter().map(|id| (name(&id), id)).collect();
+            assert_eq!(Vec::from_iter(parted(&running, &reports, 5)), expected, "{running:?} {reports:?}");
         }
     }
 }

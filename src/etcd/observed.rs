@@ -49,7 +49,7 @@ pub struct Observed {
     /// Those of them that have room below a larger quota; read only while this member's quota is old.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub roomy: BTreeSet<u64>,
-    /// Those of them that lack a connection to another one; read only while the arbiter leads.
+    /// Those of them that may lack a connection to another one; read only while the arbiter leads.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub parted: BTreeSet<u64>,
     /// The size of the largest of their databases; asked only with the conditions.

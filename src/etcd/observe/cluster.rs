@@ -64,7 +64,7 @@ pub async fn look(
         }
         if arbiter::leads(desired, view) {
             // A member that was cut off from the former leader answers, but may not serve yet.
-            seen.parted = super::paths::parted(desired, view, asked.answers.keys().copied().collect(), network).await;
+            seen.parted = super::paths::parted(desired, view, &asked.answers, network).await;
         }
         seen.conditions = asked.conditions;
         seen.versions = asked.answers.iter().map(|(member, answer)| (*member, answer.version.clone())).collect();

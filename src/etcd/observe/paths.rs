@@ -1,44 +1,50 @@
 //! The paths between the members, which the arbiter needs before it hands leadership back.
 //!
-//! Each master tries the others' peer ports, and publishes the result in its notice. etcd's metric of active peers is no
+//! Each server tries the others' peer ports, and publishes the result in its notice. etcd's metric of active peers is no
 //! substitute: 3.5.30 goes on counting a peer whose packets are dropped.
 
+use crate::Desired;
+use crate::arbiter::{self, Paths};
 use crate::client::Endpoint;
 use crate::client::network::Network;
 use crate::cluster::{MemberList, PeerSeen};
-use crate::{Desired, arbiter};
+use crate::local::LocalStatus;
 use futures_util::future::join_all;
-use quorate_base::ident::NodeName;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The part of a notice that is read here.
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 struct Notice {
-    #[serde(default)]
-    unreached: BTreeSet<NodeName>,
+    paths: Paths,
 }
 
-/// Returns the servers whose peer port this server does not reach. Without an arbiter, it asks none.
-pub async fn unreached(desired: &Desired, network: &dyn Network) -> BTreeSet<NodeName> {
-    let asked = desired.other_servers().filter(|_| desired.is_beside_arbiter()).map(|(name, address)| async {
+/// Tries the other servers' peer ports. Only a server beside an arbiter does, and only while its own member answers.
+pub async fn probe(desired: &Desired, network: &dyn Network) -> Option<Paths> {
+    if !desired.is_beside_arbiter() {
+        return None;
+    }
+    // Read first, so that no probe is older than this term.
+    let term = Endpoint::open(&desired.me, desired.address, network).await.ok()?.status().await.ok()?.term;
+    let asked = desired.other_servers().map(|(name, address)| async {
         (!matches!(network.members(name, *address).await, PeerSeen::Members { .. })).then(|| name.clone())
     });
-    join_all(asked).await.into_iter().flatten().collect()
+    Some(Paths { term, unreached: join_all(asked).await.into_iter().flatten().collect() })
 }
 
-/// Returns the `running` members that lack a path to another one, or all if the notices cannot be read.
+/// Returns the `running` members that may lack a path to another one, or all if the notices cannot be read.
 pub(super) async fn parted(
     desired: &Desired,
     view: &MemberList,
-    running: BTreeSet<u64>,
+    running: &BTreeMap<u64, LocalStatus>,
     network: &dyn Network,
 ) -> BTreeSet<u64> {
     let notices = async { Endpoint::open(&desired.me, desired.address, network).await?.notices().await };
-    let Ok(notices) = notices.await else { return running };
-    let read = |text: &[u8]| serde_json::from_slice::<Notice>(text).unwrap_or_default().unreached;
-    let unreached = notices.into_iter().map(|(name, text)| (name, read(&text))).collect();
-    let members = view.members.iter().filter(|listed| running.contains(&listed.id));
-    let running: BTreeMap<_, _> = members.filter_map(|listed| Some((listed.name.parse().ok()?, listed.id))).collect();
-    arbiter::parted(&running, &unreached)
+    let (Ok(notices), Some(leader)) = (notices.await, running.get(&view.leader)) else {
+        return running.keys().copied().collect();
+    };
+    let read = |(name, text): (_, Vec<u8>)| Some((name, serde_json::from_slice::<Notice>(&text).ok()?.paths));
+    let members = view.members.iter().filter(|listed| running.contains_key(&listed.id));
+    let members = members.filter_map(|listed| Some((listed.name.parse().ok()?, listed.id))).collect();
+    arbiter::parted(&members, &notices.into_iter().filter_map(read).collect(), leader.term)
 }

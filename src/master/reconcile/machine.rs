@@ -98,8 +98,8 @@ impl LinuxHost {
         let asked = desired.manifest().image.as_ref();
         let image = asked.map(|asked| here::told(&self.paths, &asked.version));
         let kubernetes_keys = crate::kubernetes::keys::digests(&self.paths);
-        let unreached = etcd::observe::paths::unreached(&desired.etcd(), &material).await;
-        let notice = serde_json::to_vec(&Notice { image, certificates, kubernetes_keys, unreached, ..notice })?;
+        let paths = etcd::observe::paths::probe(&desired.etcd(), &material).await;
+        let notice = serde_json::to_vec(&Notice { image, certificates, kubernetes_keys, paths, ..notice })?;
         let member = etcd::survey::publish(&desired.etcd(), &material, &secret, notice).await?;
         if let Some(papers) = peer_sync::papers(&self.paths) {
             etcd::survey::publish_signed(&desired.etcd(), &material, papers).await?;

@@ -255,7 +255,7 @@ impl SimHost {
         let notice = |role: &VrrpRole| Notice {
             certificates: Vec::new(),
             kubernetes_keys: [].into(),
-            unreached: [].into(),
+            paths: None,
             at: jiff::Timestamp::from_second(self.told_at).unwrap(),
             phase: Phase::Converged,
             generation: Generation(1),

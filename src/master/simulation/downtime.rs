@@ -60,7 +60,7 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
         }];
     }
     let Some(notice) = Notice::of(&status).filter(|_| !desired.is_leaving()) else { return };
-    let notice = Notice { unreached: quorate_etcd::observe::paths::unreached(&desired.etcd(), &seat).await, ..notice };
+    let notice = Notice { paths: quorate_etcd::observe::paths::probe(&desired.etcd(), &seat).await, ..notice };
     let fresh = world.with(|state| [state.chance.draw(); 4]).map(u64::to_be_bytes).concat();
     let secret = seat.with(|machine| machine.kept.secret.get_or_insert(Secret::of(fresh.try_into().unwrap())).clone());
     if let Ok(member) = survey::publish(&desired.etcd(), &seat, &secret, serde_json::to_vec(&notice).unwrap()).await {

@@ -6,11 +6,10 @@
 use super::findings::local_fault;
 use super::{Phase, Status, VrrpRole};
 use quorate_base::code::Code;
-use quorate_base::ident::{Digest, Generation, NodeName};
+use quorate_base::ident::{Digest, Generation};
 use quorate_model::kubernetes::drift::KeyDigests;
 use quorate_model::reboot_lock::rollout::Told;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// One master's notice.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,9 +40,9 @@ pub struct Notice {
     /// The digests of its API server's shared keys.
     #[serde(default, skip_serializing_if = "KeyDigests::is_empty")]
     pub kubernetes_keys: KeyDigests,
-    /// Beside an arbiter, the servers whose peer port it does not reach.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub unreached: BTreeSet<NodeName>,
+    /// Beside an arbiter, its probes of the other servers' peer ports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paths: Option<quorate_etcd::arbiter::Paths>,
 }
 
 impl Notice {
@@ -66,7 +65,7 @@ impl Notice {
             image: None,
             certificates: Vec::new(),
             kubernetes_keys: KeyDigests::new(),
-            unreached: BTreeSet::new(),
+            paths: None,
         })
     }
 }

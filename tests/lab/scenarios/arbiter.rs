@@ -126,9 +126,6 @@ fn hands_back(lab: &Lab, desk: &Workstation) -> Result<()> {
         "table inet cut {{ chain i {{ type filter hook input priority -300; {other} dport 2380 drop; {other} sport 2380 drop; }}; }}"
     );
     lab.masters[leader].must("nft", &[&cut])?;
-    until("the leader's notice of the cut", || {
-        Ok(lab.masters[leader].etcdctl(&["get", &format!("/quorate/masters/m{}", leader + 1)])?.contains("unreached"))
-    })?;
     lab.masters[leader].etcdctl(&["move-leader", line(" m1 ")?.split_whitespace().next().unwrap_or_default()])?;
     desk.await_output("quorate status --on m1 || true", "3 of 3 voters healthy", 60)?;
     // The first call may join a run that began earlier.
