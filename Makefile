@@ -9,7 +9,7 @@ help:
 	@echo "make cluster         the same with Kubernetes, a worker, flannel and pods"
 	@echo "make packages        build what 'quorate apply --packages' installs (docs/packages.md)"
 	@echo "make image TRUST=F   build the BareOS disk image (docs/image.md)"
-	@echo "make dist            build a whole release, for both architectures (docs/packages.md)"
+	@echo "make dist            build a whole release, for both architectures (dist/README.md)"
 	@echo "make download        build the files that a tag offers (CONTRIBUTING.md)"
 	@echo "make site            build the manual as a site, in target/site"
 	@echo
@@ -144,7 +144,7 @@ download:
 	@dist/download
 
 release-check:
-	@tests/release-check $(if $(STALE),--stale) $(SUITES)
+	@tests/release-check $(if $(filter-out 0,$(STALE)),--stale) $(SUITES)
 
 picture: prepare
 	@dist/picture spec/demo.svg '$$ make demo' $(MAKE) --silent demo

@@ -15,6 +15,7 @@ function skip(text, tests,    pattern, expected) {
     print "FAILED: unexpected skip in " step ": " text >"/dev/stderr"
 }
 /^ +Running / { count() }
+/^test .* passed before$/ { earlier++ }
 /^test result:/ { split($0, last); results++ }
 # cargo counts a test that skips itself as passed.
 /(^ *|\.\.\. )SKIPPED[ :]/ { skip($0, 1); passed-- }
@@ -24,6 +25,6 @@ END {
     # A step that is no test program counts as one test; exit code 75 says that it cannot run here.
     if (!results && code == 0) passed++
     if (!results && code == 75) skip("exit code 75", 1)
-    else if ((code != 0 || passed + skipped == 0) && !failed) failed = 1
+    else if ((code != 0 || passed + skipped + earlier == 0) && !failed) failed = 1
     print (passed > 0 ? passed : 0), failed + 0, skipped + 0
 }

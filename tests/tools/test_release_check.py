@@ -12,12 +12,13 @@ CLONE = Path(__file__).resolve().parents[2]
 CARGO = """#!/bin/bash
 [[ $* != *--no-run* ]] || exit 0
 passed=0 failed=0
-for name in one two three; do
-    [[ " $PASSED_SCENARIOS " != *" $name "* ]] || continue
+for name in $(cat target/names 2>/dev/null || echo one two three); do
+    if [[ " $PASSED_SCENARIOS " = *" $name "* ]]; then echo "test $name ... passed before" && continue; fi
     echo $name >>target/ran
     case $(cat target/$name 2>/dev/null) in
     fails) echo "test $name ... FAILED (6.0 s)" && failed=$((failed + 1)) && continue ;;
     skips) echo "SKIPPED: no peer" ;;
+    interrupts) timeout 60 sh -c 'until grep -q FAILED tests/checks/*; do sleep 0.1; done'; kill -INT 0 ;;
     edits) echo changed >src/code ;;
     esac
     echo "test $name ... ok (90.0 s)" && passed=$((passed + 1))
@@ -51,7 +52,8 @@ class ReleaseCheck(unittest.TestCase):
         self.write("target/ran", "")
         environment = {"PATH": f"{self.root}/target:{os.environ['PATH']}"}
         done = subprocess.run(["make", "release-check", "SUITES=drills", *variables], cwd=self.root, env=environment,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                              start_new_session=True)
         self.assertEqual((done.returncode == 0, (self.root / "target/ran").read_text().split()), (is_passed, ran.split()),
                          done.stdout)
         return done.stdout
@@ -68,7 +70,7 @@ class ReleaseCheck(unittest.TestCase):
     def test_a_skipped_scenario_is_no_pass(self):
         self.write("target/three", "skips")
         self.assertIn("| three | SKIPPED |", self.check(False, "one two three"))
-        self.check(False, "three")
+        self.check(False, "one two three")
         self.assertIn("ALLOW_SKIPS changes", self.check(False, "", "ALLOW_SKIPS=1"))
 
     def test_a_step_that_fails_after_its_scenarios_is_repeated_whole(self):
@@ -85,11 +87,50 @@ class ReleaseCheck(unittest.TestCase):
         self.assertIn("commit or stash", self.check(False, ""))
         self.commit()
         said = self.check(True, "two")
-        self.assertIn("| one | passed, predates src |", said)
-        self.assertIn("change to src: drills", said)
-        self.assertIn("change to src: none", self.check(True, "one three", "STALE=1"))
+        self.assertIn("| one | passed, predates the code |", said)
+        self.assertIn("change to the code: drills", said)
+        self.assertIn("change to the code: none", self.check(True, "one three", "STALE=1"))
 
     def test_no_result_is_recorded_once_the_tree_has_changed(self):
         self.write("target/one", "edits")
         self.assertIn("commit or stash", self.check(False, "one two three"))
         self.assertNotIn("one", next((self.root / "tests/checks").iterdir()).read_text().split())
+
+    def test_an_interrupted_repetition_does_not_keep_the_earlier_pass(self):
+        self.check(True, "one two three")
+        self.write("units/a.service", "")
+        self.commit()
+        self.check(True, "", "STALE=0")
+        self.write("target/one", "fails")
+        self.write("target/two", "interrupts")
+        self.check(False, "one two", "STALE=1")
+        self.check(False, "one")
+
+    def test_make_cannot_ignore_a_failure(self):
+        self.write("target/one", "fails")
+        self.check(True, "one two three", "--ignore-errors")
+        self.check(False, "one")
+
+    def test_a_removed_scenario_leaves_the_table(self):
+        self.write("target/two", "fails")
+        self.check(False, "one two three")
+        self.write("target/names", "one three")
+        self.assertNotIn("| two |", self.check(True, ""))
+
+    def test_a_name_that_runs_twice_is_repeated_if_either_run_failed(self):
+        self.write("target/names", "one one")
+        self.check(True, "one one")
+        record = next((self.root / "tests/checks").iterdir())
+        record.write_text(record.read_text().replace("#2\tpassed", "#2\tFAILED").replace("-\tpassed", "-\tFAILED"))
+        self.check(True, "one one")
+
+    def test_a_merged_pass_of_older_code_hides_no_failure(self):
+        self.check(True, "one two three")
+        record = next((self.root / "tests/checks").iterdir())
+        older = record.read_text()
+        self.write("src/code", "broken")
+        self.commit()
+        self.write("target/two", "fails")
+        self.check(False, "one two three", "STALE=1")
+        record.write_text(record.read_text() + older)
+        self.check(False, "two")

@@ -46,13 +46,14 @@ pub fn main<W: World>(scenarios: &[Named<W>]) -> anyhow::Result<ExitCode> {
     let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
     let skipped: Vec<&str> = arguments.iter().filter_map(|argument| argument.strip_prefix("--skip=")).collect();
     let passed = std::env::var("PASSED_SCENARIOS").unwrap_or_default();
-    let chosen: Vec<Named<W>> = scenarios
+    let (earlier, chosen): (Vec<Named<W>>, Vec<Named<W>>) = scenarios
         .iter()
         .filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|part| name.contains(*part)))
         .filter(|(name, _)| !skipped.iter().any(|part| name.contains(part)))
-        .filter(|(name, _)| !passed.split(' ').any(|it| it == *name))
-        .copied()
-        .collect();
+        .partition(|(name, _)| passed.split(' ').any(|it| it == *name));
+    if !isolation::is_inside() {
+        earlier.iter().for_each(|(name, _)| println!("test {name} ... passed before"));
+    }
     let filtered = scenarios.len() - chosen.len();
     if chosen.is_empty() {
         println!("\ntest result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; {filtered} filtered out");
