@@ -184,6 +184,7 @@ impl User {
                 typed.push(Typed { ended: Instant::now(), said, answered: output.status.success() });
                 left -= i32::from(is_over && output.status.success());
             }
+            anyhow::ensure!(left == 0, "kubectl's answers did not resume");
             Ok(typed)
         });
         // Some answers from before.

@@ -83,7 +83,10 @@ impl Registers {
     /// Ends them, reads every key once more at a master, and judges what was seen of each.
     pub fn end(self, lab: &Lab) -> anyhow::Result<Account> {
         self.over.store(true, Ordering::Relaxed);
+        let ended = nanoseconds(self.began);
         let mut seen = self.thread.join().map_err(|_| anyhow::anyhow!("a client panicked"))?;
+        // A gap may begin with the run, or last to its end.
+        seen.answered.extend([0, ended]);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
             let mut member = writer::member(&lab.masters[0]).await?;
