@@ -85,9 +85,10 @@ pub fn run(args: &HelpArgs) -> Result<Exit> {
     };
     command.build();
     if let Some(inner) = &args.subcommand {
-        let verb = command.find_subcommand_mut(about).and_then(|verb| verb.find_subcommand_mut(inner));
-        let verb = verb.ok_or_else(|| unknown(&format!("{about} {inner}"))).context(Exit::Usage)?;
-        super::shown(&verb.render_long_help());
+        let verb = command.find_subcommand_mut(about).ok_or_else(|| unknown(&format!("{about} {inner}")));
+        let found = verb.context(Exit::Usage)?.find_subcommand_mut(inner);
+        let missing = || anyhow!("'{about}' has no subcommand '{inner}'; see 'quorate {about} --help'");
+        super::shown(&found.ok_or_else(missing).context(Exit::Usage)?.render_long_help());
         return Ok(Exit::Fine);
     }
     if let Some(topic) = TOPICS.iter().find(|topic| topic.name == about) {

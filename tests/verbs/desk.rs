@@ -177,6 +177,8 @@ fn help_of_every_verb_and_topic() {
     for word in verbs.iter().chain(&topics) {
         expect(&format!("help-{word}"), desk.path(), &["help", word]);
     }
+    expect("help-backup-take", desk.path(), &["help", "backup", "take"]);
+    expect("help-no-subcommand", desk.path(), &["help", "backup", "tke"]);
     expect("man", desk.path(), &["man", "pages"]);
 }
 
