@@ -18,7 +18,7 @@ jobs:
       - id: list
         run: |
           case $GITHUB_EVENT_NAME in
-          push | pull_request) targets=test ;;
+          push | pull_request) targets='test' ;;
           *) targets=$(tests/run --list | sed 's/^/test-/') ;;
           esac
           echo "targets=$(jq --raw-input --compact-output --null-input '[inputs]' <<<"$targets")" >>"$GITHUB_OUTPUT"
