@@ -328,6 +328,36 @@ mod tests {
         assert!(read_members(&gone).is_err());
     }
 
+    /// Probes a peer that closes `connections` connections after their handshake, and then stops listening.
+    async fn probe_peer_that_closes(connections: u8) -> PeerSeen {
+        let peer = rcgen::generate_simple_self_signed(["m2".into()]).unwrap();
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(peer.cert.der().clone()).unwrap();
+        let client = quorate_base::handshake::builder().unwrap().with_root_certificates(roots).with_no_client_auth();
+        let server = rustls::ServerConfig::builder_with_provider(client.crypto_provider().clone());
+        let server = server.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        let key = peer.signing_key.serialize_der().try_into().unwrap();
+        let server = Arc::new(server.with_single_cert(vec![peer.cert.der().clone()], key).unwrap());
+        let address = IpAddr::from([127, 23, 80, connections]);
+        let listener = tokio::net::TcpListener::bind((address, PEER_PORT)).await.unwrap();
+        tokio::spawn(async move {
+            let acceptor = tokio_rustls::TlsAcceptor::from(server);
+            for _ in 1..connections {
+                drop(acceptor.accept(listener.accept().await.unwrap().0).await.unwrap());
+            }
+            let (last, _) = listener.accept().await.unwrap();
+            drop(listener);
+            acceptor.accept(last).await.unwrap();
+        });
+        members(&Arc::new(client), &"m2".parse().unwrap(), address).await
+    }
+
+    #[tokio::test]
+    async fn a_peer_that_exits_is_not_taken_for_one_that_refuses_this_host() {
+        assert_eq!(probe_peer_that_closes(1).await, PeerSeen::NotListening);
+        assert!(matches!(probe_peer_that_closes(2).await, PeerSeen::HangsUp { .. }));
+    }
+
     #[test]
     fn a_clock_is_compared_with_the_moments_of_question_and_answer() {
         let at = |second: i64| Timestamp::from_second(second).unwrap();
