@@ -46,7 +46,7 @@ pub fn hand_back(facts: Facts<'_>, parted: &BTreeSet<u64>) -> Option<Step<Action
 pub fn parted(running: &BTreeMap<NodeName, u64>, reports: &BTreeMap<NodeName, Paths>, term: u64) -> BTreeSet<u64> {
     let paths = reports.iter().flat_map(|(from, report)| report.unreached.iter().map(move |to| (from, to)));
     let broken = paths.filter_map(|(from, to)| Some([*running.get(from)?, *running.get(to)?])).flatten();
-    let outdated = reports.iter().filter(|(_, report)| report.term < term).filter_map(|(name, _)| running.get(name));
+    let outdated = reports.iter().filter(|(_, report)| report.term != term).filter_map(|(name, _)| running.get(name));
     broken.chain(outdated.copied()).collect()
 }
 
@@ -79,6 +79,8 @@ mod tests {
             (vec![2, 3], 5, vec![3], vec![2, 3]),
             (vec![2], 5, vec![3], vec![]),
             (vec![2, 3], 4, vec![], vec![2]),
+            // A recovery restores the notices, and begins with a low term.
+            (vec![2, 3], 9, vec![], vec![2]),
             (vec![3], 4, vec![], vec![]),
         ] {
             let reports = [(name(&2), Paths { term, unreached: unreached.iter().map(name).collect() })].into();

@@ -43,6 +43,7 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
     // As on a real host, the survey includes this master's own member and last notice.
     let (name, key) = (manifests::name(me), format!("{NOTICES_KEY}{}", manifests::name(me)));
     let own = world.with(|state| serde_json::from_str::<Notice>(&state.etcd.shown(me)?.1.values.get(&key)?.text).ok());
+    let former_paths = own.as_ref().and_then(|notice| notice.paths.clone());
     (host.others, host.etcd) =
         (own.map(|notice| (name, notice.vrrp)).into_iter().collect(), quorate_system::systemd::UnitState::Active);
     let seen = host.observe(desired).await;
@@ -66,6 +67,10 @@ pub(super) async fn account(world: &Shared, me: usize, desired: &Desired, ending
     if let Ok(member) = survey::publish(&desired.etcd(), &seat, &secret, serde_json::to_vec(&notice).unwrap()).await {
         let now = world.now();
         seat.with(|machine| (machine.kept.mark, machine.kept.marked_at) = (Some(Mark::of(&member)), Some(now)));
+        // Only this part of a notice changes a plan, so only it wakes the others' simulated timers.
+        if notice.paths != former_paths {
+            world.change(|_| ());
+        }
     }
     status.turn = world.with(|state| serde_json::from_str(&state.etcd.shown(me)?.1.values.get(TURN_KEY)?.text).ok());
     seat.with(|machine| machine.status = Some(status.clone()));
