@@ -133,7 +133,7 @@ fn hands_back(lab: &Lab, desk: &Workstation) -> Result<()> {
     desk.run(&format!("{members} | grep -E 'm1 +leader'"))?;
     lab.masters[leader].must("nft", &["delete table inet cut"])?;
     // One run on the servers, and then one on the arbiter.
-    desk.await_output(&led_by_server, "", 120)?;
+    desk.await_output(&led_by_server, "", 90)?;
     desk.await_output("ssh root@10.20.0.11 \"journalctl -u 'quorate-*'\"", "hand leadership to member", 20)
 }
 
