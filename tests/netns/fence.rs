@@ -6,7 +6,9 @@ use crate::witness::Witness;
 use nix::sys::signal::Signal;
 use quorate_vrrp::machine::{Reason, State};
 use serde_json::json;
+use std::io::Read as _;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV6, TcpListener, TcpStream, UdpSocket};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// Asks for the VIP every millisecond for `span`, and returns who answered, in order.
@@ -45,6 +47,45 @@ fn b2_a_frozen_active_and_its_successor_never_answer_together() {
             let why = lab.hosts[active].router().unwrap().why;
             assert!(matches!(why, Some(Reason::LateWake | Reason::HigherPriority)), "{why:?}");
         }
+    });
+}
+
+/// Stops one thread of a process with PTRACE_SEIZE and PTRACE_INTERRUPT, until its standard input ends.
+const PAUSE_THREAD: &str = r#"
+import ctypes, pathlib, sys
+[thread] = [it for it in pathlib.Path(f"/proc/{sys.argv[1]}/task").iterdir() if (it / "comm").read_text().strip() == sys.argv[2]]
+assert all(ctypes.CDLL(None).ptrace(request, int(thread.name), None, None) == 0 for request in (0x4206, 0x4207))
+print(flush=True)
+sys.stdin.read()
+"#;
+
+#[test]
+fn a_holder_whose_lease_thread_is_held_up_resigns_only_when_its_lease_has_ended() {
+    on_wires(|| {
+        let mut lab = Lab::new(2);
+        lab.start(&json!({ "advertIntervalCs": 50 }));
+        let witness = Witness::new(&lab);
+        let active = lab.settled();
+        let (holder, successor) = (lab.hosts[active].mac(), lab.hosts[1 - active].mac());
+        // Without a client, the address would go at once.
+        let _server = lab.hosts[active].wire.namespace.within(|| TcpListener::bind((VIP, 6443)).unwrap());
+        let _client = lab.hosts[1 - active].wire.namespace.within(|| TcpStream::connect((VIP, 6443)).unwrap());
+
+        let mut pause = Command::new("python3");
+        pause.args(["-c", PAUSE_THREAD, &lab.hosts[active].pid().to_string(), "lease"]);
+        let mut pause = pause.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        pause.stdout.take().unwrap().read_exact(&mut [0]).expect("a paused thread");
+        lab.hosts[active].signal(Signal::SIGTERM);
+        let answers = answers(&witness, Duration::from_secs(3));
+        assert!(pause.wait().unwrap().success());
+
+        let last_of_holder = answers.iter().rposition(|mac| *mac == holder).expect("a holder that still answers");
+        let first_of_successor = answers.iter().position(|mac| *mac == successor).expect("a successor that answers");
+        assert!(
+            last_of_holder < first_of_successor,
+            "two holders from answer {first_of_successor} to {last_of_holder}"
+        );
+        lab.hosts[active].stop();
     });
 }
 

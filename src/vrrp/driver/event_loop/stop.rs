@@ -1,15 +1,20 @@
 //! A planned stop: a healthy Active goes on serving until the [`Lull`] has come.
 
-use super::Loop;
+use super::{Loop, REST};
+use crate::config::Fence;
 use crate::driver::spawn;
 use crate::fact::{EventQueue, Fact};
 use crate::inet_diag::Diag;
+use crate::lease::Claim;
 use crate::lull::{self, Lull};
-use crate::machine::Event;
+use crate::machine::{self, Event, State};
 use crate::netlink::NetlinkError;
+use crate::socket;
 use crate::time::Time;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// The least pause between two looks at the connections.
@@ -38,11 +43,26 @@ impl Loop {
         if self.stops_at.is_none_or(|at| at > now) {
             return false;
         }
+        self.end_leases(now);
         for at in 0..self.routers.len() {
             self.routers[at].handle(Event::Stop, now);
             self.perform(at);
         }
         true
+    }
+
+    /// Ends the leases and waits for that, because a successor answers within a millisecond of the resignation. If the
+    /// lease's thread is held up, as behind kube-proxy's nftables transaction, the wait ends when the leases run out.
+    fn end_leases(&self, now: Time) {
+        let holders = || self.routers.iter().filter(|router| router.machine.state() == State::Active);
+        let longest = holders().map(|router| machine::lease(router.config.advert_interval_cs)).max();
+        let Some(lease) = longest.filter(|_| self.fence == Fence::Lease) else { return };
+        let addresses = holders().flat_map(|router| router.addresses.iter().copied()).collect();
+        let ended = Arc::<AtomicBool>::default();
+        self.claim(Claim::Drop { addresses, ended: Arc::clone(&ended) });
+        while !ended.load(Ordering::Acquire) && socket::now().is_ok_and(|later| later.since(now) < lease) {
+            std::thread::sleep(REST);
+        }
     }
 }
 
