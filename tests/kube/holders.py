@@ -1,7 +1,7 @@
 """Ask twenty times a second which hosts hold an address: holders.py LINK ADDRESS.
 
 Each ARP request is broadcast from a new hardware address, so the answers to one request are those
-sent to that address. Appends "REQUEST HOST" to the file `holders` for each answer.
+sent to that address. Appends "REQUEST HOST TIME" to the file `holders` for each answer.
 """
 
 import itertools
@@ -33,7 +33,7 @@ def ask(link: str, address: bytes) -> None:
             while select.select([wire], [], [], max(until - time.monotonic(), 0))[0]:
                 frame = wire.recv(64)
                 if frame[:2] == PREFIX and frame[20:22] == REPLY and frame[28:32] == address:
-                    log.write(f"{frame[2:6].hex()} {frame[22:28].hex()}\n")
+                    log.write(f"{frame[2:6].hex()} {frame[22:28].hex()} {time.time():.3f}\n")
 
 
 if __name__ == "__main__":
