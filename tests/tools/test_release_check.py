@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -18,7 +19,9 @@ for name in $(cat target/names 2>/dev/null || echo one two three); do
     case $(cat target/$name 2>/dev/null) in
     fails) echo "test $name ... FAILED (6.0 s)" && failed=$((failed + 1)) && continue ;;
     skips) echo "SKIPPED: no peer" ;;
-    interrupts) timeout 60 sh -c 'until grep -q FAILED tests/checks/*; do sleep 0.1; done'; kill -INT 0 ;;
+    interrupts) timeout 60 sh -c 'until grep -q FAILED tests/checks/*; do sleep 0.1; done'
+        kill -INT -"$(ps -o sid= $$ | xargs)"; sleep 60 ;;
+    waits) echo $$ >target/waiting; exec sleep 120 ;;
     edits) echo changed >src/code ;;
     esac
     echo "test $name ... ok (90.0 s)" && passed=$((passed + 1))
@@ -57,6 +60,12 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual((done.returncode == 0, (self.root / "target/ran").read_text().split()), (is_passed, ran.split()),
                          done.stdout)
         return done.stdout
+
+    def until(self, condition):
+        deadline = time.monotonic() + 60
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.1)
 
     def test_only_a_failed_scenario_is_repeated_and_its_failure_stays_visible(self):
         self.write("target/two", "fails")
@@ -105,6 +114,22 @@ class ReleaseCheck(unittest.TestCase):
         self.write("target/two", "interrupts")
         self.check(False, "one two", "STALE=1")
         self.check(False, "one")
+
+    def test_a_running_check_locks_out_a_second_one_and_ends_its_suite_when_terminated(self):
+        self.write("target/one", "waits")
+        self.write("target/waiting", "")
+        environment = {"PATH": f"{self.root}/target:{os.environ['PATH']}"}
+        with subprocess.Popen(["make", "release-check", "SUITES=drills"], cwd=self.root, env=environment,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as first:
+            try:
+                self.until((self.root / "target/waiting").read_text)
+                self.assertIn("another release check runs", self.check(False, ""))
+            finally:
+                first.terminate()
+        suite = Path("/proc", (self.root / "target/waiting").read_text().strip(), "exe")
+        self.until(lambda: not suite.exists())
+        self.write("target/one", "")
+        self.check(True, "one two three")
 
     def test_make_cannot_ignore_a_failure(self):
         self.write("target/one", "fails")
