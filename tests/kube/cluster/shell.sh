@@ -46,10 +46,11 @@ await() {
 
 is_lock_free() { says 'no master holds the reboot lock' on 1 quorate turn; }
 
-# write_seeds [EDIT]: step 2 of Getting started, with a sed script for the manifest. ARBITER may name a master.
+# write_seeds [EDIT]: step 2 of Getting started, with a sed script for the manifest. ARBITER may name a master,
+# and WORKER is a value for --worker.
 write_seeds() {
     rm -rf manifest.yaml* pki seeds
-    EDIT=${1:-} bash -ec "$(block getting-started 2. 1 | sed "s/--ntp [^ ]*//; s/quorate init/& ${ARBITER:+--arbiter $ARBITER}/; s/>manifest.yaml/| sed \"\$EDIT\" &/")" >/dev/null
+    EDIT=${1:-} bash -ec "$(block getting-started 2. 1 | sed "s/--ntp [^ ]*//; s/quorate init/& ${ARBITER:+--arbiter $ARBITER} ${WORKER:+--worker $WORKER}/; s/>manifest.yaml/| sed \"\$EDIT\" &/")" >/dev/null
     # The lab's disk is too small for an arbiter with the default quota.
     [ -z "${ARBITER:-}" ] || sed -i 's/^  etcd:.*/&\n    quota: 512MiB/' manifest.yaml
     fails 75 'with the seeds above' manual getting-started 2. 2

@@ -56,8 +56,10 @@ pub fn planned_work_ends_under_random_faults_on_a_whole_cluster(lab: &mut Lab) -
         let asked = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
         let (seed, minutes) = (asked("CHAOS_SEED").unwrap_or(3), asked("CHAOS_MINUTES").unwrap_or(30));
         let site = Whole::new(lab, desk, NEW)?;
-        site.set_up(lab, desk)?;
-        whole::steps(desk, "chaos", &["export_credentials"])?;
+        whole::steps(desk, "chaos", &["write_seeds_with_worker"])?;
+        site.fit_image(&mut lab.workers[0], desk, "seeds/workers.iso", NEW)?;
+        site.boot(lab, desk, NEW)?;
+        whole::steps(desk, "chaos", &["form", "start_with_worker", "deploy", "export_credentials"])?;
         let _writer = whole::writer(desk, &VIP.to_string())?;
         whole::steps(desk, "chaos", &["begin_work"])?;
         println!("  seed {seed}, {minutes} min");
@@ -163,12 +165,12 @@ fn note(desk: &Workstation, event: &str) -> Result<()> {
     desk.run(&format!("echo \"$EPOCHREALTIME\" '{event}' >>events")).map(drop)
 }
 
-/// Boots each master that reboots, as its firmware would.
+/// Boots each host that reboots, as its firmware would.
 fn boot_until(lab: &mut Lab, desk: &Workstation, is_over: impl Fn(&Lab) -> bool) -> Result<()> {
     while !is_over(lab) {
-        for master in &mut lab.masters {
-            if master.has_gone_down()? {
-                note(desk, &format!("boot {}", master.name))?;
+        for host in lab.masters.iter_mut().chain(&mut lab.workers) {
+            if host.has_gone_down()? {
+                note(desk, &format!("boot {}", host.name))?;
             }
         }
         lab.boot_all()?;
