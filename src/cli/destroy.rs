@@ -18,7 +18,7 @@ pub struct DestroyArgs {
     /// The cluster's name, in place of the question at the terminal
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Go on without this master, which is down; may be repeated
+    /// Go on without this master or worker, which is down; may be repeated
     #[arg(long, value_name = "NAME")]
     skip: Vec<NodeName>,
     /// Directory of the cluster CA

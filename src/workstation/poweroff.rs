@@ -118,7 +118,8 @@ pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
         }
     }
     if failures.0 > 0 {
-        return Err(anyhow!("not every host could be shut down in order; check those named above"))
+        let verb = if args.dry_run { "would" } else { "could" };
+        return Err(anyhow!("not every host {verb} be shut down in order; check those named above"))
             .context(Exit::Failed);
     }
     Ok(Exit::Fine)
@@ -196,7 +197,7 @@ fn other_nodes(
     let masters: &Vec<_> =
         &masters.iter().filter(|it| manifest.servers().any(|server| server.name == it.name)).cloned().collect();
     if masters.is_empty() {
-        failures.add("the workers stay on, because no master can list them");
+        failures.add("unlisted workers stay on, because no master can list them");
     }
     let lists = in_parallel(masters, |master| {
         let cluster = manifest.cluster_id.clone();
@@ -204,7 +205,7 @@ fn other_nodes(
         persist(|| master.kubernetes_within::<Vec<Node>>(LISTED_WITHIN_S, &request))
     });
     let nodes = lists.into_iter().reduce(Result::or).transpose().unwrap_or_else(|error| {
-        failures.add(format!("the workers stay on, because the API does not list them: {error}"));
+        failures.add(format!("unlisted workers stay on, because the API does not list them: {error}"));
         None
     });
     let mut workers = Vec::new();

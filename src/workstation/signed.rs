@@ -78,7 +78,7 @@ impl Signed {
     /// Reads the cluster's manifest and its signatures from a master that has it.
     pub fn in_force(cluster: &Cluster) -> Result<Self> {
         let (host, InForce { manifest, text }) =
-            cluster.newest().context("no master has a manifest of this cluster")?;
+            cluster.newest().context("no master answers with a manifest of this cluster")?;
         let (name, signature) = (&host.master.name, host.connection.signature()?);
         ensure!(covers(&signature, text), "the manifest and signature on {name} do not match; repeat this command");
         Ok(Self { manifest: manifest.clone(), text: text.clone(), signature })

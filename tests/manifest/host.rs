@@ -132,7 +132,7 @@ fn an_image_that_trusts_other_keys_says_that_it_refuses_what_was_accepted() {
     assert_eq!(host.run("reconcile").status.code(), Some(5));
     let told = String::from_utf8(host.run("status").stdout).unwrap();
     assert!(told.contains("the manifest that was accepted here is refused now"), "{told}");
-    assert!(told.contains("'quorate sign --append'") && !told.contains("none was ever accepted"), "{told}");
+    assert!(told.contains("'quorate sign --append --key KEY'") && !told.contains("none was ever accepted"), "{told}");
 }
 
 #[test]

@@ -230,3 +230,28 @@ fn init_warns_of_kubernetes_without_a_dns_server() {
         assert_eq!((output.status.success(), said.contains("warning[no-dns]")), (true, warns), "{flags}: {said}");
     }
 }
+
+#[test]
+fn commands_that_reach_no_host_or_file_say_so_and_fail() {
+    let place = tempfile::tempdir().unwrap();
+    let run = |line: &str, code: i32, text: &str| {
+        let script = format!("PATH=$PWD:$PATH; quorate=$0; {line}");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_quorate")]).current_dir(&place).env("HOME", place.path());
+        let output = shell.output().unwrap();
+        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.code() == Some(code) && said.contains(text), "{line}: {}\n{said}", output.status);
+        said
+    };
+    let ssh = "#!/bin/sh\necho 'ssh: connect to host m port 22: Network is unreachable' >&2\nexit 255\n";
+    fs::write(place.path().join("ssh"), ssh).unwrap();
+    run("chmod +x ssh && ssh-keygen -q -t ed25519 -N '' -f key && $quorate init --masters 3 >manifest.yaml", 0, "");
+
+    run("$quorate backup --root . take", 8, "add '--on NAME'");
+    run("$quorate backup --root . take --due", 0, "");
+    run("$quorate backup verify missing.age --identity key", 8, "No such file");
+    run("$quorate fetch", 1, "no master answers");
+    run("$quorate poweroff --dry-run --workers", 8, "not every host would be shut down");
+    let said = run("$quorate apply --key key --packages missing", 2, "give --packages the folder");
+    assert_eq!(said.matches("usage:").count(), 1, "{said}");
+}

@@ -109,7 +109,7 @@ codes! {
             "Run 'quorate check FILE', sign it and deliver it again, or remove it from the drop directory."
         StoredManifestRefused "stored-manifest-refused"
             "This image or version refuses the manifest that the host accepted earlier."
-            "Add a trusted signature with 'quorate sign --append' and deliver it, or boot the previous image."
+            "Add a trusted signature with 'quorate sign --append --key KEY' and deliver it, or boot the previous image."
         ManifestWarning "manifest-warning" "The host noticed a problem with a manifest or trust file and carried on."
             "Follow the message. 'quorate check FILE' shows a manifest's warnings with their lines."
         SourceUnavailable "source-unavailable"

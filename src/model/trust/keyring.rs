@@ -207,7 +207,8 @@ impl Keyring {
             verdicts.fold(Err(Rejection::UnknownKey { fingerprint: fingerprint.clone() }), Result::or)
         };
         let rejected: Vec<_> = fingerprints.iter().filter_map(|it| judge(it).err()).collect();
-        let too_few = || format!("{} keys have to sign; add the others with 'quorate sign --append'", self.threshold());
+        let too_few =
+            || format!("{} keys have to sign; add the others with 'quorate sign --append --key KEY'", self.threshold());
         (fingerprints.len() - rejected.len() < self.threshold())
             .then(|| rejected.first().map_or_else(too_few, ToString::to_string))
     }

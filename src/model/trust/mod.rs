@@ -96,7 +96,7 @@ pub enum TrustError {
     Rejected(Rejection),
     /// Fewer keys signed than the policy demands.
     #[error(
-        "{needed} trusted keys have to sign, {} did{}{}; add a signature with 'quorate sign --append'",
+        "{needed} trusted keys have to sign, {} did{}{}; add a signature with 'quorate sign --append --key KEY'",
         .valid.len(), named(.valid), reasons(.rejected)
     )]
     BelowThreshold {

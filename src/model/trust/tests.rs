@@ -99,12 +99,12 @@ fn a_threshold_counts_keys_and_not_signatures() {
     let other_hash = one.sign(MANIFEST_NAMESPACE, HashAlg::Sha256, BYTES).unwrap().to_pem(LineEnding::LF).unwrap();
     assert_eq!(
         outcome(&by_one, &allowed, 2, at(NOW)),
-        Err("2 trusted keys have to sign, 1 did (alice); add a signature with 'quorate sign --append'".into())
+        Err("2 trusted keys have to sign, 1 did (alice); add a signature with 'quorate sign --append --key KEY'".into())
     );
     assert_eq!(
         outcome(&format!("{by_one}{other_hash}\n"), &allowed, 2, at(NOW)),
         Err("2 trusted keys have to sign, 1 did (alice); 'alice' signed twice, which counts once; another key has to \
-             sign; add a signature with 'quorate sign --append'"
+             sign; add a signature with 'quorate sign --append --key KEY'"
             .into())
     );
     let both = outcome(&format!("{by_one}\n{by_two}"), &allowed, 2, at(NOW));

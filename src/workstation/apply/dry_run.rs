@@ -31,7 +31,10 @@ pub fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Re
         prepared.show();
         packages.iter().for_each(Hosts::show);
         if packages.as_ref().is_some_and(|it| !it.plan.installs.is_empty()) {
-            warnln!("not checked: the signer lists, the ports and the manifest, because some hosts lack quorate");
+            let workers = if prepared.manifest().workers.is_empty() { "" } else { "the workers, " };
+            warnln!(
+                "not checked: {workers}the signer lists, the ports and the manifest, because some hosts lack quorate"
+            );
             sayln!("nothing was changed");
             return Ok(true);
         }

@@ -1,6 +1,7 @@
 //! Reads a folder that `make packages` wrote, and verifies its checksums.
 
 use super::input;
+use crate::exit;
 use crate::remote::plan::packages::Package;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
@@ -12,7 +13,8 @@ use std::path::Path;
 /// Returns the packages that SHA256SUMS lists and the folder has.
 pub fn list(folder: &Path) -> Result<Vec<Package>> {
     let remedy = || format!("give --packages the folder that 'make packages' wrote, not '{}'", sanitize::path(folder));
-    let sums = input::read(&folder.join("SHA256SUMS")).with_context(remedy).context(Exit::Usage)?;
+    let sums = input::read(&folder.join("SHA256SUMS")).map_err(|error| anyhow!(exit::without_class(&error)));
+    let sums = sums.with_context(remedy).context(Exit::Usage)?;
     let listed = String::from_utf8_lossy(&sums).lines().filter_map(Package::listed).collect::<Vec<_>>();
     Ok(listed.into_iter().filter(|package| folder.join(&package.file).exists()).collect())
 }

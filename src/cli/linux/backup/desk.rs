@@ -10,7 +10,7 @@ use quorate_etcd::recovery::dropped;
 use quorate_etcd::recovery::snapshot::{Checked, Written};
 use quorate_master::backup::context::Context as BackupContext;
 use quorate_master::backup::scratch::{Scratch, Tools};
-use quorate_master::backup::sealed::Key;
+use quorate_master::backup::sealed::{Key, SealError};
 use quorate_master::backup::store::Store;
 use quorate_master::backup::store::bucket::Access;
 use quorate_master::backup::{Record, context, kubernetes, newest_proven, sealed};
@@ -286,7 +286,11 @@ fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(
     let asked = format!("passphrase of '{}': ", args.identity.display());
     let key = Key::read(&args.identity, || rpassword::prompt_password(&asked)).context(Exit::Usage)?;
     let mut checked = Checked::new(to);
-    sealed::open(&args.file, &key, &mut checked).context(Exit::Refused)?;
+    if let Err(error) = sealed::open(&args.file, &key, &mut checked) {
+        // A file that cannot be read or written may be a good backup.
+        let exit = if matches!(error, SealError::BrokeOff { .. }) { Exit::Failed } else { Exit::Refused };
+        return Err(error).context(exit);
+    }
     let (to, written) = checked.end();
     let Some(written) = written else {
         let why = format!("'{}' holds no whole snapshot of etcd", args.file.display());

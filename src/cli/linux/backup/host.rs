@@ -1,7 +1,7 @@
 //! `quorate backup take`: what quorate-backup.service runs.
 
 use crate::cli::linux::on::{On, no_input};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln};
@@ -31,6 +31,10 @@ pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
     }
     let paths = Paths::below(root);
     let manifest = in_force_or_first(&paths).context(Exit::Failed)?.map(|in_force| in_force.manifest);
+    if manifest.is_none() && !args.due {
+        let why = "no backup was taken, because no manifest is in force here; on the workstation, add '--on NAME'";
+        return Err(anyhow!(why)).context(Exit::Failed);
+    }
     let Some((manifest, backup)) =
         manifest.as_ref().and_then(|manifest| Some((manifest.get(), manifest.get().backup.as_ref()?)))
     else {

@@ -275,7 +275,7 @@ pub(super) fn refused_drops(status: &Status, found: &mut Vec<Finding>) {
             true => (
                 Code::StoredManifestRefused,
                 format!("the manifest that was accepted here is refused now; {force}"),
-                "have a signer of this image sign it too ('quorate sign --append') and drop it again, or go back to \
+                "have a signer of this image sign it too ('quorate sign --append --key KEY') and drop it again, or go back to \
                  the previous image",
             ),
             false => (
