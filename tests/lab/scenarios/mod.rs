@@ -227,7 +227,10 @@ pub const OPERATIONS: &[Named<Lab>] = scenarios![
 ];
 
 /// `make test-hosts`
-pub const HOSTS: &[Named<Lab>] = scenarios![stock::stock_hosts_get_a_cluster_an_upgrade_and_a_second_cluster,];
+pub const HOSTS: &[Named<Lab>] = scenarios![
+    stock::stock_hosts_get_a_cluster_an_upgrade_and_a_second_cluster,
+    stock::packages_installed_by_hand_lead_to_a_workload,
+];
 
 /// `make test-workers`
 pub const WORKERS: &[Named<Lab>] = scenarios![workers::workers_join_roll_catch_up_and_leave,];
