@@ -608,11 +608,11 @@ pub const MUTANTS: &[Mutant] = &[
         (VRRP, "machine::tests::vote"),
     ),
     mutant(
-        "a minority counts as a bare majority",
-        "src/vrrp/machine/vote/peers.rs",
-        "self.is_majority(others) &&",
-        "others > 0 &&",
-        (VRRP, "a_minority_of_five_does_not_claim"),
+        "a Backup beside a stopped master claims without asking etcd",
+        "src/vrrp/machine/vote.rs",
+        "let lacks_etcd = self.etcd == Etcd::Unwatched;",
+        "let lacks_etcd = true;",
+        (VRRP, "claims_only_after_a_new_quorum_read"),
     ),
     mutant(
         "a cut-off holder that fails stays for ever",

@@ -200,6 +200,23 @@ fn a_deaf_backup_whose_etcd_works_finds_the_holder_by_arp() {
 }
 
 #[test]
+fn beside_a_stopped_daemon_a_cut_off_backup_does_not_claim_and_a_holders_death_moves_the_vip() {
+    on_wires(|| {
+        let mut site = Site::new(3, |_, _| json!({}));
+        site.lab.hosts[2].stop();
+        sleep(LONG);
+        let before = site.lab.hosts[0].router().unwrap().transitions;
+        site.fault(&["iifname p0", "oifname p0"], &[0]);
+        sleep(LONG);
+        site.fault(&[], &[]);
+        sleep(LONG);
+        assert_eq!(site.lab.hosts[0].router().unwrap().transitions, before);
+        site.lab.hosts[HOLDER].kill_with_guardian();
+        site.lab.hosts[0].comes_to(State::Active);
+    });
+}
+
+#[test]
 fn a_switch_that_drops_reports_leaves_plain_vrrp() {
     on_wires(|| {
         let mut site = Site::new(3, |_, _| json!({}));

@@ -124,6 +124,7 @@ impl Machine {
         let Some(tally) = self.vote.as_ref().map(|vote| self.tally(&vote.peers, now)) else { return true };
         let Some(Vote { peers, granted_until, lone_from, .. }) = &mut self.vote else { return true };
         let recently = peers.interval.span() * LOST_EARLIER;
+        let lacks_etcd = self.etcd == Etcd::Unwatched;
         match tally {
             _ if peers.is_plain(now) => true,
             Tally::Consent => {
@@ -135,8 +136,9 @@ impl Machine {
                 false
             }
             Tally::NoMajority if peers.fallback(now).is_some() => true,
-            // No vote was possible even before the silence, as beside an older release or a stopped master.
-            Tally::NoMajority if lone_from.is_none() && peers.was_bare_majority(recently, now) => true,
+            // No vote was possible even before the silence, as beside a stopped master. Only etcd could tell the
+            // holder's death from this master's own isolation.
+            Tally::NoMajority if lacks_etcd && lone_from.is_none() && peers.was_bare_majority(recently, now) => true,
             Tally::NoMajority => {
                 // If it did not hear the other Backups before, the holder's loss alone explains the silence.
                 let recent = peers.within(recently, now).count();

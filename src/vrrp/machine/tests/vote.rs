@@ -98,8 +98,22 @@ fn a_voter_that_never_claims_decides_between_two_servers() {
 #[test]
 fn beside_a_master_that_never_reports_a_takeover_is_not_delayed() {
     let mut voter = Voter::started(Health::Healthy);
+    voter.handle(Event::Etcd(Etcd::Unwatched));
     voter.hears(5, &[Report { hears: 0b001, ..report(1, Some(1)) }]);
     voter.hears(3, &[]);
+    assert_eq!(voter.machine.state(), State::Active);
+}
+
+#[test]
+fn beside_a_stopped_master_a_backup_claims_only_after_a_new_quorum_read() {
+    let mut voter = Voter::backup();
+    let since = voter.now;
+    voter.hears(10, &[Report { hears: 0b001, ..report(1, Some(1)) }]);
+    voter.handle(Event::Etcd(Etcd::Quorum { since, last: voter.now }));
+    voter.hears(20, &[]);
+    assert_eq!(voter.machine.state(), State::Backup, "it may be cut off");
+    voter.handle(Event::Etcd(Etcd::Quorum { since, last: voter.now }));
+    voter.hears(1, &[]);
     assert_eq!(voter.machine.state(), State::Active);
 }
 
