@@ -172,6 +172,20 @@ mod tests {
         }
     }
 
+    #[test]
+    fn an_installation_keeps_its_own_files_for_a_repeated_command_and_removes_older_ones() {
+        let place = tempfile::tempdir().unwrap();
+        let files = ["old.deb", "new.deb"].map(|name| place.path().join(name));
+        for file in &files {
+            std::fs::write(file, "").unwrap();
+        }
+        let script = include_str!("packages.sh").replace("/var/cache/quorate-packages", ".").replace("apt-get", "true");
+        let arguments = ["-c", &script, "sh", "install", "deb", "keep", "./new.deb"];
+        let output = std::process::Command::new("sh").args(arguments).current_dir(&place).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(files.map(|file| file.exists()), [false, true]);
+    }
+
     /// Runs the script with a `firewall-cmd` that has the link in `work`, a master in `internal`, and prints changes.
     #[test]
     fn firewalld_is_opened_in_the_zones_where_the_traffic_arrives() {

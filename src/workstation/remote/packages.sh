@@ -39,7 +39,9 @@ download,rpm)
 install,*)
     touch installing && sync installing .
     logged manager "$@" 9>&-
-    rm -rf installing root ./*.deb ./*.rpm
+    rm -rf installing root
+    # These files stay: a command that was repeated during this installation has found them here, and uploads none.
+    for file in ./*.deb ./*.rpm; do case " $* " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
     ;;
 esac
 # The port test of a new host runs this copy.
