@@ -83,12 +83,18 @@ together() {
     for job in "${jobs[@]}"; do wait "$job"; done
 }
 
+copy_inputs() {
+    cp "$("$kit/../addons/build")/kube-flannel.yml" "$kit/kubeadm.yaml" .
+    # README.md gives the reason.
+    [[ $release != v1.35.* ]] || sed -i '/^        resources:/,+3d' kube-flannel.yml
+}
+
 form() {
     # shellcheck disable=SC2046
     together import $(masters)
     manual getting-started 4. 1 >/dev/null
     says '3 of 3 voters healthy' quorate status --all
-    cp "$("$kit/../addons/build")/kube-flannel.yml" "$kit/kubeadm.yaml" .
+    copy_inputs
 }
 
 start_kubernetes() { bash -ec "$(block getting-started 5. 1 | sed 's/kubernetes up/& --config kubeadm.yaml/')"; }
