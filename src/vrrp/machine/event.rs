@@ -69,7 +69,7 @@ impl Machine {
             Event::Displaced => self.give_way(now),
             Event::Report(report) => self.handle_report(report, now),
             Event::ReportDue => self.send_report(now),
-            Event::Etcd(etcd) => self.etcd = etcd,
+            Event::Etcd(etcd) => self.record_etcd(etcd),
         }
         self.schedule_report(first, now);
     }

@@ -41,6 +41,8 @@ pub(super) struct Vote {
     had_mandate: bool,
     /// From this time on, a Backup that finds no majority may claim alone.
     pub(super) lone_from: Option<Time>,
+    /// The time of the first quorum read since `lone_from`, while the member keeps its leader.
+    first_read: Option<Time>,
 }
 
 impl Vote {
@@ -55,6 +57,7 @@ impl Vote {
             granted_until: past,
             had_mandate: false,
             lone_from: None,
+            first_read: None,
         })
     }
 }
@@ -177,6 +180,18 @@ impl Machine {
         }
     }
 
+    /// Records the state of this master's etcd member.
+    pub(super) fn record_etcd(&mut self, etcd: Etcd) {
+        self.etcd = etcd;
+        let Some(Vote { lone_from: Some(from), first_read, .. }) = &mut self.vote else { return };
+        first_read.take_if(|at| at < from || !matches!(etcd, Etcd::Quorum { .. } | Etcd::Slow { .. }));
+        if let Etcd::Quorum { since, last } = etcd
+            && last >= *from
+        {
+            first_read.get_or_insert(since.max(last));
+        }
+    }
+
     /// Returns whether a master without a majority has shown, since `from`, that it can serve clients.
     fn serves_alone(&self, from: Time, now: Time) -> bool {
         match self.etcd {
@@ -184,6 +199,9 @@ impl Machine {
             // If the quorum has just come back, so has the network, and the holder is about to be heard.
             Etcd::Quorum { since, last } => {
                 let interval = self.rules.interval.span();
+                // A slow read between two that pass does not restart the wait, or a busy member might never claim.
+                let first_read = self.vote.as_ref().and_then(|vote| vote.first_read).filter(|at| *at >= from);
+                let since = first_read.map_or(since, |at| at.min(since));
                 last.after(interval) >= from && now.since(since) >= interval * SILENT_INTERVALS
             }
             // A cut-off member would have lost its leader by then.

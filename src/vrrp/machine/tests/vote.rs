@@ -118,6 +118,22 @@ fn beside_a_stopped_master_a_backup_claims_only_after_a_new_quorum_read() {
 }
 
 #[test]
+fn slow_reads_between_quorum_reads_do_not_keep_a_lone_backup_from_claiming() {
+    for (keeps_leader, state) in [(true, State::Active), (false, State::Backup)] {
+        let mut voter = Voter::backup();
+        voter.hears(10, &[Report { hears: 0b001, ..report(1, Some(1)) }]);
+        for _ in 0..5 {
+            voter.handle(Event::Etcd(Etcd::Quorum { since: voter.now, last: voter.now }));
+            voter.hears(1, &[]);
+            let since = voter.now;
+            voter.handle(Event::Etcd(if keeps_leader { Etcd::Slow { since } } else { Etcd::NoLeader { since } }));
+            voter.hears(1, &[]);
+        }
+        assert_eq!(voter.machine.state(), state);
+    }
+}
+
+#[test]
 fn a_peer_that_has_reported_once_stays_known_after_its_death() {
     let mut voter = Voter::started(Health::Healthy);
     voter.hears(5, &[report(1, Some(1))]);
