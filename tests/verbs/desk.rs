@@ -250,6 +250,9 @@ fn commands_that_reach_no_host_or_file_say_so_and_fail() {
     run("$quorate backup --root . take", 8, "add '--on NAME'");
     run("$quorate backup --root . take --due", 0, "");
     run("$quorate backup verify missing.age --identity key", 8, "No such file");
+    run("mkdir store && $quorate backup verify store --identity key", 8, "Is a directory");
+    run("$quorate backup verify manifest.yaml --identity key", 3, "cannot be decrypted");
+    run("$quorate backup decrypt missing.age --identity key", 8, "No such file");
     run("$quorate fetch", 1, "no master answers");
     run("$quorate poweroff --dry-run --workers", 8, "not every host would be shut down");
     let said = run("$quorate apply --key key --packages missing", 2, "give --packages the folder");

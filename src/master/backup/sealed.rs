@@ -195,10 +195,14 @@ impl Key {
 /// `key` does not open it, it is damaged or cut off, or it cannot be read or written.
 pub fn open(path: &Path, key: &Key, to: &mut impl Write) -> Result<u64, SealError> {
     let closed = |why: String| SealError::Closed { path: path.to_owned(), why };
-    let file = File::open(path).map_err(|source| SealError::BrokeOff { path: path.to_owned(), source })?;
-    let decryptor = Decryptor::new(BufReader::new(file)).map_err(|error| closed(error.to_string()))?;
-    let reader = decryptor.decrypt(key.0.iter().map(AsRef::as_ref));
-    let mut reader = reader.map_err(|error| closed(error.to_string()))?;
+    let broke_off = |source| SealError::BrokeOff { path: path.to_owned(), source };
+    let file = File::open(path).map_err(broke_off)?;
+    let reader = Decryptor::new(BufReader::new(file)).and_then(|it| it.decrypt(key.0.iter().map(AsRef::as_ref)));
+    // age reports damage as an I/O error too, but without an error number.
+    let mut reader = reader.map_err(|error| match error {
+        age::DecryptError::Io(source) if source.raw_os_error().is_some() => broke_off(source),
+        error => closed(error.to_string()),
+    })?;
     let mut part = vec![0; PART_BYTES];
     let mut total = 0;
     loop {
@@ -206,10 +210,10 @@ pub fn open(path: &Path, key: &Key, to: &mut impl Write) -> Result<u64, SealErro
             Ok(0) => return Ok(total),
             Ok(read) => read,
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            Err(error) if error.raw_os_error().is_some() => return Err(broke_off(error)),
             Err(error) => return Err(closed(format!("{error}: it is damaged or cut off"))),
         };
-        let source = |source| SealError::BrokeOff { path: path.to_owned(), source };
-        to.write_all(part.get(..read).unwrap_or_default()).map_err(source)?;
+        to.write_all(part.get(..read).unwrap_or_default()).map_err(broke_off)?;
         total += read as u64;
     }
 }
