@@ -50,7 +50,8 @@ pub struct ApplyArgs {
     /// Deliver this signed trust file first
     #[arg(long, value_name = "FILE")]
     trust: Option<PathBuf>,
-    /// Install quorate from this folder on the hosts that lack it, and upgrade the others one at a time
+    /// Install quorate from this folder on the hosts that lack it, and upgrade the others one at a time; not with
+    /// --json or --unsigned
     #[arg(long, value_name = "DIR", requires = "key", conflicts_with_all = ["json", "unsigned"])]
     packages: Option<PathBuf>,
     /// For new hosts: let ufw and firewalld accept the other hosts, pods, and the API's clients

@@ -62,6 +62,17 @@ pub fn named<'a>(manifest: &'a Manifest, names: &[NodeName]) -> Result<Vec<&'a M
     Ok(manifest.voters.iter().filter(|master| names.is_empty() || names.contains(&master.name)).collect())
 }
 
+/// Refuses a name that no master or worker has, and suggests those that exist.
+pub fn refuse_unknown_host(manifest: &Manifest, name: &NodeName) -> Result<()> {
+    const MOST_SHOWN: usize = 20;
+    if manifest.workers.is_empty() || manifest.hosts().any(|host| host.name == *name) {
+        return Ok(());
+    }
+    let known = joined(manifest.hosts().take(MOST_SHOWN).map(|host| &host.name), ", ");
+    let more = if manifest.hosts().count() > MOST_SHOWN { " and more" } else { "" };
+    Err(anyhow!("the manifest has no master or worker '{name}'; it has {known}{more}")).context(Exit::Usage)
+}
+
 /// Finds the present masters over SSH, starting from `file`.
 pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
     search(file, skip, |master, _| Ok(login.to(master).in_force()?.map(|found| found.manifest)))

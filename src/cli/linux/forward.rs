@@ -83,6 +83,7 @@ impl Targets {
                     self.listing.get_or_init(|| listing.into());
                     return Ok(Some(vec![worker]));
                 }
+                masters::refuse_unknown_host(&listing.manifest, name)?;
             }
             return Ok(Some(vec![masters::one(&file, &login, name)?]));
         }

@@ -148,6 +148,12 @@ fn apply_ends_an_abandoned_reboot_without_it() {
 }
 
 #[test]
+fn a_mistyped_name_gets_the_names_of_the_workers_too() {
+    let (code, said) = World::with_workers(2).run("a", "quorate reboot --on w9");
+    assert!(code == 2 && said.contains("it has m1, m2, m3, w1, w2"), "{said}");
+}
+
+#[test]
 fn a_reboot_does_not_deliver_the_manifest() {
     let world = World::with_workers(1);
     world.must("a", &format!("{IMAGE}; {APPLY} --skip w1; quorate reboot --on w1"));
