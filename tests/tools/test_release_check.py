@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -22,6 +23,8 @@ for name in $(cat target/names 2>/dev/null || echo one two three); do
     interrupts) timeout 60 sh -c 'until grep -q FAILED tests/checks/*; do sleep 0.1; done'
         kill -INT -"$(ps -o sid= $$ | xargs)"; sleep 60 ;;
     waits) echo $$ >target/waiting; exec sleep 120 ;;
+    cleans) trap 'sleep 2; touch target/cleaned; exit 1' TERM; echo $$ >target/waiting; sleep 120 & wait ;;
+    pauses) echo $$ >target/waiting; timeout 60 sh -c 'until test -e target/go; do sleep 0.1; done' ;;
     edits) echo changed >src/code ;;
     esac
     echo "test $name ... ok (90.0 s)" && passed=$((passed + 1))
@@ -130,6 +133,26 @@ class ReleaseCheck(unittest.TestCase):
         self.until(lambda: not suite.exists())
         self.write("target/one", "")
         self.check(True, "one two three")
+
+    def signalled(self, scenario, number, *wrapper):
+        """Starts a check, and sends it a signal during its first scenario."""
+        self.write("target/one", scenario)
+        self.write("target/waiting", "")
+        environment = {"PATH": f"{self.root}/target:{os.environ['PATH']}"}
+        check = self.enterContext(subprocess.Popen([*wrapper, "tests/release-check", "drills"], cwd=self.root,
+                                                   env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        self.until((self.root / "target/waiting").read_text)
+        check.send_signal(number)
+        return check
+
+    def test_a_terminated_check_lasts_until_its_suite_has_cleaned_up(self):
+        self.assertNotEqual(self.signalled("cleans", signal.SIGTERM).wait(), 0)
+        self.assertTrue((self.root / "target/cleaned").exists())
+
+    def test_a_check_under_nohup_survives_a_hang_up(self):
+        check = self.signalled("pauses", signal.SIGHUP, "nohup")
+        self.write("target/go", "")
+        self.assertEqual(check.wait(), 0)
 
     def test_make_cannot_ignore_a_failure(self):
         self.write("target/one", "fails")
