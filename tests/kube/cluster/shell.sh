@@ -106,7 +106,7 @@ join_worker() {
     # The manifest does not list this worker, so no master approves its serving certificate.
     if on $worker grep -q 'serverTLSBootstrap: true' /var/lib/kubelet/config.yaml; then await approve_worker; fi
 }
-approve_worker() { kubectl get csr --no-headers | awk '/kubelet-serving +system:node:w1 / { print $1 }' | xargs kubectl certificate approve; }
+approve_worker() { kubectl get csr --no-headers | awk '/kubelet-serving +system:node:w1 .*Pending/ { print $1 }' | xargs kubectl certificate approve; }
 
 deploy() {
     sed "s|@VIP@|$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')|" "$kit/workload.yaml" | kubectl apply -f - >/dev/null
