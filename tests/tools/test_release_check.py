@@ -104,8 +104,10 @@ class ReleaseCheck(unittest.TestCase):
         self.assertIn("change to the code: none", self.check(True, "one three", "STALE=1"))
 
     def test_no_result_is_recorded_once_the_tree_has_changed(self):
+        # The check ends the suite at once, so a later scenario might or might not start.
+        self.write("target/names", "one")
         self.write("target/one", "edits")
-        self.assertIn("commit or stash", self.check(False, "one two three"))
+        self.assertIn("commit or stash", self.check(False, "one"))
         self.assertNotIn("one", next((self.root / "tests/checks").iterdir()).read_text().split())
 
     def test_an_interrupted_repetition_does_not_keep_the_earlier_pass(self):
