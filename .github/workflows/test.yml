@@ -33,7 +33,7 @@ jobs:
         target: ${{ fromJSON(needs.list.outputs.targets) }}
     container:
       # Each release of Clippy adds warnings, and the linters deny them.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests make namespaces, loop devices and containers.
       options: --privileged --init --cgroupns=host --volume /dev:/dev
     env:
@@ -46,7 +46,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
-          go-version-file: image/etcd/3.5/go.mod
+          go-version-file: tests/etcd/upstream/s3/go.mod
           cache: false
       - run: git config --global --add safe.directory '*' && rustup component add clippy rustfmt
       # The Go programs and earlier releases that the long suites build.

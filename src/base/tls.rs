@@ -11,6 +11,12 @@ use rustls::{ClientConfig, ConfigBuilder, DigitallySignedStruct, SignatureScheme
 use std::fmt::Debug;
 use std::sync::Arc;
 
+/// Returns the cryptography for every TLS connection.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange; spec/decisions/003 says why we keep it")]
+pub fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 /// The certificates of a server, and the name that they should be for.
 #[derive(Debug)]
 pub struct Presented<'a> {
@@ -92,7 +98,6 @@ impl<R: Rule> ServerCertVerifier for Judged<R> {
 mod tests {
     use super::*;
     use rcgen::{CertificateParams, KeyPair};
-    use rustls::crypto::ring;
     use rustls::pki_types::PrivateKeyDer;
     use rustls::server::ResolvesServerCertUsingSni;
     use rustls::sign::CertifiedKey;
@@ -110,7 +115,7 @@ mod tests {
 
     /// Makes a handshake with a server that shows the certificate of `shown` and signs with `held`.
     fn handshake(shown: &KeyPair, held: &KeyPair, version: &'static SupportedProtocolVersion) -> Result<(), String> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = super::provider();
         let certificate = CertificateParams::new(["server".to_owned()]).unwrap().self_signed(shown).unwrap();
         let held = PrivateKeyDer::try_from(held.serialize_der()).unwrap();
         let held = provider.key_provider.load_private_key(held).unwrap();

@@ -77,7 +77,7 @@ fn cutting(port: u16, cuts: usize) -> Arc<AtomicUsize> {
                 while let Ok(read @ 1..) = from.read(&mut part) {
                     passed += read;
                     let cut = passed > 1 << 20
-                        && left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
+                        && left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
                     if cut || to.write_all(&part[..read]).is_err() {
                         break;
                     }

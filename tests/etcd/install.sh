@@ -48,7 +48,7 @@ esac
 
 build() {
 	command -v go >/dev/null || {
-		echo "go is not installed: apt-get install golang-go (1.26 or newer, or any that fetches one by GOTOOLCHAIN)" >&2
+		echo "go is not installed: apt-get install golang-go (1.27 or newer, or any that fetches one by GOTOOLCHAIN)" >&2
 		exit 1
 	}
 	echo "building ${tree##*/} for the tests" >&2

@@ -205,7 +205,7 @@ struct Account {
 /// Stays with an endpoint as long as it acknowledges.
 async fn write(writers: Vec<(u8, Client)>, account: Rc<RefCell<Account>>) {
     let mut turn = 0;
-    for number in 0_u64.. {
+    for number in 0..u64::MAX {
         let (master, mut client) = writers[turn % writers.len()].clone();
         let attempt = async {
             // The library would retry in silence without a listener.

@@ -1,9 +1,17 @@
-//! Runs cargo from within a test.
+//! Runs cargo from within a test, and finds what it built.
 //!
 //! cargo gives a test the variables of its package. ring's build script watches some of them, so a build that inherited
 //! them would compile ring and all that depends on it again, and so would the next build from a shell.
 
+use std::path::PathBuf;
 use std::process::Command;
+
+/// Returns `target/PROFILE` of the running test, example or bench. Cargo does not promise how deep it puts them.
+pub fn profile_directory() -> std::io::Result<PathBuf> {
+    let this = std::env::current_exe()?;
+    let found = this.ancestors().find(|folder| folder.join(".cargo-lock").exists()).map(PathBuf::from);
+    found.ok_or_else(|| std::io::Error::other(format!("'{}' is not in cargo's target directory", this.display())))
+}
 
 /// Returns a command for the cargo that runs this test.
 pub fn command() -> Command {

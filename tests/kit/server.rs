@@ -70,7 +70,7 @@ impl Server {
     pub fn start_with(ip: IpAddr, name: &str, pages: Pages, change: impl FnOnce(&mut CertificateParams)) -> Self {
         let Vouched { certificate, key, ca, ca_key } = vouched(name, change);
         let chain = vec![certificate.der().clone(), ca.der().clone()];
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = quorate_base::tls::provider();
         let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
         let config = Arc::new(config.with_no_client_auth().with_single_cert(chain, key).unwrap());

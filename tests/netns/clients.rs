@@ -193,8 +193,8 @@ impl Scene {
         let stranger = &self.lab.hosts[CLIENT];
         let socket = stranger.wire.namespace.within(|| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).unwrap());
         socket.set_ttl(255).unwrap();
-        for master in 0..2 {
-            socket.send_to(datagram, (self.lab.hosts[master].address(), client_list::PORT)).unwrap();
+        for master in &self.lab.hosts[..2] {
+            socket.send_to(datagram, (master.address(), client_list::PORT)).unwrap();
         }
     }
 }

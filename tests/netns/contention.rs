@@ -154,9 +154,9 @@ fn b8_a_healed_partition_leaves_one_active_that_announces_itself() {
     on_wires(|| {
         let mut lab = Lab::new(2);
         // Equal priorities: the greater address wins.
-        for at in 0..2 {
-            lab.hosts[at].configure(&[router(200, &json!({}))]);
-            lab.hosts[at].start();
+        for host in &mut lab.hosts {
+            host.configure(&[router(200, &json!({}))]);
+            host.start();
         }
         let witness = Witness::new(&lab);
         let active = lab.settled();

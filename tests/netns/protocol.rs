@@ -127,10 +127,10 @@ fn r19_i3_versions_do_not_mix() {
             lab.hosts[at].configure(&[router(254, &json!({ "version": version, "advertIntervalCs": 100 }))]);
             lab.hosts[at].start();
         }
-        for at in 0..2 {
-            lab.hosts[at].comes_to(State::Active);
+        for host in &lab.hosts[..2] {
+            host.comes_to(State::Active);
             until_true("the other's to be discarded", || {
-                lab.hosts[at].router().is_some_and(|router| router.counters.discards.contains_key(&Discard::Version))
+                host.router().is_some_and(|router| router.counters.discards.contains_key(&Discard::Version))
             });
         }
     });

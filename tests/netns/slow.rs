@@ -27,7 +27,7 @@ fn serve(host: &Host) -> Arc<Mutex<Server>> {
     let listener = host.wire.namespace.within(|| TcpListener::bind("127.0.0.1:6443").unwrap());
     let key = KeyPair::generate().unwrap();
     let certificate = CertificateParams::new(["api".into()]).unwrap().self_signed(&key).unwrap();
-    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(quorate_base::tls::provider())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

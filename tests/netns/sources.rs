@@ -10,13 +10,13 @@ const V4: &str = "10.77.0.";
 /// Starts every host of the lab with unicast to the others under these addresses; the source is named, or to be found.
 fn start(lab: &mut Lab, own: &dyn Fn(usize) -> String, named: bool, vips: &[&str]) {
     let hosts = lab.hosts.len();
-    for at in 0..hosts {
+    for (at, host) in lab.hosts.iter_mut().enumerate() {
         let peers: Vec<String> = (0..hosts).filter(|other| *other != at).map(own).collect();
         let source = if named { json!(own(at)) } else { Value::Null };
         let transport = json!({ "unicast": { "source": source, "peers": peers } });
         let changes = json!({ "transport": transport, "addresses": vips });
-        lab.hosts[at].configure(&[router(254 - u8::try_from(at).unwrap(), &changes)]);
-        lab.hosts[at].start();
+        host.configure(&[router(254 - u8::try_from(at).unwrap(), &changes)]);
+        host.start();
     }
 }
 

@@ -129,6 +129,7 @@ fn a_virtual_host_is_reached_through_a_proxy() {
         head
     });
     let s3 = serde_json::json!({ "endpoint": "https://localhost", "bucket": "backups", "virtualHost": true, "ca": server.ca_pem });
+    #[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
     let recipient = age::x25519::Identity::generate().to_public();
     let backup = format!("spec:\n  backup: {{ recipients: [{recipient}], to: {{ s3: {s3} }} }}\n");
     let manifest = include_str!("../../spec/examples/three-masters.yaml").replacen("spec:\n", &backup, 1);

@@ -59,6 +59,7 @@ fn configure_changes_no_master_before_all_agree_and_none_after_one_fails() {
 
 #[test]
 fn a_backup_has_the_keys_whatever_the_state_of_another_file() {
+    #[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
     let (site, own) = (Site::new(), age::x25519::Identity::generate());
     site.run("mkdir -p etc/kubernetes; cd etc/kubernetes; mkdir pki manifests; cd pki; echo x | tee ca.crt ca.key front-proxy-ca.crt sa.key sa.pub");
     let container = json!({ "command": ["--token-auth-file=/etc/tokens"], "volumeMounts": [{ "name": "etc", "mountPath": "/etc" }] });

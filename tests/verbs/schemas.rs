@@ -5,6 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+/// Debian installs the validator for its own Python, which need not be the first on PATH.
+const PYTHON: &str = "/usr/bin/python3";
+
 /// Prints each file that does not fit, with the place in it.
 const VALIDATE: &str = "
 import json, sys, jsonschema
@@ -22,12 +25,12 @@ fn here(place: &str) -> PathBuf {
 
 /// Returns what the validator has to say; nothing when there is none here.
 fn faults(test: &str, schema: &str, files: &[PathBuf]) -> Option<String> {
-    let there = Command::new("python3").args(["-c", "import jsonschema"]).stderr(Stdio::null()).status();
+    let there = Command::new(PYTHON).args(["-c", "import jsonschema"]).stderr(Stdio::null()).status();
     if !there.is_ok_and(|status| status.success()) {
         println!("SKIPPED {test}: the validator is not installed (Debian package python3-jsonschema)");
         return None;
     }
-    let output = Command::new("python3").args(["-c", VALIDATE]).arg(here(schema)).args(files).output().unwrap();
+    let output = Command::new(PYTHON).args(["-c", VALIDATE]).arg(here(schema)).args(files).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Some(String::from_utf8(output.stdout).unwrap())
 }

@@ -116,7 +116,7 @@ impl TlsCredentials {
     /// Names the file that is not usable.
     pub fn client(&self) -> Result<Arc<ClientConfig>, MaterialError> {
         let (certificates, key) = self.identity()?;
-        let mut config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let mut config = ClientConfig::builder_with_provider(quorate_base::tls::provider())
             .with_safe_default_protocol_versions()
             .map_err(unfit)?
             .with_root_certificates(self.roots()?)
@@ -133,7 +133,7 @@ impl TlsCredentials {
     /// Names the file that is not usable.
     pub fn server(&self) -> Result<Arc<ServerConfig>, MaterialError> {
         let (certificates, key) = self.identity()?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = quorate_base::tls::provider();
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(self.roots()?), provider.clone())
             .build()
             .map_err(|error| MaterialError::Unfit(error.to_string()))?;

@@ -46,7 +46,7 @@ pub fn expired(records: &[Record], keep: Keep, now: Timestamp) -> Vec<String> {
     for (form, most) in [("%Y%m%d%H", keep.hourly), ("%Y%m%d", keep.daily), ("%Y%m", keep.monthly)] {
         let mut periods = BTreeSet::new();
         for record in &proven {
-            let period = record.taken_at.to_zoned(TimeZone::UTC).strftime(form).to_string();
+            let period = record.taken_at.to_zoned_datetime(TimeZone::UTC).strftime(form).to_string();
             if periods.len() < most && periods.insert(period) {
                 kept.insert(record.stem());
             }

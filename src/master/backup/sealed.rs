@@ -74,6 +74,7 @@ pub enum SealError {
 ///
 /// # Errors
 /// It is there and cannot be used, or cannot be kept.
+#[expect(deprecated, reason = "backups are encrypted to X25519 and SSH keys, which every release reads")]
 pub fn own_key(paths: &Paths) -> Result<x25519::Identity, SealError> {
     let path = paths.backup_key();
     let unusable = |why: String| SealError::OwnKey { path: path.clone(), why };
@@ -109,6 +110,7 @@ pub fn own_key(paths: &Paths) -> Result<x25519::Identity, SealError> {
 ///
 /// # Errors
 /// A recipient cannot be used, or the head cannot be written.
+#[expect(deprecated, reason = "backups are encrypted to X25519 and SSH keys, which every release reads")]
 pub fn writer<W: Write>(
     recipients: &[String],
     own: &x25519::Identity,
@@ -262,6 +264,7 @@ const MOST_KEY_BYTES: u64 = 256 << 10;
 const PART_BYTES: usize = 64 << 10;
 
 #[cfg(test)]
+#[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
 mod tests {
     use super::*;
     use ssh_key::private::Ed25519Keypair;
@@ -384,7 +387,8 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         let (public, path) = person(place.path(), "key", 3);
         let key = PrivateKey::from_openssh(fs::read(path).unwrap()).unwrap();
-        let key = key.encrypt_with_cipher(&mut FixedBytes, ssh_key::Cipher::Aes256Ctr, "secret").unwrap();
+        let kdf = ssh_key::Kdf::Bcrypt { salt: vec![4; 16], rounds: 16 };
+        let key = key.encrypt_with(ssh_key::Cipher::Aes256Ctr, kdf, 4, "secret").unwrap();
         let path = place.path().join("encrypted");
         fs::write(&path, key.to_openssh(LineEnding::LF).unwrap().as_bytes()).unwrap();
         let why = Key::read(&path, silence).unwrap_err().to_string();
@@ -398,27 +402,6 @@ mod tests {
         open(&backup, &Key::read(&path, || Ok("secret".into())).unwrap(), &mut to).unwrap();
         assert_eq!(to, b"all secrets");
     }
-
-    /// No secret: the key of a test.
-    struct FixedBytes;
-
-    impl ssh_key::rand_core::RngCore for FixedBytes {
-        fn next_u32(&mut self) -> u32 {
-            4
-        }
-        fn next_u64(&mut self) -> u64 {
-            4
-        }
-        fn fill_bytes(&mut self, bytes: &mut [u8]) {
-            bytes.fill(4);
-        }
-        fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), ssh_key::rand_core::Error> {
-            bytes.fill(4);
-            Ok(())
-        }
-    }
-
-    impl ssh_key::rand_core::CryptoRng for FixedBytes {}
 
     #[test]
     fn a_renewal_of_the_node_key_leaves_the_key_for_backups_alone() {

@@ -313,14 +313,17 @@ mod tests {
             let paths = Paths::below(root.path());
             assert_eq!(floor(&paths, unset), Clock { now: unset, trusted: false });
             fs::create_dir_all(place(&paths).parent().unwrap()).unwrap();
-            fs::File::create(place(&paths)).unwrap().set_modified(SystemTime::from(known)).unwrap();
+            fs::File::create(place(&paths)).unwrap().set_modified(SystemTime::try_from(known).unwrap()).unwrap();
             assert_eq!(floor(&paths, unset), Clock { now: known, trusted: false }, "{what}");
             let later = at("2026-11-23T20:00:00Z");
             assert_eq!(floor(&paths, later).now, later, "{what} is not later than the clock");
             // What time synchronisation left behind counts from there.
             fs::create_dir_all(paths.timesync_clock().parent().unwrap()).unwrap();
             let left = |at: Timestamp| {
-                fs::File::create(paths.timesync_clock()).unwrap().set_modified(SystemTime::from(at)).unwrap();
+                fs::File::create(paths.timesync_clock())
+                    .unwrap()
+                    .set_modified(SystemTime::try_from(at).unwrap())
+                    .unwrap();
                 floor(&paths, unset).now
             };
             assert_eq!(left(later), later);

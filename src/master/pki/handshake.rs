@@ -73,7 +73,7 @@ mod tests {
         let bundle = authority.issue(&profile).unwrap();
         let certificate = CertificateDer::from_pem_slice(bundle.certificate().as_bytes()).unwrap();
         let key = PrivateKeyDer::from_pem_slice(bundle.key().as_bytes()).unwrap();
-        let server = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let server = ServerConfig::builder_with_provider(quorate_base::tls::provider())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()

@@ -62,7 +62,7 @@ pub(super) fn begin(world: &Shared, masters: usize, seed: u64) {
     spawn_local(async move {
         let _watchman = Watchman(world.clone());
         // As often as anything moves, and now and then.
-        for number in 0_u64.. {
+        for number in 0..u64::MAX {
             let seen = world.moved.get();
             sleep(Duration::from_millis(world.with(|state| state.chance.within(100, 60_000)))).await;
             world.with(|state| {

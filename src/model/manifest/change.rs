@@ -228,8 +228,8 @@ fn certificates(before: &Manifest, after: &Manifest, effects: &mut Effects) {
             Part::Pki,
             "the certificates name the old virtual IP".into(),
             "'quorate apply --key' or 'quorate pki issue' issues new ones",
-            Some("clients that check names refuse the masters at the new virtual IP until then")
-                .filter(|_| !keeps_vips(before, after)),
+            (!keeps_vips(before, after))
+                .then_some("clients that check names refuse the masters at the new virtual IP until then"),
         );
     }
 }

@@ -76,9 +76,9 @@ impl Window {
 
     /// Returns its beginning on the day so many days from that of `now`; none where that day is not named.
     fn beginning(&self, now: Timestamp, days: i64) -> Option<Timestamp> {
-        let day = now.checked_add(SignedDuration::from_hours(24 * days)).ok()?.to_zoned(TimeZone::UTC).date();
+        let day = now.checked_add(SignedDuration::from_hours(24 * days)).ok()?.to_zoned_datetime(TimeZone::UTC).date();
         let named = self.days.is_empty() || self.days.contains(&day.weekday());
-        let midnight = day.to_zoned(TimeZone::UTC).ok()?.timestamp();
+        let midnight = day.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
         named.then(|| midnight.checked_add(SignedDuration::from_mins(i64::from(self.from))).ok()).flatten()
     }
 }

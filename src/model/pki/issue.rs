@@ -173,7 +173,7 @@ impl Authority {
         let start = bundle::validity(certificate)?.not_before.as_second().try_into()?;
         let at = UnixTime::since_unix_epoch(Duration::from_secs(start));
         let certificate = CertificateDer::from(der(certificate)?);
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = quorate_base::tls::provider();
         if serves {
             let (server, algorithms) =
                 (ParsedCertificate::try_from(&certificate)?, provider.signature_verification_algorithms.all);

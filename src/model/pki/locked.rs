@@ -3,7 +3,7 @@
 
 use pkcs8::der::pem::PemLabel;
 use pkcs8::pkcs5::pbes2::Parameters;
-use pkcs8::{EncryptedPrivateKeyInfo, LineEnding, PrivateKeyInfo, SecretDocument};
+use pkcs8::{EncryptedPrivateKeyInfoRef, LineEnding, PrivateKeyInfoRef, SecretDocument};
 use zeroize::Zeroizing;
 
 /// The number that OWASP asks of PBKDF2 with SHA-256: half a second for whoever types, per guess for whoever guesses.
@@ -23,7 +23,7 @@ pub enum LockError {
 
 /// Returns whether a key in PEM is below a passphrase.
 pub fn is_locked(key: &str) -> bool {
-    pem::parse(key).is_ok_and(|block| block.tag() == EncryptedPrivateKeyInfo::PEM_LABEL)
+    pem::parse(key).is_ok_and(|block| block.tag() == EncryptedPrivateKeyInfoRef::PEM_LABEL)
 }
 
 /// Returns `key`, PEM, below `passphrase`.
@@ -32,10 +32,10 @@ pub fn is_locked(key: &str) -> bool {
 /// When it is no private key.
 pub fn lock(key: &str, passphrase: &str, salt: [u8; 16], iv: [u8; 16]) -> Result<String, LockError> {
     let (_, document) = SecretDocument::from_pem(key).map_err(|_| LockError::Form)?;
-    let key = PrivateKeyInfo::try_from(document.as_bytes()).map_err(|_| LockError::Form)?;
-    let how = Parameters::pbkdf2_sha256_aes256cbc(ITERATIONS, &salt, &iv).map_err(|_| LockError::Form)?;
+    let key = PrivateKeyInfoRef::try_from(document.as_bytes()).map_err(|_| LockError::Form)?;
+    let how = Parameters::generate_pbkdf2_sha256_aes256cbc(ITERATIONS, &salt, iv).map_err(|_| LockError::Form)?;
     let locked = key.encrypt_with_params(how, passphrase).map_err(|_| LockError::Form)?;
-    let text = locked.to_pem(EncryptedPrivateKeyInfo::PEM_LABEL, LineEnding::LF).map_err(|_| LockError::Form)?;
+    let text = locked.to_pem(EncryptedPrivateKeyInfoRef::PEM_LABEL, LineEnding::LF).map_err(|_| LockError::Form)?;
     Ok(text.as_str().to_owned())
 }
 
@@ -45,9 +45,9 @@ pub fn lock(key: &str, passphrase: &str, salt: [u8; 16], iv: [u8; 16]) -> Result
 /// When it is none, or the passphrase is not its own.
 pub fn unlock(locked: &str, passphrase: &str) -> Result<Zeroizing<String>, LockError> {
     let block = pem::parse(locked).map_err(|_| LockError::Form)?;
-    let locked = EncryptedPrivateKeyInfo::try_from(block.contents()).map_err(|_| LockError::Form)?;
+    let locked = EncryptedPrivateKeyInfoRef::try_from(block.contents()).map_err(|_| LockError::Form)?;
     let key = locked.decrypt(passphrase).map_err(|_| LockError::Passphrase)?;
-    key.to_pem(PrivateKeyInfo::PEM_LABEL, LineEnding::LF).map_err(|_| LockError::Form)
+    key.to_pem(PrivateKeyInfoRef::PEM_LABEL, LineEnding::LF).map_err(|_| LockError::Form)
 }
 
 #[cfg(test)]

@@ -2,9 +2,9 @@
 
 use super::bundle::{parsed, signs_others};
 use pem::Pem;
-use pkcs8::der::asn1::{Any, BitString};
+use pkcs8::der::asn1::{Any, BitString, OctetStringRef};
 use pkcs8::der::{Decode as _, Encode as _};
-use pkcs8::{PrivateKeyInfo, SubjectPublicKeyInfoRef};
+use pkcs8::{PrivateKeyInfoRef, SubjectPublicKeyInfoRef};
 use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use x509_parser::certificate::X509Certificate;
 use zeroize::Zeroizing;
@@ -54,7 +54,9 @@ fn key_of(certificate: &X509Certificate<'_>, key: &Pem) -> Option<KeyPair> {
     let public = SubjectPublicKeyInfoRef::from_der(certificate.public_key().raw).ok()?;
     let pkcs8 = Zeroizing::new(match key.tag() {
         // PKCS #8 is one of these with the algorithm before it.
-        "RSA PRIVATE KEY" | "EC PRIVATE KEY" => PrivateKeyInfo::new(public.algorithm, key.contents()).to_der().ok()?,
+        "RSA PRIVATE KEY" | "EC PRIVATE KEY" => {
+            PrivateKeyInfoRef::new(public.algorithm, OctetStringRef::new(key.contents()).ok()?).to_der().ok()?
+        }
         _ => key.contents().to_vec(),
     });
     KeyPair::try_from(pkcs8.as_slice()).ok().filter(|key| key.der_bytes() == public.subject_public_key.raw_bytes())

@@ -86,20 +86,6 @@ pub enum EnvelopeError {
     },
 }
 
-/// Returns the same block with flags and counter beside the signature proper, where PROTOCOL.u2f has them. ssh-key
-/// 0.6.7 does so when it reads, and writes them *into* it for ECDSA keys of tokens: no program could read what it
-/// wrote.
-fn trailer_beside(text: &str, signature_bytes: usize) -> Option<String> {
-    let block = pem::parse(text).ok()?;
-    let mut bytes = block.contents().to_vec();
-    // The last string of the block is the signature; its length stands right before it.
-    let length_at = bytes.len().checked_sub(signature_bytes + 4)?;
-    let proper = u32::try_from(signature_bytes.checked_sub(FIDO_TRAILER_BYTES)?).ok()?;
-    bytes.get_mut(length_at..length_at + 4)?.copy_from_slice(&proper.to_be_bytes());
-    let as_openssh = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF).set_line_wrap(70);
-    Some(pem::encode_config(&pem::Pem::new(block.tag(), bytes), as_openssh))
-}
-
 impl Envelope {
     /// Returns all signatures of a file.
     ///
@@ -171,10 +157,6 @@ impl Envelope {
     /// When the signature cannot be encoded.
     pub fn to_text(&self) -> Result<String, ssh_key::Error> {
         let mut text = self.signature.to_pem(LineEnding::LF)?;
-        if self.key().algorithm() == Algorithm::SkEcdsaSha2NistP256 {
-            text =
-                trailer_beside(&text, self.signature.signature_bytes().len()).ok_or(ssh_key::Error::FormatEncoding)?;
-        }
         if !text.ends_with('\n') {
             text.push('\n');
         }
@@ -203,7 +185,7 @@ impl Envelope {
             | Algorithm::Ecdsa { curve: EcdsaCurve::NistP256 }
             | Algorithm::SkEd25519
             | Algorithm::SkEcdsaSha2NistP256) => Ok(good),
-            other => match self.key().rsa().map(bits) {
+            other => match self.key().rsa().map(RsaPublicKey::key_size) {
                 Some(2048..=8192) => Ok(other),
                 Some(bits) => Err(format!("{other} with {bits} bits")),
                 None => Err(other.to_string()),
@@ -220,7 +202,7 @@ impl Envelope {
         key.verify(self.namespace(), bytes, &self.signature).is_ok()
     }
 
-    /// Verifies with ring: ssh-key would use the `rsa` crate, which has an open advisory (RUSTSEC-2023-0071).
+    /// Verifies with ring: ssh-key's own RSA would be a second implementation to trust.
     fn verify_rsa(&self, key: &RsaPublicKey, bytes: &[u8]) -> Option<()> {
         let scheme = match self.signature.algorithm() {
             Algorithm::Rsa { hash: Some(HashAlg::Sha256) } => &RSA_PKCS1_2048_8192_SHA256,
@@ -228,7 +210,7 @@ impl Envelope {
             _ => return None,
         };
         let data = SshSig::signed_data(self.namespace(), self.signature.hash_alg(), bytes).ok()?;
-        let key = RsaPublicKeyComponents { n: key.n.as_positive_bytes()?, e: key.e.as_positive_bytes()? };
+        let key = RsaPublicKeyComponents { n: key.n().as_bytes(), e: key.e().as_bytes() };
         // Some agents leave out leading zeros (RFC 8332 §3).
         let mut signature = vec![0; key.n.len().checked_sub(self.signature.signature_bytes().len())?];
         signature.extend(self.signature.signature_bytes());
@@ -248,10 +230,4 @@ impl Envelope {
             (true, true) => Presence::UserVerified,
         }
     }
-}
-
-/// Returns the length of the modulus.
-fn bits(key: &RsaPublicKey) -> usize {
-    let modulus = key.n.as_positive_bytes().unwrap_or_default();
-    modulus.first().map_or(0, |first| modulus.len() * 8 - first.leading_zeros() as usize)
 }

@@ -10,6 +10,7 @@
 
 pub mod finding;
 pub mod object;
+mod old_tags;
 pub mod read;
 mod text;
 
@@ -120,7 +121,8 @@ pub fn document_by(rules: Rules, text: &str) -> Result<Node, Fault> {
         // Passed on so that each repetition is reported with both of its places; `read` accepts none of them.
         duplicate_keys: DuplicateKeyPolicy::PassThrough,
         merge_keys: MergeKeyPolicy::Error,
-        reject_unsupported_tags: true,
+        // `node` judges the tags of a stored document.
+        reject_unsupported_tags: rules == Rules::New,
         // Numbers are kept as text, so none can overflow.
         non_finite_float_policy: NonFiniteFloatPolicy::PassThrough,
         with_snippet: false,
@@ -129,7 +131,9 @@ pub fn document_by(rules: Rules, text: &str) -> Result<Node, Fault> {
         text::unfit(text)?;
     }
     let text = text::without_closing_separator(text);
-    serde_saphyr::from_str_with_options::<Tree>(text, options)
+    let read = |text: &str| serde_saphyr::from_str_with_options::<Tree>(text, options.clone());
+    read(text)
+        .or_else(|error| if rules == Rules::Stored { read(&old_tags::with_lax_null(text)) } else { Err(error) })
         .map_err(|error| fault(&error, text))
         .and_then(|spanned| node(spanned, text, rules))
 }
@@ -158,7 +162,7 @@ fn node(spanned: Tree, text: &str, rules: Rules) -> Result<Node, Fault> {
     let Tagged(loose, tag) = spanned.value;
     let source = text.get(place.clone()).unwrap_or_default();
     if rules == Rules::New {
-        if tag.is_some_and(|tag| !is_plain_tag(&tag)) {
+        if tag.as_deref().is_some_and(|tag| !is_plain_tag(tag)) {
             return Err(tagged(place));
         }
         // A '#' inside quotes begins no comment.
@@ -169,6 +173,8 @@ fn node(spanned: Tree, text: &str, rules: Rules) -> Result<Node, Fault> {
     if matches!(loose, Loose::Null) && source != "~" && !source.eq_ignore_ascii_case("null") {
         place.end = place.start;
     }
+    let written = if place.is_empty() { "" } else { source };
+    let loose = old_tags::applied(tag.as_deref(), loose, written).ok_or_else(|| tagged(place.clone()))?;
     let value = match loose {
         Loose::Null => Value::Null,
         Loose::Bool(value) => Value::Bool(value),

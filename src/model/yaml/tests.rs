@@ -89,6 +89,33 @@ fn a_tag_that_changes_the_value_is_refused() {
 }
 
 #[test]
+fn a_stored_document_keeps_the_meaning_of_its_tags() {
+    let value = |text: &str| match document_by(Rules::Stored, &format!("a: {text}\n")).map(|node| node.value) {
+        Ok(Value::Mapping(mut entries)) => Ok(entries.remove(0).1.value),
+        other => Err(other.unwrap_err().rule),
+    };
+    let text = |text: &str| Value::Text(text.into());
+    for (written, meant) in [
+        ("!str true", text("true")),
+        ("!str null", text("null")),
+        ("!str '05'", text("05")),
+        ("!str", text("")),
+        ("!int 5", Value::Number("5".into())),
+        ("!bool true", Value::Bool(true)),
+        ("!seq []", Value::Sequence(Vec::new())),
+        ("!binary bTE=", text("m1")),
+        ("!!binary bTE=", text("m1")),
+        ("!null m1", Value::Null),
+        ("!!null m1", Value::Null),
+    ] {
+        assert_eq!(value(written), Ok(meant), "{written}");
+        assert_eq!(document(&format!("a: {written}\n")).unwrap_err().rule, "tag", "{written}");
+    }
+    assert_eq!(value("!thing 1"), Err("tag"));
+    assert_eq!(value("'b !!null c'"), Ok(text("b !!null c")));
+}
+
+#[test]
 fn numbers_are_decimal() {
     for (text, expected) in
         [("0", Some(0)), ("010", Some(10)), ("+5", Some(5)), ("-1", None), ("", None), ("0x1", None), ("1_0", None)]

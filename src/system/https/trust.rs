@@ -8,7 +8,6 @@ use quorate_base::untrusted::ReadError;
 use quorate_base::{tls, untrusted};
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{WantsClientCert, WebPkiServerVerifier};
-use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
@@ -104,7 +103,7 @@ pub fn certificates(text: &[u8], now: Timestamp) -> Option<Trust> {
 }
 
 fn builder(now: Timestamp) -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, rustls::Error> {
-    ClientConfig::builder_with_details(Arc::new(ring::default_provider()), Arc::new(At(now)))
+    ClientConfig::builder_with_details(quorate_base::tls::provider(), Arc::new(At(now)))
         .with_safe_default_protocol_versions()
 }
 

@@ -134,7 +134,7 @@ impl Tls {
         if let Some(config) = &self.0 {
             return Ok(Arc::clone(config));
         }
-        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let builder = ClientConfig::builder_with_provider(quorate_base::tls::provider())
             .with_safe_default_protocol_versions()
             .map_err(io::Error::other)?;
         Ok(Arc::clone(self.0.insert(Arc::new(tls::judged_by(builder, ThisHost).with_no_client_auth()))))
@@ -253,7 +253,7 @@ mod tests {
     fn self_signed() -> Arc<ServerConfig> {
         let key = KeyPair::generate().unwrap();
         let certificate = CertificateParams::new(["another".into()]).unwrap().self_signed(&key).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = quorate_base::tls::provider();
         let server = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

@@ -15,9 +15,7 @@ use std::time::Duration;
 pub fn program() -> &'static str {
     static PROGRAM: OnceLock<String> = OnceLock::new();
     PROGRAM.get_or_init(|| {
-        let test = std::env::current_exe().unwrap();
-        // Tests and benches lie in `deps`, one folder below the programs of the same profile.
-        let program = test.parent().and_then(Path::parent).unwrap().join("quorate-vrrpd");
+        let program = crate::cargo::profile_directory().unwrap().join("quorate-vrrpd");
         assert!(program.exists(), "'{}' is missing; build it with 'cargo build -p quorate-vrrp'", program.display());
         program.to_str().unwrap().to_owned()
     })

@@ -256,7 +256,7 @@ fn send(stream: TcpStream, request: &str, limit: Duration) -> anyhow::Result<Sec
 }
 
 fn secured(stream: TcpStream, limit: Duration) -> anyhow::Result<Secured> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = quorate_base::tls::provider();
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let config = Arc::new(tls::judged_by(builder, AnyServer).with_no_client_auth());
     stream.set_read_timeout(Some(limit))?;
@@ -297,7 +297,7 @@ fn head(stream: &mut impl std::io::Read) -> anyhow::Result<String> {
 pub fn verified(ca: &[u8], name: &str) -> anyhow::Result<()> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(ca)?)?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = quorate_base::tls::provider();
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let config = builder.with_root_certificates(roots).with_no_client_auth();
     let limit = Duration::from_secs(5);

@@ -220,7 +220,7 @@ pub struct Programs {
 }
 
 impl Programs {
-    /// Finds the programs from the path of the running test, example or bench: `target/PROFILE/{deps,examples}/NAME`.
+    /// Finds the programs that were built with the running test, example or bench.
     pub fn beside_this() -> anyhow::Result<Self> {
         let programs = Self::as_they_are()?;
         let quorate = programs.quorate();
@@ -234,8 +234,8 @@ impl Programs {
 
     /// Does the same without a look at whether they are built: for what only speaks to a lab that runs.
     pub fn as_they_are() -> anyhow::Result<Self> {
-        let this = std::env::current_exe()?;
-        let [beside, target] = [2, 3].map(|up| this.ancestors().nth(up).map(PathBuf::from).unwrap_or_default());
+        let beside = quorate_testkit::cargo::profile_directory()?;
+        let target = beside.parent().map(PathBuf::from).unwrap_or_default();
         Ok(Self { directory: std::env::var_os("QUORATE_PROGRAMS").map_or(beside, PathBuf::from), target })
     }
 

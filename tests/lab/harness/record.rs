@@ -66,9 +66,9 @@ fn renamed(text: &str, lab: &Lab, names: [usize; 3]) -> String {
         let Master { name: real, address: known, .. } = &lab.masters[number];
         text = text.replace(&known.to_string(), &address).replace(real.as_str(), &name);
     }
-    for at in 0..names.len() {
+    for (at, master) in lab.masters[..names.len()].iter().enumerate() {
         let (name, address) = mark(at);
-        text = text.replace(&name, &lab.masters[at].name).replace(&address, &lab.masters[at].address.to_string());
+        text = text.replace(&name, &master.name).replace(&address, &master.address.to_string());
     }
     text
 }

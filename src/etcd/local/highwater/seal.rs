@@ -61,7 +61,8 @@ impl Secret {
             block
         };
         let inner = Sha256::new().chain_update(pad(0x36)).chain_update(message).finalize();
-        format!("{:x}", Sha256::new().chain_update(pad(0x5c)).chain_update(inner).finalize())
+        let outer = Sha256::new().chain_update(pad(0x5c)).chain_update(inner).finalize();
+        quorate_base::ident::Digest::computed(outer.into()).to_string()
     }
 }
 

@@ -54,7 +54,7 @@ impl Ledger {
         let own = ledger.clone();
         tokio::task::spawn_local(async move {
             let _watchman = Watchman(own.world.clone());
-            for number in 0_u64.. {
+            for number in 0..u64::MAX {
                 sleep(LOOK).await;
                 own.world.with(|state| own.book.borrow_mut().look(state, number));
             }

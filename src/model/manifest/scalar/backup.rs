@@ -91,6 +91,7 @@ impl Scalar for Recipient {
             return Err("it holds several keys; each is an entry of its own, beginning with '- '".to_owned());
         }
         if text.starts_with("age1") {
+            #[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
             let known = text.parse::<age::x25519::Recipient>();
             return known.map(|_| Recipient(text.to_owned())).map_err(|why| format!("age cannot use it: {why}"));
         }
@@ -147,6 +148,7 @@ mod tests {
 
     #[test]
     fn a_recipient_has_a_key_that_can_decrypt() {
+        #[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
         let age = age::x25519::Identity::generate().to_public().to_string();
         for good in [Recipient::EXAMPLE, &age] {
             assert_eq!(Recipient::from_text(good), Ok(Recipient(good.to_owned())));

@@ -50,6 +50,7 @@ fn a_spelling_with_one_meaning_gives_the_clean_value() {
 
 #[test]
 fn an_entry_of_recipients_holds_one_key() {
+    #[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
     let (ssh, age) = (Recipient::EXAMPLE, age::x25519::Identity::generate().to_public());
     let two = [format!("{ssh} {ssh}"), format!("{ssh}\n{ssh}"), format!("{ssh},{age}"), format!("{age} {ssh}")];
     spellings::<Recipient>(ssh, &[&format!("{ssh}\n")], &two.each_ref().map(String::as_str));

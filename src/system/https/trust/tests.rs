@@ -20,7 +20,7 @@ fn judged(key: &KeyPair, server: &Certificate, sent: &Certificate, name: &'stati
         name: &name.try_into().unwrap(),
         ocsp: &[],
         now: UnixTime::since_unix_epoch(Duration::from_secs(1_795_377_600)),
-        provider: &Arc::new(ring::default_provider()),
+        provider: &quorate_base::tls::provider(),
     };
     PinnedKey(pin).judge(&presented).map_err(|error| error.to_string())
 }

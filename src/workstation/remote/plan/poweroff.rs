@@ -57,7 +57,7 @@ pub fn workers(manifest: &Manifest, nodes: &[Node]) -> Vec<std::result::Result<(
     let host = |node: &Node| {
         let name = node.name.split('.').next()?.parse().or_else(|_| "worker".parse()).ok()?;
         // The address of a silent kubelet may belong to another host by now.
-        Some((name, *node.addresses.first()?)).filter(|_| node.is_ready)
+        node.is_ready.then_some((name, *node.addresses.first()?))
     };
     let left_out = |node: &Node| format!("the node {} is left out: it is not Ready, or has no address", node.name);
     nodes.iter().filter(is_worker).map(|node| host(node).ok_or_else(|| left_out(node))).collect()

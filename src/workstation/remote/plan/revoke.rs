@@ -47,7 +47,7 @@ mod tests {
         ] {
             let status =
                 json!({ "manifest": { "digest": file.digest }, "masters": masters, "etcd": { "voters": voters } });
-            let cluster = cluster(&file, [0, 1, 2].map(|at| Some(&file).filter(|_| at < answering)), &status);
+            let cluster = cluster(&file, [0, 1, 2].map(|at| (at < answering).then_some(&file)), &status);
             let fates = [vec![Fate::InUse, Fate::ByHand], vec![Fate::Revoke; retired]].concat();
             let all = fates.into_iter().map(|fate| (cluster.hosts[0].installed().unwrap().node.clone(), fate));
             match (revocable(all.collect(), &file, &cluster), expected) {

@@ -1,7 +1,7 @@
 // The EST server of the tests (main.go).
 module quorate.invalid/est
 
-go 1.24
+go 1.27.0
 
 require github.com/globalsign/est v1.0.6
 
