@@ -271,6 +271,8 @@ fn fault(error: &serde_saphyr::Error, text: &str) -> Fault {
             ),
         },
         Error::UnknownAnchor { .. } => return anchored(place),
+        // `!!null` before a value.
+        Error::UnexpectedValueForUnit { .. } => return tagged(place),
         Error::MergeKeyNotAllowed { .. } => (
             "merge-key",
             "the merge key '<<' is not accepted".to_owned(),
