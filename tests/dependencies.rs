@@ -26,24 +26,22 @@ const LICENCES: [&str; 11] = [
 
 /// Crates that are there in several versions until those that need them meet. A new one is a cost to
 /// look at first: `cargo tree --duplicates` says who asks for it.
-const IN_SEVERAL_VERSIONS: [&str; 21] = [
+const IN_SEVERAL_VERSIONS: [&str; 19] = [
     "base64",
-    "bit-vec",
-    "block-buffer",
-    "chacha20",
-    "cpufeatures",
     "crypto-common",
     "digest",
     "foldhash",
     "getrandom",
     "hashbrown",
-    "hybrid-array",
-    "itertools",
+    "lock_api",
+    "nix",
     "nom",
+    "parking_lot",
+    "parking_lot_core",
+    "prettyplease",
+    "quick-xml",
     "rand",
-    "rand_chacha",
     "rand_core",
-    "spin",
     "syn",
     "thiserror",
     "thiserror-impl",
