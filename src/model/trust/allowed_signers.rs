@@ -9,7 +9,6 @@
 use super::keyring::{Signer, has_second_key};
 use super::moment;
 use jiff::Timestamp;
-use ssh_key::PublicKey;
 
 /// Decodes one line: principals, options, key type, key, comment. Also returns the first rule for new input that it
 /// breaks.
@@ -33,7 +32,7 @@ pub(super) fn signer(line: &str) -> Result<(Signer, Option<String>), String> {
             None => "it has no key".into(),
         });
     }
-    let key = PublicKey::from_openssh(&format!("{key_type} {}", blob.trim().replace('\t', " ")))
+    let key = super::public_key(&format!("{key_type} {}", blob.trim().replace('\t', " ")))
         .map_err(|error| format!("its key cannot be read ({})", quorate_base::sanitize::line(&error.to_string())))?
         .key_data()
         .clone();

@@ -181,6 +181,7 @@ impl Envelope {
     /// Returns the algorithm if it is supported, or else its name.
     pub fn algorithm(&self) -> Result<Algorithm, String> {
         match self.key().algorithm() {
+            certified if self.key().certificate().is_some() => Err(certified.to_certificate_type()),
             good @ (Algorithm::Ed25519
             | Algorithm::Ecdsa { curve: EcdsaCurve::NistP256 }
             | Algorithm::SkEd25519

@@ -165,5 +165,14 @@ fn reasons(rejected: &[Rejection]) -> String {
     rejected.iter().map(|rejection| format!("; {rejection}")).collect()
 }
 
+/// Reads the line of a `.pub` file.
+///
+/// # Errors
+/// It is no public key. ssh-key would take a certificate under the type of its key; sshd and age do not.
+pub(crate) fn public_key(line: &str) -> Result<ssh_key::PublicKey, ssh_key::Error> {
+    let key = ssh_key::PublicKey::from_openssh(line)?;
+    if key.key_data().certificate().is_some() { Err(ssh_key::Error::AlgorithmUnknown) } else { Ok(key) }
+}
+
 #[cfg(test)]
 mod tests;

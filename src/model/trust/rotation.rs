@@ -262,9 +262,7 @@ mod tests {
         let spoiled = file(2, 2) + "  eve cert-authority ssh-ed25519 AAAA\n";
         assert_eq!(
             offered(&spoiled, &[1, 2]),
-            Err("line 2 is not used: its key cannot be read (Base64 encoding error: invalid Base64 length); correct it, \
-                 then sign again"
-                .into())
+            Err("line 2 is not used: its key cannot be read (length invalid); correct it, then sign again".into())
         );
         let misspelt = file(2, 2).replace("signers", "singers");
         assert!(offered(&misspelt, &[1, 2]).unwrap_err().contains("did you mean 'signers'?"));

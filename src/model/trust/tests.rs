@@ -169,7 +169,7 @@ fn a_line_that_is_not_understood_is_not_used() {
         (public.clone(), "it begins with the key; a name goes before it: 'ops@site ssh-ed25519 …'"),
         ("ops ssh-ed25519".into(), "it has no key"),
         (format!("ops sk-ssh-ed25519@openssh.com {blob}"), "its key cannot be read (unknown algorithm)"),
-        ("ops ssh-ed25519 AAAA".into(), "its key cannot be read (Base64 encoding error: invalid Base64 length)"),
+        ("ops ssh-ed25519 AAAA".into(), "its key cannot be read (length invalid)"),
         (format!("\u{fffd}o\0p\0s\0 {public}"), "it is not UTF-8; save the list as UTF-8"),
         (format!("o\rps {public}"), "its principals have characters that cannot be seen"),
         (
@@ -235,6 +235,21 @@ fn a_line_without_a_name_trusts_nobody() {
     for name in ["ops@site", "ops@site,ops@home", "*", "ops@*", "\"two words\"", "ops?"] {
         assert!(outcome(&signature, &line(&ours, name, ""), 1, at(NOW)).is_ok(), "{name}");
     }
+}
+
+#[test]
+fn a_certificate_is_not_taken_for_its_key() {
+    let (ours, authority) = (key(1), key(2));
+    let mut draft = ssh_key::certificate::Builder::new([0; 16], ours.public_key().key_data().clone(), 0, 1).unwrap();
+    draft.all_principals_valid().unwrap();
+    let certificate = draft.sign(&authority).unwrap();
+    let relabelled = certificate.to_openssh().unwrap().replace("-cert-v01@openssh.com ", " ");
+    assert_eq!(public_key(&relabelled), Err(ssh_key::Error::AlgorithmUnknown));
+
+    let signature = ours.sign(MANIFEST_NAMESPACE, HashAlg::Sha512, BYTES).unwrap().signature().clone();
+    let signature = SshSig::new(certificate.into(), MANIFEST_NAMESPACE, HashAlg::Sha512, signature).unwrap();
+    let said = outcome(&signature.to_pem(LineEnding::LF).unwrap(), &line(&ours, "ops", ""), 1, at(NOW)).unwrap_err();
+    assert!(said.contains("ssh-ed25519-cert-v01@openssh.com"), "{said}");
 }
 
 /// Go, Python and Terraform do not wrap as ssh-keygen does, which reads them all.

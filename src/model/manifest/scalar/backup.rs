@@ -4,7 +4,7 @@ use super::Keeping;
 use crate::trust::keyring::has_second_key;
 use crate::yaml::read::Scalar;
 use serde_json::{Value as Json, json};
-use ssh_key::{Algorithm, PublicKey};
+use ssh_key::Algorithm;
 use std::fmt;
 use std::path::{Component, Path};
 use std::time::Duration;
@@ -95,7 +95,7 @@ impl Scalar for Recipient {
             let known = text.parse::<age::x25519::Recipient>();
             return known.map(|_| Recipient(text.to_owned())).map_err(|why| format!("age cannot use it: {why}"));
         }
-        let key = PublicKey::from_openssh(text).map_err(|_| {
+        let key = crate::trust::public_key(text).map_err(|_| {
             "it is the line of a file such as ~/.ssh/id_ed25519.pub, or what 'age-keygen -y' prints".to_owned()
         })?;
         match key.algorithm() {
