@@ -26,8 +26,9 @@ const LICENCES: [&str; 11] = [
 
 /// Crates that are there in several versions until those that need them meet. A new one is a cost to
 /// look at first: `cargo tree --duplicates` says who asks for it.
-const IN_SEVERAL_VERSIONS: [&str; 19] = [
+const IN_SEVERAL_VERSIONS: [&str; 20] = [
     "base64",
+    "bit-vec",
     "crypto-common",
     "digest",
     "foldhash",
