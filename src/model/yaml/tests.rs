@@ -77,6 +77,7 @@ fn a_tag_that_changes_the_value_is_refused() {
     for text in [
         "a: !!str 5",
         "a: !!int '5'",
+        "a: !!timestamp 2027-01-07",
         "!!map {a: 1}",
         "a: !<tag:yaml.org,2002:str> b",
         "a: 'b !c'",
