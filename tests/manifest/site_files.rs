@@ -75,11 +75,13 @@ fn rsa_keys_pem_keys_and_keys_with_a_passphrase_sign() {
         shell(&desk, "\"$Q\" verify --trust allowed_signers; echo >>manifest.yaml");
         refuses(&desk, "verify --trust allowed_signers", "does not match this file");
     }
-    let desk = Workstation::new();
-    shell(&desk, "ssh-keygen -q -f id -t rsa -b 1024 -N ''; echo ops $(cat id.pub) >allowed_signers");
-    refuses(&desk, "sign --key id", "1024 bits");
-    desk.openssh_signs("id", "quorate-manifest");
-    refuses(&desk, "verify --trust allowed_signers", "1024 bits");
+    for bits in [1024, 2047] {
+        let desk = Workstation::new();
+        shell(&desk, &format!("ssh-keygen -q -f id -t rsa -b {bits} -N ''; echo ops $(cat id.pub) >allowed_signers"));
+        refuses(&desk, "sign --key id", &format!("{bits} bits"));
+        desk.openssh_signs("id", "quorate-manifest");
+        refuses(&desk, "verify --trust allowed_signers", &format!("{bits} bits"));
+    }
 }
 
 #[test]

@@ -186,7 +186,7 @@ impl Envelope {
             | Algorithm::Ecdsa { curve: EcdsaCurve::NistP256 }
             | Algorithm::SkEd25519
             | Algorithm::SkEcdsaSha2NistP256) => Ok(good),
-            other => match self.key().rsa().map(RsaPublicKey::key_size) {
+            other => match self.key().rsa().map(bits) {
                 Some(2048..=8192) => Ok(other),
                 Some(bits) => Err(format!("{other} with {bits} bits")),
                 None => Err(other.to_string()),
@@ -231,4 +231,10 @@ impl Envelope {
             (true, true) => Presence::UserVerified,
         }
     }
+}
+
+/// Returns the length of the modulus. ssh-key's `key_size` rounds it up to whole bytes.
+fn bits(key: &RsaPublicKey) -> usize {
+    let modulus = key.n().as_bytes();
+    modulus.first().map_or(0, |first| modulus.len() * 8 - first.leading_zeros() as usize)
 }
