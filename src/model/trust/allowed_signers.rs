@@ -32,7 +32,7 @@ pub(super) fn signer(line: &str) -> Result<(Signer, Option<String>), String> {
             None => "it has no key".into(),
         });
     }
-    let key = super::public_key(&format!("{key_type} {}", blob.trim().replace('\t', " ")))
+    let key = super::public_key::lenient(&format!("{key_type} {}", blob.trim().replace('\t', " ")))
         .map_err(|error| format!("its key cannot be read ({})", quorate_base::sanitize::line(&error.to_string())))?
         .key_data()
         .clone();

@@ -13,6 +13,7 @@ pub mod envelope;
 pub mod keyring;
 pub mod moment;
 pub mod policy;
+pub(crate) mod public_key;
 pub mod rollback;
 pub mod rotation;
 #[cfg(any(test, feature = "testing"))]
@@ -163,15 +164,6 @@ fn named(signers: &[String]) -> String {
 
 fn reasons(rejected: &[Rejection]) -> String {
     rejected.iter().map(|rejection| format!("; {rejection}")).collect()
-}
-
-/// Reads the line of a `.pub` file.
-///
-/// # Errors
-/// It is no public key. ssh-key would take a certificate under the type of its key; sshd and age do not.
-pub(crate) fn public_key(line: &str) -> Result<ssh_key::PublicKey, ssh_key::Error> {
-    let key = ssh_key::PublicKey::from_openssh(line)?;
-    if key.key_data().certificate().is_some() { Err(ssh_key::Error::AlgorithmUnknown) } else { Ok(key) }
 }
 
 #[cfg(test)]

@@ -244,12 +244,20 @@ fn a_certificate_is_not_taken_for_its_key() {
     draft.all_principals_valid().unwrap();
     let certificate = draft.sign(&authority).unwrap();
     let relabelled = certificate.to_openssh().unwrap().replace("-cert-v01@openssh.com ", " ");
-    assert_eq!(public_key(&relabelled), Err(ssh_key::Error::AlgorithmUnknown));
+    assert_eq!(public_key::lenient(&relabelled), Err(ssh_key::Error::AlgorithmUnknown));
 
     let signature = ours.sign(MANIFEST_NAMESPACE, HashAlg::Sha512, BYTES).unwrap().signature().clone();
     let signature = SshSig::new(certificate.into(), MANIFEST_NAMESPACE, HashAlg::Sha512, signature).unwrap();
     let said = outcome(&signature.to_pem(LineEnding::LF).unwrap(), &line(&ours, "ops", ""), 1, at(NOW)).unwrap_err();
     assert!(said.contains("ssh-ed25519-cert-v01@openssh.com"), "{said}");
+}
+
+#[test]
+fn a_signer_with_too_large_a_length_field_still_signs() {
+    let (listed, signature) = (line(&key(1), "ops", ""), sign(&key(1), MANIFEST_NAMESPACE, BYTES));
+    let with = |length: &str| outcome(&signature, &listed.replace("NTE5AAAAI", length), 1, at(NOW));
+    assert_eq!(with("NTE5AAABI"), Ok(vec!["ops".into()]));
+    assert!(with("NTE5AAAAH").is_err());
 }
 
 /// Go, Python and Terraform do not wrap as ssh-keygen does, which reads them all.

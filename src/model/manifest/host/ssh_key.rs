@@ -1,5 +1,6 @@
 //! An entry of `spec.host.sshKeys`: one line of an authorized_keys file (sshd(8)).
 
+use crate::trust::public_key;
 use crate::yaml::read::Scalar;
 use serde_json::{Value as Json, json};
 use ssh_key::HashAlg;
@@ -38,7 +39,7 @@ impl Scalar for SshKey {
         }
         let after = |options: &str| {
             let key = text[options.len()..].split_whitespace().take(2).collect::<Vec<_>>().join(" ");
-            let fingerprint = crate::trust::public_key(&key).ok()?.fingerprint(HashAlg::Sha256).to_string();
+            let fingerprint = public_key::lenient(&key).ok()?.fingerprint(HashAlg::Sha256).to_string();
             Some(Self { line: format!("{options} {key}").trim().into(), options: options.into(), fingerprint })
         };
         let key = after("").or_else(|| after(split_unquoted(text, char::is_whitespace).next()?));
@@ -50,6 +51,10 @@ impl Scalar for SshKey {
             split_unquoted(&key.options, |letter| letter == ',').try_for_each(check_option)?;
         }
         Ok(key)
+    }
+
+    fn objection(&self) -> Option<(&'static str, &'static str)> {
+        public_key::strict(self.line[self.options.len()..].trim()).is_err().then_some(public_key::MISTYPED)
     }
 
     fn schema() -> Json {

@@ -2,6 +2,7 @@
 
 use super::Keeping;
 use crate::trust::keyring::has_second_key;
+use crate::trust::public_key;
 use crate::yaml::read::Scalar;
 use serde_json::{Value as Json, json};
 use ssh_key::Algorithm;
@@ -95,7 +96,7 @@ impl Scalar for Recipient {
             let known = text.parse::<age::x25519::Recipient>();
             return known.map(|_| Recipient(text.to_owned())).map_err(|why| format!("age cannot use it: {why}"));
         }
-        let key = crate::trust::public_key(text).map_err(|_| {
+        let key = public_key::lenient(text).map_err(|_| {
             "it is the line of a file such as ~/.ssh/id_ed25519.pub, or what 'age-keygen -y' prints".to_owned()
         })?;
         match key.algorithm() {
@@ -108,6 +109,9 @@ impl Scalar for Recipient {
     }
 
     fn objection(&self) -> Option<(&'static str, &'static str)> {
+        if !self.0.starts_with("age1") && public_key::strict(&self.0).is_err() {
+            return Some(public_key::MISTYPED);
+        }
         has_second_key(&self.0).then_some((
             "it holds several keys, and only the first could open a backup",
             "write each key as an entry of its own, beginning with '- '",

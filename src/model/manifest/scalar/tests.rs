@@ -49,6 +49,21 @@ fn a_spelling_with_one_meaning_gives_the_clean_value() {
 }
 
 #[test]
+fn a_key_with_too_large_a_length_field_is_read_but_not_accepted_as_new() {
+    fn check<T: Scalar>(good: &str, length: &str, mistyped: &str) {
+        assert_eq!(T::from_text(good).unwrap().objection(), None, "{good}");
+        let stored = T::from_text(&good.replace(length, mistyped)).unwrap();
+        assert_eq!(stored.objection(), Some(crate::trust::public_key::MISTYPED), "{good}");
+    }
+    use crate::manifest::host::ssh_key::SshKey;
+    check::<Recipient>(Recipient::EXAMPLE, "NTE5AAAAI", "NTE5AAABI");
+    check::<SshKey>(SshKey::EXAMPLE, "NTE5AAAAI", "NTE5BAAAI");
+    check::<SshKey>(&format!("restrict,command=\"a b\" {} ops", SshKey::EXAMPLE), "NTE5AAAAI", "NTE5AAAAJ");
+    let token = "sk-ssh-ed25519@openssh.com AAAAGnNrLXNzaC1lZDI1NTE5QG9wZW5zc2guY29tAAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8gAAAABHNzaDo=";
+    check::<SshKey>(token, "Y29tAAAAI", "Y29tAAABI");
+}
+
+#[test]
 fn an_entry_of_recipients_holds_one_key() {
     #[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
     let (ssh, age) = (Recipient::EXAMPLE, age::x25519::Identity::generate().to_public());
