@@ -194,7 +194,7 @@ fn node(spanned: Tree, text: &str, rules: Rules) -> Result<Node, Fault> {
 /// Returns whether a tag only names the type of the value that a reviewer sees.
 fn is_plain_tag(tag: &str) -> bool {
     let name = tag.strip_prefix("tag:yaml.org,2002:").or(tag.strip_prefix("!!"));
-    tag == "!" || matches!(name, Some("str" | "int" | "float" | "bool" | "seq" | "map" | "timestamp"))
+    tag == "!" || matches!(name, Some("str" | "int" | "float" | "bool" | "seq" | "map"))
 }
 
 fn tagged(place: Place) -> Fault {

@@ -24,5 +24,11 @@ pub(super) fn applied(tag: Option<&str>, value: Loose, written: &str) -> Option<
 
 /// Turns `!!null`, which the parser refuses before a value, into `!null`. Every other byte keeps its position.
 pub(super) fn with_lax_null(text: &str) -> String {
-    text.replace(" !!null ", "  !null ")
+    let mut text = text.to_owned();
+    for tag in ["!!null", "!<tag:yaml.org,2002:null>"] {
+        for space in [' ', '\t', '\r', '\n'] {
+            text = text.replace(&format!("{tag}{space}"), &format!("{:<1$}{space}", "!null", tag.len()));
+        }
+    }
+    text
 }

@@ -71,13 +71,12 @@ fn places_are_bytes_of_the_source() {
 
 #[test]
 fn a_tag_that_changes_the_value_is_refused() {
-    for text in ["- !x 1", "a: !!null", "a: !!binary bTE="] {
+    for text in ["- !x 1", "a: !!null", "a: !!binary bTE=", "a: !!timestamp 2027-01-07"] {
         assert_eq!(document(text).unwrap_err().rule, "tag", "{text}");
     }
     for text in [
         "a: !!str 5",
         "a: !!int '5'",
-        "a: !!timestamp 2027-01-07",
         "!!map {a: 1}",
         "a: !<tag:yaml.org,2002:str> b",
         "a: 'b !c'",
@@ -108,6 +107,9 @@ fn a_stored_document_keeps_the_meaning_of_its_tags() {
         ("!!binary bTE=", text("m1")),
         ("!null m1", Value::Null),
         ("!!null m1", Value::Null),
+        ("!!null\tm1", Value::Null),
+        ("!!null\n  m1", Value::Null),
+        ("!<tag:yaml.org,2002:null> m1", Value::Null),
     ] {
         assert_eq!(value(written), Ok(meant), "{written}");
         assert_eq!(document(&format!("a: {written}\n")).unwrap_err().rule, "tag", "{written}");
