@@ -29,7 +29,7 @@ pub enum Refusal {
 
 /// Returns why a request was refused, from the status and the document that came with it.
 pub fn refusal(status: u16, body: &[u8]) -> Refusal {
-    let Complaint { code, message } = quick_xml::de::from_reader(body).unwrap_or_default();
+    let Complaint { code, message } = quick_xml::de::from_str(&String::from_utf8_lossy(body)).unwrap_or_default();
     let said = match code.as_str() {
         "" => format!("status {status}"),
         _ => sanitize::line(&format!("{code}: {message}")),
@@ -68,6 +68,7 @@ mod tests {
             (404, said("NoSuchKey"), Refusal::Missing),
             (403, said("RequestTimeTooSkewed"), Refusal::Clocks),
             (403, said("QuotaExceeded"), Refusal::Full),
+            (400, b"<Error><Code>QuotaExceeded</Code><Key>\xe4</Key></Error>".to_vec(), Refusal::Full),
             (507, said("XMinioStorageFull"), Refusal::Full),
             (507, Vec::new(), Refusal::Full),
             (403, said("InvalidAccessKeyId"), Refusal::Denied("InvalidAccessKeyId: why ".into())),
