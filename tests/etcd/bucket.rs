@@ -188,6 +188,8 @@ fn a_bucket_is_held_to_what_a_directory_is() {
         assert_eq!(again.state.newest.unwrap().object, record.object_name());
 
         // A second one in the same hour takes the place of the first one, and of nothing else.
+        // Records have whole seconds, and retention keeps both backups of a tie.
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
         let second = look(&hosts[0], &manifest, true).await;
         assert_eq!(second.removed, [record.stem()]);
         let record = second.taken.unwrap();
