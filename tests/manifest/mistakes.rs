@@ -96,7 +96,7 @@ fn seed_refuses_a_damaged_or_stale_bundle_and_its_remedy_works() {
     for (change, text) in [
         ("truncate -s 400 pki/nodes/m2/node.pem", "does not fit m2"),
         (": >pki/nodes/m2/node.pem", "does not fit m2"),
-        ("sed -i s/0.100/0.101/ manifest.yaml", "lacks 10.20.0.101"),
+        (r"sed -i 's/0\.100/0.101/' manifest.yaml", "lacks 10.20.0.101"),
         ("echo '  api: {}' >>manifest.yaml", "client certificate for etcd"),
     ] {
         let desk = Workstation::new();

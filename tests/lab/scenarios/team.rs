@@ -66,7 +66,7 @@ pub fn two_administrators_take_turns_and_etcd_refuses_every_retired_certificate(
         keep(lab, desk, "second", "m4")?;
 
         // The first folder has never had m4's key, and gives it a certificate for the new VIP.
-        desk.expect(&format!("{FIRST}; sed -i 's/0.100/0.101/' manifest.yaml; {APPLY}"), 0, "m4  (the same keys)")?;
+        desk.expect(&format!(r"{FIRST}; sed -i 's/0\.100/0.101/' manifest.yaml; {APPLY}"), 0, "m4  (the same keys)")?;
         desk.expect(&format!("{SECOND}; quorate pki issue --anew m2; {APPLY}"), 0, "retired certificate of m2")?;
         ensure!(writes(desk, "m1", &lab.masters)? + writes(desk, "m4", &lab.masters)? == 12, "a good key was revoked");
 
