@@ -3,7 +3,6 @@
 use crate::trust::public_key;
 use crate::yaml::read::Scalar;
 use serde_json::{Value as Json, json};
-use ssh_key::HashAlg;
 
 /// sshd ignores a whole line with an option that it does not know, which would lock its owner out.
 const FLAGS: [&str; 2] = ["cert-authority", "restrict"];
@@ -39,7 +38,7 @@ impl Scalar for SshKey {
         }
         let after = |options: &str| {
             let key = text[options.len()..].split_whitespace().take(2).collect::<Vec<_>>().join(" ");
-            let fingerprint = public_key::lenient(&key).ok()?.fingerprint(HashAlg::Sha256).to_string();
+            let fingerprint = public_key::fingerprint(&key)?.to_string();
             Some(Self { line: format!("{options} {key}").trim().into(), options: options.into(), fingerprint })
         };
         let key = after("").or_else(|| after(split_unquoted(text, char::is_whitespace).next()?));

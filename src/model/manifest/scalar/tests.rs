@@ -64,6 +64,24 @@ fn a_key_with_too_large_a_length_field_is_read_but_not_accepted_as_new() {
 }
 
 #[test]
+fn a_key_with_a_negative_or_padded_number_is_read_but_not_accepted_as_new() {
+    use crate::manifest::host::ssh_key::SshKey;
+    use base64ct::{Base64, Encoding as _};
+    for (key_type, count) in [("ssh-rsa", 2), ("ssh-dss", 4)] {
+        let objection = |last: &[u8]| {
+            let fields = [key_type.as_bytes()].into_iter().chain(vec![&[1, 0, 1][..]; count - 1]).chain([last]);
+            let sized = |field: &[u8]| [&u32::try_from(field.len()).unwrap().to_be_bytes(), field].concat();
+            let bytes: Vec<_> = fields.flat_map(sized).collect();
+            SshKey::from_text(&format!("{key_type} {}", Base64::encode_string(&bytes))).unwrap().objection()
+        };
+        assert_eq!(objection(&[0, 0x85, 1]), None, "{key_type}");
+        for number in [&[0x85, 1][..], &[0, 0, 0x85, 1], &[0, 5], &[]] {
+            assert_eq!(objection(number), Some(crate::trust::public_key::MISTYPED), "{key_type} {number:?}");
+        }
+    }
+}
+
+#[test]
 fn an_entry_of_recipients_holds_one_key() {
     #[expect(deprecated, reason = "backups are encrypted to X25519 keys")]
     let (ssh, age) = (Recipient::EXAMPLE, age::x25519::Identity::generate().to_public());
