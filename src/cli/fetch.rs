@@ -68,7 +68,7 @@ fn listing(args: &FetchArgs) -> Result<Manifest> {
     let Some(address) = args.from else {
         let missing = || format!("there is no '{}'; add '--from ADDRESS'", sanitize::path(&args.manifest));
         args.manifest.exists().then_some(()).with_context(missing).context(Exit::Usage)?;
-        return Ok(input::valid_manifest(&args.manifest)?.1);
+        return input::host_list(&args.manifest);
     };
     let name = "master".parse().map_err(anyhow::Error::msg)?;
     let found = Connection { login: args.login.login(), name, address, known_as: None }.in_force()?;

@@ -93,7 +93,7 @@ impl Failures {
 #[expect(clippy::disallowed_methods, reason = "the battery drains by the real clock")]
 pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
     let deadline = (!args.dry_run).then(|| Deadline { start: Instant::now() });
-    let file = input::valid_manifest(path)?.1;
+    let file = input::host_list(path)?;
     let found = search::find(&file, login, deadline);
     let mut failures = Failures::default();
     match masters::compare(&file, &found.listing) {

@@ -48,6 +48,18 @@ fn no_timer_waits_for_the_login_of_another_master() {
 }
 
 #[test]
+fn a_file_in_force_that_breaks_a_newer_rule_still_powers_the_site_down() {
+    let site = site("", 0);
+    site.run(
+        r#"ssh-keygen -q -t ed25519 -N '' -f key
+        sed -i "s|^spec:|&\n  host: { sshKeys: [$(sed s/NTE5AAAAI/NTE5AAABI/ key.pub)] }|" manifest.yaml
+        quorate check manifest.yaml && exit 1; test $? = 6"#,
+    );
+    site.run("quorate poweroff --yes");
+    assert_eq!(hosts(&site, "off"), "11 12 13");
+}
+
+#[test]
 fn a_hung_master_is_named_and_all_timers_end_at_one_deadline() {
     let site = site("", 1);
     let said = site.run("touch hangs.11; quorate poweroff --yes --workers && exit 1; test $? = 8");

@@ -75,7 +75,7 @@ impl Targets {
         if !self.all && self.on.is_none() {
             return Ok(None);
         }
-        let (file, login) = (input::valid_manifest(&self.manifest)?.1, self.login.login());
+        let (file, login) = (input::host_list(&self.manifest)?, self.login.login());
         if let Some(name) = &self.on {
             if file.master(name).is_none() {
                 let listing = masters::listing(&file, &login, &[])?;

@@ -31,7 +31,7 @@ impl On {
     /// Runs this command line on the named master, with `input`. Returns none if it is to run here.
     pub(super) fn forward(&self, input: impl FnOnce() -> Result<Vec<u8>>) -> Result<Option<Exit>> {
         let Some(name) = &self.on else { return Ok(None) };
-        let (_, manifest) = input::valid_manifest(&self.manifest)?;
+        let manifest = input::host_list(&self.manifest)?;
         let master = masters::one(&manifest, &self.login.login(), name)?;
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         let words = without_own(words);

@@ -1,6 +1,5 @@
 //! The common part of verbs that read a manifest: reading the file, and printing findings.
 
-use crate::files::input;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::{colour, out, sanitize, warnln};
@@ -109,11 +108,19 @@ pub fn exit_of(findings: &Findings) -> Exit {
 
 /// Reads a valid manifest and its text.
 pub fn valid_manifest(file: &Path) -> Result<(String, Manifest)> {
-    match input::manifest(file)? {
-        (bytes, Ok(parsed)) => Ok((String::from_utf8(bytes)?, parsed.manifest)),
-        (_, Err(findings)) => {
-            input::print(&findings);
-            Err(anyhow!("correct '{}' as shown above", sanitize::path(file))).context(input::exit_of(&findings))
-        }
-    }
+    let (bytes, parsed) = manifest(file)?;
+    let manifest = accepted(file, parsed)?;
+    Ok((String::from_utf8(bytes)?, manifest))
+}
+
+/// Reads a manifest only to find its hosts. The file in force may break a newer rule, and must still reach them.
+pub fn host_list(file: &Path) -> Result<Manifest> {
+    accepted(file, in_force(file)?)
+}
+
+fn accepted(file: &Path, parsed: Result<Parsed, Findings>) -> Result<Manifest> {
+    parsed.map(|parsed| parsed.manifest).or_else(|findings| {
+        print(&findings);
+        Err(anyhow!("correct '{}' as shown above", sanitize::path(file))).context(exit_of(&findings))
+    })
 }
