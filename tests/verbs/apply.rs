@@ -79,6 +79,35 @@ fn a_correction_keeps_generation_1_and_seeds_that_skip_it_get_a_warning() {
 }
 
 #[test]
+fn a_trust_file_that_reaches_no_master_gets_a_warning_whose_remedy_works() {
+    let site = Site::new();
+    site.run(
+        r#"rmdir m?; for key in key new; do ssh-keygen -q -t ed25519 -N '' -f $key; done
+        echo "ops namespaces=\"quorate-manifest\" $(cat key.pub)" >allowed_signers
+        printf 'kind: TrustRoot\nversion: 2\nsigners: |\n  ops %s\n' "$(cat new.pub)" >trust.yaml
+        for key in key new; do quorate sign trust.yaml --trust-file --append --key $key; done"#,
+    );
+    site.fails(75, "quorate apply --trust trust.yaml --key new", "the trust file is not delivered");
+    let said = site.run(&format!("{APPLY} || test $? = 75; quorate verify --trust allowed_signers"));
+    assert!(said.contains("seeds/m1.iso  generation 1") && !said.contains("trust file"), "{said}");
+}
+
+#[test]
+fn a_file_that_breaks_a_newer_rule_is_not_applied_but_still_finds_the_masters() {
+    let site = sealed("76ba25e4");
+    site.run(r#"echo "  host: { sshKeys: [$(sed s/NTE5AAAAI/NTE5AAABI/ key.pub)] }" >>manifest.yaml"#);
+    site.fails(6, APPLY, "damaged");
+    for command in ["status --all", "status --on m2"] {
+        let said = site.run(&format!("quorate {command} || test $? != 6"));
+        assert!(said.contains("m2") && !said.contains("damaged"), "{said}");
+    }
+    site.fails(2, "quorate turn --on m2", "m2: error: unrecognized subcommand 'turn'");
+    site.run("quorate fetch; grep -q sshKeys manifest.yaml.before-*");
+    site.runs("manifest.yaml", 2);
+    site.fails(6, "echo '  [' >>manifest.yaml; quorate status --all", "correct 'manifest.yaml'");
+}
+
+#[test]
 fn nothing_is_signed_without_a_change_or_without_consent_to_its_risk() {
     let site = sealed("5205c58d");
     site.run("echo '# a comment' >>manifest.yaml; quorate apply --key missing");

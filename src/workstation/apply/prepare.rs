@@ -148,6 +148,12 @@ impl Change {
                 "warning: '{place}' lacks the cluster's CA, so nothing is issued; if it is lost, see 'quorate help trust'"
             );
         }
+        if self.trust.is_some() && cluster.hosts.iter().all(|host| host.answer.is_err()) {
+            warnln!(
+                "warning: no master answers, so the trust file is not delivered. New servers accept only the keys in \
+                 their allowed_signers: sign with one of those, and use --trust once the masters run"
+            );
+        }
         for host in &cluster.hosts {
             let name = &host.master.name;
             let offered = folder.pki.bundles.get(name).map(|offer| &offer.set.node);
