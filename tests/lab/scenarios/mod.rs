@@ -99,6 +99,7 @@ pub const DRILLS: &[Named<Lab>] = scenarios![
     drills::a_snapshot_is_recovered_when_no_data_is_left,
     restore::a_fresh_clone_or_an_empty_folder_restores_a_backup_and_its_revocations,
     restore::a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master,
+    restore::a_healthy_cluster_goes_back_to_a_snapshot_only_if_the_master_has_it,
     restore::a_return_to_a_backup_that_cannot_begin_stops_nothing,
     restore::a_survivor_without_pki_gets_a_new_ca_and_new_masters,
     restore::a_draft_or_an_old_id_stops_no_cluster_that_works,

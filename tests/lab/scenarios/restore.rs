@@ -6,7 +6,7 @@ use super::servers::{seeded, until};
 use super::workstation::install;
 use crate::harness::Lab;
 use crate::harness::master::{DropPlace, Master};
-use crate::harness::workstation::Workstation;
+use crate::harness::workstation::{Workstation, blocks};
 use anyhow::{Result, ensure};
 
 const GIT: &str = "git -c user.name=ops -c user.email=ops@example.net";
@@ -102,6 +102,38 @@ pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &m
                     "grep -rl after-the-backup /var/lib/quorate-etcd/archive | cut -d/ -f6 | sort -u | wc -l";
                 let count = master.must("sh", &["-c", archives])?;
                 ensure!(count.trim() == round.to_string(), "{} has it in {count} archives", master.name);
+            }
+        }
+        Ok(())
+    })
+}
+
+pub fn a_healthy_cluster_goes_back_to_a_snapshot_only_if_the_master_has_it(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let (desk, page) = (set_up(lab)?, blocks("upgrades.md", "Go back to a snapshot")?);
+        let m1 = &lab.masters[0];
+        for forgets_copy in [false, true] {
+            let (file, later) = (format!("/var/tmp/{forgets_copy}.db"), format!("later-{forgets_copy}"));
+            desk.run(&format!("quorate etcd snapshot --on m1 {file}"))?;
+            m1.etcdctl(&["del", "witness"])?;
+            m1.etcdctl(&["put", "later", &later])?;
+            let copy = || m1.must("sh", &["-ec", &page[0].replace("FILE", &file)]);
+            let restore = |sum: String| format!("{} --yes", page[1].replace("SHA256", &sum[..64]));
+            if forgets_copy {
+                let command = format!("{} --wait 30s", restore(m1.must("sha256sum", &[&file])?));
+                desk.expect(&command, 75, "no file in '/var/lib/quorate/etcd/snapshots' has the SHA-256")?;
+                for master in &lab.masters {
+                    ensure!(reads(master, "later")? == later, "{} has lost a write", master.name);
+                }
+                copy()?;
+                desk.expect(APPLY, 0, "is in force on 3 of 3 masters")?;
+            } else {
+                desk.expect(&restore(copy()?), 0, "is in force on 3 of 3 masters")?;
+            }
+            await_health(lab, &desk)?;
+            for master in &lab.masters {
+                ensure!(reads(master, "later")?.is_empty(), "{} has a later write", master.name);
+                master.must("grep", &["-rq", &later, "/var/lib/quorate-etcd/archive"])?;
             }
         }
         Ok(())
