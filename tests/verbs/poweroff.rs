@@ -60,6 +60,15 @@ fn a_file_in_force_that_breaks_a_newer_rule_still_powers_the_site_down() {
 }
 
 #[test]
+fn a_file_without_masters_is_refused() {
+    let said = site("", 0).run(
+        "sed -i '/{ name: m[123]/d; s/^  masters:.*/  masters: []/' manifest.yaml
+        quorate poweroff --yes && exit 1; true",
+    );
+    assert!(said.contains("correct 'manifest.yaml'"), "{said}");
+}
+
+#[test]
 fn a_hung_master_is_named_and_all_timers_end_at_one_deadline() {
     let site = site("", 1);
     let said = site.run("touch hangs.11; quorate poweroff --yes --workers && exit 1; test $? = 8");

@@ -115,7 +115,9 @@ pub fn valid_manifest(file: &Path) -> Result<(String, Manifest)> {
 
 /// Reads a manifest only to find its hosts. The file in force may break a newer rule, and must still reach them.
 pub fn host_list(file: &Path) -> Result<Manifest> {
-    accepted(file, in_force(file)?)
+    let manifest = accepted(file, in_force(file)?)?;
+    // Without masters, a command would succeed and do nothing.
+    if manifest.voters.is_empty() { valid_manifest(file).map(|(_, manifest)| manifest) } else { Ok(manifest) }
 }
 
 fn accepted(file: &Path, parsed: Result<Parsed, Findings>) -> Result<Manifest> {
