@@ -257,6 +257,8 @@ paths! {
     site_ca: "run/quorate/site-ca/ca.crt",
     /// The progress of `spec.host`; one writer, quorate-host.service.
     host_report: "run/quorate/host.json",
+    /// Written by `quorate reboot --force`; only its time counts.
+    reboot_forced: "run/quorate/reboot-forced",
     /// Present while a network change is on trial.
     network_trial: "run/quorate/network-trial",
     /// Present while networkd has not reloaded the files below.

@@ -4,9 +4,10 @@ use super::turn::{exit_of, in_words};
 use crate::cli::duration;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
+use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
-use quorate_base::sayln;
-use quorate_master::downtime::LockOutcome;
+use quorate_base::{sayln, warnln};
+use quorate_master::downtime::{LockOutcome, force};
 use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
 use quorate_master::runtime;
@@ -90,11 +91,14 @@ fn is_running(args: &RebootArgs) -> Result<()> {
     Err(anyhow!("the system below '{}' is not the one that runs here", args.root.display())).context(Exit::Usage)
 }
 
-/// Returns the unit that hands over runs all the same, and takes the turn if it is free.
+/// Reboots past the inhibitors. The hand-over still runs, and takes the lock if it is free.
 async fn force(args: &RebootArgs) -> Result<Exit> {
     is_running(args)?;
     let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
-    bus.reboot_past_inhibitors().await.context("cannot reboot this host").context(Exit::Failed)?;
-    sayln!("rebooting without waiting for the reboot lock");
+    let began = force::reboot(&Paths::default(), bus.reboot_past_inhibitors()).await;
+    match began.context("cannot reboot this host").context(Exit::Failed)? {
+        Ok(()) => sayln!("rebooting without waiting for the reboot lock"),
+        Err(error) => warnln!("rebooting, but the shutdown may wait for the reboot lock: {}", chain(&error)),
+    }
     Ok(Exit::Fine)
 }

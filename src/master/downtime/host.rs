@@ -34,6 +34,8 @@ pub trait Host: Node {
     fn in_maintenance(&self) -> Option<Maintenance>;
     /// Notes that this host is in maintenance; its next run takes the VIP off.
     fn note_maintenance(&self, note: &Maintenance) -> Result<(), DowntimeError>;
+    /// Returns the time since `quorate reboot --force` last ran in this boot.
+    fn forced_ago(&self) -> Option<Duration>;
     /// Stops the VRRP daemon, which hands the VIP over.
     fn stop_vrrp(&self) -> impl Future<Output = Result<(), String>>;
     /// Returns the addresses of the masters whose VRRP daemon a majority has lost. Their notices say so only later.
@@ -95,6 +97,10 @@ impl Host for Paths {
         // A network on trial does not outlast the boot, so its note is in /run.
         let path = if note.owner() == Operation::Network { self.network_trial() } else { self.maintenance() };
         durable::replace(&path, &text, 0o644, None).map_err(|error| DowntimeError::Note { why: chain(&error) })
+    }
+
+    fn forced_ago(&self) -> Option<Duration> {
+        super::force::age(self)
     }
 
     fn boot_needs_key(&self) -> bool {

@@ -9,6 +9,7 @@ pub mod control_plane;
 pub mod cycle;
 pub mod facts;
 pub mod fleetlock;
+pub mod force;
 pub mod host;
 pub mod inhibitor;
 pub mod member;

@@ -5,7 +5,7 @@ use super::host::Host;
 use super::system::System;
 use super::{Grant, PlannedDowntime};
 use quorate_model::quorum::membership::Safety;
-use quorate_model::reboot_lock::shutdown::{Leaving, Shutdown};
+use quorate_model::reboot_lock::shutdown::{Leaving, Shutdown, is_forced};
 use quorate_model::reboot_lock::{Operation, RebootLock};
 use quorate_system::systemd::{Unit, UnitState};
 use std::time::Duration;
@@ -76,6 +76,8 @@ impl<H: Host> PlannedDowntime<H> {
             // systemd restarts no unit during a shutdown, so only the reboot brings a dead member back.
             leaving.is_needed &=
                 !matches!(system.unit_state(Unit::Etcd).await, UnitState::Inactive | UnitState::Failed { .. });
+            // An operator may force a reboot that already waits.
+            leaving.shutdown.overridden |= is_forced(self.host.forced_ago());
             let why = match self.take_in_passing("an ordered shutdown", leaving.rule()).await {
                 Ok(Ok(grant)) => return Ok(grant),
                 Ok(Err(Safety::NotNow { why, until })) => {

@@ -65,6 +65,7 @@ pub(super) fn power_off(world: &Shared, me: usize) {
         (machine.environment, machine.failed, machine.agent) = (None, None, None);
         (machine.rendered, machine.runs) = (None, None);
         (machine.stopping, machine.status, machine.plane.restarting) = (false, None, false);
+        machine.forced = None;
         machine.plane.failures.clear();
         machine.record = Default::default();
     });

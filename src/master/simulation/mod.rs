@@ -166,6 +166,8 @@ struct Machine {
     plane: kubernetes::Plane,
     /// True from the start of a shutdown.
     stopping: bool,
+    /// The time of a `quorate reboot --force` in this boot.
+    forced: Option<tokio::time::Instant>,
     /// The status that its last run wrote.
     status: Option<crate::status::Status>,
 }
@@ -243,6 +245,7 @@ impl World {
             work: work::Work::default(),
             plane: kubernetes::Plane::default(),
             stopping: false,
+            forced: None,
             status: None,
         };
         for number in 0..manifests::MACHINES {

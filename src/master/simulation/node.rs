@@ -117,6 +117,10 @@ impl Host for Seat {
         Ok(())
     }
 
+    fn forced_ago(&self) -> Option<Duration> {
+        self.with(|machine| machine.forced.map(|at| at.elapsed()))
+    }
+
     async fn stop_vrrp(&self) -> Result<(), String> {
         self.call_systemd().map_err(|error| error.to_string())?;
         self.world.with(|state| state.drains(self.me));

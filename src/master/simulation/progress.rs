@@ -384,6 +384,25 @@ fn a_granted_reboot_waits_for_a_master_that_has_failed_since() {
 }
 
 #[test]
+fn only_a_recent_force_ends_the_wait_of_a_shutdown() {
+    scenario(3, 0, async |all| {
+        let force = || {
+            // The operator accepts the loss of the quorum.
+            all[0].world.with(|state| state.laws.faults += 1);
+            all[0].with(|machine| machine.forced = Some(tokio::time::Instant::now()));
+        };
+        force();
+        sleep(MINUTE * 6).await;
+        all[2].cut_power();
+        all[0].shut_down();
+        sleep(MINUTE * 5).await;
+        assert!(all[0].with(|machine| machine.stopping));
+        force();
+        within(all, 1, all[0].world.until(0, |machine| !machine.on)).await;
+    });
+}
+
+#[test]
 fn a_reboot_needs_no_health_that_its_master_lacked_before() {
     scenario(3, 0, async |all| {
         all[0].break_vrrp().await;

@@ -8,6 +8,7 @@ use super::permission::{Cluster, Facts, List, Membership, Peer, may_change_membe
 use crate::quorum::membership::Safety;
 use crate::quorum::{quorum, tolerance};
 use quorate_base::ident::Digest;
+use std::time::Duration;
 
 /// The inhibitor of this host against a shutdown that did not come from quorate.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -154,7 +155,7 @@ pub const ANSWERS_WITHIN_S: u64 = 15;
 pub struct Shutdown {
     /// The host is switched off, and does not come back by itself.
     pub for_good: bool,
-    /// An inhibitor of ours that binds root stood when it began: an administrator went past it ('-i').
+    /// An administrator overrode the lock: with `quorate reboot --force`, or past an inhibitor that binds root ('-i').
     pub overridden: bool,
 }
 
@@ -162,6 +163,12 @@ pub struct Shutdown {
 /// first, and what switches all masters off at once is the end of the power, whose battery must not run out meanwhile.
 pub fn patience_s(shutdown: Shutdown) -> u64 {
     if shutdown.overridden || shutdown.for_good { 0 } else { LINGERS_S }
+}
+
+/// Returns whether a `quorate reboot --force` of this age applies to the shutdown. An old one was killed or cancelled,
+/// and must not free a later, plain reboot from the lock. The limit allows for an eviction.
+pub fn is_forced(ago: Option<Duration>) -> bool {
+    ago.is_some_and(|ago| ago < Duration::from_mins(5))
 }
 
 /// Returns whether a `block` inhibitor binds root too, by systemd's version string: since 257.

@@ -179,6 +179,8 @@ pub const CORE: &[Named<Lab>] = scenarios![
     turn::a_reboot_beside_a_dead_voter_is_refused_by_name_and_by_a_logind_that_restarted_too,
     moment::a_reboot_in_the_moment_in_which_a_voter_dies_waits_in_its_shutdown_and_serves_meanwhile,
     moment::a_waiting_shutdown_outlasts_a_lost_quorum_and_goes_on_when_its_member_dies,
+    moment::a_forced_reboot_does_not_wait_without_an_inhibitor,
+    moment::a_forced_reboot_ends_the_wait_of_a_shutdown,
     roll::an_image_rolls_over_all_masters_the_active_last_and_one_that_fails_stops_at_the_first,
     unfit_image::an_image_that_lacks_a_service_or_whose_etcd_exits_ends_the_roll_at_the_first_master,
     roll::a_version_comes_into_the_other_slot_of_each_master_by_one_drop_and_a_false_one_into_none,

@@ -1,7 +1,7 @@
 //! A reboot in the moment in which something has changed that no run of quorate has seen yet: nothing holds it back,
 //! and it does no harm all the same.
 
-use super::turn::{SOON, everybody_may_go, nothing_holds_back};
+use super::turn::{SOON, everybody_may_go, inhibitors, nothing_holds_back};
 use crate::harness::observer::{Observer, Stamp};
 use crate::harness::writer::Writer;
 use crate::harness::{Lab, wait};
@@ -50,6 +50,31 @@ pub fn a_waiting_shutdown_outlasts_a_lost_quorum_and_goes_on_when_its_member_die
     lab.boot_all()?;
     lab.await_converged()?;
     everybody_may_go(lab)
+}
+
+/// Forces the second master's reboot, and boots all masters again.
+fn force_and_recover(lab: &mut Lab) -> anyhow::Result<()> {
+    lab.masters[1].must("quorate", &["reboot", "--force"])?;
+    lab.masters[1].await_off(SOON)?;
+    lab.boot_all()?;
+    lab.await_converged()?;
+    everybody_may_go(lab)
+}
+
+pub fn a_forced_reboot_does_not_wait_without_an_inhibitor(lab: &mut Lab) -> anyhow::Result<()> {
+    converge_and_stop_runs(lab)?;
+    lab.masters[2].cut_power()?;
+    let listed = inhibitors(&lab.masters[1])?;
+    ensure!(!listed.contains("quorate"), "an inhibitor stands: {listed}");
+    force_and_recover(lab)
+}
+
+pub fn a_forced_reboot_ends_the_wait_of_a_shutdown(lab: &mut Lab) -> anyhow::Result<()> {
+    converge_and_stop_runs(lab)?;
+    // What a killed 'reboot --force' left an hour ago does not count.
+    lab.masters[1].must("touch", &["--date=1 hour ago", "/run/quorate/reboot-forced"])?;
+    reboot_beside_a_dead_voter(lab)?;
+    force_and_recover(lab)
 }
 
 pub fn a_reboot_in_the_moment_in_which_a_voter_dies_waits_in_its_shutdown_and_serves_meanwhile(

@@ -108,7 +108,7 @@ fn longest_gap(log: &str) -> Duration {
 }
 
 /// Returns what stands against a shutdown, as logind lists it.
-fn inhibitors(master: &Master) -> anyhow::Result<String> {
+pub(super) fn inhibitors(master: &Master) -> anyhow::Result<String> {
     master.must("systemd-inhibit", &["--list", "--no-pager", "--mode=block"])
 }
 
