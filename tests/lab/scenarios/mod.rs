@@ -179,6 +179,7 @@ pub const CORE: &[Named<Lab>] = scenarios![
     turn::a_reboot_beside_a_dead_voter_is_refused_by_name_and_by_a_logind_that_restarted_too,
     moment::a_reboot_in_the_moment_in_which_a_voter_dies_waits_in_its_shutdown_and_serves_meanwhile,
     moment::a_waiting_shutdown_outlasts_a_lost_quorum_and_goes_on_when_its_member_dies,
+    moment::a_reboot_during_the_update_of_the_inhibitor_waits_too,
     moment::a_forced_reboot_does_not_wait_without_an_inhibitor,
     moment::a_forced_reboot_ends_the_wait_of_a_shutdown,
     roll::an_image_rolls_over_all_masters_the_active_last_and_one_that_fails_stops_at_the_first,

@@ -52,6 +52,28 @@ pub fn a_waiting_shutdown_outlasts_a_lost_quorum_and_goes_on_when_its_member_die
     everybody_may_go(lab)
 }
 
+pub fn a_reboot_during_the_update_of_the_inhibitor_waits_too(lab: &mut Lab) -> anyhow::Result<()> {
+    converge_and_stop_runs(lab)?;
+    // The sleep stands for an etcd that answers slowly. The reboot removes the drop-in.
+    let slow_reload = r"place=/run/systemd/system/quorate-handover.service.d; mkdir -p $place
+        printf '[Service]\nExecReload=/bin/sleep 25\n' >$place/slow.conf
+        systemctl daemon-reload; systemctl reload --no-block quorate-handover.service";
+    lab.masters[1].must("sh", &["-ec", slow_reload])?;
+    let sleeps = || {
+        let status = lab.masters[1].ask("systemctl", &["status", "--no-pager", "quorate-handover.service"])?;
+        let status = String::from_utf8_lossy(&status.stdout);
+        ensure!(status.contains("reloading") && status.contains("(sleep)"), "{status}");
+        Ok(())
+    };
+    wait::until("the reload", SOON, |_, _| {}, sleeps)?;
+    reboot_beside_a_dead_voter(lab)?;
+    lab.boot_all()?;
+    lab.masters[1].await_off(SOON)?;
+    lab.boot_all()?;
+    lab.await_converged()?;
+    everybody_may_go(lab)
+}
+
 /// Forces the second master's reboot, and boots all masters again.
 fn force_and_recover(lab: &mut Lab) -> anyhow::Result<()> {
     lab.masters[1].must("quorate", &["reboot", "--force"])?;
