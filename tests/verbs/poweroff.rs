@@ -69,6 +69,18 @@ fn a_file_without_masters_is_refused() {
 }
 
 #[test]
+fn a_file_with_a_wrong_address_of_a_master_reaches_no_host() {
+    for (address, rule) in [("10.20.0.100", "vip-is-master"), ("10.20.0.11", "duplicate-address")] {
+        let site = site("touch asked", 0);
+        site.run(&format!(r"sed -i 's/10\.20\.0\.12/{address}/' manifest.yaml"));
+        for command in ["poweroff --yes", "reboot --force --on m2", "turn --on m2", "status --all"] {
+            let said = site.run(&format!("quorate {command} && exit 1; test $? = 6 && test ! -e asked"));
+            assert!(said.contains(rule), "{command}: {said}");
+        }
+    }
+}
+
+#[test]
 fn a_hung_master_is_named_and_all_timers_end_at_one_deadline() {
     let site = site("", 1);
     let said = site.run("touch hangs.11; quorate poweroff --yes --workers && exit 1; test $? = 8");

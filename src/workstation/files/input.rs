@@ -5,7 +5,7 @@ use quorate_base::exit::Exit;
 use quorate_base::{colour, out, sanitize, warnln};
 use quorate_model::manifest::Manifest;
 use quorate_model::manifest::parse::{MOST_BYTES, Parsed, parse, parse_in_force};
-use quorate_model::yaml::finding::{Findings, Look, Weight};
+use quorate_model::yaml::finding::{Finding, Findings, Look, Weight};
 use serde_json::Value as Json;
 use std::fs::File;
 use std::io::Read;
@@ -114,10 +114,19 @@ pub fn valid_manifest(file: &Path) -> Result<(String, Manifest)> {
 }
 
 /// Reads a manifest only to find its hosts. The file in force may break a newer rule, and must still reach them.
+/// A mistake in the lists of hosts is refused all the same: a command could act on the wrong host, or on none.
 pub fn host_list(file: &Path) -> Result<Manifest> {
-    let manifest = accepted(file, in_force(file)?)?;
-    // Without masters, a command would succeed and do nothing.
-    if manifest.voters.is_empty() { valid_manifest(file).map(|(_, manifest)| manifest) } else { Ok(manifest) }
+    let (bytes, parsed) = manifest(file)?;
+    let parsed = parsed.or_else(|findings| {
+        // Errors become warnings in a stored manifest. A real warning is the same in both lists.
+        let is_host_error = |it: &Finding| {
+            ["spec.masters", "spec.workers"].iter().any(|list| it.field.starts_with(list))
+                && !findings.list().contains(it)
+        };
+        let stored = parse_in_force(&sanitize::path(file), &bytes)?;
+        if stored.warnings.list().iter().any(is_host_error) { Err(findings) } else { Ok(stored) }
+    });
+    accepted(file, parsed)
 }
 
 fn accepted(file: &Path, parsed: Result<Parsed, Findings>) -> Result<Manifest> {
