@@ -232,6 +232,17 @@ fn init_warns_of_kubernetes_without_a_dns_server() {
 }
 
 #[test]
+fn init_names_the_file_of_a_truncated_key() {
+    let place = tempfile::tempdir().unwrap();
+    let init = "ssh-keygen -q -t rsa -b 2048 -N '' -f key; cut -c -208 key.pub >cut.pub
+        \"$0\" init --test --vip 10.20.0.100/24 --master m1,10.20.0.11,52:54:00:00:00:01 --ssh-key cut.pub";
+    let mut shell = Command::new("sh");
+    let output = shell.args(["-c", init, env!("CARGO_BIN_EXE_quorate")]).current_dir(&place).output().unwrap();
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert_eq!((output.status.code(), said.contains("line 1 of 'cut.pub'")), (Some(2), true), "{said}");
+}
+
+#[test]
 fn commands_that_reach_no_host_or_file_say_so_and_fail() {
     let place = tempfile::tempdir().unwrap();
     let run = |line: &str, code: i32, text: &str| {

@@ -26,7 +26,8 @@ pub(super) fn read(file: &Path) -> Result<Vec<String>> {
         // The line is not shown: it may be part of a private key.
         let wrong =
             |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; correct the file of --ssh-key");
-        SshKey::from_text(line).map_err(wrong).context(Exit::Usage)?;
+        let usable = |key: SshKey| key.objection().map_or(Ok(()), |(why, _)| Err(why.into()));
+        SshKey::from_text(line).and_then(usable).map_err(wrong).context(Exit::Usage)?;
         keys.push(line.replace('\t', " "));
     }
     if keys.is_empty() {
