@@ -24,7 +24,7 @@ pub struct RebootArgs {
     /// Longest time to wait for the reboot lock, or for a worker's drain: 0s, 90s, 30m
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
     wait: Duration,
-    /// Reboot at once, ignoring the reboot lock and inhibitors; may cost the quorum
+    /// Do not wait for the reboot lock, and ignore inhibitors; may cost the quorum
     #[arg(long, conflicts_with_all = ["wait", "reason", "all"])]
     force: bool,
     /// Reason to show on the other masters
@@ -96,7 +96,7 @@ async fn force(args: &RebootArgs) -> Result<Exit> {
     is_running(args)?;
     let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
     let began = force::reboot(&Paths::default(), bus.reboot_past_inhibitors()).await;
-    match began.context("cannot reboot this host").context(Exit::Failed)? {
+    match began.context(Exit::Failed)? {
         Ok(()) => sayln!("rebooting without waiting for the reboot lock"),
         Err(error) => warnln!("rebooting, but the shutdown may wait for the reboot lock: {}", chain(&error)),
     }
