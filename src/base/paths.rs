@@ -109,6 +109,8 @@ paths! {
     lock: "run/quorate/lock",
     /// The status document; one writer, reconcile.
     status: "run/quorate/status.json",
+    /// The return to a backup that the operator's command attends, and the second of this boot at which that ends.
+    attended: "run/quorate/attended",
     /// Prometheus text file.
     metrics: "run/quorate/metrics.prom",
     /// The configuration rendered for quorate-vrrpd.

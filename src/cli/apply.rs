@@ -7,6 +7,7 @@ use quorate_base::ident::NodeName;
 use quorate_workstation::apply::trust::TrustFile;
 use quorate_workstation::apply::{Accepts, Change, Mode, dry_run};
 use quorate_workstation::install::Packages;
+use quorate_workstation::remote::plan::recovery::discard::Intent;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -38,6 +39,12 @@ pub struct ApplyArgs {
     /// Accept the plan's risks without being asked
     #[arg(long, requires = "key")]
     yes: bool,
+    /// Accept the loss of the data that the drafted recovery discards; --yes does not
+    #[arg(long)]
+    discard_newer_data: bool,
+    /// End an unfinished recovery or return to a backup, and keep the present data
+    #[arg(long, requires = "key", conflicts_with = "discard_newer_data")]
+    cancel_recovery: bool,
     /// Go on although the file lacks changes that the cluster has, and so undo them
     #[arg(long)]
     overwrite: bool,
@@ -85,6 +92,11 @@ const AFTER_HELP: &str = "After an interruption, run the same command again.\n\n
 /// # Errors
 /// A master is unreachable or would refuse the manifest; no master has received it then.
 pub fn run(args: &ApplyArgs) -> Result<Exit> {
+    let intent = match (args.discard_newer_data, args.cancel_recovery) {
+        (true, _) => Intent::Discard,
+        (_, true) => Intent::Cancel,
+        _ => Intent::Unstated,
+    };
     let change = Change {
         pki: args.dir.clone(),
         days: args.days,
@@ -93,7 +105,7 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
         backup: args.backup.clone(),
         packages: args.packages.clone().map(|folder| Packages { folder, opens_firewall: args.open_firewall }),
         workers: args.roll.options(&[]),
-        accepts: Accepts { risks: args.yes, overwriting: args.overwrite, ca_outage: args.accept_ca_outage },
+        accepts: Accepts { risks: args.yes, overwriting: args.overwrite, ca_outage: args.accept_ca_outage, intent },
         ..Change::confirmed(args.manifest.clone(), args.login.login(), args.skip.clone(), args.wait)
     }
     .sort_skipped()?;

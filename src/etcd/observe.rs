@@ -74,6 +74,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
         hashes: None,
         watched: Watched::default(),
         recovery: None,
+        replaced: None,
         places,
         material,
     };

@@ -3,7 +3,7 @@
 use super::change::watch;
 use super::cluster::advice::Advice;
 use super::cluster::compare::Comparison;
-use super::cluster::{Condition, MemberList, PeerSeen};
+use super::cluster::{Condition, Edition, MemberList, PeerSeen};
 use super::local::highwater::seal::Secret;
 use super::local::{Vanished, highwater, wal};
 use super::marker::formers::InitialMembers;
@@ -99,6 +99,9 @@ pub struct Observed {
     pub watched: watch::Watched,
     /// Looked at only where the manifest asks for a recovery or a given-up cluster's data may be here.
     pub recovery: Option<RecoverySeen>,
+    /// The manifest of the cluster that this master has seen to replace that of its data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced: Option<Edition>,
     /// The directories for rendered files and data on this host.
     pub places: Places,
 }
@@ -191,9 +194,12 @@ pub struct RecoverySeen {
     pub now: jiff::Timestamp,
     /// The answer of this master's own peer port: etcd serves clients only once it has seen a leader, this at once.
     pub own_port: PeerSeen,
-    /// The peer port of the master that restores the data; asked only if the order discards a live cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub source_port: Option<PeerSeen>,
+    /// True if the order in force has fenced its cluster from this master, and the operator's command still runs.
+    #[serde(default)]
+    pub is_attended: bool,
+    /// True if the VRRP daemon hears a later incarnation of the cluster. Such packets can be forged.
+    #[serde(default)]
+    pub hears_successor: bool,
     /// True if this master has read the given-up cluster with quorum under the order in force.
     #[serde(default)]
     pub is_refuted: bool,

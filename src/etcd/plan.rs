@@ -412,6 +412,9 @@ fn member(desired: &Desired, seen: &Observed, marker: Option<&Marker>, cluster: 
         plan.block(Code::DataNotOwn.refused(HEALTHY, why, or_archive(OWN_DISK)));
         return plan;
     }
+    if let Some(plan) = recovery::live::fenced(desired, seen, status, marker) {
+        return plan;
+    }
     // It answers nothing then, and would look like a cluster without a quorum.
     if let Some(corrupt) = alarms(status).find(|alarm| alarm.kind == alarm::Kind::Corrupt) {
         if matches!(marker, Some(Marker::Recovering { .. })) && corrupt.member != status.member {

@@ -11,10 +11,15 @@ use quorate_base::durable;
 use quorate_base::exit::Exit;
 use quorate_base::ident::Digest;
 use quorate_base::paths::Paths;
+use quorate_etcd::EtcdError;
+use quorate_etcd::driver::{Account, Driver};
 use quorate_etcd::local::storage;
+use quorate_etcd::task::patience::Deadline;
 use quorate_model::manifest::identity::HostFacts;
 use quorate_model::manifest::{DROPPED_BUNDLE, Manifest, Master, identity, signature_file};
 use quorate_model::protocol::{Delivery, Receipt};
+use quorate_system::systemd::Unit;
+use quorate_system::systemd::bus::Bus;
 use std::path::Path;
 
 /// The purpose of a delivery.
@@ -24,6 +29,8 @@ pub enum Purpose {
     Check,
     /// Check a manifest that is not signed yet.
     CheckUnsigned,
+    /// Check a return to a backup, fence the live cluster, and let this master go on with it for some seconds.
+    Fence,
 }
 
 /// Takes a delivery for the host whose files are below `root`.
@@ -59,6 +66,9 @@ pub fn receive(root: &Path, delivery: &Delivery, purpose: Purpose) -> Result<Rec
         if purpose != Purpose::Store && root == Path::new("/") {
             runtime.block_on(admit(&manifest, me, &facts, &paths))?;
         }
+        if purpose == Purpose::Fence {
+            runtime.block_on(fence(&manifest, me, &paths))?;
+        }
     }
     let progress = crate::migration::store::progress(&paths)?;
     if progress.is_midway() && manifest.migration.is_none() {
@@ -76,6 +86,16 @@ pub fn receive(root: &Path, delivery: &Delivery, purpose: Purpose) -> Result<Rec
         write(&paths.run_drop().join(DROPPED_MANIFEST), delivery)?;
     }
     Ok(receipt)
+}
+
+async fn fence(manifest: &Manifest, me: &Master, paths: &Paths) -> Result<()> {
+    let desired = quorate_etcd::Desired::new(manifest, me, intake::remembered::earlier(paths, manifest, &me.name));
+    let patience = Deadline { until: tokio::time::Instant::now(), progress: &|_| {} };
+    let unit = Bus::connect().await?.state(Unit::Etcd).await;
+    Driver::new(paths.clone(), Account::Own).fence(&desired, unit, patience).await.map_err(|error| match error {
+        EtcdError::Refused { why, .. } => anyhow!(why).context(Exit::Refused),
+        error => anyhow!(error).context(Exit::Failed),
+    })
 }
 
 /// Fails if reconcile would refuse a part of `manifest` that it does not refuse now.

@@ -145,3 +145,9 @@ pub enum Problem {
     /// Another program listens at quorate's own port on this master.
     PortTaken(IpAddr),
 }
+
+/// The two ways on from a return to a backup that has fenced its cluster.
+pub const FINISH_OR_CANCEL: &str = "'quorate apply --key KEY --discard-newer-data' finishes the return, and \
+                                    'quorate apply --key KEY --cancel-recovery' keeps the present data";
+/// A return to a backup takes no further step once the operator's command has been silent for so long.
+pub const ATTENDED_FOR: std::time::Duration = std::time::Duration::from_secs(10);

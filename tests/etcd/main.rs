@@ -11,6 +11,7 @@ mod bucket;
 mod care;
 mod entries;
 mod faults;
+mod fence;
 mod genesis;
 mod host;
 mod killed;

@@ -40,6 +40,15 @@ pub struct Value {
     pub lease: Option<(u64, u64)>,
 }
 
+/// An alarm that a client has raised.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Alarm {
+    /// Any number will do.
+    pub member: Id,
+    /// False for NOSPACE.
+    pub is_corrupt: bool,
+}
+
 /// One change of what the members agree on.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Change {
@@ -55,7 +64,9 @@ pub(crate) enum Change {
         name: String,
         client_url: String,
     },
-    /// Nothing of it unless every condition holds.
+    /// Raises an alarm, or with false, clears it.
+    Alarm(Alarm, bool),
+    /// Nothing of it unless every condition holds, and nothing under a CORRUPT alarm.
     Write {
         when: Vec<(String, Option<String>)>,
         then: Vec<(String, Option<Value>)>,
@@ -100,12 +111,17 @@ pub struct State {
     pub members: BTreeMap<Id, Member>,
     pub removed: BTreeSet<Id>,
     pub values: BTreeMap<String, Value>,
+    pub alarms: BTreeSet<Alarm>,
 }
 
 impl State {
     /// Returns the members that vote.
     pub fn voters(&self) -> impl Iterator<Item = &Member> {
         self.members.values().filter(|member| !member.learns)
+    }
+
+    fn is_corrupt(&self) -> bool {
+        self.alarms.iter().any(|alarm| alarm.is_corrupt)
     }
 
     fn holds(&self, when: &[(String, Option<String>)]) -> bool {
@@ -132,7 +148,9 @@ impl State {
                     member.client_url = Some(client_url.clone());
                 }
             }
-            Change::Write { when, then } if self.holds(when) => {
+            Change::Alarm(alarm, true) => drop(self.alarms.insert(*alarm)),
+            Change::Alarm(alarm, false) => drop(self.alarms.remove(alarm)),
+            Change::Write { when, then } if self.holds(when) && !self.is_corrupt() => {
                 for (key, value) in then {
                     match value {
                         Some(value) => drop(self.values.insert(key.clone(), value.clone())),

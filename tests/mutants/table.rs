@@ -407,8 +407,8 @@ pub const MUTANTS: &[Mutant] = &[
     mutant(
         "a cluster whose majority runs is given up",
         "src/etcd/recovery/begin.rs",
-        "(up >= quorum(voters) &&",
-        "(up > quorum(voters) &&",
+        "(up >= quorum(voters)).then(||",
+        "(up > quorum(voters)).then(||",
         (ETCD, ""),
     ),
     mutant(
@@ -431,6 +431,27 @@ pub const MUTANTS: &[Mutant] = &[
         "_ if seen.unit == UnitState::Active || seen.has_quorum(own) || seen.is_refuted() => None,",
         "_ if seen.unit == UnitState::Active && own == 0 => None,",
         (MASTER, "simulation::mistakes::an_old"),
+    ),
+    mutant(
+        "return: the members resume the discarded cluster once the source is silent",
+        "src/etcd/recovery/live.rs",
+        "if is_kept || matches!",
+        "if is_kept || (desired.recovery().is_some() && seen.conditions.values().any(|it| *it != crate::cluster::Condition::Healthy)) || matches!",
+        (MASTER, "simulation::mistakes::a_source_that_dies"),
+    ),
+    mutant(
+        "return: a stored order fires without its command",
+        "src/etcd/recovery/live.rs",
+        ".is_some_and(|it| it.is_attended)",
+        ".is_some()",
+        (MASTER, "simulation::mistakes::no_return"),
+    ),
+    mutant(
+        "return: every restore adds the same number to the revision",
+        "src/etcd/recovery/restore.rs",
+        "|bump| *bump > 0",
+        "|_| false",
+        (MASTER, "simulation::mistakes::a_second_return"),
     ),
     // Trust
     mutant(

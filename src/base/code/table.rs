@@ -395,6 +395,9 @@ codes! {
             "Correct the route's source, or add the address to 'spec.etcd.firewall.masters'."
         MigrationUnfinished "migration-unfinished" "A migration has not finished."
             "Run 'quorate migrate --all', then 'quorate migrate --all --finish --key KEY'."
+        ClusterFenced "cluster-fenced" "A return to a backup has begun, and etcd takes no writes."
+            "Finish it with 'quorate apply --key KEY --discard-newer-data', or keep the present data with \
+             'quorate apply --key KEY --cancel-recovery'."
         RecoveryPending "recovery-pending" "A recovery waits for its source master or for the new cluster."
             "Run 'quorate status' on the master in 'spec.etcd.recovery.from'."
         RecoveryExpired "recovery-expired" "'spec.etcd.recovery' has expired."

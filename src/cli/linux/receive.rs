@@ -18,6 +18,9 @@ pub struct ReceiveArgs {
     /// Check a manifest that is not signed yet
     #[arg(long, requires = "check")]
     unsigned: bool,
+    /// Fence the live cluster that the delivery discards, and store nothing
+    #[arg(long, conflicts_with = "check")]
+    fence: bool,
     /// Use the files below this directory in place of '/'
     #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
     root: std::path::PathBuf,
@@ -28,6 +31,7 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
     let input = std::io::stdin().lock().take(MOST_BYTES);
     let delivery = serde_json::from_reader(input).context("the input is not a delivery from 'quorate apply'")?;
     let purpose = match (args.check, args.unsigned) {
+        _ if args.fence => Purpose::Fence,
         (_, true) => Purpose::CheckUnsigned,
         (true, false) => Purpose::Check,
         (false, false) => Purpose::Store,

@@ -1,7 +1,8 @@
 //! The steps that carry a lost cluster over into a new one, one at a time.
 
+use crate::cluster::Edition;
 use crate::marker::Begun;
-use quorate_base::ident::Digest;
+use quorate_base::ident::{Digest, Generation};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -22,6 +23,23 @@ pub enum RecoveryStep {
     Refute {
         /// That cluster.
         live: u64,
+    },
+    /// Note that a later cluster has replaced this master's, or that a later manifest keeps it after all.
+    Replaced {
+        /// This master's etcd cluster.
+        cluster: u64,
+        /// The manifest of its successor; none ends the note.
+        by: Option<Edition>,
+    },
+    /// Let the cluster take writes again.
+    Lift {
+        /// The generation that fenced it.
+        generation: Generation,
+    },
+    /// Take the data that a cancelled recovery has archived back into service.
+    PutBack {
+        /// The name of its archive.
+        name: String,
     },
     /// Restore the data into a new directory, as the first member of a new cluster.
     Restore {
@@ -46,6 +64,12 @@ impl fmt::Display for RecoveryStep {
                 write!(f, "affirm that etcd cluster {lost:x} is lost, and begin its recovery")
             }
             RecoveryStep::Refute { live } => write!(f, "record that etcd cluster {live:x} works and is not given up"),
+            RecoveryStep::Replaced { cluster, by: Some(_) } => {
+                write!(f, "record that etcd cluster {cluster:x} is replaced")
+            }
+            RecoveryStep::Replaced { cluster, by: None } => write!(f, "record that etcd cluster {cluster:x} goes on"),
+            RecoveryStep::Lift { generation } => write!(f, "lift the fence of generation {generation}"),
+            RecoveryStep::PutBack { name } => write!(f, "move 'archive/{name}' back to the data directory"),
             RecoveryStep::Restore { begun: Begun { snapshot: Some(snapshot), .. } } => {
                 write!(f, "restore snapshot {} as a new etcd cluster", snapshot.short())
             }

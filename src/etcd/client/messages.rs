@@ -354,14 +354,15 @@ pub struct AlarmRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub(crate) enum AlarmAction {
+pub enum AlarmAction {
     Get = 0,
+    Activate = 1,
     Deactivate = 2,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub(crate) enum Alarm {
+pub enum Alarm {
     None = 0,
     NoSpace = 1,
     Corrupt = 2,

@@ -8,6 +8,7 @@
 pub mod away;
 mod claim;
 pub mod failed_image;
+mod fence;
 pub mod http;
 mod kept;
 mod liveness;
@@ -30,8 +31,8 @@ mod signed;
 pub mod upkeep;
 
 use super::change::{Permit, Wanted};
-use super::cluster::MemberList;
 use super::cluster::list::Listed;
+use super::cluster::{MemberList, alarm};
 use super::{LocalStatus, Role};
 use messages::{
     Compare, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
@@ -192,6 +193,7 @@ impl Endpoint {
             generation: change.unwrap_or_default().map(|record| record.generation),
             recovered: recovered.unwrap_or_default(),
             edition,
+            fence: alarm::fences(&status.alarms).pop_last(),
             unreadable_marks: marks
                 .iter()
                 .filter_map(|(name, mark)| Some((name.clone(), mark.clone().err()?)))

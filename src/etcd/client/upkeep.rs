@@ -139,7 +139,7 @@ impl Endpoint {
     /// # Errors
     /// There is no quorum or no answer.
     pub async fn disarm_no_space(&self, member: u64) -> Result<(), ClientError> {
-        self.disarm(member, Alarm::NoSpace).await
+        self.alarm(AlarmAction::Deactivate, member, Alarm::NoSpace).await
     }
 
     /// Ends the CORRUPT alarm of `member`, whatever its data is like.
@@ -147,7 +147,7 @@ impl Endpoint {
     /// # Errors
     /// There is no quorum or no answer.
     pub async fn disarm_corrupt(&self, member: u64) -> Result<(), ClientError> {
-        self.disarm(member, Alarm::Corrupt).await
+        self.alarm(AlarmAction::Deactivate, member, Alarm::Corrupt).await
     }
 
     /// Turns off etcd's own authentication as its user root. It may be off already.
@@ -164,8 +164,8 @@ impl Endpoint {
         disabled.map(drop).map_err(|failure| ClientError::of("auth disable", self.address, failure))
     }
 
-    async fn disarm(&self, member: u64, alarm: Alarm) -> Result<(), ClientError> {
-        let disarm = AlarmRequest { action: AlarmAction::Deactivate.into(), member, alarm: alarm.into() };
-        self.ask("alarm", WRITE_DEADLINE, disarm).await.map(drop)
+    pub(super) async fn alarm(&self, action: AlarmAction, member: u64, alarm: Alarm) -> Result<(), ClientError> {
+        let request = AlarmRequest { action: action.into(), member, alarm: alarm.into() };
+        self.ask("alarm", WRITE_DEADLINE, request).await.map(drop)
     }
 }

@@ -4,6 +4,23 @@
 
 use super::MemberList;
 use quorate_base::code::Code;
+use quorate_base::ident::Generation;
+use quorate_model::protocol::FINISH_OR_CANCEL;
+use std::collections::BTreeSet;
+
+/// The upper half of the member id under which quorate raises a fence's alarms. The lower half is the generation.
+const FENCE: u64 = 0x6665_6e63;
+
+/// Returns the member id that stands for the fence of `generation`; none if the number is too large.
+pub fn fence_id(generation: Generation) -> Option<u64> {
+    u32::try_from(generation.0).ok().map(|number| FENCE << 32 | u64::from(number))
+}
+
+/// Returns the generations of the fences among a member's `alarms`.
+pub fn fences(alarms: &[String]) -> BTreeSet<Generation> {
+    let generation = |text: &String| if let Kind::Fence(it) = Alarm::read(text).kind { Some(it) } else { None };
+    alarms.iter().filter_map(generation).collect()
+}
 
 /// One alarm, as a member shows it: `memberID:13803658152347727308 alarm:NOSPACE`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +38,8 @@ pub enum Kind {
     NoSpace,
     /// A member's data differs from the others': etcd refuses everything.
     Corrupt,
+    /// quorate has ended the cluster's writes, for the return to a backup that this generation orders.
+    Fence(Generation),
     /// One that this program does not know.
     Other(String),
 }
@@ -31,7 +50,7 @@ impl Kind {
         match self {
             Kind::NoSpace => "NOSPACE",
             Kind::Corrupt => "CORRUPT",
-            Kind::Other(_) => "other",
+            Kind::Fence(_) | Kind::Other(_) => "other",
         }
     }
 }
@@ -40,8 +59,9 @@ impl Alarm {
     /// Reads etcd's words.
     pub fn read(text: &str) -> Self {
         let field = |name: &str| text.split_whitespace().find_map(|word| word.strip_prefix(name));
-        let member = field("memberID:").and_then(|id| id.parse().ok()).unwrap_or_default();
+        let member: u64 = field("memberID:").and_then(|id| id.parse().ok()).unwrap_or_default();
         let kind = match field("alarm:") {
+            _ if member >> 32 == FENCE => Kind::Fence(Generation(member & u64::from(u32::MAX))),
             Some("NOSPACE") => Kind::NoSpace,
             Some("CORRUPT") => Kind::Corrupt,
             _ => Kind::Other(text.trim().to_owned()),
@@ -51,7 +71,11 @@ impl Alarm {
 
     /// Returns the code under which status shows the alarm.
     pub fn code(&self) -> Code {
-        if self.kind == Kind::NoSpace { Code::DatabaseFull } else { Code::EtcdAlarm }
+        match self.kind {
+            Kind::NoSpace => Code::DatabaseFull,
+            Kind::Fence(_) => Code::ClusterFenced,
+            Kind::Corrupt | Kind::Other(_) => Code::EtcdAlarm,
+        }
     }
 
     /// Returns the fact and its remedy. A member is named by the list, where there is one.
@@ -70,12 +94,18 @@ impl Alarm {
                 "run 'quorate etcd archive --yes' on that master, then 'quorate etcd disarm' on another; see 'quorate \
                  help recovery'",
             ),
+            Kind::Fence(generation) => (fenced(*generation), FINISH_OR_CANCEL),
             Kind::Other(text) => (
                 format!("etcd has an alarm: {text}"),
                 "etcd's documentation of that alarm; 'quorate etcd health' shows which member has it",
             ),
         }
     }
+}
+
+/// Returns the fact of a fence in words.
+pub fn fenced(generation: Generation) -> String {
+    format!("generation {generation} goes back to older data, and has fenced the present cluster")
 }
 
 /// Judges whether the CORRUPT alarm of member `id`, whose master is `name`, may be ended by hand: while it stands etcd
@@ -113,6 +143,10 @@ mod tests {
             nospace.in_words(None)
         );
         assert_eq!(Alarm::read("memberID:3 alarm:CORRUPT").kind, Kind::Corrupt);
+        let fence =
+            ["NOSPACE", "CORRUPT"].map(|kind| format!("memberID:{} alarm:{kind}", fence_id(Generation(7)).unwrap()));
+        assert_eq!(fence.each_ref().map(|it| Alarm::read(it).kind), [(); 2].map(|()| Kind::Fence(Generation(7))));
+        assert_eq!((fences(&fence), fence_id(Generation(1 << 32))), ([Generation(7)].into(), None));
         let unknown = Alarm::read("alarm:HOT memberID:x");
         assert_eq!(unknown, Alarm { member: 0, kind: Kind::Other("alarm:HOT memberID:x".into()) });
     }

@@ -38,3 +38,9 @@ impl Listed {
         format!("{:x} ({name})", self.id)
     }
 }
+
+/// Returns the addresses of the voters among `members`; none if one has no address.
+pub fn voters(members: &[Listed]) -> Option<Vec<std::net::IpAddr>> {
+    let voters = members.iter().filter(|member| member.role == Role::Voter);
+    voters.map(|member| member.addresses()?.first().copied()).collect()
+}

@@ -86,6 +86,9 @@ pub struct MemberList {
     /// The latest manifest under which its members ran; none if they run a release up to 0.6.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edition: Option<Edition>,
+    /// The latest generation that has fenced it, if it takes no writes for that reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fence: Option<Generation>,
     /// The error, if the record of the genesis, a change or a recovery cannot be read. No membership changes while this is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable: Option<String>,

@@ -8,6 +8,7 @@
 
 mod membership;
 mod node;
+mod notes;
 mod rescue;
 pub mod steps;
 
@@ -82,6 +83,21 @@ impl Driver {
             _ => {}
         }
         task.execute(action, self).await
+    }
+
+    /// Fences the live cluster that `desired` discards, unless this master has done so, and lets the return go on for
+    /// some seconds. Only the operator's command calls this, before `desired` is in force.
+    ///
+    /// # Errors
+    /// The return could not be carried out, or etcd did not answer.
+    pub async fn fence(&self, desired: &Desired, unit: UnitState, patience: Deadline<'_>) -> Result<(), EtcdError> {
+        let paths = &self.paths;
+        let task = Task { desired, paths, node: paths, network: &self.material()?, what: "the fence", patience };
+        task.fence(async || {
+            Restore { task, owner: None }.check(desired.recovery().and_then(|order| order.snapshot))?;
+            Ok(self.observe(desired, unit).await)
+        })
+        .await
     }
 
     /// Archives by one rename inside the data directory, so that it also works where that is a partition of its own.

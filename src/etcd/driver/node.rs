@@ -1,6 +1,8 @@
 //! The real host behind [`Node`].
 
+use super::notes;
 use crate::client::Endpoint;
+use crate::cluster::Edition;
 use crate::marker::formers::InitialMembers;
 use crate::marker::round::Nonce;
 use crate::marker::{Marker, MarkerState, refuted, store};
@@ -8,7 +10,7 @@ use crate::recovery::snapshot;
 use crate::task::node::Node;
 use crate::{DataDirectory, EtcdError, observe};
 use async_trait::async_trait;
-use quorate_base::ident::ClusterId;
+use quorate_base::ident::{ClusterId, Digest};
 use quorate_base::paths::Paths;
 use quorate_model::manifest::EtcdPhase;
 use std::path::PathBuf;
@@ -40,6 +42,26 @@ impl Node for Paths {
 
     fn refute(&self, order: &EtcdPhase) -> Result<(), EtcdError> {
         Ok(refuted::add(self, order)?)
+    }
+
+    fn replaced(&self, cluster: u64) -> Option<Edition> {
+        notes::replaced(self, cluster)
+    }
+
+    fn set_replaced(&self, cluster: u64, by: Option<Edition>) -> Result<(), EtcdError> {
+        Ok(notes::set_replaced(self, cluster, by)?)
+    }
+
+    fn is_fenced(&self, order: Digest) -> bool {
+        notes::is_fenced(self, order)
+    }
+
+    fn attend(&self, order: Digest) -> Result<(), EtcdError> {
+        Ok(notes::attend(self, order)?)
+    }
+
+    fn is_attended(&self, order: Digest) -> bool {
+        notes::is_attended(self, order)
     }
 
     fn holdings(&self, cluster: &ClusterId) -> (DataDirectory, InitialMembers) {

@@ -8,6 +8,7 @@ pub mod location;
 pub mod programs;
 pub mod resident;
 pub mod storage;
+pub mod voters;
 pub mod wal;
 
 use super::Role;

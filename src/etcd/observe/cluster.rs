@@ -28,12 +28,6 @@ pub async fn look(
     network: &dyn Network,
     noted: Option<&Comparison>,
 ) {
-    // Before the view, which then has whatever the source recorded before it stopped.
-    let source = desired.recovery().filter(|order| order.discards_live_cluster()).map(|order| &order.from);
-    let source_port = match source.and_then(|name| desired.members.get_key_value(name)) {
-        Some((name, address)) => Some(network.members(name, *address).await),
-        None => None,
-    };
     let denial = Denial::default();
     (seen.local, seen.view) = local(desired, network, &denial).await;
     if needs::others(desired, seen) {
@@ -51,9 +45,11 @@ pub async fn look(
     seen.denied = denial.0.into_inner().filter(|_| seen.view.is_none());
     if needs::given_up(desired, &seen.held) {
         let own_port = network.members(&desired.me, desired.address).await;
-        let is_refuted = node.is_refuted(&desired.phase);
-        seen.recovery = Some(RecoverySeen { now: node.now(), own_port, source_port, is_refuted });
+        let (is_refuted, is_attended) = (node.is_refuted(&desired.phase), node.is_attended(desired.digest));
+        seen.recovery =
+            Some(RecoverySeen { now: node.now(), own_port, is_attended, hears_successor: false, is_refuted });
     }
+    seen.replaced = seen.data_cluster().and_then(|own| node.replaced(own));
     if let Some(view) = seen.view.as_ref().filter(|_| needs::hashes(desired, seen, noted)) {
         seen.hashes = Some(daily::again(&seen.places, view, network).await);
     }

@@ -110,6 +110,7 @@ pub(crate) fn view(members: impl IntoIterator<Item = Listed>) -> Option<MemberLi
         unreadable: None,
         unreadable_marks: BTreeMap::new(),
         edition: None,
+        fence: None,
         cluster: ETCD,
         members,
         leader: 1,
@@ -185,6 +186,7 @@ pub(crate) fn fresh() -> Observed {
         hashes: None,
         watched: Watched::default(),
         recovery: None,
+        replaced: None,
         places: Places { run: "/run/quorate/etcd".into(), data: "/var/lib/etcd".into() },
     }
 }
@@ -256,6 +258,10 @@ pub(crate) fn outline(desired: &Desired, seen: &Observed) -> String {
             Action::WriteMarker { .. } => "marker",
             Action::Recovery(RecoveryStep::Affirm { .. }) => "affirm",
             Action::Recovery(RecoveryStep::Refute { .. }) => "refute",
+            Action::Recovery(RecoveryStep::Replaced { by: Some(_), .. }) => "remember",
+            Action::Recovery(RecoveryStep::Replaced { by: None, .. }) => "forget",
+            Action::Recovery(RecoveryStep::Lift { .. }) => "lift",
+            Action::Recovery(RecoveryStep::PutBack { .. }) => "put-back",
             Action::Recovery(RecoveryStep::Restore { .. }) => "restore",
             Action::Recovery(RecoveryStep::Record { .. }) => "record-recovery",
             Action::Care(CareStep::Take { .. }) => "take",

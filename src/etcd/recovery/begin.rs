@@ -1,7 +1,7 @@
 //! The conditions under which the named master may begin: not after the time, not beside another recovery, and not
 //! while a majority runs.
 
-use super::RECOVER;
+use super::{RECOVER, live};
 use crate::cluster::PeerSeen;
 use crate::cluster::list::Listed;
 use crate::{Desired, Observed, Role, peer_url};
@@ -15,6 +15,9 @@ use std::collections::BTreeMap;
 
 /// Returns what keeps the named master from beginning: the time, another recovery, or a lost cluster that is not lost.
 pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
+    if order.discards_live_cluster() {
+        return live::unattended(seen, order);
+    }
     let Some(recovery) = &seen.recovery else {
         return Some(Code::RecoveryPending.waiting(
             RECOVER,
@@ -35,7 +38,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
     }
     let ports = seen.peers.iter().chain(std::iter::once((&desired.me, &recovery.own_port)));
     let (up, voters) = running(desired, order.lost, ports);
-    (up >= quorum(voters) && !order.discards_live_cluster()).then(|| {
+    (up >= quorum(voters)).then(|| {
         let why = format!("{up} of {voters} voters of etcd cluster {:x} run: that is a majority", order.lost);
         Code::RecoveryNotNeeded.refused(RECOVER, why, "restore the network between them; the cluster is not lost")
     })
@@ -43,7 +46,7 @@ pub(super) fn hindrance(desired: &Desired, seen: &Observed, order: &Recovery) ->
 
 /// Returns what keeps the named master from beginning: another recovery of the cluster that this host knows of, or
 /// cannot know of.
-fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
+pub(super) fn another_may_be_under_way(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
     let lost = order.lost;
     let refused = |why: String, unblock: String| Some(Code::RecoveryConflict.refused(RECOVER, why, unblock));
     match &desired.earlier {

@@ -1,12 +1,12 @@
 //! Decides which etcd cluster is the current one. Lost masters that return together have a quorum of their own, so a
 //! quorum read alone does not tell. Pure.
 
-use crate::cluster::MemberList;
-use crate::{Desired, Observed};
+use crate::cluster::{Edition, MemberList};
+use crate::{Action, Desired, Observed, RecoveryStep};
 use quorate_base::code::Code;
 use quorate_base::ident::NodeName;
-use quorate_base::plan::Blocked;
-use quorate_model::manifest::EtcdPhase;
+use quorate_base::plan::{Blocked, Plan};
+use quorate_model::manifest::{EtcdPhase, Recovery};
 use quorate_system::systemd::UnitState;
 
 const STOPPED: &str = "etcd stays stopped";
@@ -35,6 +35,8 @@ pub fn choose(desired: &Desired, own: Option<u64>, views: &[MemberList]) -> Opti
 /// Returns why this master must not serve its data, if that data belongs to a given-up cluster.
 pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
     let own = seen.data_cluster()?;
+    let is_known =
+        seen.replaced.is_some_and(|by| !is_kept(desired, own, by)) || hears_ordered_successor(desired, seen, own);
     match (seen.view.as_ref().filter(|view| view.cluster != own), &desired.phase) {
         (Some(view), _) if view.replaces(own) && is_named(desired, view) => Some(Code::RecoveryPending.waiting(
             STOPPED,
@@ -54,6 +56,14 @@ pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
                 "run 'quorate etcd archive --yes' here; this master then joins as a new member",
             ))
         }
+        _ if is_known => Some(Code::ClusterReplaced.refused(
+            STOPPED,
+            format!("this master has seen that a recovery has replaced etcd cluster {own:x}"),
+            format!(
+                "connect it to the recovered cluster, and run 'quorate apply --key KEY'. Only if that cluster is lost \
+                 for good, first make {own:016x} the 'clusterId' in 'spec.etcd.formed', and put the lost one in 'follows'"
+            ),
+        )),
         // Without a sight of the named cluster, 'follows' keeps a member from starting, and stops none that serves.
         _ if seen.unit == UnitState::Active || seen.has_quorum(own) || seen.is_refuted() => None,
         (_, EtcdPhase::Formed { cluster_id }) if desired.gives_up(own) => Some(Code::RecoveryPending.waiting(
@@ -66,6 +76,35 @@ pub fn obstacle(desired: &Desired, seen: &Observed) -> Option<Blocked> {
         )),
         _ => None,
     }
+}
+
+/// Returns the step that remembers a replacement over a boot, or forgets one that a later manifest takes back.
+pub(super) fn note(desired: &Desired, seen: &Observed) -> Plan<Action> {
+    let (mut plan, Some(cluster)) = (Plan::default(), seen.data_cluster()) else { return Plan::default() };
+    let successor = seen.view.as_ref().filter(|view| view.cluster != cluster && is_successor(desired, view, cluster));
+    let is_seen = successor.is_some() || hears_ordered_successor(desired, seen, cluster);
+    let by = match is_seen {
+        true => successor.and_then(|view| view.edition).max(Some(desired.edition())).max(seen.replaced),
+        false => seen.replaced.filter(|by| !is_kept(desired, cluster, *by)),
+    };
+    if by != seen.replaced {
+        plan.step(Action::Recovery(RecoveryStep::Replaced { cluster, by }), "a boot must not undo this");
+    }
+    plan
+}
+
+/// Returns whether the manifest is later than the one `by` which `own` was replaced, and goes on from this master's data.
+fn is_kept(desired: &Desired, own: u64, by: Edition) -> bool {
+    let is_needed = |order: &Recovery| order.lost == own && order.from == desired.me;
+    desired.edition() > by && desired.recovery().map_or(desired.may_be(own), is_needed)
+}
+
+/// Returns whether the VRRP daemon hears a later incarnation, and a signed manifest gives up `own`.
+fn hears_ordered_successor(desired: &Desired, seen: &Observed, own: u64) -> bool {
+    let is_ordered = desired.recovery().is_some_and(|order| order.lost == own && order.from != desired.me);
+    seen.recovery
+        .as_ref()
+        .is_some_and(|it| it.hears_successor && (desired.gives_up(own) || (is_ordered && !it.is_refuted)))
 }
 
 /// Returns the refusal of a master that has missed the recovery of `lost`.

@@ -1,12 +1,14 @@
-//! The steps of a recovery that talk to other masters: affirming the loss, and recording the new cluster.
+//! The steps of a recovery that talk to other masters: fencing or affirming the loss, and recording the new cluster.
 
 use super::begin::{is_newest, renumbered, sign_of_life};
-use crate::EtcdError;
+use super::live::may_fence;
 use crate::client::record::ChangeRecord;
-use crate::client::{ClientError, Endpoint, record};
+use crate::client::{Endpoint, record};
+use crate::cluster::alarm::fence_id;
 use crate::cluster::{Edition, PeerSeen, Recovered};
 use crate::marker::{Begun, Marker, Stage};
 use crate::task::Task;
+use crate::{Desired, EtcdError, Observed};
 use futures_util::future::join_all;
 use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_base::plan::Hold;
@@ -25,7 +27,7 @@ impl Task<'_> {
     /// Affirms the loss and writes the marker, after which there is no way back.
     pub(crate) async fn affirm(&self, lost: u64, member: u64, snapshot: Option<Digest>) -> Result<(), EtcdError> {
         let (mut since, mut said) = (Instant::now(), String::new());
-        // The other members of a live cluster stop after this one, and the restore waits for that.
+        // A live cluster is fenced by now.
         let is_live = self.desired.recovery().is_some_and(Recovery::discards_live_cluster);
         while !is_live && since.elapsed() < AFFIRMED_AFTER {
             let ports = self.look(lost).await?;
@@ -45,48 +47,47 @@ impl Task<'_> {
         if snapshot.is_none() {
             self.compare(lost, &mut said).await?;
         }
-        if is_live {
-            self.announce(lost).await?;
-        }
         let begun = Begun { lost, member, nonce: self.node.nonce()?, snapshot, stage: Stage::Affirmed };
         self.node.write_marker(&Marker::Recovering { cluster: self.desired.cluster.clone(), begun })
     }
 
-    /// Records in a live cluster that its discarding begins. Without this, its members take the stop of this one for a
-    /// fault. If no member has a quorum, there is nothing to record, and the stop ends no service.
-    async fn announce(&self, lost: u64) -> Result<(), EtcdError> {
-        let reads = self
-            .desired
-            .members
-            .iter()
-            .map(|(name, address)| async move { Endpoint::open(name, *address, self.network).await?.view().await });
-        if !join_all(reads).await.iter().flatten().any(|view| view.cluster == lost) {
-            return Ok(());
+    /// Commits the fence of a return unless this master has done so, and notes that the operator's command runs.
+    ///
+    /// # Errors
+    /// What `look` or [`may_fence`] refuses, or etcd did not answer.
+    pub async fn fence(&self, look: impl AsyncFnOnce() -> Result<Observed, EtcdError>) -> Result<(), EtcdError> {
+        let Desired { digest, generation, members, .. } = self.desired;
+        if !self.node.is_fenced(*digest) {
+            let seen = look().await?;
+            let through = &may_fence(self.desired, &seen).map_err(|why| self.refused(why))?.from;
+            let found = fence_id(*generation).zip(members.get(through));
+            let (id, address) =
+                found.ok_or_else(|| self.refused(format!("{through} cannot fence for generation {generation}")))?;
+            let raised = async { Endpoint::open(through, *address, self.network).await?.raise_fence(id).await };
+            raised.await.map_err(|source| EtcdError::Client { what: self.what.to_owned(), source })?;
         }
-        let record = ChangeRecord {
-            generation: self.desired.generation,
-            by: self.desired.me.clone(),
-            change: format!("discard etcd cluster {lost:x}"),
-            stage: record::Stage::Done,
-        };
-        self.unless_alarm(async |own| own.record_change(&record).await).await
+        self.node.attend(*digest)
+    }
+
+    pub(crate) async fn lift(&self, generation: Generation) -> Result<(), EtcdError> {
+        let Some(id) = fence_id(generation) else { return Ok(()) };
+        self.retry(async |own| own.lift_fence(id).await).await
     }
 
     /// Records that the order in force is never carried out. A live cluster also gets an edition just after the order's,
-    /// so that a source which restored the backup and was then away stops when it returns.
+    /// so that a source which has restored the backup without a fence stops when it returns.
     pub(crate) async fn refute(&self) -> Result<(), EtcdError> {
         if self.desired.recovery().is_some_and(|it| it.discards_live_cluster() && it.from != self.desired.me) {
             let order = self.desired.edition();
             let later = Edition { generation: Generation(order.generation.0.saturating_add(1)), ..order };
-            self.unless_alarm(async |own| own.record_edition(later).await).await?;
+            // An alarm such as that of a full database refuses all writes.
+            let record = async |own: &Endpoint| match own.status().await?.alarms.is_empty() {
+                true => own.record_edition(later).await,
+                false => Ok(()),
+            };
+            self.retry(record).await?;
         }
         self.node.refute(&self.desired.phase)
-    }
-
-    /// Writes through the own member, unless an alarm such as that of a full database refuses all writes.
-    async fn unless_alarm(&self, write: impl AsyncFn(&Endpoint) -> Result<(), ClientError>) -> Result<(), EtcdError> {
-        self.retry(async |own: &Endpoint| if own.status().await?.alarms.is_empty() { write(own).await } else { Ok(()) })
-            .await
     }
 
     /// Makes sure that a renumbered site continues from its newest data.

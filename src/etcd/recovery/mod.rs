@@ -8,7 +8,7 @@
 pub mod begin;
 pub mod current;
 pub mod dropped;
-mod live;
+pub(crate) mod live;
 pub mod loss;
 pub mod plan;
 pub mod restore;

@@ -46,9 +46,12 @@ pub fn turn(desired: &Desired, seen: &Observed, marker: Option<&Marker>) -> Turn
             }
             (None, _) if let Some(blocked) = current::obstacle(desired, seen) => {
                 let mut plan = stop(seen, &blocked.why);
+                // The note comes second, so that a full disk cannot keep the member running.
+                plan.extend(current::note(desired, seen));
                 plan.block(blocked);
                 Turn::Instead(plan)
             }
+            (None, _) if seen.replaced.is_some() => Turn::Instead(current::note(desired, seen)),
             (None, EtcdPhase::Recovery(order)) if own_cluster(seen, marker) == Some(order.lost) => {
                 with_data(desired, seen, order, marker)
             }
@@ -105,11 +108,6 @@ fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Optio
     if let Some(turn) = refuted(desired, seen, order.lost) {
         return turn;
     }
-    if let Some(blocked) = live::gives_way(seen, order).filter(|_| order.from != desired.me) {
-        let mut plan = stop(seen, &blocked.why);
-        plan.block(blocked);
-        return Turn::Instead(plan);
-    }
     match &seen.view {
         Some(view) if view.cluster == order.lost && order.discards_live_cluster() => {}
         Some(view) if view.cluster == order.lost => return Turn::Beside(not_lost(order)),
@@ -117,10 +115,9 @@ fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Optio
         None => {}
     }
     if order.from != desired.me {
-        return Turn::Beside(awaits(order));
+        return Turn::Beside(live::unattended(seen, order).unwrap_or_else(|| awaits(order)));
     }
-    let of_live = live::expiry(seen, order).or_else(|| live::cut_off(desired, seen, order));
-    if let Some(blocked) = of_live.or_else(|| begin::hindrance(desired, seen, order)) {
+    if let Some(blocked) = begin::hindrance(desired, seen, order) {
         return Turn::Beside(blocked);
     }
     let shows_it = matches!(

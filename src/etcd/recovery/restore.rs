@@ -7,7 +7,7 @@ use super::{dropped, snapshot};
 use crate::local::{highwater, programs, storage};
 use crate::marker::Begun;
 use crate::task::Task;
-use crate::{EtcdError, RecoveryStep, peer_url};
+use crate::{Desired, EtcdError, RecoveryStep, peer_url};
 use quorate_base::hashing::Hasher;
 use quorate_base::ident::Digest;
 use quorate_base::journal::chain;
@@ -19,9 +19,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// By how much revisions jump, so that none is ever seen twice with different content. Kubernetes' guidance for
-/// restores; a cluster that writes a thousand times a second needs eleven days for as many.
-const REVISIONS: &str = "1000000000";
+/// Returns by how much the `revision` of restored data jumps. It goes to the order's date in microseconds, which no
+/// earlier cluster has reached, however many restores lie between. Data that is beyond that date gets the step of
+/// Kubernetes' guidance.
+pub fn revision_bump(revision: i64, issued_at: jiff::Timestamp) -> i64 {
+    Some(issued_at.as_microsecond() - revision).filter(|bump| *bump > 0).unwrap_or(1_000_000_000)
+}
 
 /// One step of a recovery.
 #[derive(Debug)]
@@ -39,31 +42,56 @@ impl Restore<'_> {
     /// A refusal, or what failed.
     pub fn execute(&self, step: &RecoveryStep) -> Result<(), EtcdError> {
         match step {
-            // Whatever can be known to fail is tried before the marker is written: from then on there is no way back.
-            RecoveryStep::Affirm { snapshot, .. } => {
-                self.able()?;
-                snapshot.map_or(Ok(()), |digest| self.find(digest).map(drop))
+            // A return was checked before its fence.
+            RecoveryStep::Affirm { .. }
+                if self.task.desired.recovery().is_some_and(Recovery::discards_live_cluster) =>
+            {
+                Ok(())
             }
+            RecoveryStep::Affirm { snapshot, .. } => self.check(*snapshot),
             RecoveryStep::Restore { begun } => self.restore(begun),
+            RecoveryStep::PutBack { name } => self.put_back(name),
             RecoveryStep::Record { .. } => self.sweep(),
-            RecoveryStep::Refute { .. } => Ok(()),
+            RecoveryStep::Refute { .. } | RecoveryStep::Lift { .. } | RecoveryStep::Replaced { .. } => Ok(()),
         }
     }
 
-    /// Checks that the tool is there and knows the options that are needed.
-    #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd's own tool")]
-    fn able(&self) -> Result<(), EtcdError> {
-        let tool = programs::etcdutl(self.task.paths);
-        let help = Command::new(&tool).args(["snapshot", "restore", "--help"]).output();
-        let help = help.map_err(|error| self.task.refused(format!("'{}' cannot be run: {error}", tool.display())))?;
-        if String::from_utf8_lossy(&help.stdout).contains("--bump-revision") {
-            return Ok(());
+    /// Tries whatever can be known to fail, before a fence or a marker begins the recovery.
+    ///
+    /// # Errors
+    /// The tool or the snapshot is missing or unusable.
+    pub fn check(&self, snapshot: Option<Digest>) -> Result<(), EtcdError> {
+        if !self.etcdutl(|tool| tool.args(["restore", "--help"]))?.contains("--bump-revision") {
+            return Err(self.task.refused("etcdutl knows no '--bump-revision'; etcd 3.5.16 or later has it".into()));
         }
-        Err(self.task.refused(format!("'{}' knows no '--bump-revision'; etcd 3.5.16 or later has it", tool.display())))
+        snapshot.map_or(Ok(()), |digest| self.revision(&self.find(digest)?).map(drop))
+    }
+
+    /// Runs `etcdutl snapshot`, and returns its output.
+    #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd's own tool")]
+    fn etcdutl(&self, with: impl FnOnce(&mut Command) -> &mut Command) -> Result<String, EtcdError> {
+        let tool = programs::etcdutl(self.task.paths);
+        let ran = with(Command::new(&tool).arg("snapshot")).output();
+        let ran = ran.map_err(|error| self.task.refused(format!("'{}' cannot be run: {error}", tool.display())))?;
+        let last = sanitize::line(String::from_utf8_lossy(&ran.stderr).lines().last().unwrap_or("nothing"));
+        let output = ran.status.success().then(|| String::from_utf8_lossy(&ran.stdout).into_owned());
+        output.ok_or_else(|| self.task.refused(format!("'{}' does not restore the data: {last}", tool.display())))
+    }
+
+    fn revision(&self, database: &Path) -> Result<i64, EtcdError> {
+        let status = self.etcdutl(|tool| tool.args(["status", "--write-out", "json"]).arg(database))?;
+        let revision = serde_json::from_str::<serde_json::Value>(&status).ok().and_then(|it| it["revision"].as_i64());
+        revision.ok_or_else(|| self.task.refused(format!("etcdutl tells no revision of '{}'", database.display())))
+    }
+
+    fn put_back(&self, name: &str) -> Result<(), EtcdError> {
+        let data = Place::open(&storage::directory(self.task.paths))?;
+        let _or_it_rejoins = data.make("archive", 0o755)?.make(name, 0o755)?.hand_over("member", &data)?;
+        data.sync()?;
+        self.sweep()
     }
 
     /// Restores the data. Not to be interrupted: no await, so that no second tool is ever started beside a running one.
-    #[expect(clippy::disallowed_methods, reason = "a driver: it runs etcd's own tool")]
     fn restore(&self, begun: &Begun) -> Result<(), EtcdError> {
         let path = storage::directory(self.task.paths);
         let data = Place::open(&path)?;
@@ -87,31 +115,21 @@ impl Restore<'_> {
         self.sweep()?;
         let name = format!("{UNFINISHED}{}-{}", begun.nonce, std::process::id());
         let place = data.make(&name, 0o700)?;
-        let (tool, url) = (programs::etcdutl(self.task.paths), peer_url(self.task.desired.address));
-        let ran = Command::new(&tool)
-            .args(["snapshot", "restore", "--skip-hash-check", "--mark-compacted", "--bump-revision", REVISIONS])
-            .args(["--name", self.task.desired.me.as_str(), "--initial-advertise-peer-urls", &url])
-            .args(["--initial-cluster", &format!("{}={url}", self.task.desired.me)])
-            .args(["--initial-cluster-token", &begun.token(&self.task.desired.cluster)])
-            .args(["--data-dir", RESTORED])
-            .arg(&source)
-            .current_dir(place.as_working_directory())
-            .output()
-            .map_err(failed("run", &tool))?;
-        if !ran.status.success() {
-            let said = String::from_utf8_lossy(&ran.stderr);
-            let last = sanitize::line(said.lines().last().unwrap_or("nothing"));
-            return Err(self.task.refused(format!(
-                "'{}' does not restore '{}': {last}",
-                tool.display(),
-                source.display()
-            )));
-        }
+        let Desired { me, address, cluster, issued_at, .. } = self.task.desired;
+        let (url, bump) = (peer_url(*address), revision_bump(self.revision(&source)?, *issued_at));
+        self.etcdutl(|tool| {
+            tool.args(["restore", "--skip-hash-check", "--mark-compacted", "--bump-revision", &bump.to_string()])
+                .args(["--name", me.as_str(), "--initial-advertise-peer-urls", &url])
+                .args(["--initial-cluster", &format!("{me}={url}"), "--initial-cluster-token", &begun.token(cluster)])
+                .args(["--data-dir", RESTORED])
+                .arg(&source)
+                .current_dir(place.as_working_directory())
+        })?;
         let restored = place.below(RESTORED)?;
         // etcd's user gets in only when all of it is given away, the directories last.
         restored.settle(self.owner)?;
         if !restored.hand_over("member", &data)? {
-            return Err(self.task.refused(format!("'{}' restored no data", tool.display())));
+            return Err(self.task.refused("etcdutl restored no data".into()));
         }
         data.sync()?;
         place.remove_empty(RESTORED)?;

@@ -96,6 +96,9 @@ pub struct Summary {
     /// The kinds of etcd's alarms; none if no member answered.
     #[serde(skip)]
     pub alarms: Option<BTreeSet<String>>,
+    /// The generation that has fenced the cluster, if that was read with quorum.
+    #[serde(skip)]
+    pub fence: Option<quorate_base::ident::Generation>,
     /// The figures of this host's disk and paths.
     #[serde(skip)]
     pub measured: Option<Measured>,
@@ -249,10 +252,13 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         });
     }
     let alarms = answers.given().flat_map(|(_, answer)| &answer.alarms).collect::<BTreeSet<_>>();
-    advice.extend(alarms.iter().map(|text| Alarm::read(text)).map(|alarm| {
-        let (what, remedy) = alarm.in_words(seen.view.as_ref());
-        Advice { code: alarm.code(), what, remedy: remedy.into() }
-    }));
+    // A fence has a finding of its own.
+    advice.extend(alarms.iter().map(|text| Alarm::read(text)).filter(|it| it.code() != Code::ClusterFenced).map(
+        |alarm| {
+            let (what, remedy) = alarm.in_words(seen.view.as_ref());
+            Advice { code: alarm.code(), what, remedy: remedy.into() }
+        },
+    ));
     advice.extend(seen.view.iter().flat_map(|view| &view.unreadable_marks).filter(|(name, _)| desired.members.contains_key(name)).map(|(name, why)| Advice { code: Code::RecordUnreadable,
         what: why.clone(),
         remedy: format!("'systemctl start quorate-reconcile' on {name} writes it again; if {name} runs a newer quorate, upgrade this master"),
@@ -269,6 +275,7 @@ pub fn summarise(desired: &Desired, seen: &Observed, answers: &Answers) -> Summa
         members,
         advice,
         alarms: answers.given().next().map(|_| alarms.iter().map(|it| Alarm::read(it).kind.name().into()).collect()),
+        fence: seen.view.as_ref().and_then(|view| view.fence),
         measured: measured.cloned(),
         turn: seen.view.as_ref().map(|view| view.turn.clone()),
         released: answers.released.clone(),

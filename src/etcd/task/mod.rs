@@ -2,7 +2,7 @@
 //!
 //! `driver`, `upkeep` and `recovery` add their own methods to it.
 //!
-//! It may use the folders `client` and `marker`.
+//! It may use the folders `client`, `cluster` and `marker`.
 
 pub mod node;
 pub mod patience;

@@ -12,7 +12,7 @@ mod choice;
 mod fallback;
 mod mark;
 mod rehearsal;
-mod remembered;
+pub(crate) mod remembered;
 mod rotate;
 pub mod source;
 pub mod store;

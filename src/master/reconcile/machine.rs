@@ -106,6 +106,11 @@ impl LinuxHost {
         }
         etcd::local::programs::note(&self.paths, &member.version)?;
         etcd::local::highwater::mark::note(&self.paths, &member)?;
+        if let Some((_, etcd::cluster::ClusterHealth { view, .. })) = &self.outlook
+            && let Some(voters) = etcd::cluster::list::voters(&view.members)
+        {
+            etcd::local::voters::note(&self.paths, view.cluster, &voters)?;
+        }
         Ok(recorded?)
     }
 

@@ -208,6 +208,7 @@ impl SimHost {
             unreadable: None,
             unreadable_marks: BTreeMap::new(),
             edition: None,
+            fence: None,
             cluster: ETCD_CLUSTER,
             members: self.listed.clone(),
             leader: MEMBER,
@@ -274,6 +275,7 @@ impl SimHost {
             turn: None,
             released: None,
             alarms: None,
+            fence: None,
             measured: None,
             notices: self.others.iter().map(told).collect(),
             api_servers: BTreeSet::new(),
@@ -422,6 +424,7 @@ impl Host for SimHost {
                     ..etcd::change::watch::Watched::default()
                 },
                 recovery: None,
+                replaced: None,
                 conditions: self.listed.iter().map(|listed| (listed.id, Condition::Healthy)).collect(),
                 places,
             },

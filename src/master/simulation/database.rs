@@ -1,13 +1,15 @@
-//! A database at its quota, and etcd's NOSPACE alarm.
+//! A database at its quota, and etcd's alarms.
 
 use super::State;
-use quorate_etcd::client::messages::{Done, StatusResponse};
+use quorate_etcd::client::messages::{self, AlarmAction, Done, StatusResponse};
 use quorate_etcd::client::rpc::{Request, Response};
-use quorate_testkit::etcd::Error;
+use quorate_testkit::etcd::{Alarm, Error};
 use std::collections::BTreeSet;
 
 /// At least any quota.
 const FULL_BYTES: i64 = 16 << 30;
+/// The id in the alarm of a full database.
+const FULL_MEMBER: u64 = 1;
 
 #[derive(Debug, Default)]
 pub(super) struct Database {
@@ -27,7 +29,6 @@ impl Database {
         StatusResponse {
             db_size: FULL_BYTES * i64::from(self.full.contains(&at)),
             db_size_in_use: FULL_BYTES * i64::from(self.has_history),
-            errors: self.alarm.then(|| "memberID:1 alarm:NOSPACE".to_owned()).into_iter().collect(),
             ..Default::default()
         }
     }
@@ -44,7 +45,17 @@ impl State {
         if self.database.alarm { Err(Error::Refused("etcdserver: mvcc: database space exceeded")) } else { Ok(()) }
     }
 
-    /// Serves the requests that make room.
+    /// Returns the alarms that the member on `at` shows.
+    pub(super) fn alarms(&self, at: usize) -> Vec<String> {
+        let raised = self.etcd.shown(at).into_iter().flat_map(|(_, agreed)| &agreed.alarms);
+        let raised = raised.map(|it| (it.member, if it.is_corrupt { "CORRUPT" } else { "NOSPACE" }));
+        raised
+            .chain(self.database.alarm.then_some((FULL_MEMBER, "NOSPACE")))
+            .map(|(id, kind)| format!("memberID:{id} alarm:{kind}"))
+            .collect()
+    }
+
+    /// Serves the requests that make room, and those that raise or lift a fence.
     pub(super) fn maintain(&mut self, at: usize, request: &Request) -> Result<Response, Error> {
         self.etcd.read(at)?;
         let database = &mut self.database;
@@ -56,6 +67,11 @@ impl State {
             Request::Defragment(_) => {
                 database.full.retain(|other| *other != at || database.has_history);
                 Response::Defragment(Done {})
+            }
+            Request::Alarm(it) if it.member != FULL_MEMBER => {
+                let alarm = Alarm { member: it.member, is_corrupt: it.alarm() == messages::Alarm::Corrupt };
+                self.etcd.alarm(at, alarm, it.action() == AlarmAction::Activate)?;
+                Response::Alarm(Done {})
             }
             Request::Alarm(_) => {
                 database.alarm = false;

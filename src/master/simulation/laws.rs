@@ -39,6 +39,8 @@ pub(super) enum Law {
     ArbiterOnlyVotes,
     OneWriterInReach,
     NoAvoidableLoss,
+    FenceHolds,
+    RevisionsGrow,
     HealthyGoesOn,
 }
 
@@ -63,8 +65,13 @@ impl fmt::Display for Law {
             Law::VipStays => "planned work never leaves a working API without a VIP",
             Law::PodsLeaveFirst => "planned work takes an API server away from pods before it takes its member away",
             Law::AServerStays => "planned work never takes the last server away",
-            Law::OneWriterInReach => "two clusters that reach each other do not both go on taking writes",
-            Law::NoAvoidableLoss => "no acknowledged write is lost that a reachable survivor or the offered backup had",
+            Law::OneWriterInReach => "a master that reaches a recovered one takes no write for a given-up cluster",
+            Law::NoAvoidableLoss => {
+                "every acknowledged write survives, unless the operator's running command named its loss, or no \
+                 recovered master could be reached from the master that took it"
+            }
+            Law::FenceHolds => "a fenced cluster takes no write until a later generation keeps it",
+            Law::RevisionsGrow => "restored data begins above every revision that a client has seen",
             Law::HealthyGoesOn => "no command stops a healthy cluster, unless it discards that on purpose",
             Law::ArbiterOnlyVotes => "the arbiter never holds the VIP",
             Law::NothingExpires => "no certificate expires while a quorum runs",

@@ -66,6 +66,7 @@ pub(super) fn power_off(world: &Shared, me: usize) {
         (machine.rendered, machine.runs) = (None, None);
         (machine.stopping, machine.status, machine.plane.restarting) = (false, None, false);
         machine.forced = None;
+        machine.attended = None;
         machine.plane.failures.clear();
         machine.record = Default::default();
     });

@@ -1,6 +1,7 @@
 //! An operator who errs: they keep old files, repeat and abandon commands, and follow every printed advice, while
 //! masters die, lag, return and are partitioned.
 
+mod explored;
 mod ledger;
 mod operator;
 
@@ -11,6 +12,7 @@ use super::{Shared, State, World, faults, life, returned, story};
 use operator::Operator;
 use quorate_base::ident::Digest;
 use quorate_workstation::remote::plan::recovery::age::Age;
+use quorate_workstation::remote::plan::recovery::discard;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::task::LocalSet;
@@ -40,22 +42,29 @@ enum Event {
     Apply,
     Edit,
     GoBackToBackup,
+    /// The same with the oldest backup.
+    GoFurtherBack,
+    /// They draft a return, and do not apply it.
+    DraftReturn,
+    /// They repeat the command of a return, or cancel it.
+    Finish,
+    Cancel,
     /// They take one of their earlier files.
     OldFile(usize),
     /// They put the id of another etcd cluster into the file, and with `true` add `follows`.
     OldId(bool),
     /// They sign the file and drop it on every master that is on, as a seed or a URL does.
     DropByHand,
-    /// They go back to the backup, and m1 loses its power as soon as it has restored that. The order then expires.
+    /// They go back to the backup, and m1 loses its power as soon as it has restored that.
     LoseSource,
     /// The next event comes within seconds, and may interrupt the work of the last.
     Hurry,
 }
 use Event::*;
 
-async fn happen(world: &Shared, operator: &mut Operator, event: Event) {
-    world.tell("*", format_args!("{event:?}"));
-    let masters = 0..operator.masters;
+/// Carries out an event that needs no operator.
+fn strike(world: &Shared, masters: usize, event: Event) {
+    let masters = 0..masters;
     let boot = |at: usize| {
         if !world.with(|state| state.machines[at].on) {
             returned::boot(world, &[at]);
@@ -80,13 +89,23 @@ async fn happen(world: &Shared, operator: &mut Operator, event: Event) {
             });
             masters.for_each(boot);
         }
+        _ => unreachable!("{event:?} needs the operator"),
+    }
+}
+
+async fn happen(world: &Shared, operator: &mut Operator, event: Event) {
+    world.tell("*", format_args!("{event:?}"));
+    match event {
+        Off(_) | Destroy(_) | Boot(_) | Isolate(_) | Heal => strike(world, operator.masters, event),
         TakeBackup => take_backup(world),
         Draft => drop(operator.recover(Options::default()).await),
-        DraftFromBackup | GoBackToBackup => {
-            let backup = world.with(|state| state.backups.last().cloned());
-            let discards = event == GoBackToBackup;
-            if backup.is_some() && operator.recover(Options { backup, discards, from: None }).await && discards {
-                operator.apply().await;
+        DraftFromBackup | DraftReturn | GoBackToBackup | GoFurtherBack => {
+            let backup = world.with(|state| {
+                if event == GoFurtherBack { state.backups.first() } else { state.backups.last() }.cloned()
+            });
+            let (discards, applies) = (event != DraftFromBackup, matches!(event, GoBackToBackup | GoFurtherBack));
+            if backup.is_some() && operator.recover(Options { backup, discards, from: None }).await && applies {
+                operator.apply(discard::Intent::Discard).await;
             }
         }
         LoseSource => {
@@ -94,20 +113,21 @@ async fn happen(world: &Shared, operator: &mut Operator, event: Event) {
             assert!(operator.recover(Options { backup, discards: true, from: None }).await);
             let old = operator.ledger.healthy();
             let cut = async {
-                let is_restored = |state: &mut State| state.etcd.shown(0).is_some_and(|(id, _)| Some(id) != old);
+                let is_restored =
+                    |state: &mut State| state.etcd.hosts[0].disk.as_ref().is_some_and(|it| Some(it.cluster) != old);
                 while !world.with(is_restored) {
-                    sleep(Duration::from_millis(5)).await;
+                    world.news.notified().await;
                 }
                 life::power_off(world, 0);
             };
-            tokio::join!(tokio::time::timeout(SETTLES, cut), operator.apply()).0.unwrap();
-            sleep(8 * SETTLES).await;
-            operator.ledger.go_on_with(old);
+            tokio::join!(tokio::time::timeout(SETTLES, cut), operator.apply(discard::Intent::Discard)).0.unwrap();
         }
-        Apply => operator.apply().await,
+        Finish => operator.apply(discard::Intent::Discard).await,
+        Cancel => operator.apply(discard::Intent::Cancel).await,
+        Apply => operator.apply(discard::Intent::Unstated).await,
         Edit => {
             operator.edit();
-            operator.apply().await;
+            operator.apply(discard::Intent::Unstated).await;
         }
         OldFile(number) => operator.take_old_file(number),
         OldId(follows) => operator.write_old_id(follows),
@@ -127,8 +147,13 @@ fn take_backup(world: &Shared) {
     });
 }
 
-/// Lives through `events` on a sealed cluster. Then all masters return, and the advice has to lead to a healthy one.
-fn live(seed: u64, masters: usize, events: &[Event]) {
+/// Runs `story` on a sealed cluster. Then all masters return, and the advice has to lead to a healthy one.
+fn on_sealed_cluster<T>(
+    seed: u64,
+    masters: usize,
+    name: &str,
+    story: impl AsyncFnOnce(&Shared, &mut Operator) -> T,
+) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let world = &Rc::new(World::new(seed));
@@ -140,28 +165,35 @@ fn live(seed: u64, masters: usize, events: &[Event]) {
             state.newest.clone().unwrap().0
         });
         let mut operator = Operator::new(world, &sealed, seed % 2 == 1);
-        let is_broken = || world.with(|state| state.laws.broken.is_some());
-        for (at, event) in events.iter().enumerate() {
-            let healthy = operator.ledger.healthy().filter(|_| at == 0 || events[at - 1] != Hurry);
-            happen(world, &mut operator, *event).await;
-            if *event == Hurry || events.get(at + 1) == Some(&Hurry) {
-                sleep(Duration::from_millis(world.with(|state| state.chance.within(0, 30_000)))).await;
-                continue;
-            }
-            sleep(SETTLES).await;
-            if matches!(event, Apply | Edit | DropByHand) && !operator.discards_on_purpose() {
-                operator.ledger.require_running(healthy);
-            }
-        }
-        if !is_broken() {
+        let result = story(world, &mut operator).await;
+        if world.with(|state| state.laws.broken.is_none()) {
             happen(world, &mut operator, Heal).await;
             operator.restore_health().await;
         }
         let (broken, told) = world.with(|state| (state.laws.broken.take(), state.told.join("\n")));
-        assert!(
-            broken.is_none() && !world.fell.get(),
-            "{told}\nseed {seed}, {masters} masters: {events:?}\n{broken:?}"
-        );
+        assert!(broken.is_none() && !world.fell.get(), "{told}\nseed {seed}, {masters} masters: {name}\n{broken:?}");
+        result
+    })
+}
+
+async fn live_through(world: &Shared, operator: &mut Operator, events: &[Event]) {
+    for (at, event) in events.iter().enumerate() {
+        let healthy = operator.ledger.healthy().filter(|_| at == 0 || events[at - 1] != Hurry);
+        happen(world, operator, *event).await;
+        if *event == Hurry || events.get(at + 1) == Some(&Hurry) {
+            sleep(Duration::from_millis(world.with(|state| state.chance.within(0, 30_000)))).await;
+            continue;
+        }
+        sleep(SETTLES).await;
+        if matches!(event, Apply | Edit | DropByHand | Cancel) {
+            operator.ledger.require_running(healthy);
+        }
+    }
+}
+
+fn live(seed: u64, masters: usize, events: &[Event]) {
+    on_sealed_cluster(seed, masters, &format!("{events:?}"), async |world, operator| {
+        live_through(world, operator, events).await
     });
 }
 
@@ -174,7 +206,7 @@ fn draw(seed: u64) -> (usize, Vec<Event>) {
         let all: Vec<_> = (0..masters).collect();
         let one = chance.one_of(&all).unwrap();
         let others = all.iter().copied().filter(|other| *other != one).take(masters / 2 + 1);
-        let drawn = match chance.within(0, 18) {
+        let drawn = match chance.within(0, 20) {
             0 | 1 => others.map(Off).chain([Draft]).collect(),
             2 => others.map(Destroy).collect(),
             3 => vec![Off(one), Edit, TakeBackup],
@@ -189,6 +221,8 @@ fn draw(seed: u64) -> (usize, Vec<Event>) {
             14 => vec![OldId(true), DropByHand],
             15 => vec![DropByHand],
             16 => vec![GoBackToBackup],
+            17 => vec![DraftReturn],
+            18 => vec![if chance.once_in(2) { Finish } else { Cancel }],
             _ => vec![Off(one), Boot(one)],
         };
         events.extend(drawn.into_iter().chain(chance.once_in(5).then_some(Hurry)));
@@ -256,11 +290,38 @@ fn an_old_majority_with_the_new_manifest_serves_again_if_the_recovered_master_is
 }
 
 #[test]
-fn a_source_that_returns_after_the_end_of_its_order_replaces_nothing() {
-    live(0, 3, &[TakeBackup, Edit, LoseSource, Edit]);
-    for seed in 0..3 {
-        live(seed, 3, &[TakeBackup, Edit, LoseSource, Boot(0)]);
+fn a_source_that_dies_after_its_restore_leaves_the_old_cluster_fenced() {
+    for (seed, then) in
+        (0..).zip([&[Edit][..], &[Boot(0)], &[Boot(0), Finish], &[Cancel, Edit], &[Cancel, Isolate(0), Boot(0)]])
+    {
+        live(seed, 3, &[&[TakeBackup, Edit, LoseSource], then].concat());
     }
+    live(0, 3, &[TakeBackup, Off(2), LoseSource, Boot(0), Cancel, Edit]);
+    live(1, 3, &[TakeBackup, Edit, LoseSource, GoBackToBackup, Boot(0)]);
+}
+
+#[test]
+fn no_return_begins_without_its_command() {
+    for delivery in [Apply, DropByHand] {
+        live(0, 3, &[TakeBackup, Edit, DraftReturn, Isolate(0), delivery, Heal]);
+    }
+    live(0, 3, &[TakeBackup, Edit, DraftReturn, Isolate(0), Finish, Heal]);
+}
+
+#[test]
+fn a_lost_majority_behind_a_slow_uplink_does_not_take_the_vip() {
+    for seed in 0..3 {
+        live(seed, 3, &[Off(0), Off(2), Draft, Apply, Isolate(1), Boot(0), Boot(2), Heal]);
+    }
+}
+
+#[test]
+fn a_second_return_does_not_lower_the_revision() {
+    live(
+        0,
+        3,
+        &[TakeBackup, Edit, TakeBackup, GoBackToBackup, Apply, TakeBackup, GoBackToBackup, Apply, GoFurtherBack],
+    );
 }
 
 #[test]

@@ -61,9 +61,10 @@ use crate::reconcile::sim::{self, SimHost};
 use jiff::Timestamp;
 use laws::Laws;
 use manifests::Intent;
-use quorate_base::ident::NodeName;
+use quorate_base::ident::{Digest, NodeName};
 use quorate_base::paths::Paths;
 use quorate_etcd::change::watch::Record;
+use quorate_etcd::cluster::Edition;
 use quorate_etcd::local::highwater::Mark;
 use quorate_etcd::local::highwater::seal::Secret;
 use quorate_etcd::marker::formers::InitialMembers;
@@ -97,6 +98,9 @@ struct Kept {
     marked_at: Option<Timestamp>,
     /// The names of the orders that it has refuted.
     refuted: BTreeSet<String>,
+    /// The clusters that it has seen replaced, and the orders whose fence it has committed.
+    replaced: BTreeMap<u64, Edition>,
+    fenced: BTreeSet<Digest>,
     secret: Option<Secret>,
     /// The manifests that it accepted, oldest first.
     accepted: Vec<Verified<Manifest>>,
@@ -118,6 +122,8 @@ impl Kept {
             mark: None,
             marked_at: None,
             refuted: BTreeSet::new(),
+            replaced: BTreeMap::new(),
+            fenced: BTreeSet::new(),
             secret: None,
             accepted: Vec::new(),
             archive: BTreeMap::new(),
@@ -168,6 +174,8 @@ struct Machine {
     stopping: bool,
     /// The time of a `quorate reboot --force` in this boot.
     forced: Option<tokio::time::Instant>,
+    /// The return that the operator's command attends, and until when.
+    attended: Option<(Digest, Instant)>,
     /// The status that its last run wrote.
     status: Option<crate::status::Status>,
 }
@@ -200,6 +208,8 @@ struct State {
     database: database::Database,
     /// The store, oldest first.
     backups: Vec<workstation::Backup>,
+    /// The revision at which each restored cluster began, less its keys.
+    bumps: BTreeMap<u64, i64>,
     wire: Wire,
     machines: Vec<Machine>,
     chance: Chance,
@@ -246,6 +256,7 @@ impl World {
             plane: kubernetes::Plane::default(),
             stopping: false,
             forced: None,
+            attended: None,
             status: None,
         };
         for number in 0..manifests::MACHINES {
@@ -258,6 +269,7 @@ impl World {
             etcd,
             database: Default::default(),
             backups: Vec::new(),
+            bumps: BTreeMap::new(),
             wire: Wire::new(),
             machines: (0..manifests::MACHINES).map(machine).collect(),
             chance: Chance::of(seed, 1),

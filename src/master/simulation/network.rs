@@ -149,6 +149,7 @@ impl State {
                 raft_term: said.term,
                 raft_applied_index: entries(said.applied),
                 is_learner: said.learns,
+                errors: self.alarms(at),
                 ..self.database.status(at)
             }),
             Request::MemberList(_) => {

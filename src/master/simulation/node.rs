@@ -7,10 +7,11 @@ use super::{State, manifests};
 use crate::downtime::DowntimeError;
 use crate::downtime::host::Host;
 use async_trait::async_trait;
-use quorate_base::ident::ClusterId;
+use quorate_base::ident::{ClusterId, Digest};
 use quorate_base::version::ImageVersion;
 use quorate_etcd::change::watch::Watched;
 use quorate_etcd::client::Endpoint;
+use quorate_etcd::cluster::Edition;
 use quorate_etcd::driver::steps::Listener;
 use quorate_etcd::local::highwater;
 use quorate_etcd::local::wal::damage::Damage;
@@ -25,6 +26,7 @@ use quorate_model::kubernetes;
 use quorate_model::kubernetes::presence::Presence;
 use quorate_model::kubernetes::relief::Server;
 use quorate_model::manifest::EtcdPhase;
+use quorate_model::protocol::ATTENDED_FOR;
 use quorate_model::reboot_lock::backoff::Failure;
 use quorate_model::reboot_lock::{BootId, Maintenance, Operation};
 use quorate_system::run_lock::LockError;
@@ -63,6 +65,36 @@ impl Node for Seat {
     fn refute(&self, order: &EtcdPhase) -> Result<(), EtcdError> {
         self.change(|machine| machine.kept.refuted.extend([refuted::name(order)]));
         Ok(())
+    }
+
+    fn replaced(&self, cluster: u64) -> Option<Edition> {
+        self.with(|machine| machine.kept.replaced.get(&cluster).copied())
+    }
+
+    fn set_replaced(&self, cluster: u64, by: Option<Edition>) -> Result<(), EtcdError> {
+        self.change(|machine| {
+            machine.kept.replaced.remove(&cluster);
+            machine.kept.replaced.extend(by.map(|by| (cluster, by)));
+        });
+        Ok(())
+    }
+
+    fn is_fenced(&self, order: Digest) -> bool {
+        self.with(|machine| machine.kept.fenced.contains(&order))
+    }
+
+    fn attend(&self, order: Digest) -> Result<(), EtcdError> {
+        // A renewal changes no plan.
+        if !self.is_attended(order) {
+            self.change(|machine| machine.kept.fenced.extend([order]));
+        }
+        self.with(|machine| machine.attended = Some((order, tokio::time::Instant::now() + ATTENDED_FOR)));
+        Ok(())
+    }
+
+    fn is_attended(&self, order: Digest) -> bool {
+        self.with(|machine| machine.attended)
+            .is_some_and(|(it, until)| it == order && tokio::time::Instant::now() < until)
     }
 
     fn holdings(&self, _: &ClusterId) -> (DataDirectory, InitialMembers) {

@@ -1,18 +1,23 @@
 //! A quorum that is lost for good: the disks that go, what the administrators sign then, and the restored data.
 
+use super::laws::Law;
 use super::manifests::{self, Order};
 use super::seat::{Seat, failed};
 use super::workstation::{Options, Workstation};
 use super::{Shared, faults, life};
-use crate::reconcile::host::StepError;
+use crate::reconcile::host::{Host as _, StepError};
+use quorate_base::paths::Paths;
 use quorate_etcd::Desired;
 use quorate_etcd::marker::Begun;
-use quorate_model::manifest::{EtcdPhase, Manifest};
+use quorate_etcd::recovery::restore::revision_bump;
+use quorate_etcd::task::Task;
+use quorate_etcd::task::patience::Deadline;
+use quorate_model::manifest::{EtcdPhase, Manifest, earlier};
 use quorate_model::quorum::quorum;
-use quorate_testkit::etcd::Id;
+use quorate_testkit::etcd::{Disk, Id};
 use std::time::Duration;
 use tokio::task::spawn_local;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// Between two looks of an administrator who waits for a recovery, and how often.
 const ADMINISTRATOR_LOOKS: Duration = Duration::from_secs(300);
@@ -111,6 +116,24 @@ pub(super) fn seal(world: &Shared, lost: Id) {
 }
 
 impl Seat {
+    /// Does what `quorate receive --fence` does.
+    pub(super) async fn fence(&self, manifest: &Manifest) -> Result<(), String> {
+        let (EtcdPhase::Recovery(order), Some(in_force)) = (&manifest.etcd, self.world.desired(self.me)) else {
+            return Err("it has no manifest".into());
+        };
+        let (mut host, accepted) = self.with(|machine| (machine.host.clone(), machine.kept.accepted.clone()));
+        let before = accepted.iter().map(|it| it.get()).filter(|it| it.generation < manifest.generation);
+        let desired = &Desired::new(manifest, manifest.master(&order.from).unwrap(), earlier::judge(before, order));
+        let (paths, patience) = (&Paths::below("/dev/null"), Deadline { until: Instant::now(), progress: &|_| {} });
+        let task = Task { desired, paths, node: self, network: self, what: "the fence", patience };
+        let look = async || Ok(self.look(desired, host.observe(&in_force).await.etcd).await);
+        tokio::select! {
+            biased;
+            () = self.world.until(self.me, |machine| !machine.on) => Err("it is off".into()),
+            done = task.fence(look) => done.map_err(|error| error.to_string()),
+        }
+    }
+
     pub(super) fn restore(&self, desired: &Desired, begun: &Begun) -> Result<(), StepError> {
         self.world.change(|state| {
             let kept = &mut state.machines[self.me].kept;
@@ -120,6 +143,16 @@ impl Seat {
             };
             kept.touched += 1;
             let restored = state.etcd.restored(self.me, &data, &begun.token(&desired.cluster));
+            let revision = |disk: &Disk| {
+                state.bumps.get(&disk.cluster).unwrap_or(&0) + super::workstation::revision(disk).unwrap()
+            };
+            let (had, bump) = (revision(&data), revision_bump(revision(&data), desired.issued_at));
+            let disks = state.etcd.hosts.iter().flat_map(|host| &host.disk);
+            let archived = state.machines.iter().flat_map(|machine| machine.kept.archive.values());
+            if let Some(seen) = disks.chain(archived).map(revision).max().filter(|seen| *seen >= had + bump) {
+                state.laws.break_it(Law::RevisionsGrow, format!("from {seen} to {}", had + bump));
+            }
+            state.bumps.insert(restored.cluster, state.bumps.get(&data.cluster).unwrap_or(&0) + bump);
             state.laws.carried_over(&restored);
             state.etcd.hosts[self.me].disk = Some(restored);
             Ok(())

@@ -191,6 +191,10 @@ impl Seat {
                 kept.touched += 1;
             }),
             etcd::Action::Recovery(etcd::RecoveryStep::Restore { begun }) => self.restore(desired, begun)?,
+            etcd::Action::Recovery(etcd::RecoveryStep::PutBack { name }) => world.change(|state| {
+                let kept = &mut state.machines[me].kept;
+                (state.etcd.hosts[me].disk, kept.touched) = (kept.archive.remove(name), kept.touched + 1);
+            }),
             _ => {}
         }
         let (paths, patience) = (&Paths::below("/dev/null"), Deadline { until, progress: &|_| {} });

@@ -6,14 +6,16 @@ use super::{Shared, State, manifests};
 use crate::reconcile::host::Host as _;
 use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_etcd::marker::{Marker, MarkerState};
-use quorate_model::manifest::next::{successor, with_phase};
+use quorate_model::manifest::next::with_phase;
 use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use quorate_model::pki::history::History;
 use quorate_testkit::etcd as model;
+use quorate_workstation::apply::Accepts;
 use quorate_workstation::remote::cluster::{Cluster, Host, MasterState};
 use quorate_workstation::remote::plan::folder::Pki;
-use quorate_workstation::remote::plan::origin::{File, Origin};
+use quorate_workstation::remote::plan::origin::{File, Origin, next_generation};
 use quorate_workstation::remote::plan::recovery::age::Age;
+use quorate_workstation::remote::plan::recovery::discard::{self, Intent};
 use quorate_workstation::remote::plan::recovery::remains::{Data, Disk};
 use quorate_workstation::remote::plan::recovery::{
     Evidence, Request, Source, Stored, choose, draft, guard, refuses_data,
@@ -97,8 +99,10 @@ impl Workstation {
         let before = seat.with(|machine| machine.host.clone()).observe(&desired).await;
         let seen = seat.look(&desired.etcd(), before.etcd).await;
         let blocked = quorate_etcd::plan::plan(&desired.etcd(), &seen).blocked;
+        let fence = seen.view.as_ref().and_then(|view| view.fence);
         let etcd = json!({ "clusterId": seen.view.map(|view| format!("{:016x}", view.cluster)) });
-        let status: Summary = serde_json::from_value(json!({ "etcd": etcd, "blocked": blocked })).unwrap();
+        let status: Summary =
+            serde_json::from_value(json!({ "etcd": etcd, "fence": fence, "blocked": blocked })).unwrap();
         let manifest = desired.manifest().clone();
         let text = self.signed.get(&manifest.digest).cloned().unwrap_or_default();
         Ok(MasterState { in_force: Some(InForce { manifest, text }), status: Some(status), ..MasterState::default() })
@@ -142,20 +146,23 @@ impl Workstation {
         Ok(draft::next_steps("quorate apply --key KEY", &cluster, &choice))
     }
 
-    /// Does what `apply --key` does up to the delivery, and returns the masters that get the manifest.
-    pub(super) async fn prepare(&mut self, skip: &[NodeName], overwrites: bool) -> Result<Vec<usize>, String> {
+    /// Does what `apply --key` does up to the delivery. Returns the masters that get the manifest, and whether a fence
+    /// comes first.
+    pub(super) async fn prepare(&mut self, skip: &[NodeName], accepts: &Accepts) -> Result<(Vec<usize>, bool), String> {
         let cluster = self.observe(skip).await;
         if cluster.hosts.is_empty() {
             return Err("--skip leaves no master".into());
         }
-        if !overwrites {
+        if !accepts.overwriting {
             self.refuse_outdated(&cluster)?;
         }
         let mut text = self.file.clone();
-        if let Some((entry, _)) = guard::settled(&self.manifest(), &cluster) {
+        let entry = discard::replacement(&self.manifest(), &cluster, &self.disks(&cluster), accepts.intent);
+        if let Some((entry, _)) = entry.map_err(|why| why.to_string())? {
             text = with_phase(&text, &entry).unwrap();
         }
         let file = manifests::signed(&text).get().clone();
+        discard::check(&file, &cluster, accepts.intent).map_err(|why| why.to_string())?;
         let all = if guard::needs_evidence(&file, &cluster) { Some(self.observe(&[]).await) } else { None };
         let disks = all.as_ref().map(|all| self.disks(all)).unwrap_or_default();
         let named = self.backup_of(&file).map(|backup| backup.age);
@@ -181,23 +188,22 @@ impl Workstation {
         if steps.iter().any(|step| matches!(step, Step::Seed(_))) {
             return Err("boot the masters with their seeds".into());
         }
+        if let Some(loss) = discard::loss(&file, &cluster).filter(|_| accepts.intent != Intent::Discard) {
+            return Err(format!("it loses {loss}; discard a mere draft with 'quorate fetch'"));
+        }
         let machine = |host: &Host| self.world.with(|state| state.machine_of(&host.master.name)).unwrap();
         let (machines, next): (Vec<_>, _) = (cluster.hosts.iter().map(machine).collect(), manifests::signed(&text));
         if let Some(why) = machines.iter().find_map(|at| self.world.with(|state| state.refusal(*at, next.get()))) {
             return Err(why);
         }
         self.file = text;
-        Ok(machines)
+        Ok((machines, steps.iter().any(|step| matches!(step, Step::Fence(_)))))
     }
 
     /// Returns `text` as the next generation, with the id of the running cluster in place of a finished recovery.
     pub(super) fn raised(&self, text: &str, cluster: &Cluster) -> Result<String, String> {
-        let (ids, own) = (cluster.etcd_ids(), self.manifest());
-        if ids.len() > 1 {
-            return Err("the masters run different etcd clusters".into());
-        }
-        let in_force = cluster.newest().map_or(&own, |(_, found)| &found.manifest);
-        successor(text, in_force, ids.first().copied(), self.world.now()).ok_or("the file has expired".into())
+        next_generation(text, manifests::signed(text).get(), cluster, self.world.now())
+            .map_err(|why| format!("{why:?}"))
     }
 
     /// Signs the file, and drops it on `machines`.

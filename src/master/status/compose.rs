@@ -143,6 +143,7 @@ pub fn compose(known: Known<'_>) -> Status {
         }),
         etcd: etcd(seen.map(|seen| seen.etcd), hindrance.as_ref()),
         alarms: seen.and_then(|seen| seen.etcd.alarms.clone()),
+        fence: seen.and_then(|seen| seen.etcd.fence),
         measured: seen.and_then(|seen| seen.etcd.measured.clone()),
         turn: seen.and_then(|seen| seen.etcd.turn.as_ref()?.turn().cloned()),
         released: seen.and_then(|seen| seen.etcd.released.clone()),

@@ -46,7 +46,7 @@ pub(super) fn overlay(status: &mut Status, sample: &Result<Sample, String>, now:
         let vrrp = if Some(&master.name) == status.host.as_ref() { master.vrrp } else { new.vrrp };
         *master = MasterStatus { vrrp, generation: new.generation.or(master.generation), ..new };
     }
-    status.faults = faults(&summary);
+    (status.faults, status.fence) = (faults(&summary), summary.fence);
     status.etcd = match (summary.quorum, &status.etcd) {
         (Quorum::Held, _) => shown(&summary, Quorum::Held, None),
         (_, EtcdStatus::Quorate { voters, cluster_id, .. }) => {
@@ -83,6 +83,7 @@ fn summary(status: &Status, sample: &Sample) -> Result<Summary, String> {
         members: status.masters.iter().map(member).collect(),
         advice: Vec::new(),
         alarms: None,
+        fence: view.and_then(|view| view.fence),
         measured: None,
         turn: None,
         released: None,

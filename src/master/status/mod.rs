@@ -88,6 +88,9 @@ pub struct Status {
     /// The kinds of etcd's alarms; none if no member answered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alarms: Option<BTreeSet<String>>,
+    /// The generation whose return to a backup has fenced etcd, if that was read with quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fence: Option<Generation>,
     /// The figures of this host's disk and of its paths to the other masters, measured before its member began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measured: Option<Measured>,

@@ -336,7 +336,8 @@ object! {
         "insteadOf" instead_of: NodeName = default("there was no earlier recovery") like "m2",
         /// The data that you give up on purpose: a survivor's `newer-data`, or a `live-cluster` that has a quorum.
         "discards" discards: super::Discards = default("the source has to be the newest data of a lost cluster"),
-        /// The deadline for starting the recovery, at most a day after 'issuedAt'.
+        /// The deadline for starting the recovery, at most a day after 'issuedAt'. A `live-cluster` is discarded only
+        /// while 'quorate apply' runs.
         "expiresAt" expires_at: jiff::Timestamp = required("an old manifest must not be able to start a recovery")
             like "2026-11-23T06:00:00Z",
     }

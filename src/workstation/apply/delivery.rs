@@ -1,5 +1,6 @@
 //! Checks a signed manifest on every master, then delivers it and follows each until it has converged.
 
+use super::fence::Fence;
 use crate::apply::Change;
 use crate::exit::retry;
 use crate::remote::cluster::{Cluster, Host};
@@ -123,7 +124,13 @@ impl Claim {
     }
 
     /// Delivers, and waits until the masters have converged. Returns true if their members cannot restart yet.
-    pub(super) fn deliver(mut self, change: &Change, bundles: &Bundles, server_follows: bool) -> Result<bool> {
+    pub(super) fn deliver(
+        mut self,
+        change: &Change,
+        bundles: &Bundles,
+        server_follows: bool,
+        fence: Option<&Fence>,
+    ) -> Result<bool> {
         let (manifest, mut masters) = (&self.manifest, std::mem::take(&mut self.masters));
         for Target { delivery, .. } in &mut masters {
             delivery.bundle = delivery.master.as_ref().and_then(|name| bundles.get(name)).cloned();
@@ -131,6 +138,10 @@ impl Claim {
         // All at once: the first master to get a network change may leave the network.
         let all: Vec<_> = masters.iter().chain(&self.former).collect();
         let delivered: Vec<_> = all.iter().zip(in_parallel(&all, |target| target.deliver())).collect();
+        if let Some(fence) = fence {
+            let at = delivered.iter().filter_map(|(_, at)| *at).min().unwrap_or(Timestamp::MIN);
+            fence.attend(manifest, at, change.wait)?;
+        }
         let follow = |is_full: Option<&AtomicBool>| {
             let refusing = masters.iter().map(|it| (it.connection.name.clone(), AtomicBool::new(false))).collect();
             in_parallel(&delivered, |(target, at)| {
@@ -204,7 +215,7 @@ fn raise_quota(all: &[&Target], change: &Change, lacks_master: bool) -> Result<(
     Ok(())
 }
 
-fn without_master(signed: &Signed) -> Delivery {
+pub(super) fn without_master(signed: &Signed) -> Delivery {
     Delivery {
         master: None,
         manifest: signed.text.clone(),

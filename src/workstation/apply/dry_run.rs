@@ -7,6 +7,7 @@ use crate::apply::{Change, Mode};
 use crate::ca::issuer;
 use crate::exit;
 use crate::files::input;
+use crate::remote::plan::recovery::discard::{self, Intent};
 use crate::remote::plan::{Step, drift};
 use crate::sign::key;
 use crate::signed::signature_of;
@@ -65,7 +66,8 @@ fn describe(prepared: &Prepared, has_drift: bool) -> Value {
         "from": prepared.cluster.oldest().map(|before| before.generation),
         "to": prepared.manifest().generation,
         "effects": prepared.effects(),
-        "needsYes": prepared.needs_consent(),
+        "needsYes": prepared.needs_consent(false),
+        "discards": discard::loss(prepared.manifest(), &prepared.cluster),
         "steps": prepared.plan.steps,
         "undone": undone.collect::<Vec<_>>(),
     })
@@ -96,7 +98,11 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
     let silent = cluster.hosts.iter().filter_map(|host| host.answer.as_ref().err());
     unchecked.extend(silent.cloned());
     unchecked.iter().for_each(|what| warnln!("not checked: {what}"));
-    if prepared.needs_consent() && !change.accepts.risks {
+    let loss = discard::loss(prepared.manifest(), cluster);
+    if let Some(loss) = loss.as_ref().filter(|_| change.accepts.intent != Intent::Discard) {
+        sayln!("the real run asks you to accept the loss of {loss}; a script needs --discard-newer-data");
+    }
+    if prepared.needs_consent(loss.is_some()) && !change.accepts.risks {
         sayln!("the real run asks you to accept the risks; a script needs --yes");
     }
     if unchecked.is_empty() && change.skip.is_empty() {

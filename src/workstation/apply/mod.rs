@@ -4,6 +4,7 @@
 
 pub mod delivery;
 pub mod dry_run;
+mod fence;
 pub mod hosts;
 pub mod prepare;
 pub mod recovery;
@@ -53,6 +54,7 @@ pub struct Accepts {
     pub risks: bool,
     pub overwriting: bool,
     pub ca_outage: bool,
+    pub intent: crate::remote::plan::recovery::discard::Intent,
 }
 
 impl Change {

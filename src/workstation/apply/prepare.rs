@@ -214,9 +214,13 @@ impl Prepared {
         self.before().map(|before| change::effects(before, self.manifest())).unwrap_or_default()
     }
 
-    /// Returns whether the operator has to accept a risk. Whoever signed a manifest has done so.
-    pub fn needs_consent(&self) -> bool {
-        self.signed.is_none() && self.effects().iter().any(|effect| effect.risk.is_some())
+    /// Returns whether the operator has to accept a risk. Whoever signed a manifest has done so, and whoever has
+    /// `accepted_loss` has accepted the recovery.
+    pub fn needs_consent(&self, accepted_loss: bool) -> bool {
+        let Some(before) = self.before().filter(|_| self.signed.is_none()) else { return false };
+        let etcd = if accepted_loss { &before.etcd } else { &self.manifest().etcd };
+        let rest = Manifest { etcd: etcd.clone(), ..self.manifest().clone() };
+        change::effects(before, &rest).iter().any(|effect| effect.risk.is_some())
     }
 
     /// Returns whether the run opens a CA key that is already stored.

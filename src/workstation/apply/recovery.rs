@@ -4,6 +4,7 @@ use crate::apply::{Change, Mode};
 use crate::files::decrypted::Decrypted;
 use crate::files::draft::Draft;
 use crate::remote::cluster::{Cluster, Host};
+use crate::remote::plan::recovery::discard::{self, Intent};
 use crate::remote::plan::recovery::guard;
 use crate::remote::recovery::UNREAD_DISK;
 use anyhow::{Context, Result, anyhow};
@@ -18,7 +19,11 @@ impl Change {
     /// backup that the file restores, if that is at hand.
     pub(super) fn guard_data(&self, mode: Mode, draft: &mut Draft, cluster: &Cluster) -> Result<Option<Decrypted>> {
         let path = word(&sanitize::path(&self.file));
-        if let Some((entry, why)) = guard::settled(&draft.manifest, cluster) {
+        let intent = self.accepts.intent;
+        let disks = if intent == Intent::Cancel { cluster.disks().context(UNREAD_DISK)? } else { Vec::new() };
+        if let Some((entry, why)) =
+            discard::replacement(&draft.manifest, cluster, &disks, intent).context(Exit::Refused)?
+        {
             if mode == Mode::Deliver {
                 return Err(anyhow!("{why}; run 'quorate apply {path} --key KEY'")).context(Exit::Refused);
             }
@@ -28,6 +33,7 @@ impl Change {
             )?;
         }
         let file = &draft.manifest;
+        discard::check(file, cluster, intent).context(Exit::Refused)?;
         let backup = Decrypted::ordered(&self.file, file, self.backup.as_deref()).context(Exit::Usage)?;
         let needs_evidence = guard::needs_evidence(file, cluster);
         let all = (needs_evidence && !self.skip.is_empty()).then(|| Cluster::observe(&self.login, file, &[]));

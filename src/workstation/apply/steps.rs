@@ -1,10 +1,11 @@
 //! Carries out a plan. The folder changes only once the masters would accept the manifest.
 
 use super::delivery::{self, Bundles, Claim};
+use super::fence::Fence;
 use super::hosts::Hosts;
 use super::prepare::Prepared;
 use super::recovery;
-use crate::apply::{Change, Mode, revoke};
+use crate::apply::{Accepts, Change, Mode, revoke};
 use crate::ca::issuer;
 use crate::files::draft::{Draft, refuse_outdated};
 use crate::files::input;
@@ -12,8 +13,9 @@ use crate::kubernetes::masters::Masters;
 use crate::kubernetes::{follow, retire, up};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::CertificateSource;
+use crate::remote::plan::recovery::discard::{self, Intent};
 use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_generation};
-use crate::remote::ssh::{Connection, Login};
+use crate::remote::ssh::{Connection, Login, in_parallel};
 use crate::sign::Signer;
 use crate::signed::{Signed, covers, signature_of};
 use crate::{ca, consent, exit, recovery_keys};
@@ -41,7 +43,12 @@ impl Change {
         let packages = Hosts::plan(self, state.manifest(), &state.cluster)?;
         state.show();
         packages.iter().for_each(Hosts::show);
-        let is_risky = state.needs_consent() || packages.as_ref().is_some_and(|it| it.plan.risk.is_some());
+        let loss = discard::loss(state.manifest(), &state.cluster);
+        if let Some(loss) = loss.as_ref().filter(|_| self.accepts.intent != Intent::Discard) {
+            self.confirm_loss(loss)?;
+        }
+        let is_risky =
+            state.needs_consent(loss.is_some()) || packages.as_ref().is_some_and(|it| it.plan.risk.is_some());
         if is_risky && !self.accepts.risks {
             confirm()?;
         }
@@ -87,6 +94,18 @@ impl Change {
             Self { login: login_after, ..self.clone() }.converge_workers(&last, mode, &listed_before)?;
         }
         Ok(())
+    }
+
+    fn confirm_loss(&self, loss: &str) -> Result<()> {
+        if self.accepts.risks || !consent::has_terminal() {
+            let file = quorate_base::shell::word(&sanitize::path(&self.file));
+            let why = anyhow!(
+                "the recovery in the file loses {loss}, which --yes does not accept; add --discard-newer-data, or keep the \
+                 data: discard a mere draft with 'quorate fetch {file}', and a begun one with --cancel-recovery"
+            );
+            return Err(why).context(Exit::Refused);
+        }
+        consent::ask(&format!("Lose {loss}?"))
     }
 }
 
@@ -159,6 +178,8 @@ impl Run<'_, '_> {
             // These are done in memory, or by `commit`.
             Step::CreateCa | Step::Raise | Step::Keep | Step::Sign => {}
             Step::NewKeys(_) | Step::Issue(_) | Step::Install(_) => {}
+            // `deliver` takes it, under the claim.
+            Step::Fence(_) => {}
             // It follows all other work on the masters.
             Step::Workers => {}
             Step::Trust => {
@@ -228,6 +249,13 @@ impl Run<'_, '_> {
         let claim = Claim::take(&self.state.cluster, &self.signed)?;
         self.leaving.extend(claim.former());
         let bundles = self.commit()?;
+        let Prepared { plan, cluster, .. } = &self.state;
+        let fences = plan.steps.iter().any(|step| matches!(step, Step::Fence(_)));
+        let source = recovery::restorer(&self.signed.manifest, cluster).filter(|_| fences);
+        let fence = source.map(|source| Fence::raise(source, &self.signed)).transpose()?;
+        if self.change.accepts.intent == Intent::Cancel {
+            let _or_it_stays = in_parallel(&cluster.hosts, |host| host.connection.remove_backup());
+        }
         self.record()?;
         // After this delivery, nothing else would tell a repeated command of these restarts.
         for host in &self.state.cluster.hosts {
@@ -236,7 +264,7 @@ impl Run<'_, '_> {
             }
         }
         self.stale.clear();
-        self.awaits_restart = claim.deliver(self.change, &bundles, self.server_follows)?;
+        self.awaits_restart = claim.deliver(self.change, &bundles, self.server_follows, fence.as_ref())?;
         let mut supplied = std::mem::take(&mut self.state.plan.supplies);
         supplied.retain(|_, supply| supply.changes());
         if supplied.is_empty() {
@@ -303,10 +331,14 @@ impl Run<'_, '_> {
             );
         }
         let mut advice = String::new();
-        if can_recover_alone(manifest, cluster) {
+        let Accepts { risks: is_unasked, intent, .. } = self.change.accepts;
+        if can_recover_alone(manifest, cluster) && is_unasked && intent != Intent::Discard {
+            // The silent masters may have writes, and the draft may be a forgotten one.
+            advice = format!("; if they are off, recover at once by adding '--skip {}'", joined(names, " --skip "));
+        } else if can_recover_alone(manifest, cluster) {
             sayln!("\nthe recovery goes on without {}", joined(names, ", "));
             let mut alone = Change { skip: [&self.change.skip, names].concat(), ..self.change.clone() };
-            alone.accepts.risks = true;
+            (alone.accepts.risks, alone.accepts.intent) = (true, Intent::Discard);
             alone.run(Mode::Sign, self.signer)?;
         } else if manifest.follows.is_some() {
             advice = "; to go on without one of them, add '--skip NAME'".into();

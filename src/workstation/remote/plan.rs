@@ -31,6 +31,7 @@ use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use quorate_model::pki::history::{History, Record};
 use quorate_model::pki::retired::Facts;
 use quorate_model::pki::undone::PendingWork;
+use recovery::discard;
 use std::fmt;
 
 /// The operator's folder.
@@ -100,6 +101,8 @@ pub enum Step {
     Drain(Vec<NodeName>),
     /// Copy the backup to the master that restores it.
     CopyBackup(Vec<NodeName>),
+    /// Have this master end the writes of the live cluster, and attend its restore.
+    Fence(Vec<NodeName>),
     /// Deliver the manifest and the bundles, and wait.
     Deliver,
     /// Deliver a generation with the id of the new etcd cluster.
@@ -151,6 +154,7 @@ impl fmt::Display for Step {
             Step::StopNodes(names) => write!(f, "stop the containers on {}", joined(names, ", ")),
             Step::Restart(names) => write!(f, "restart the control plane on {}", joined(names, ", ")),
             Step::CopyBackup(names) => write!(f, "copy the backup to {}", joined(names, ", ")),
+            Step::Fence(names) => write!(f, "stop all writes to etcd, and restore the data on {}", joined(names, ", ")),
             Step::RestoreKubernetes => f.write_str("start Kubernetes with the backup's keys"),
             Step::Deliver => f.write_str("deliver the manifest and wait for the masters"),
             Step::Seal => f.write_str("seal the new etcd cluster"),
@@ -285,6 +289,7 @@ pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Pl
     if unseeded.is_empty() {
         steps.extend(follow::running_former(file, cluster).map(Step::Drain));
         steps.extend(restore::copy(folder, cluster));
+        steps.extend(discard::pending_return(file, cluster).map(|order| Step::Fence(vec![order.from.clone()])));
         steps.push(Step::Deliver);
         let later = restore::complete(follow_ups(cluster, &facts), folder, cluster, &facts);
         let (taken, omitted) = follow::split(later, folder, cluster);
@@ -322,9 +327,9 @@ fn supplied(supplies: &Supplies, kinds: &[CertificateSource]) -> Vec<NodeName> {
 
 /// Returns whether a master that does not answer may be waiting for its seed.
 fn is_new(master: &Master, manifest: &Manifest, cluster: &Cluster) -> bool {
-    let is_forming = match manifest.etcd {
+    let is_forming = match &manifest.etcd {
         EtcdPhase::Genesis => cluster.etcd_ids().is_empty(),
-        EtcdPhase::Recovery(_) => true,
+        EtcdPhase::Recovery(order) => !order.discards_live_cluster(),
         // It was lost before the recovery.
         EtcdPhase::Formed { .. } => {
             manifest.follows.is_some() && cluster.statuses().any(|status| status.lacks_member(master.name.as_str()))
@@ -359,6 +364,9 @@ fn source(folder: &Folder<'_>, cluster: &Cluster) -> Option<Step> {
         return (folder.signature == Signature::Outdated && may_skip_first_generation(file, cluster))
             .then_some(Step::Raise);
     };
+    if matches!(file.etcd, EtcdPhase::Formed { .. }) && discard::fence(cluster) >= Some(file.generation) {
+        return Some(Step::Raise);
+    }
     if file.generation > newest.manifest.generation {
         return (folder.signature != Signature::Current).then_some(Step::Raise);
     }

@@ -8,6 +8,7 @@ use super::ssh::{Connection, Limit, SLOW, in_parallel};
 use super::{Error, Result};
 use jiff::Timestamp;
 use quorate_base::ident::{ClusterId, Digest, Generation};
+use quorate_model::protocol::{Delivery, Receipt};
 use serde::{Deserialize, Serialize};
 use std::io::Read;
 use std::net::IpAddr;
@@ -15,6 +16,7 @@ use std::net::IpAddr;
 /// The advice for an error of [`Cluster::disks`]. That master may have the newest data, so it is not left out.
 pub const UNREAD_DISK: &str = "cannot read a master's data; if that master stays broken, switch it off and try again";
 const BACKUP: &str = "/var/lib/quorate/drop/backup.db";
+const VOTERS: &str = "/var/lib/quorate/etcd/voters.json";
 /// Prints the time of the member's last quorum, and whether it is still joining.
 const MARKS: &str = r#"cd /var/lib/quorate/etcd 2>/dev/null || exec echo '[null, false]'
     time=null; [ ! -e reached.json ] || time=$(date -u -r reached.json '+"%FT%TZ"')
@@ -125,7 +127,8 @@ fn disk(host: &Host) -> Result<Disk> {
     let snapshot = snapshot.map(|(digest, time)| (digest, Age { time: Some(time), ..Age::default() }));
     let mut accepted = master.earlier()?;
     accepted.sort_by_key(|manifest| manifest.generation);
-    let (name, voters) = (host.master.name.clone(), position.map(|it| it.voters));
+    let noted = || master.read_json::<Position>(VOTERS).ok().flatten().filter(|it| Some(it.cluster) == age.cluster);
+    let (name, voters) = (host.master.name.clone(), position.or_else(noted).map(|it| it.voters));
     Ok(Disk { name, data, age, voters, is_joining, is_old_release, snapshot, accepted })
 }
 
@@ -146,7 +149,18 @@ impl Connection {
         self.upload(&["sh", "-c", UPLOAD, BACKUP, &digest.to_string()], file)
     }
 
-    /// Removes that copy, which has all of the cluster's secrets.
+    /// Has the source of a return fence the live cluster, and go on with the return for some seconds.
+    pub fn fence(&self, delivery: &Delivery) -> Result {
+        match self.answer_within::<Receipt>(Limit::of(SLOW), &["quorate", "receive", "--fence"], &self.json(delivery)?)
+        {
+            Err(Error::Failed { code: 2, cause, .. }) if cause.contains("--fence") => {
+                Err(Error::TooOld(self.name.clone()))
+            }
+            fenced => fenced.map(drop),
+        }
+    }
+
+    /// Removes the copy of the backup, which has all of the cluster's secrets.
     pub fn remove_backup(&self) -> Result {
         self.output(&["rm", "-f", BACKUP], &[]).map(drop)
     }

@@ -356,7 +356,7 @@ impl Connection {
         Ok(Some(text.map_err(|why| self.unreadable(format!("{path}: {why}")))?).filter(|text| !text.is_empty()))
     }
 
-    fn read_json<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>> {
+    pub(super) fn read_json<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>> {
         let parse = |text: String| serde_json::from_str(&text).map_err(|why| self.unreadable(format!("{path}: {why}")));
         self.read(path)?.map(parse).transpose()
     }

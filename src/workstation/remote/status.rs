@@ -33,6 +33,7 @@ pub struct Summary {
     pub(super) manifest: Option<Accepted>,
     pub(super) host_settings: Option<HostSettings>,
     pub(super) etcd: Etcd,
+    pub(super) fence: Option<Generation>,
     pub(super) masters: Vec<Member>,
     pub(super) servers: Option<Servers>,
     pub(super) probes: Vec<Value>,

@@ -1,6 +1,6 @@
 //! The answers that a client hears. The texts are etcd's own, and quorate reads some of them.
 
-use super::{Change, Etcd, Id, Member, State, Value, member_id};
+use super::{Alarm, Change, Etcd, Id, Member, State, Value, member_id};
 
 /// The links have to be the same for so long before etcd adds a member (`HealthInterval`).
 const HEALTH_MS: u64 = 5000;
@@ -87,11 +87,27 @@ impl Etcd {
         then: Vec<(String, Option<Value>)>,
     ) -> Result<bool, Error> {
         let leader = self.lead(host)?;
+        let state = self.agreed(leader)?;
+        if state.is_corrupt() {
+            return Err(Error::Refused("etcdserver: corrupt cluster"));
+        }
+        if !state.alarms.is_empty() && then.iter().any(|(_, value)| value.is_some()) {
+            return Err(Error::Refused("etcdserver: mvcc: database space exceeded"));
+        }
         let holds = self.member(leader).is_some_and(|(_, process)| process.state.holds(&when));
         if holds {
             self.propose(leader, Change::Write { when, then })?;
         }
         Ok(holds)
+    }
+
+    /// Raises an alarm, or with false, clears it.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn alarm(&mut self, host: usize, alarm: Alarm, is_raised: bool) -> Result<(), Error> {
+        let leader = self.lead(host)?;
+        self.propose(leader, Change::Alarm(alarm, is_raised))
     }
 
     fn propose(&mut self, leader: usize, change: Change) -> Result<(), Error> {

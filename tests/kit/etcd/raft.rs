@@ -285,7 +285,7 @@ impl Etcd {
                 |value: &super::Value| value.lease.is_some_and(|(start, ms)| start.max(self.led_since) + ms <= now);
             let over = process.state.values.iter().filter(|(_, value)| is_over(value));
             let then: Vec<_> = over.map(|(key, _)| (key.clone(), None)).collect();
-            if !then.is_empty() && disk.commit == disk.log.len() {
+            if !then.is_empty() && !process.state.is_corrupt() && disk.commit == disk.log.len() {
                 self.append(leader, Change::Write { when: Vec::new(), then });
                 moved = true;
             }

@@ -58,14 +58,16 @@ impl Etcd {
     }
 
     /// Returns what `etcdutl snapshot restore` makes of the data of `from` on `host`: the only member of a new cluster,
-    /// with every value that the old member had applied.
+    /// with every value and alarm that the old member had applied.
     pub fn restored(&self, host: usize, from: &Disk, token: &str) -> Disk {
         let own = &self.hosts[host];
         let (id, name) = (member_id(&own.peer_url, token, None), own.name.clone());
         let member = Member { id, name, peer_url: own.peer_url.clone(), client_url: None, learns: false };
-        let then = from.agreed().values.into_iter().map(|(key, value)| (key, Some(value))).collect();
-        let changes = [Change::Add(member), Change::Write { when: Vec::new(), then }];
-        let log: Vec<_> = changes.into_iter().map(|change| Rc::new(Entry { term: 1, change })).collect();
+        let State { values, alarms, .. } = from.agreed();
+        let then = values.into_iter().map(|(key, value)| (key, Some(value))).collect();
+        let changes = [Change::Add(member), Change::Write { when: Vec::new(), then }].into_iter();
+        let changes = changes.chain(alarms.into_iter().map(|alarm| Change::Alarm(alarm, true)));
+        let log: Vec<_> = changes.map(|change| Rc::new(Entry { term: 1, change })).collect();
         Disk { cluster: cluster_id([id]), member: id, term: 1, commit: log.len(), log, damaged: false }
     }
 

@@ -210,7 +210,8 @@ pub fn a_survivor_serves_alone_and_then_lost_masters_return_or_new_ones_join(lab
             if keep_disks {
                 desk.run(&format!("{} --yes", page[1]))?;
             } else {
-                desk.expect(&format!("{APPLY} --yes"), 75, "the recovery goes on without m1, m3")?;
+                desk.expect(&format!("{APPLY} --yes"), 75, "recover at once by adding '--skip m1 --skip m3'")?;
+                desk.expect(&format!("{APPLY} --discard-newer-data --yes"), 75, "the recovery goes on without m1, m3")?;
             }
             await_service(&lab.masters[1])?;
             if keep_disks {

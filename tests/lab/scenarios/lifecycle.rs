@@ -150,6 +150,16 @@ pub fn a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restor
     })
 }
 
+pub fn a_deleted_namespace_returns_with_a_backup(lab: &mut Lab) -> anyhow::Result<()> {
+    seeded(lab, |lab, desk| {
+        let site = Whole::new(lab, desk, NEW)?;
+        steps(desk, &["write_seeds_with_backups"])?;
+        site.boot(lab, desk, NEW)?;
+        steps(desk, &["mount_stores", "form", "start_kubernetes", "join_worker", "deploy_without_probes"])?;
+        whole::steps(desk, "emergencies", &["go_back", "check_pods"])
+    })
+}
+
 pub fn a_whole_site_is_repaired_recovered_powered_down_and_renumbered(lab: &mut Lab) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
         let drill = |desk: &Workstation, steps: &[&str]| whole::steps(desk, "emergencies", steps);

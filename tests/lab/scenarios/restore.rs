@@ -1,4 +1,5 @@
-//! Drills of docs/lost-quorum.md with backups, old files and drafts. Only `--yes` and `--skip` are added.
+//! Drills of docs/lost-quorum.md with backups, old files and drafts. Only `--skip` and the flags that answer
+//! a question are added.
 
 use super::drills::{APPLY, await_health, fill_database, recovery, set_up};
 use super::safety::eventually;
@@ -7,8 +8,9 @@ use super::workstation::install;
 use crate::harness::Lab;
 use crate::harness::master::{DropPlace, Master};
 use crate::harness::workstation::{Workstation, blocks};
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
+const GO_BACK: &str = "quorate apply --key ~/.ssh/id_ed25519 --discard-newer-data";
 const GIT: &str = "git -c user.name=ops -c user.email=ops@example.net";
 
 fn mount_stores(lab: &Lab) -> Result<()> {
@@ -71,6 +73,11 @@ fn reads(master: &Master, key: &str) -> Result<String> {
     Ok(master.etcdctl(&["get", key, "--print-value-only"])?.trim().to_owned())
 }
 
+fn revision(master: &Master) -> Result<i64> {
+    let answer: serde_json::Value = serde_json::from_str(&master.etcdctl(&["get", "none", "--write-out", "json"])?)?;
+    answer["header"]["revision"].as_i64().context("etcd tells no revision")
+}
+
 pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, _| {
         let desk = set_up_with_backups(lab)?;
@@ -87,8 +94,11 @@ pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &m
             }
             desk.expect(&page.replace(" --discard-newer-data", ""), 3, "add --discard-newer-data")?;
             desk.expect(&format!("{page} {skip}"), 3, "risk: every write since")?;
+            desk.expect(&format!("{APPLY} --yes {skip}"), 3, "which --yes does not accept")?;
             ensure!(reads(&lab.masters[1], "later")? == "after-the-backup", "a draft has changed the cluster");
-            desk.run(&format!("{APPLY} --yes {skip}"))?;
+            let seen = revision(&lab.masters[0])?;
+            desk.run(&format!("{GO_BACK} {skip}"))?;
+            ensure!(revision(&lab.masters[0])? > seen, "the revision fell below {seen}");
             if !skip.is_empty() {
                 lab.boot_all()?;
                 desk.accept_host_key(lab.masters[2].address, 90)?;
@@ -118,15 +128,16 @@ pub fn a_healthy_cluster_goes_back_to_a_snapshot_only_if_the_master_has_it(lab: 
             m1.etcdctl(&["del", "witness"])?;
             m1.etcdctl(&["put", "later", &later])?;
             let copy = || m1.must("sh", &["-ec", &page[0].replace("FILE", &file)]);
-            let restore = |sum: String| format!("{} --yes", page[1].replace("SHA256", &sum[..64]));
+            let restore = |sum: String| format!("{} --discard-newer-data", page[1].replace("SHA256", &sum[..64]));
             if forgets_copy {
-                let command = format!("{} --wait 30s", restore(m1.must("sha256sum", &[&file])?));
-                desk.expect(&command, 75, "no file in '/var/lib/quorate/etcd/snapshots' has the SHA-256")?;
+                let command = restore(m1.must("sha256sum", &[&file])?);
+                desk.expect(&command, 3, "no file in '/var/lib/quorate/etcd/snapshots' has the SHA-256")?;
+                m1.etcdctl(&["put", "other", "x"])?;
                 for master in &lab.masters {
                     ensure!(reads(master, "later")? == later, "{} has lost a write", master.name);
                 }
                 copy()?;
-                desk.expect(APPLY, 0, "is in force on 3 of 3 masters")?;
+                desk.expect(GO_BACK, 0, "is in force on 3 of 3 masters")?;
             } else {
                 desk.expect(&restore(copy()?), 0, "is in force on 3 of 3 masters")?;
             }
@@ -147,28 +158,77 @@ pub fn a_return_to_a_backup_that_cannot_begin_stops_nothing(lab: &mut Lab) -> Re
         back_up(&desk)?;
         lab.masters[0].etcdctl(&["put", "later", "after-the-backup"])?;
         desk.expect(draft, 0, "from: \"m1\"")?;
-        desk.expect(&format!("{APPLY} --yes --skip m2 --skip m3"), 3, "m2, m3 are a majority")?;
+        desk.expect(&format!("{GO_BACK} --skip m2 --skip m3"), 3, "m2, m3 are a majority")?;
         desk.run("truncate --size 4096 restore/*/backup.db")?;
-        desk.expect(&format!("{APPLY} --yes"), 2, "the decrypted backup is damaged")?;
+        desk.expect(GO_BACK, 2, "the decrypted backup is damaged")?;
 
         desk.run(&format!("quorate fetch; {draft}"))?;
         let dated = "sed -i -E 's/(issuedAt: )2[0-9]+/\\12020/; s/(expiresAt: )2[0-9]+/\\12020/' manifest.yaml";
-        desk.expect(&format!("{dated}; {APPLY} --yes --overwrite"), 1, "has expired; discard it")?;
+        desk.expect(&format!("{dated}; {GO_BACK} --overwrite"), 1, "has expired; discard it")?;
 
         // The source's disk fails between the draft and its delivery.
         desk.run(&format!("quorate fetch; {draft}"))?;
         let data = "/var/lib/quorate-etcd";
         let fail = format!("systemctl stop quorate-etcd; mount -B {data} {data}; mount -o remount,bind,ro {data}");
         lab.masters[0].must("sh", &["-ec", &fail])?;
-        desk.ask(&format!("{APPLY} --yes --wait 30s"))?;
-        desk.await_output("! quorate status --on m2", "the order is void", 90)?;
+        desk.expect(GO_BACK, 3, "is no member that reaches a quorum")?;
         eventually("a write", || lab.masters[1].etcdctl(&["put", "other", "x"]).map(drop))?;
         desk.expect(draft, 0, "from: \"m2\"")?;
-        desk.run("quorate fetch")?;
+        desk.run("quorate fetch; ! grep live-cluster manifest.yaml")?;
         lab.masters[0].must("umount", &[data])?;
+        await_health(lab, &desk)?;
+
+        // An order that arrives without its command is void.
+        desk.run(&format!("{draft}; quorate sign --key ~/.ssh/id_ed25519"))?;
+        desk.run(
+            "for n in 1 2 3; do scp -q manifest.yaml.sig manifest.yaml root@10.20.0.1$n:/run/quorate/drop/; done",
+        )?;
+        desk.await_output("! quorate status --on m1", "the order is void", 90)?;
         desk.await_output(&format!("{APPLY} --yes"), "is in force on 3 of 3 masters", 180)?;
         await_health(lab, &desk)?;
         ensure!(reads(&lab.masters[0], "later")? == "after-the-backup", "a cancelled order has lost a write");
+        Ok(())
+    })
+}
+
+pub fn an_interrupted_return_takes_no_write_until_it_is_cancelled_or_finished(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let (mut desk, page) = (set_up_with_backups(lab)?, recovery("Go back to a backup")?);
+        let draft = "quorate recover --backup ~/store --identity ~/.ssh/id_ed25519 --discard-newer-data";
+        let is_fenced = |lab: &Lab| -> Result<bool> {
+            let refusal = lab.masters[1].etcdctl(&["put", "other", "x"]).err().context("m2 takes a write")?;
+            Ok(format!("{refusal:#}").contains("corrupt cluster"))
+        };
+        back_up(&desk)?;
+        lab.masters[0].etcdctl(&["put", "later", "after-the-backup"])?;
+
+        // The source loses its power once it has restored the backup.
+        desk.run(&format!("{draft}; {GO_BACK} >applied 2>&1 & echo $! >pid"))?;
+        let restored = "cd /var/lib/quorate-etcd; until [ -d archive/*/member -a -d member ]; do sleep 0.02; done";
+        lab.masters[0].must("timeout", &["120", "sh", "-c", restored])?;
+        lab.masters[0].cut_power()?;
+        desk.run("kill $(cat pid)")?;
+        lab.masters[2].cut_power()?;
+        lab.boot(2)?;
+        desk.accept_host_key(lab.masters[2].address, 90)?;
+        desk.await_output("! quorate status --on m3", "--cancel-recovery", 120)?;
+        ensure!(is_fenced(lab)?, "the fence has not outlived a boot");
+        desk.expect(&format!("{} --skip m1", page[1]), 0, "is in force on 2 of 3 masters")?;
+        lab.masters[1].etcdctl(&["put", "other", "x"])?;
+        lab.boot_all()?;
+        desk.accept_host_key(lab.masters[0].address, 90)?;
+        desk.run(APPLY)?;
+        await_health(lab, &desk)?;
+        ensure!(reads(&lab.masters[0], "later")? == "after-the-backup", "a cancelled return has lost a write");
+
+        // The command is killed as soon as the fence stands.
+        let killed = "until grep -q 'takes no more writes' applied; do kill -0 $!; sleep 0.01; done; kill -9 $!";
+        desk.run(&format!("{draft}; {GO_BACK} >applied 2>&1 & {killed}"))?;
+        ensure!(is_fenced(lab)?, "the command has ended the fence");
+        desk.expect(&format!("{APPLY} --yes"), 3, "add --discard-newer-data")?;
+        desk.expect(GO_BACK, 0, "is in force on 3 of 3 masters")?;
+        await_health(lab, &desk)?;
+        ensure!(reads(&lab.masters[2], "later")?.is_empty(), "the repeated return has kept a later write");
         Ok(())
     })
 }

@@ -3,9 +3,8 @@
 use quorate_base::exit::Exit;
 use quorate_base::out;
 use quorate_base::paths::Paths;
-use quorate_etcd::Role;
 use quorate_etcd::client::network::Network;
-use quorate_etcd::cluster::PeerSeen;
+use quorate_etcd::cluster::{PeerSeen, list};
 use quorate_etcd::observe::read_material;
 use quorate_workstation::remote::recovery::Position;
 
@@ -19,7 +18,6 @@ async fn position(paths: &Paths) -> Option<Position> {
     let material = read_material(paths).ok()?;
     let (me, address) = material.issued_to()?;
     let PeerSeen::Members { cluster, members } = material.members(&me, address).await else { return None };
-    let voters = members.iter().filter(|member| member.role == Role::Voter);
-    let voters = voters.map(|member| member.addresses()?.first().copied()).collect::<Option<_>>()?;
+    let voters = list::voters(&members)?;
     Some(Position { cluster, revision: material.revision(&me, address, cluster).await, voters })
 }

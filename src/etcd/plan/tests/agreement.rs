@@ -105,7 +105,8 @@ impl Site {
                 ..Watched::default()
             },
             recovery: Some(RecoverySeen {
-                source_port: None,
+                is_attended: false,
+                hears_successor: false,
                 is_refuted: false,
                 now: jiff::Timestamp::UNIX_EPOCH,
                 own_port: self.port(host.is.address),

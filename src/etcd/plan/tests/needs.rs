@@ -102,7 +102,8 @@ fn every(check: &mut dyn FnMut(&Desired, &Observed)) {
                                         versions: [(1, "3.5.2".into())].into(),
                                         watched: Watched { still, applied, ..Watched::default() },
                                         recovery: Some(RecoverySeen {
-                                            source_port: None,
+                                            is_attended: false,
+                                            hears_successor: false,
                                             is_refuted: false,
                                             now,
                                             own_port,

@@ -9,6 +9,7 @@ use crate::{Action, DataDirectory, Desired, Local, Observed, RecoveryStep as Ste
 use quorate_base::code::Code;
 use quorate_base::plan::Plan;
 use quorate_model::manifest::{EtcdPhase, Recovery};
+use quorate_system::systemd::UnitState;
 
 const INSTEAD: &str = "the manifest cancels the recovery that began here";
 
@@ -39,8 +40,10 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
         return turn;
     }
     let why = format!("the recovery of etcd cluster {:x} is under way", begun.lost);
-    // The lost masters may have returned while this one was off. Restored data may have taken writes, so it goes on.
-    if let Some(turn) = desired.recovery().filter(|_| !has_restored).and_then(|it| held_up(desired, seen, begun, it)) {
+    // Restored data may have taken writes, so it goes on. A return starts on it only while its command runs.
+    let goes_on =
+        |order: &&Recovery| has_restored && (seen.unit == UnitState::Active || !order.discards_live_cluster());
+    if let Some(turn) = desired.recovery().filter(|it| !goes_on(it)).and_then(|it| held_up(desired, seen, begun, it)) {
         return turn;
     }
     match (begun.stage, &seen.data) {
@@ -69,39 +72,42 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
     }
 }
 
-/// Returns what comes before the next step of a begun recovery that has restored nothing yet.
+/// Returns what comes before the next step of a begun recovery. The lost masters may have returned while this one was off.
 fn held_up(desired: &Desired, seen: &Observed, begun: &Begun, order: &Recovery) -> Option<Turn> {
+    let undone = || undo(desired, seen, begun).filter(|_| order.discards_live_cluster());
     match refuted(desired, seen, begun.lost) {
-        Some(Turn::Beside(blocked)) => {
-            let resumed = resume_membership(desired, seen, begun).filter(|_| order.discards_live_cluster());
-            return Some(resumed.unwrap_or_else(|| only(blocked)));
-        }
+        Some(Turn::Beside(blocked)) => return Some(undone().unwrap_or_else(|| only(blocked))),
         Some(turn) => return Some(turn),
         None => {}
-    }
-    if let Some(blocked) = live::expiry(seen, order) {
-        return Some(resume_membership(desired, seen, begun).unwrap_or_else(|| only(blocked)));
     }
     if order.snapshot != begun.snapshot {
         let begun = Begun { snapshot: order.snapshot, ..begun.clone() };
         let marker = Marker::Recovering { cluster: desired.cluster.clone(), begun };
-        return Some(Turn::Instead(one(Action::WriteMarker { marker }, "a later order names other data")));
+        let renamed = || Turn::Instead(one(Action::WriteMarker { marker }, "a later order names other data"));
+        return Some(undone().unwrap_or_else(renamed));
     }
-    // The data stays in place meanwhile, so that this master can go on as a member.
-    live::still_running(desired, seen, order).map(|wait| {
-        let mut plan = stop(seen, "the manifest discards its cluster");
-        plan.block(wait);
-        Turn::Instead(plan)
-    })
+    live::unattended(seen, order).map(only)
 }
 
-/// Ends a begun recovery if this master's data is untouched.
-fn resume_membership(desired: &Desired, seen: &Observed, begun: &Begun) -> Option<Turn> {
-    (begun.stage == Stage::Affirmed && seen.data == DataDirectory::HasWal && begun.member != 0).then(|| {
-        let marker = Marker::Formed { cluster: desired.cluster.clone(), etcd: begun.lost, member: begun.member };
-        let why = "the recovery was cancelled, and this master's data is untouched";
-        Turn::Instead(one(Action::WriteMarker { marker }, why))
-    })
+/// Makes this master the member that it was, if it was one. Its old data is unchanged, so its votes still hold.
+fn undo(desired: &Desired, seen: &Observed, begun: &Begun) -> Option<Turn> {
+    let (cluster, has_data) = (desired.cluster.clone(), seen.data == DataDirectory::HasWal);
+    let mut plan = Plan::default();
+    if begun.stage == Stage::Aside {
+        plan = stop(seen, INSTEAD);
+        if has_data {
+            plan.step(Action::ArchiveData { name: format!("restored-{}", begun.nonce) }, "data is never deleted");
+        }
+        let begun = Begun { stage: Stage::Affirmed, ..begun.clone() };
+        plan.step(Action::WriteMarker { marker: Marker::Recovering { cluster, begun } }, INSTEAD);
+    } else {
+        if seen.data == DataDirectory::Empty {
+            plan.step(Action::Recovery(Step::PutBack { name: begun.archive() }), INSTEAD);
+        }
+        let marker = Marker::Formed { cluster, etcd: begun.lost, member: begun.member };
+        plan.step(Action::WriteMarker { marker }, INSTEAD);
+    }
+    (begun.member != 0).then_some(Turn::Instead(plan))
 }
 
 /// Returns what becomes of a recovery that was begun here, where the manifest in force asks for something else by now.
@@ -130,9 +136,9 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
                 begun.lost, desired.me, desired.me, order.from
             ),
         )),
-        // The cluster was not lost after all. As long as its data is untouched, this master is its member as before.
+        // The cluster is kept after all.
         EtcdPhase::Formed { cluster_id } if *cluster_id == begun.lost => {
-            if let Some(turn) = resume_membership(desired, seen, begun) {
+            if let Some(turn) = undo(desired, seen, begun) {
                 return Some(turn);
             }
             if seen.view.as_ref().is_some_and(|view| view.cluster == begun.lost) && !has_restored {

@@ -59,7 +59,8 @@ fn survivor() -> Observed {
         peers: [(name(1), down()), (name(2), down())].into(),
         view: None,
         recovery: Some(RecoverySeen {
-            source_port: None,
+            is_attended: false,
+            hears_successor: false,
             is_refuted: false,
             now: at("2026-11-23T01:00:00Z"),
             own_port: of_lost(),
@@ -363,9 +364,8 @@ fn a_recovery_that_nothing_asks_for_any_longer_has_the_ways_out_that_its_words_n
     // The lost cluster was not lost.
     assert_eq!(outline(&sealed(ETCD), &untouched), "marker", "its data is untouched: a member as before");
     let aside = Observed { data: DataDirectory::Empty, held: begun(Stage::Aside), ..untouched.clone() };
-    assert_eq!(outline(&sealed(ETCD), &aside), "WAIT");
-    let alive = Observed { view: view([voter(1), voter(2), voter(3)]), ..aside.clone() };
-    assert_eq!(outline(&sealed(ETCD), &alive), "removed", "then it joins anew");
+    assert_eq!(outline(&sealed(ETCD), &aside), "aside");
+    assert_eq!(outline(&sealed(ETCD), &Observed { held: begun(Stage::Affirmed), ..aside }), "put-back marker");
     let unsealed = plan(&desired(), &untouched);
     assert!(unsealed.blocked[0].unblock.contains("'formed'"), "{unsealed:?}");
 }

@@ -11,6 +11,8 @@ use quorate_base::ident::NodeName;
 use quorate_etcd::marker::MarkerState;
 use quorate_model::manifest::next::with_phase;
 use quorate_model::manifest::{EtcdPhase, Recovery};
+use quorate_workstation::apply::Accepts;
+use quorate_workstation::remote::plan::recovery::discard;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -22,6 +24,10 @@ const UNKNOWN_ID: u64 = 0x1111_2222_3333_4444;
 pub(super) struct Operator {
     pub(super) masters: usize,
     pub(super) ledger: Ledger,
+    /// False if they neither overwrite changes nor abandon a command by chance.
+    pub(super) errs: bool,
+    /// What they do about a return that has not finished.
+    pub(super) unfinished: discard::Intent,
     world: Shared,
     desk: Workstation,
     /// Every file that they have had.
@@ -42,15 +48,22 @@ impl Operator {
         desk.sees_store = sees_store;
         let (masters, ledger) = (sealed.masters.len(), Ledger::open(world, sealed.formed.unwrap()));
         let old_files = vec![desk.file.clone()];
-        Self { masters, ledger, world: world.clone(), old_files, desk, offered: None, printed_skip: Vec::new() }
+        let unfinished = if sees_store { discard::Intent::Discard } else { discard::Intent::Cancel };
+        Self {
+            masters,
+            ledger,
+            errs: true,
+            unfinished,
+            world: world.clone(),
+            old_files,
+            desk,
+            offered: None,
+            printed_skip: Vec::new(),
+        }
     }
 
     fn order(&self) -> Option<Recovery> {
         if let EtcdPhase::Recovery(order) = self.desk.manifest().etcd { Some(order) } else { None }
-    }
-
-    pub(super) fn discards_on_purpose(&self) -> bool {
-        self.old_files.iter().chain([&self.desk.file]).rev().take(3).any(|text| text.contains("live-cluster"))
     }
 
     fn are_on(&self, is_on: bool) -> Vec<usize> {
@@ -114,22 +127,48 @@ impl Operator {
     }
 
     /// Applies the file, skips the masters that are off or that `recover` named, and seals a finished recovery.
-    pub(super) async fn apply(&mut self) {
+    pub(super) async fn apply(&mut self, intent: discard::Intent) {
         let printed = std::mem::take(&mut self.printed_skip);
         let skip: Vec<NodeName> = self.are_on(false).into_iter().map(manifests::name).chain(printed).collect();
         for _ in 0..TRIES {
-            let overwrites = self.order().is_none() && self.world.with(|state| state.chance.once_in(4));
-            let prepared = self.desk.prepare(&skip, overwrites).await;
-            self.world.tell("*", format_args!("apply: {prepared:?}"));
+            let overwriting = self.order().is_none() && self.errs && self.world.with(|state| state.chance.once_in(4));
+            let prepared = self.desk.prepare(&skip, &Accepts { overwriting, intent, ..Accepts::default() }).await;
+            self.world.tell("*", format_args!("apply {intent:?}: {prepared:?}"));
             match prepared {
-                Ok(machines) => {
-                    self.deliver(&machines);
+                Ok((machines, fences)) => {
+                    match fences {
+                        true if !self.go_back(&machines).await => return,
+                        true => {}
+                        false => self.deliver(&machines),
+                    }
                     return self.seal(&skip, &machines).await;
                 }
                 Err(why) if self.follow(&why).await => {}
                 Err(_) => return,
             }
         }
+    }
+
+    /// Has the source fence the cluster, delivers the order, and attends it. Returns whether the source has restored.
+    async fn go_back(&mut self, machines: &[usize]) -> bool {
+        let (manifest, order) = (self.desk.manifest(), self.order().unwrap());
+        let source = Seat::new(self.world.clone(), self.world.with(|state| state.machine_of(&order.from)).unwrap());
+        if let Err(why) = source.fence(&manifest).await {
+            self.world.tell("*", why);
+            return false;
+        }
+        self.ledger.fenced(&order, &self.desk.backup_of(&manifest).unwrap().data);
+        sleep(Duration::from_millis(100)).await;
+        self.deliver(machines);
+        for _ in 0..SETTLES.as_secs() {
+            let shown = self.world.with(|state| state.etcd.status(source.me).map(|status| status.cluster));
+            if shown.is_ok_and(|cluster| cluster != order.lost) {
+                return true;
+            }
+            let _or_it_is_off = source.fence(&manifest).await;
+            sleep(Duration::from_secs(1)).await;
+        }
+        false
     }
 
     /// Does what a refusal of `apply` or a master's status quotes. Returns false if that is nothing.
@@ -159,7 +198,7 @@ impl Operator {
 
     /// Waits for a recovery as `apply` does, unless they abandon the command.
     async fn seal(&mut self, skip: &[NodeName], machines: &[usize]) {
-        if self.order().is_none() || self.world.with(|state| state.chance.once_in(3)) {
+        if self.order().is_none() || (self.errs && self.world.with(|state| state.chance.once_in(3))) {
             return;
         }
         sleep(SETTLES).await;
@@ -197,10 +236,25 @@ impl Operator {
                 return self.ledger.close();
             }
             let cluster = self.desk.observe(&[]).await;
-            if !cluster.etcd_ids().is_empty() || !self.recover(Options::default()).await {
+            if cluster.newest().is_some_and(|(_, found)| discard::pending_return(&found.manifest, &cluster).is_some()) {
+                self.desk.fetch().await;
+            }
+            let is_pending = discard::pending_return(&self.desk.manifest(), &cluster).is_some();
+            if discard::fence(&cluster).is_some() || (is_pending && cluster.etcd_ids().is_empty()) {
+                // If one of the two printed commands does not help, they try the other.
+                let intent = std::mem::replace(&mut self.unfinished, discard::Intent::Cancel);
+                self.apply(intent).await;
+                if self.ledger.healthy().is_some() {
+                    continue;
+                }
+                sleep(SETTLES).await;
+            }
+            let cluster = self.desk.observe(&[]).await;
+            let is_drafted = cluster.etcd_ids().is_empty() && self.recover(Options::default()).await;
+            if !is_drafted {
                 (0..self.masters).for_each(|at| self.archive_if_asked(at));
             }
-            self.apply().await;
+            self.apply(discard::Intent::Unstated).await;
             sleep(Duration::from_secs(60)).await;
         }
         self.world.with(|state| state.laws.break_it(Law::WorkEnds, lacks.join("; ")));

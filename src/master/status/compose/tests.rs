@@ -45,6 +45,7 @@ fn voters() -> Summary {
         turn: None,
         released: None,
         alarms: None,
+        fence: None,
         measured: None,
         notices: BTreeMap::new(),
         api_servers: BTreeSet::new(),

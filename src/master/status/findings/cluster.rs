@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use quorate_base::code::Code;
 use quorate_base::plan::Part;
 use quorate_etcd::change::MEMBER_LIST;
+use quorate_etcd::cluster::alarm::fenced;
+use quorate_model::protocol::FINISH_OR_CANCEL;
 use quorate_model::quorum;
 use quorate_system::systemd::Unit;
 
@@ -22,6 +24,13 @@ pub(super) fn etcd(status: &Status) -> Option<Finding> {
             let remedy = "bring back masters that have etcd's data. If there are none: 'quorate help recovery'";
             finding(Code::NoQuorum, Verdict::Down, "etcd has no quorum", &waiting.why, remedy.into())
         }
+        EtcdStatus::Quorate { .. } if let Some(generation) = status.fence => finding(
+            Code::ClusterFenced,
+            Verdict::Down,
+            "etcd takes no writes",
+            &fenced(generation),
+            FINISH_OR_CANCEL.into(),
+        ),
         EtcdStatus::Unformed | EtcdStatus::Quorate { .. } => None,
         EtcdStatus::NoQuorum { why } => {
             let all = status.masters.len();

@@ -63,6 +63,7 @@ fn sample(answering: &[u64], leader: u64, read: &Read) -> Sample {
         marks: Default::default(),
         unreadable_marks: Default::default(),
         edition: None,
+        fence: None,
         turn: quorate_model::reboot_lock::LockState::Free,
         claimed: Default::default(),
         from: name(leader),

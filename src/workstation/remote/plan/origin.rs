@@ -112,6 +112,10 @@ pub fn next_generation(text: &str, file: &Manifest, cluster: &Cluster, now: Time
     if cluster.is_forked() && file.supersedes.is_some() {
         in_force.generation = Generation(in_force.generation.0.saturating_add(1));
     }
+    // Only a later generation lifts a fence, and the order that raised it may have reached no master.
+    if let (EtcdPhase::Formed { .. }, Some(fence)) = (&file.etcd, super::recovery::discard::fence(cluster)) {
+        in_force.generation = in_force.generation.max(fence);
+    }
     // The date tells two operators' files of one generation apart, so it has milliseconds.
     let now = Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now);
     let dated = |date| successor(text, &in_force, ids.first().copied(), date);

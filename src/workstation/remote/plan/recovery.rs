@@ -2,6 +2,7 @@
 //! [`guard`] checks before the delivery that it still holds.
 
 pub mod age;
+pub mod discard;
 pub mod draft;
 pub mod guard;
 pub mod remains;
@@ -140,7 +141,11 @@ pub fn choose(evidence: &Evidence<'_>, request: &Request<'_>) -> Result<Choice, 
         Some(_) if survivors.iter().all(|it| it.name != *from) || !(evidence.serves(from) || live.is_empty()) => {
             return Err(format!("{from} is no working member; name one with --from"));
         }
-        Some(_) => (Some(Discards::LiveCluster), best.map(|it| format!("the live data is discarded ({})", it.age))),
+        // Only a cluster with a quorum can commit its fence.
+        Some(_) => (
+            Some(if live.is_empty() { Discards::NewerData } else { Discards::LiveCluster }),
+            best.map(|it| format!("the live data is discarded ({})", it.age)),
+        ),
         None if best.is_some() => evidence.weigh(request, from, best)?,
         None => {
             let other = newest(file, disks.iter().filter(|disk| disk.data == Data::Usable));

@@ -27,7 +27,8 @@ fn a_backup_is_not_restored_beside_a_master_that_may_have_done_so() {
         unit: UnitState::Inactive,
         peers: [(name(1), m1), (name(2), PeerSeen::NotListening)].into(),
         recovery: Some(RecoverySeen {
-            source_port: None,
+            is_attended: false,
+            hears_successor: false,
             is_refuted: false,
             now: at("2026-11-23T01:00:00Z"),
             own_port: PeerSeen::NotListening,

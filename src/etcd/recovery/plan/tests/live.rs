@@ -6,8 +6,16 @@ use crate::cluster::Edition;
 use crate::recovery::current::{choose, obstacle};
 use quorate_model::manifest::Discards;
 
-fn with(seen: Observed, is_refuted: bool, source_port: Option<PeerSeen>) -> Observed {
-    Observed { recovery: survivor().recovery.map(|it| RecoverySeen { is_refuted, source_port, ..it }), ..seen }
+fn with(seen: Observed, is_refuted: bool, is_attended: bool) -> Observed {
+    Observed { recovery: survivor().recovery.map(|it| RecoverySeen { is_refuted, is_attended, ..it }), ..seen }
+}
+
+/// Returns a healthy member of a cluster that `generation` has fenced.
+fn fenced(generation: Generation) -> Observed {
+    let Local::Answers(status) = answers(Role::Voter) else { panic!() };
+    let alarms = vec![format!("memberID:{} alarm:CORRUPT", crate::cluster::alarm::fence_id(generation).unwrap())];
+    let view = healthy().view.map(|view| MemberList { fence: Some(generation), ..view });
+    Observed { local: Local::Answers(crate::LocalStatus { alarms, ..status }), view, ..healthy() }
 }
 
 fn discarding(from: u8) -> Desired {
@@ -28,77 +36,62 @@ fn written(order: &Desired, seen: &Observed) -> Marker {
 fn a_master_that_has_seen_the_quorum_never_carries_the_order_out() {
     let wrong_id = Desired { follows: Some(ETCD), ..sealed(NEW) };
     for order in [directive(3, false), directive(3, true), wrong_id] {
-        assert_eq!(outline(&order, &with(healthy(), false, None)), "refute");
-        assert_eq!(outline(&order, &with(healthy(), true, None)), "REFUSE");
-        let booted = with(Observed { unit: UnitState::Inactive, ..survivor() }, true, None);
+        assert_eq!(outline(&order, &with(healthy(), false, false)), "refute");
+        assert_eq!(outline(&order, &with(healthy(), true, false)), "REFUSE");
+        let booted = with(Observed { unit: UnitState::Inactive, ..survivor() }, true, false);
         assert_eq!(outline(&order, &booted), "start REFUSE");
         assert_eq!(obstacle(&order, &booted), None, "it may hold the VIP");
     }
-    let blank = |is_refuted, view| with(Observed { view, ..wiped(MarkerState::Nothing) }, is_refuted, None);
+    let blank = |is_refuted, view| with(Observed { view, ..wiped(MarkerState::Nothing) }, is_refuted, false);
     assert_eq!(outline(&directive(3, true), &blank(false, healthy().view)), "refute");
     assert_eq!(outline(&directive(3, true), &blank(true, None)), "REFUSE");
     let interrupted = Observed { held: begun(Stage::Affirmed), view: healthy().view, ..survivor() };
     assert_eq!(outline(&directive(3, false), &interrupted), "refute");
-    assert_eq!(outline(&directive(3, false), &with(interrupted, true, None)), "REFUSE");
+    assert_eq!(outline(&directive(3, false), &with(interrupted, true, false)), "REFUSE");
 }
 
 #[test]
-fn a_live_cluster_is_discarded_by_its_source_first_and_restored_once_it_takes_no_writes() {
-    assert_eq!(outline(&discarding(3), &with(healthy(), false, None)), "affirm");
-    let silent = || PeerSeen::Silent { why: "timed out".into() };
-    for (port, expected) in [
-        (of_lost(), "WAIT"),
-        (silent(), "WAIT"),
-        (PeerSeen::NotListening, "stop WAIT"),
-        (PeerSeen::Members { cluster: NEW, members: vec![voter(2)] }, "stop WAIT"),
+fn a_return_takes_each_step_only_while_its_command_runs() {
+    let order = discarding(3);
+    let stopped = |stage, data| Observed { data, ..wiped(restoring(stage, &order)) };
+    for (seen, attended, unattended) in [
+        (fenced(order.generation), "affirm", "WAIT WAIT"),
+        (stopped(Stage::Affirmed, DataDirectory::HasWal), "archive", "WAIT"),
+        (stopped(Stage::Aside, DataDirectory::Empty), "restore", "WAIT"),
+        (stopped(Stage::Aside, DataDirectory::HasWal), "start", "WAIT"),
     ] {
-        let view = healthy().view.map(|view| MemberList { generation: Some(discarding(2).generation), ..view });
-        assert_eq!(outline(&discarding(2), &with(Observed { view, ..healthy() }, false, Some(port))), expected);
-    }
-    for (m1, m2, expected) in
-        [(of_lost(), of_lost(), "WAIT"), (silent(), silent(), "WAIT"), (silent(), PeerSeen::NotListening, "restore")]
-    {
-        let seen =
-            Observed { peers: [(name(1), m1), (name(2), m2)].into(), ..wiped(restoring(Stage::Aside, &discarding(3))) };
-        assert_eq!(outline(&discarding(3), &seen), expected);
+        assert_eq!(outline(&order, &with(seen.clone(), false, true)), attended);
+        assert_eq!(outline(&order, &with(seen, false, false)), unattended);
     }
 }
 
 #[test]
-fn a_source_that_is_down_before_it_has_begun_stops_no_member() {
-    let view = healthy().view.map(|view| MemberList { generation: None, ..view });
-    let seen = |is_refuted, view| with(Observed { view, ..healthy() }, is_refuted, Some(PeerSeen::NotListening));
-    assert_eq!(outline(&discarding(2), &seen(false, view.clone())), "refute");
-    assert_eq!(outline(&discarding(2), &seen(true, view.clone())), "REFUSE");
-    let Local::Answers(status) = answers(Role::Voter) else { panic!() };
-    let local = Local::Answers(crate::LocalStatus { alarms: vec!["memberID:1 alarm:NOSPACE".into()], ..status });
-    let full = Observed { local, ..seen(false, view) };
-    assert_eq!(outline(&discarding(2), &full), "stop WAIT", "a full database cannot have the record");
-    assert!(!outline(&discarding(2), &seen(true, None)).contains("stop"));
+fn a_return_without_a_fence_is_void_on_every_master_and_its_source_goes_back_to_its_data() {
+    for from in [2, 3] {
+        assert_eq!(outline(&discarding(from), &with(healthy(), false, true)), "refute");
+    }
+    let restored = Observed { view: healthy().view, ..stopped_with(restoring(Stage::Aside, &discarding(3)), NEW) };
+    assert_eq!(outline(&discarding(3), &with(restored.clone(), false, true)), "refute");
+    assert_eq!(outline(&discarding(3), &with(restored, true, true)), "archive aside");
 }
 
 #[test]
-fn a_return_to_a_backup_keeps_the_data_in_place_while_it_waits_and_ends_with_its_order() {
-    let (mut order, peers) = (discarding(3), [(name(1), of_lost()), (name(2), of_lost())].into());
-    let waiting = Observed { held: restoring(Stage::Affirmed, &order), peers, ..survivor() };
-    assert_eq!(outline(&order, &waiting), "stop WAIT");
-    let EtcdPhase::Recovery(it) = &mut order.phase else { panic!() };
-    it.expires_at = waiting.recovery.as_ref().unwrap().now;
-    assert!(matches!(written(&order, &waiting), Marker::Formed { etcd: ETCD, .. }));
-    let peers = [1, 2].map(|at| (name(at), PeerSeen::NotListening)).into();
-    assert_eq!(outline(&order, &Observed { peers, ..wiped(restoring(Stage::Aside, &order)) }), "REFUSE");
+fn only_a_later_generation_that_keeps_the_cluster_lifts_its_fence() {
+    let seen = with(fenced(Generation(5)), false, false);
+    let at = |generation, desired| outline(&Desired { generation: Generation(generation), ..desired }, &seen);
+    assert_eq!([at(4, sealed(ETCD)), at(5, sealed(ETCD)), at(6, sealed(ETCD))], ["WAIT", "WAIT", "lift"]);
+    assert_eq!([at(6, discarding(2)), at(6, directive(2, false))], ["WAIT WAIT", "WAIT REFUSE"]);
 }
 
 #[test]
-fn a_source_does_not_begin_while_it_is_cut_off_and_gives_up_once_another_master_has_refuted_the_order() {
-    let (order, silent) = (discarding(3), || PeerSeen::Silent { why: "timed out".into() });
-    let cut_off = Observed { peers: [(name(1), silent()), (name(2), silent())].into(), ..survivor() };
-    assert!(why(&order, &cut_off).contains("reaches no majority") && !outline(&order, &cut_off).contains("affirm"));
-    let edition = Some(Edition { generation: Generation(order.generation.0 + 1), ..order.edition() });
-    let view = healthy().view.map(|view| MemberList { edition, ..view });
-    let waiting = Observed { held: restoring(Stage::Affirmed, &order), view, ..survivor() };
-    assert_eq!(outline(&order, &waiting), "refute");
-    assert!(matches!(written(&order, &with(waiting, true, None)), Marker::Formed { etcd: ETCD, .. }));
+fn a_source_fences_only_a_cluster_that_it_can_replace() {
+    let may = |order: &Desired, seen: &Observed| crate::recovery::live::may_fence(order, seen).is_ok();
+    let (order, edition) =
+        (discarding(3), Some(Edition { issued_at: at("2030-01-01T00:00:00Z"), generation: Generation(1) }));
+    assert!(may(&order, &healthy()) && !may(&discarding(2), &healthy()) && !may(&directive(3, true), &healthy()));
+    let later = Observed { view: healthy().view.map(|view| MemberList { edition, ..view }), ..healthy() };
+    let blank = Observed { view: healthy().view, ..wiped(MarkerState::Nothing) };
+    assert!([survivor(), later, blank, with(healthy(), true, false)].iter().all(|seen| !may(&order, seen)));
 }
 
 #[test]
@@ -110,7 +103,7 @@ fn a_begun_recovery_restores_the_data_that_the_latest_order_names() {
 #[test]
 fn of_two_clusters_that_meet_the_one_with_the_later_manifest_goes_on() {
     let desired = Desired { issued_at: at("2026-11-23T00:00:00Z"), generation: Generation(9), ..sealed(ETCD) };
-    for (date, expected) in [("2026-11-22T00:00:00Z", ""), ("2026-11-24T00:00:00Z", "stop REFUSE")] {
+    for (date, expected) in [("2026-11-22T00:00:00Z", ""), ("2026-11-24T00:00:00Z", "stop remember REFUSE")] {
         let edition = Some(Edition { issued_at: at(date), generation: Generation(3) });
         for other in [followed([voter(2)]), view([voter(2)])] {
             let views = [healthy().view.unwrap(), MemberList { cluster: NEW, edition, ..other.unwrap() }];

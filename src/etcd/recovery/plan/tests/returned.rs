@@ -43,12 +43,28 @@ fn one_witness_of_the_recovery_stops_etcd_and_keeps_the_data() {
         (follows(0xa), vec![old(), unrecorded], "REFUSE", Code::DataOfOtherCluster),
     ] {
         let running = returned(&desired, &views);
-        assert_eq!(outline(&desired, &running), format!("stop {hold}"));
-        let stopped = Observed { unit: UnitState::Inactive, ..running };
+        let note = if code == Code::ClusterReplaced { "remember " } else { "" };
+        assert_eq!(outline(&desired, &running), format!("stop {note}{hold}"));
+        let stopped = Observed { unit: UnitState::Inactive, replaced: Some(desired.edition()), ..running };
         assert_eq!(outline(&desired, &stopped), hold);
         assert_eq!(plan(&desired, &stopped).blocked[0].code, code);
         assert_eq!(may_archive(&desired, &stopped).is_ok(), code == Code::DataOfOtherCluster);
     }
+}
+
+#[test]
+fn a_master_remembers_its_replacement_until_a_later_manifest_keeps_its_cluster() {
+    let booted =
+        Observed { unit: UnitState::Inactive, view: None, replaced: Some(sealed(ETCD).edition()), ..healthy() };
+    let later = |desired| Desired { generation: Generation(9), ..desired };
+    for desired in [sealed(ETCD), later(directive(2, false)), later(follows(ETCD))] {
+        assert_eq!(outline(&desired, &booted), "REFUSE");
+    }
+    assert_eq!(outline(&later(sealed(ETCD)), &booted), "forget");
+    let hears =
+        Observed { recovery: survivor().recovery.map(|it| RecoverySeen { hears_successor: true, ..it }), ..healthy() };
+    assert_eq!(outline(&follows(ETCD), &hears), "stop remember REFUSE");
+    assert_eq!(outline(&sealed(ETCD), &hears), "", "a packet alone stops nothing");
 }
 
 #[test]

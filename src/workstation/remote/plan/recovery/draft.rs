@@ -12,8 +12,6 @@ use quorate_model::manifest::{Discards, EtcdPhase, Manifest};
 
 /// The longest time that `quorate check` allows an order.
 const VALID_FOR: SignedDuration = SignedDuration::from_hours(24);
-/// A live cluster goes on taking writes that the operator has not seen, so an order to discard it ends sooner.
-const LIVE_VALID_FOR: SignedDuration = SignedDuration::from_hours(1);
 
 /// Returns `text` with the revocations and the CA of `kept`, the manifest in a backup. None if it cannot be edited.
 pub fn inheriting_keys(text: &str, kept: &Manifest) -> Option<String> {
@@ -50,14 +48,12 @@ pub fn write(text: &str, cluster: &Cluster, choice: &Choice, now: Timestamp) -> 
             Some(format!("backup: {{ sha256: \"{digest}\"{taken_at} }}"))
         }
     });
-    let (discards, valid_for) = match choice.discards {
-        None => (None, VALID_FOR),
-        Some(Discards::NewerData) => (Some("newer-data"), VALID_FOR),
-        Some(Discards::LiveCluster) => (Some("live-cluster"), LIVE_VALID_FOR),
-    };
-    fields.extend(discards.map(|what| format!("discards: \"{what}\"")));
+    fields.extend(choice.discards.map(|what| match what {
+        Discards::NewerData => "discards: \"newer-data\"".to_owned(),
+        Discards::LiveCluster => "discards: \"live-cluster\"".to_owned(),
+    }));
     let now = Timestamp::from_millisecond(now.as_millisecond()).ok()?;
-    fields.push(format!("expiresAt: {:.0}", now.checked_add(valid_for).ok()?));
+    fields.push(format!("expiresAt: {:.0}", now.checked_add(VALID_FOR).ok()?));
     // An earlier draft may have expired, and would not be valid with today's date.
     let text = successor(&with_phase(text, "phase: genesis")?, &last, None, now)?;
     with_phase(&text, &format!("recovery: {{ {} }}", fields.join(", ")))
@@ -80,7 +76,8 @@ pub fn next_steps(apply: &str, cluster: &Cluster, choice: &Choice) -> Vec<String
         steps.push(format!("Make sure that these are off, and not just unreachable: {}.", joined(&silent, ", ")));
         skip = format!(" --skip {}", joined(&silent, " --skip "));
     }
-    steps.push(format!("Run '{apply}{skip}'. {from} then restores the data and serves again."));
+    let consent = if choice.discards.is_some() { " --discard-newer-data" } else { "" };
+    steps.push(format!("Run '{apply}{skip}{consent}'. {from} then restores the data and serves again."));
     if !skip.is_empty() {
         steps.push(format!(
             "When you have new servers, give their 'identity' in 'spec.masters', and run '{apply}'. {HOSTS}"

@@ -2,11 +2,12 @@
 //! be old, and the masters may have returned since it was drafted.
 
 use super::age::Age;
+use super::discard::fence;
 use super::remains::{Disk, majority, newest, unreached_majority};
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::status::Summary;
 use quorate_base::code::Code;
-use quorate_base::ident::NodeName;
+use quorate_base::ident::{Generation, NodeName};
 use quorate_model::manifest::succession::SuccessionError;
 use quorate_model::manifest::{EtcdPhase, Manifest, Recovery, succession};
 
@@ -27,12 +28,29 @@ pub enum Refusal {
          other masters, and repeat this command"
     )]
     Split(u64, NodeName),
-    /// These masters would keep the cluster running that the file discards.
-    #[error(
-        "{0} are a majority and would go on with the present data; a return to a backup has to reach one of them over \
-         SSH, without --skip"
-    )]
+    /// These masters could have cancelled the return, or would stay fenced.
+    #[error("{0} are a majority; a return to a backup has to reach one of them over SSH, without --skip")]
     Unreached(String),
+    /// The master that restores the data of a return is skipped.
+    #[error(
+        "{0} restores the data, and is skipped; boot it, or keep the present data by repeating this command with \
+         --cancel-recovery in place of --discard-newer-data"
+    )]
+    SourceSkipped(NodeName),
+    /// A return has fenced the cluster, and the file knows nothing of it.
+    #[error(
+        "a return to a backup (generation {0}) has fenced etcd; finish it from the folder that has its draft, or keep the \
+         present data by repeating this command with --cancel-recovery"
+    )]
+    Fenced(Generation),
+    /// The recovery to cancel has made its cluster.
+    #[error("the recovery has finished, and its cluster takes writes; repeat this command without --cancel-recovery")]
+    Finished,
+    /// The cluster to keep could not get a quorum.
+    #[error(
+        "too few masters that answer have the data of etcd cluster {0:016x}; boot the others, or run 'quorate recover'"
+    )]
+    TooFewKeep(u64),
     /// A master with newer data has returned, or a newer backup was taken.
     #[error(
         "{0} has newer data ({1}) than the recovery in the file restores; draft it again with 'quorate recover {2}'"
@@ -59,7 +77,7 @@ pub fn settled(file: &Manifest, cluster: &Cluster) -> Option<(String, String)> {
     let source = cluster.hosts.iter().find(|host| host.master.name == order.from).and_then(Host::status);
     let has_ended = |it: &Summary| it.is_blocked_by(Code::RecoveryExpired) || it.is_blocked_by(Code::RecoveryNotNeeded);
     let is_void = match order.discards_live_cluster() {
-        true => cluster.etcd_ids() == [*lost].into() && cluster.hosts.iter().filter_map(Host::status).any(has_ended),
+        true => cluster.etcd_ids() == [*lost].into() && fence(cluster).is_none() && cluster.statuses().any(has_ended),
         // Only the master that would carry the order out knows that it has not.
         false => source.is_some_and(|it| it.etcd_id() == Some(*lost)),
     };
@@ -118,7 +136,7 @@ pub fn check(path: &str, file: &Manifest, cluster: &Cluster, copies: &Copies) ->
     }
     let survivors: Vec<_> = disks.iter().filter(|disk| disk.survives(Some(order.lost))).collect();
     let before = cluster.oldest().filter(|it| !matches!(it.etcd, EtcdPhase::Recovery(_)));
-    if let Some(names) = majority(before, file, &survivors) {
+    if let Some(names) = majority(before, file, &survivors).filter(|_| order.discards.is_none()) {
         return not_lost(format!("{names} are a majority and have their data"));
     }
     // An order for an older release cannot say that it discards newer data on purpose.

@@ -18,7 +18,7 @@ pub struct Disk {
     pub data: Data,
     /// Their age. Its cluster, entry and time are recorded outside the data, and outlive it.
     pub age: Age,
-    /// The addresses of the voters in its member's own list, if that member runs.
+    /// The addresses of the voters in its member's own list, or as it last read them with quorum.
     pub voters: Option<Vec<IpAddr>>,
     /// True if it has not seen its member become a voter.
     pub is_joining: bool,
@@ -86,17 +86,30 @@ pub(super) fn unreached_majority(file: &Manifest, cluster: &Cluster) -> Option<S
 }
 
 /// Returns the names of the `survivors`, if they are a majority of etcd's voters. A master that `file` moves to another
-/// address cannot be reached by the others. Without a member list, the masters of `before` stand for it.
+/// address cannot be reached by the others.
 pub(super) fn majority(before: Option<&Manifest>, file: &Manifest, survivors: &[&Disk]) -> Option<String> {
-    let listed = newest(file, survivors.iter().copied().filter(|it| it.voters.is_some()));
-    let voters = listed.and_then(|it| it.voters.clone()).or_else(|| {
-        let learns = |name: &NodeName| survivors.iter().any(|it| it.name == *name && it.is_joining);
-        Some(before?.voters.iter().filter(|it| !learns(&it.name)).map(|it| it.address).collect())
-    })?;
-    let votes = |name: &&NodeName| {
-        let address = |manifest: &Manifest| manifest.master(name).map(|master| master.address);
-        address(file).is_some_and(|it| voters.contains(&it) && before.is_none_or(|was| address(was) == Some(it)))
+    let voting = |voters: &Vec<IpAddr>| {
+        let votes = |name: &&NodeName| {
+            let address = |manifest: &Manifest| manifest.master(name).map(|master| master.address);
+            address(file).is_some_and(|it| voters.contains(&it) && before.is_none_or(|was| address(was) == Some(it)))
+        };
+        let voting: Vec<_> = survivors.iter().map(|it| &it.name).filter(votes).collect();
+        (voting.len() >= quorum(voters.len())).then(|| joined(voting, ", "))
     };
-    let voting: Vec<_> = survivors.iter().map(|it| &it.name).filter(votes).collect();
-    (voting.len() >= quorum(voters.len())).then(|| joined(voting, ", "))
+    possible_voters(before, file, survivors).iter().map(voting).collect::<Option<Vec<_>>>()?.pop()
+}
+
+/// Returns etcd's voters. If no survivor knows them, it returns each list that etcd may have: a manifest changes nothing
+/// without a quorum, so all count from the one that was in force at the last known quorum.
+fn possible_voters(before: Option<&Manifest>, file: &Manifest, survivors: &[&Disk]) -> Vec<Vec<IpAddr>> {
+    if let Some(voters) =
+        newest(file, survivors.iter().copied().filter(|it| it.voters.is_some())).and_then(|it| it.voters.clone())
+    {
+        return vec![voters];
+    }
+    let Some((before, disk)) = before.zip(newest(file, survivors.iter().copied())) else { return Vec::new() };
+    let since = disk.accepted.iter().rposition(|it| Some(it.issued_at) <= disk.age.time).unwrap_or_default();
+    let learns = |name: &NodeName| survivors.iter().any(|it| it.name == *name && it.is_joining);
+    let voters = |it: &Manifest| it.voters.iter().filter(|it| !learns(&it.name)).map(|it| it.address).collect();
+    disk.accepted[since..].iter().chain([before]).map(voters).collect()
 }

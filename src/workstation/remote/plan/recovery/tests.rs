@@ -2,6 +2,7 @@ use super::guard::{Copies, Refusal, check, settled};
 use super::*;
 use crate::remote::plan::tests::{FORMED, cluster, healthy, manifest, names, text};
 use jiff::Timestamp;
+use quorate_model::manifest::Master;
 use quorate_model::manifest::parse::parse;
 use serde_json::{Value, json};
 
@@ -136,11 +137,11 @@ fn a_majority_is_counted_among_the_voters_of_etcd() {
 #[test]
 fn a_working_cluster_is_discarded_only_on_purpose() {
     let (disks, older) = (["m1", "m2", "m3"].map(|name| survivor(name, 50)), backup(age(Some(40), 40)));
-    for status in [healthy(), down()] {
+    for (status, what) in [(healthy(), "live-cluster"), (down(), "newer-data")] {
         assert!(recover(&status, &disks, None, "m2", older, false).ends_with("add --discard-newer-data"));
         assert!(!recover(&status, &disks, None, "", Source::Member, true).contains("recovery:"));
         let drafted = recover(&status, &disks, None, "", older, true);
-        assert!(drafted.contains("discards: \"live-cluster\", expiresAt: 2026-12-01T02:39:00Z"), "{drafted}");
+        assert!(drafted.contains(&format!("discards: \"{what}\"")), "{drafted}");
     }
     let old = disks.map(|disk| Disk { is_old_release: true, ..disk });
     assert!(recover(&healthy(), &old, None, "", older, true).contains("upgrade them first"));
@@ -164,6 +165,50 @@ fn a_return_to_a_backup_needs_a_running_source_and_a_majority_that_gets_the_orde
         status["blocked"] = json!([{ "hold": "refused", "code": code, "what": "", "why": "", "unblock": "" }]);
         let without_source = [disks[0].clone(), disks[2].clone()];
         assert_eq!(settled(&order, &masters(&order, &without_source, &status)).unwrap().0, FORMED.1);
+    }
+}
+
+#[test]
+fn a_return_needs_the_consent_of_each_command_and_its_fence_ends_only_on_purpose() {
+    use super::discard::{self, Intent};
+    let (disks, before) = (["m1", "m2", "m3"].map(|name| survivor(name, 50)), manifest(&[FORMED]));
+    let drafted = recover(&healthy(), &disks, None, "", backup(age(Some(40), 40)), true);
+    let (order, mut fenced) = (parse("", drafted.as_bytes()).unwrap().manifest, healthy());
+    fenced["fence"] = json!(order.generation);
+    for in_force in [&before, &order] {
+        let cluster = masters(in_force, &disks, &fenced);
+        assert_eq!(discard::loss(&order, &cluster).unwrap(), "every write since 2026-12-01T00:40:00Z");
+        assert_eq!(discard::replacement(&order, &cluster, &disks, Intent::Unstated), Ok(None));
+        assert_eq!(discard::replacement(&order, &cluster, &disks, Intent::Cancel).unwrap().unwrap().0, FORMED.1);
+        assert_eq!(
+            discard::replacement(&order, &cluster, &disks[1..2], Intent::Cancel),
+            Err(Refusal::TooFewKeep(LOST))
+        );
+    }
+    let undelivered = masters(&before, &disks, &fenced);
+    assert_eq!(discard::check(&before, &undelivered, Intent::Unstated), Err(Refusal::Fenced(order.generation)));
+    let cancel = super::super::origin::next_generation(&text(&[FORMED]), &before, &undelivered, minute(100)).unwrap();
+    assert!(parse("", cancel.as_bytes()).unwrap().manifest.generation > order.generation);
+    let finished = masters(&order, &disks, &json!({ "etcd": { "clusterId": "00000000000000cd" } }));
+    assert_eq!(discard::loss(&order, &finished), None);
+    assert_eq!(discard::replacement(&order, &finished, &disks, Intent::Cancel), Err(Refusal::Finished));
+}
+
+#[test]
+fn masters_that_left_the_manifest_without_a_quorum_still_count_as_voters() {
+    let three = Manifest { issued_at: minute(60), ..manifest(&[FORMED]) };
+    let mut five = Manifest { issued_at: minute(10), ..three.clone() };
+    let more = [14, 15].map(|host| Master { address: [10, 20, 0, host].into(), ..three.voters[2].clone() });
+    five.voters.extend(more);
+    let addresses = |it: &Manifest| Some(it.voters.iter().map(|it| it.address).collect::<Vec<_>>());
+    for (last_quorum, voters, is_majority) in [(50, None, false), (70, None, true), (70, addresses(&five), false)] {
+        let stopped = |name| Disk {
+            age: age(None, last_quorum),
+            voters: voters.clone(),
+            accepted: vec![five.clone(), three.clone()],
+            ..survivor(name, 0)
+        };
+        assert_eq!(majority(Some(&three), &three, &[&stopped("m1"), &stopped("m2")]).is_some(), is_majority);
     }
 }
 
