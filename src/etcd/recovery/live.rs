@@ -38,11 +38,6 @@ pub(super) fn refusal(desired: &Desired, seen: &Observed, live: u64) -> Option<B
                  \"{live:016x}\" }}' and run 'quorate apply --key KEY'"
             ),
         ),
-        EtcdPhase::Recovery(order) if order.discards_live_cluster() => Code::RecoveryNotNeeded.refused(
-            RECOVER,
-            format!("the order is void: only a running 'quorate apply' discards etcd cluster {live:x}, which takes writes"),
-            "run 'quorate apply --key KEY', which cancels the order, or repeat 'quorate recover'",
-        ),
         _ => Code::RecoveryNotNeeded.refused(
             RECOVER,
             format!("etcd cluster {live:x} {has} a quorum under this order: it is not lost, and the order is void"),

@@ -24,7 +24,7 @@ const AFFIRMED_AFTER: Duration = Duration::from_secs(10);
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 impl Task<'_> {
-    /// Affirms the loss and writes the marker, after which there is no way back.
+    /// Affirms the loss and writes the marker, with which the recovery has begun.
     pub(crate) async fn affirm(&self, lost: u64, member: u64, snapshot: Option<Digest>) -> Result<(), EtcdError> {
         let (mut since, mut said) = (Instant::now(), String::new());
         // A live cluster is fenced by now.

@@ -108,16 +108,7 @@ fn with_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Optio
     if let Some(turn) = refuted(desired, seen, order.lost) {
         return turn;
     }
-    match &seen.view {
-        Some(view) if view.cluster == order.lost && order.discards_live_cluster() => {}
-        Some(view) if view.cluster == order.lost => return Turn::Beside(not_lost(order)),
-        Some(view) => return Turn::Beside(unrecorded(view, order)),
-        None => {}
-    }
-    if order.from != desired.me {
-        return Turn::Beside(live::unattended(seen, order).unwrap_or_else(|| awaits(order)));
-    }
-    if let Some(blocked) = begin::hindrance(desired, seen, order) {
+    if let Some(blocked) = not_its_turn(desired, seen, order).or_else(|| begin::hindrance(desired, seen, order)) {
         return Turn::Beside(blocked);
     }
     let shows_it = matches!(
@@ -143,13 +134,8 @@ fn without_data(desired: &Desired, seen: &Observed, order: &Recovery, marker: Op
         (Some(view), _) if view.replaces(order.lost) => return Turn::Ordinary,
         (_, Some(Turn::Beside(blocked))) => return only(blocked),
         (_, Some(turn)) => return turn,
-        (Some(view), _) if view.cluster == order.lost && order.discards_live_cluster() => {}
-        (Some(view), _) if view.cluster == order.lost => return only(not_lost(order)),
-        (Some(view), _) => return only(unrecorded(view, order)),
-        (None, _) => {}
-    }
-    if order.from != desired.me {
-        return only(awaits(order));
+        (_, None) if let Some(blocked) = not_its_turn(desired, seen, order) => return only(blocked),
+        (_, None) => {}
     }
     if let Some(marker) = marker.filter(|marker| {
         matches!(marker, Marker::Removed { .. }) || own_cluster(seen, Some(marker)).is_some_and(|own| own != order.lost)
@@ -208,27 +194,29 @@ fn affirm(order: &Recovery, member: u64) -> Plan<Action> {
     one(Action::Recovery(step), "spec.etcd.recovery names this master")
 }
 
-/// Only the recovering master knows that no new cluster exists, so the others do not advise cancelling the recovery.
-fn not_lost(Recovery { lost, from, .. }: &Recovery) -> Blocked {
-    Code::RecoveryNotNeeded.refused(
-        RECOVER,
-        format!("etcd cluster {lost:x} reads with quorum: it is not lost"),
-        format!("connect this master to {from}, which may have recovered already, and follow 'quorate status' there"),
-    )
-}
-
-fn unrecorded(view: &MemberList, order: &Recovery) -> Blocked {
-    let why = format!("etcd cluster {:x} has no record that it was recovered from {:x}", view.cluster, order.lost);
-    Code::RecoveryPending.waiting(
-        RECOVER,
-        why,
-        format!("{} recording it; if it never does, find out whose cluster it is", order.from),
-    )
-}
-
-fn awaits(order: &Recovery) -> Blocked {
-    let why = format!("etcd cluster {:x} is declared lost and has not been recovered yet", order.lost);
-    Code::RecoveryPending.waiting(RECOVER, why, format!("{} restoring its data as a new cluster", order.from))
+/// Returns why this master begins nothing: a cluster has a quorum, or the order names another master.
+fn not_its_turn(desired: &Desired, seen: &Observed, order: &Recovery) -> Option<Blocked> {
+    let Recovery { lost, from, .. } = order;
+    match &seen.view {
+        Some(MemberList { cluster, .. }) if cluster != lost => Some(Code::RecoveryPending.waiting(
+            RECOVER,
+            format!("etcd cluster {cluster:x} has no record that it was recovered from {lost:x}"),
+            format!("{from} recording it; if it never does, find out whose cluster it is"),
+        )),
+        // Only the recovering master knows that no new cluster exists, so the others do not advise cancelling.
+        Some(_) if !order.discards_live_cluster() => Some(Code::RecoveryNotNeeded.refused(
+            RECOVER,
+            format!("etcd cluster {lost:x} reads with quorum: it is not lost"),
+            format!(
+                "connect this master to {from}, which may have recovered already, and follow 'quorate status' there"
+            ),
+        )),
+        _ if *from == desired.me => None,
+        _ => live::unattended(seen, order).or_else(|| {
+            let why = format!("etcd cluster {lost:x} is declared lost and has not been recovered yet");
+            Some(Code::RecoveryPending.waiting(RECOVER, why, format!("{from} restoring its data as a new cluster")))
+        }),
+    }
 }
 
 fn only(blocked: Blocked) -> Turn {

@@ -41,13 +41,9 @@ impl Restore<'_> {
     /// # Errors
     /// A refusal, or what failed.
     pub fn execute(&self, step: &RecoveryStep) -> Result<(), EtcdError> {
+        let is_checked = self.task.desired.recovery().is_some_and(Recovery::discards_live_cluster);
         match step {
-            // A return was checked before its fence.
-            RecoveryStep::Affirm { .. }
-                if self.task.desired.recovery().is_some_and(Recovery::discards_live_cluster) =>
-            {
-                Ok(())
-            }
+            RecoveryStep::Affirm { .. } if is_checked => Ok(()),
             RecoveryStep::Affirm { snapshot, .. } => self.check(*snapshot),
             RecoveryStep::Restore { begun } => self.restore(begun),
             RecoveryStep::PutBack { name } => self.put_back(name),

@@ -193,7 +193,7 @@ pub fn a_return_to_a_backup_that_cannot_begin_stops_nothing(lab: &mut Lab) -> Re
 
 pub fn an_interrupted_return_takes_no_write_until_it_is_cancelled_or_finished(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, _| {
-        let (mut desk, page) = (set_up_with_backups(lab)?, recovery("Go back to a backup")?);
+        let (desk, page) = (set_up_with_backups(lab)?, recovery("Go back to a backup")?);
         let draft = "quorate recover --backup ~/store --identity ~/.ssh/id_ed25519 --discard-newer-data";
         let is_fenced = |lab: &Lab| -> Result<bool> {
             let refusal = lab.masters[1].etcdctl(&["put", "other", "x"]).err().context("m2 takes a write")?;

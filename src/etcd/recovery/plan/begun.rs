@@ -25,16 +25,13 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
     if let Some(view) = seen.view.as_ref().filter(other) {
         // Another master's recovery of the same cluster was signed later and succeeded: this one is over.
         let ended = Ended { etcd: begun.lost, member: begun.member };
-        if seen.data == DataDirectory::HasWal {
-            return Turn::Instead(put_aside(
-                seen,
-                &ended,
-                marker,
-                "another recovery of the same cluster finished first",
-            ));
-        }
         let why = format!("etcd cluster {:x} came out of another recovery", view.cluster);
-        return Turn::Instead(removed(desired, &ended, &why));
+        let marker_only = || {
+            let removed = Marker::Removed { cluster: desired.cluster.clone(), etcd: begun.lost, member: begun.member };
+            one(Action::WriteMarker { marker: removed }, &why)
+        };
+        let has_data = seen.data == DataDirectory::HasWal;
+        return Turn::Instead(if has_data { put_aside(seen, &ended, marker, &why) } else { marker_only() });
     }
     if let Some(turn) = no_longer_asked_for(desired, seen, marker, begun) {
         return turn;
@@ -74,28 +71,20 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
 
 /// Returns what comes before the next step of a begun recovery. The lost masters may have returned while this one was off.
 fn held_up(desired: &Desired, seen: &Observed, begun: &Begun, order: &Recovery) -> Option<Turn> {
-    let undone = || undo(desired, seen, begun).filter(|_| order.discards_live_cluster());
     match refuted(desired, seen, begun.lost) {
-        Some(Turn::Beside(blocked)) => return Some(undone().unwrap_or_else(|| only(blocked))),
-        Some(turn) => return Some(turn),
-        None => {}
+        Some(Turn::Beside(_)) => Some(undo(desired, seen, begun)),
+        // A later order names other data.
+        None if order.snapshot != begun.snapshot => Some(undo(desired, seen, begun)),
+        turn => turn.or_else(|| live::unattended(seen, order).map(only)),
     }
-    if order.snapshot != begun.snapshot {
-        let begun = Begun { snapshot: order.snapshot, ..begun.clone() };
-        let marker = Marker::Recovering { cluster: desired.cluster.clone(), begun };
-        let renamed = || Turn::Instead(one(Action::WriteMarker { marker }, "a later order names other data"));
-        return Some(undone().unwrap_or_else(renamed));
-    }
-    live::unattended(seen, order).map(only)
 }
 
-/// Makes this master the member that it was, if it was one. Its old data is unchanged, so its votes still hold.
-fn undo(desired: &Desired, seen: &Observed, begun: &Begun) -> Option<Turn> {
-    let (cluster, has_data) = (desired.cluster.clone(), seen.data == DataDirectory::HasWal);
-    let mut plan = Plan::default();
+/// Makes this master the member that it was. Its old data is unchanged, so its votes still hold.
+fn undo(desired: &Desired, seen: &Observed, begun: &Begun) -> Turn {
+    let (cluster, mut plan) = (desired.cluster.clone(), Plan::default());
     if begun.stage == Stage::Aside {
         plan = stop(seen, INSTEAD);
-        if has_data {
+        if seen.data == DataDirectory::HasWal {
             plan.step(Action::ArchiveData { name: format!("restored-{}", begun.nonce) }, "data is never deleted");
         }
         let begun = Begun { stage: Stage::Affirmed, ..begun.clone() };
@@ -107,14 +96,15 @@ fn undo(desired: &Desired, seen: &Observed, begun: &Begun) -> Option<Turn> {
         let marker = Marker::Formed { cluster, etcd: begun.lost, member: begun.member };
         plan.step(Action::WriteMarker { marker }, INSTEAD);
     }
-    (begun.member != 0).then_some(Turn::Instead(plan))
+    Turn::Instead(plan)
 }
 
 /// Returns what becomes of a recovery that was begun here, where the manifest in force asks for something else by now.
 fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marker>, begun: &Begun) -> Option<Turn> {
     let has_restored = begun.stage == Stage::Aside && seen.data == DataDirectory::HasWal;
     let wait = |why: String, unblock: String| {
-        let mut plan = stop_restored(seen, has_restored);
+        // An etcd that runs on restored data would accept writes that the signed manifest has given up.
+        let mut plan = if has_restored { stop(seen, INSTEAD) } else { Plan::default() };
         plan.block(Code::RecoveryConflict.waiting(RECOVER, why, unblock));
         Some(Turn::Instead(plan))
     };
@@ -137,30 +127,7 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
             ),
         )),
         // The cluster is kept after all.
-        EtcdPhase::Formed { cluster_id } if *cluster_id == begun.lost => {
-            if let Some(turn) = undo(desired, seen, begun) {
-                return Some(turn);
-            }
-            if seen.view.as_ref().is_some_and(|view| view.cluster == begun.lost) && !has_restored {
-                let ended = Ended { etcd: begun.lost, member: begun.member };
-                return Some(Turn::Instead(removed(
-                    desired,
-                    &ended,
-                    "the recovery was cancelled; this master rejoins",
-                )));
-            }
-            wait(
-                format!(
-                    "a recovery of etcd cluster {:x} was begun here, and the manifest keeps that cluster",
-                    begun.lost
-                ),
-                format!(
-                    "a quorum in cluster {:016x}, which this master then rejoins; if it is lost, sign the recovery \
-                     again with 'from: {}'",
-                    begun.lost, desired.me
-                ),
-            )
-        }
+        EtcdPhase::Formed { cluster_id } if *cluster_id == begun.lost => Some(undo(desired, seen, begun)),
         // A cluster came out of a recovery. Only what this master restored may be that one; before that it was
         // another's.
         EtcdPhase::Formed { cluster_id } => match restored(seen).filter(|_| has_restored) {
@@ -194,22 +161,12 @@ fn no_longer_asked_for(desired: &Desired, seen: &Observed, marker: Option<&Marke
     }
 }
 
-/// Returns an etcd that runs on restored data would accept writes that the signed manifest has given up.
-fn stop_restored(seen: &Observed, has_restored: bool) -> Plan<Action> {
-    if has_restored { stop(seen, INSTEAD) } else { Plan::default() }
-}
-
 /// Returns whose the restored data is, by the running etcd or by its log. Nothing when neither tells.
 fn restored(seen: &Observed) -> Option<Ended> {
     match &seen.local {
         Local::Answers(status) => Some(Ended { etcd: status.cluster, member: status.member }),
         Local::Silent { .. } => seen.past.log.as_ref().map(|log| Ended { etcd: log.cluster, member: log.member }),
     }
-}
-
-fn removed(desired: &Desired, ended: &Ended, why: &str) -> Plan<Action> {
-    let removed = Marker::Removed { cluster: desired.cluster.clone(), etcd: ended.etcd, member: ended.member };
-    one(Action::WriteMarker { marker: removed }, why)
 }
 
 fn refuse(why: String, unblock: &str) -> Turn {

@@ -1,7 +1,6 @@
 //! Orders that give up a cluster which works.
 
 use super::*;
-use crate::Action;
 use crate::cluster::Edition;
 use crate::recovery::current::{choose, obstacle};
 use quorate_model::manifest::Discards;
@@ -25,13 +24,6 @@ fn discarding(from: u8) -> Desired {
     desired
 }
 
-/// Returns the marker that the plan writes first.
-fn written(order: &Desired, seen: &Observed) -> Marker {
-    let plan = crate::plan::plan(order, seen);
-    let Action::WriteMarker { marker } = &plan.steps[0].action else { panic!("{plan:?}") };
-    marker.clone()
-}
-
 #[test]
 fn a_master_that_has_seen_the_quorum_never_carries_the_order_out() {
     let wrong_id = Desired { follows: Some(ETCD), ..sealed(NEW) };
@@ -47,7 +39,7 @@ fn a_master_that_has_seen_the_quorum_never_carries_the_order_out() {
     assert_eq!(outline(&directive(3, true), &blank(true, None)), "REFUSE");
     let interrupted = Observed { held: begun(Stage::Affirmed), view: healthy().view, ..survivor() };
     assert_eq!(outline(&directive(3, false), &interrupted), "refute");
-    assert_eq!(outline(&directive(3, false), &with(interrupted, true, false)), "REFUSE");
+    assert_eq!(outline(&directive(3, false), &with(interrupted, true, false)), "marker", "it is a member again");
 }
 
 #[test]
@@ -95,9 +87,8 @@ fn a_source_fences_only_a_cluster_that_it_can_replace() {
 }
 
 #[test]
-fn a_begun_recovery_restores_the_data_that_the_latest_order_names() {
-    let (order, seen) = (directive(3, true), wiped(begun(Stage::Aside)));
-    assert_eq!(MarkerState::Marker(written(&order, &seen)), restoring(Stage::Aside, &order));
+fn a_begun_recovery_starts_over_if_a_later_order_names_other_data() {
+    assert_eq!(outline(&directive(3, true), &wiped(begun(Stage::Affirmed))), "put-back marker");
 }
 
 #[test]
