@@ -5,7 +5,7 @@ use super::host::Host;
 use super::system::System;
 use super::{Grant, PlannedDowntime};
 use quorate_model::quorum::membership::Safety;
-use quorate_model::reboot_lock::shutdown::{Leaving, Shutdown, is_forced};
+use quorate_model::reboot_lock::shutdown::{Leaving, is_forced};
 use quorate_model::reboot_lock::{Operation, RebootLock};
 use quorate_system::systemd::{Unit, UnitState};
 use std::time::Duration;
@@ -42,8 +42,7 @@ impl<H: Host> PlannedDowntime<H> {
     /// Takes the lock while everything here still serves; then evicts pods, and hands over the VIP, the leadership and the API's clients.
     pub async fn hand_over(&self, system: &impl System, tell: &mut dyn FnMut(&str)) {
         let mut granted = self.take_leave(system, tell).await;
-        let Shutdown { for_good, overridden } = system.shutdown().await;
-        if granted.is_ok() && !for_good && !overridden {
+        if granted.is_ok() && !system.powers_off().await {
             let began = Instant::now();
             self.host.leave_node(true).await;
             // Another master may have failed meanwhile.
@@ -70,14 +69,14 @@ impl<H: Host> PlannedDowntime<H> {
 
     /// Waits for the lock as long as a shutdown may. The error says why the host goes without.
     async fn take_leave(&self, system: &impl System, tell: &mut dyn FnMut(&str)) -> std::result::Result<Grant, String> {
-        let mut leaving = Leaving { shutdown: system.shutdown().await, is_needed: false };
+        let mut leaving = Leaving { powers_off: system.powers_off().await, is_forced: false, is_needed: false };
         let (began, mut said) = (Instant::now(), String::new());
         loop {
             // systemd restarts no unit during a shutdown, so only the reboot brings a dead member back.
             leaving.is_needed &=
                 !matches!(system.unit_state(Unit::Etcd).await, UnitState::Inactive | UnitState::Failed { .. });
             // An operator may force a reboot that already waits.
-            leaving.shutdown.overridden |= is_forced(self.host.forced_ago());
+            leaving.is_forced |= is_forced(self.host.forced_ago());
             let why = match self.take_in_passing("an ordered shutdown", leaving.rule()).await {
                 Ok(Ok(grant)) => return Ok(grant),
                 Ok(Err(Safety::NotNow { why, until })) => {

@@ -2,7 +2,6 @@
 
 use super::inhibitor::let_pass;
 use super::{DowntimeError, api_server};
-use quorate_model::reboot_lock::shutdown::{Shutdown, binds_root};
 use quorate_system::systemd::bus::Bus;
 use quorate_system::systemd::{SWITCHED_OFF_BY, Unit, UnitState};
 use std::time::Duration;
@@ -19,8 +18,8 @@ pub trait System {
     /// Ends quorate's inhibitor. If it stays, it refuses the reboot with its reason.
     async fn end_inhibitor(&self);
     async fn begin_reboot(&self) -> Result<(), DowntimeError>;
-    /// Returns how the shutdown under way came about. An unknown counts as the ordinary case.
-    async fn shutdown(&self) -> Shutdown;
+    /// Returns whether the shutdown under way is known to switch the host off.
+    async fn powers_off(&self) -> bool;
     /// Ends the VRRP daemon, which hands the VIP over. Returns the outcome in words.
     async fn resign(&self) -> String;
     /// Ends a static pod's API server. Returns the outcome in words, if there is one.
@@ -44,10 +43,8 @@ impl System for Bus {
         Ok(self.reboot().await.map_err(Box::new)?)
     }
 
-    async fn shutdown(&self) -> Shutdown {
-        let blocked = self.shutdown_blocks().await.is_ok_and(|standing| !standing.is_empty());
-        let binds = self.version().await.is_ok_and(|version| binds_root(&version));
-        Shutdown { for_good: self.has_job(&SWITCHED_OFF_BY).await.unwrap_or(false), overridden: blocked && binds }
+    async fn powers_off(&self) -> bool {
+        self.has_job(&SWITCHED_OFF_BY).await.unwrap_or(false)
     }
 
     async fn resign(&self) -> String {

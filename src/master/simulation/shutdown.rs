@@ -6,7 +6,7 @@ use super::{Watchman, downtime, life, unit};
 use crate::downtime::DowntimeError;
 use crate::downtime::host::Host as _;
 use crate::downtime::system::System;
-use quorate_model::reboot_lock::shutdown::{LINGERS_S, Shutdown};
+use quorate_model::reboot_lock::shutdown::LINGERS_S;
 use quorate_system::systemd::{Unit, UnitState};
 use std::time::Duration;
 use tokio::task::spawn_local;
@@ -17,7 +17,7 @@ impl Seat {
         self.change(|it| (it.runs, it.host.vrrpd_runs, it.host.vrrpd) = (None, None, UnitState::Inactive));
     }
 
-    /// Does what `systemctl reboot` does for root before systemd 257: it ends all other processes, and asks none.
+    /// Begins a reboot that no inhibitor stops, such as a scheduled one: it ends all other processes, and asks none.
     pub(super) fn shut_down(&self) {
         if self.with(|machine| machine.on && !machine.stopping) {
             self.change(|machine| {
@@ -89,8 +89,8 @@ impl System for Seat {
         Ok(())
     }
 
-    async fn shutdown(&self) -> Shutdown {
-        Shutdown { for_good: false, overridden: false }
+    async fn powers_off(&self) -> bool {
+        false
     }
 
     async fn resign(&self) -> String {

@@ -22,7 +22,7 @@ pub enum Inhibitor {
     },
 }
 
-/// The way out. logind names 'systemctl reboot -i', which it refuses to root where no polkit is (systemd 257).
+/// The way out. logind names 'systemctl reboot -i', which needs polkit, and then still waits for the lock.
 const PAST_IT: &str = "'quorate reboot --force' overrides this";
 
 /// Decides what this host holds against a shutdown from elsewhere.
@@ -100,8 +100,11 @@ pub fn may_go_in_passing(facts: &Facts) -> Safety {
 /// The state of a shutdown that asks for the turn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leaving {
-    /// The origin of the shutdown.
-    pub shutdown: Shutdown,
+    /// The host is switched off. That may be the end of the power, whose battery must not run out during a wait.
+    pub powers_off: bool,
+    /// An operator has run `quorate reboot --force`. That a shutdown has passed the inhibitor is no such evidence:
+    /// logind does not check it when a scheduled reboot is due, and a signal to systemd bypasses logind.
+    pub is_forced: bool,
     /// The cluster has needed this master's vote since the shutdown began, and its member still runs.
     pub is_needed: bool,
 }
@@ -114,7 +117,11 @@ impl Leaving {
 
     /// Returns the seconds after its start at which the shutdown goes on without the turn.
     pub fn limit_s(self) -> u64 {
-        if self.is_needed { patience_s(self.shutdown) } else { ANSWERS_WITHIN_S }
+        match self {
+            Self { is_needed: false, .. } => ANSWERS_WITHIN_S,
+            Self { powers_off: false, is_forced: false, .. } => LINGERS_S,
+            Self { .. } => 0,
+        }
     }
 }
 
@@ -150,31 +157,10 @@ pub const LINGERS_S: u64 = 25 * 60;
 /// then.
 pub const ANSWERS_WITHIN_S: u64 = 15;
 
-/// The origin of a shutdown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Shutdown {
-    /// The host is switched off, and does not come back by itself.
-    pub for_good: bool,
-    /// An administrator overrode the lock: with `quorate reboot --force`, or past an inhibitor that binds root ('-i').
-    pub overridden: bool,
-}
-
-/// Decides for how many seconds a shutdown waits for the turn. Whoever goes past an inhibitor has said what comes
-/// first, and what switches all masters off at once is the end of the power, whose battery must not run out meanwhile.
-pub fn patience_s(shutdown: Shutdown) -> u64 {
-    if shutdown.overridden || shutdown.for_good { 0 } else { LINGERS_S }
-}
-
 /// Returns whether a `quorate reboot --force` of this age applies to the shutdown. An old one was killed or cancelled,
 /// and must not free a later, plain reboot from the lock. The limit allows for an eviction.
 pub fn is_forced(ago: Option<Duration>) -> bool {
     ago.is_some_and(|ago| ago < Duration::from_mins(5))
-}
-
-/// Returns whether a `block` inhibitor binds root too, by systemd's version string: since 257.
-pub fn binds_root(version: &str) -> bool {
-    let digits: String = version.chars().take_while(char::is_ascii_digit).collect();
-    digits.parse::<u32>().is_ok_and(|version| version >= 257)
 }
 
 #[cfg(test)]

@@ -116,14 +116,6 @@ impl Bus {
         &self.connection
     }
 
-    /// Returns systemd's version, as it writes it: `257.13-1~deb13u1`.
-    ///
-    /// # Errors
-    /// When it cannot be asked.
-    pub async fn version(&self) -> Result<String, BusError> {
-        self.manager.version().await.map(|version| sanitize::line(&version)).map_err(BusError::Connect)
-    }
-
     /// Returns whether a job for one of `units` waits or runs.
     ///
     /// # Errors

@@ -129,7 +129,7 @@ fn a_shutdown_under_way_takes_the_turn_unless_it_would_cost_the_quorum_or_anothe
 #[test]
 fn a_shutdown_that_has_waited_is_not_released_by_a_missing_quorum() {
     let unread = Facts { cluster: Cluster::NotRead { why: "no answer".into() }, ..well(3).0 };
-    let fresh = Leaving { shutdown: Shutdown { for_good: false, overridden: false }, is_needed: false };
+    let fresh = Leaving { powers_off: false, is_forced: false, is_needed: false };
     assert!(matches!(fresh.rule()(&unread), Safety::Never { .. }));
     assert_eq!(fresh.limit_s(), ANSWERS_WITHIN_S);
     let needed = Leaving { is_needed: true, ..fresh };
@@ -139,13 +139,11 @@ fn a_shutdown_that_has_waited_is_not_released_by_a_missing_quorum() {
 }
 
 #[test]
-fn who_goes_past_an_inhibitor_or_switches_off_does_not_wait() {
+fn only_a_forced_reboot_or_a_poweroff_does_not_wait() {
     let table = [(false, false, LINGERS_S), (true, false, 0), (false, true, 0), (true, true, 0)];
-    for (for_good, overridden, seconds) in table {
-        assert_eq!(patience_s(Shutdown { for_good, overridden }), seconds, "{for_good} {overridden}");
-    }
-    for (version, binds) in [("257.13-1~deb13u1", true), ("260~rc2", true), ("252.39-1~deb12u1", false), ("", false)] {
-        assert_eq!(binds_root(version), binds, "{version}");
+    for (powers_off, is_forced, seconds) in table {
+        let leaving = Leaving { powers_off, is_forced, is_needed: true };
+        assert_eq!(leaving.limit_s(), seconds, "{leaving:?}");
     }
 }
 
