@@ -94,7 +94,8 @@ pub fn a_forced_reboot_does_not_wait_without_an_inhibitor(lab: &mut Lab) -> anyh
 pub fn a_forced_reboot_ends_the_wait_of_a_shutdown(lab: &mut Lab) -> anyhow::Result<()> {
     converge_and_stop_runs(lab)?;
     // What a killed 'reboot --force' left an hour ago does not count.
-    lab.masters[1].must("touch", &["--date=1 hour ago", "/run/quorate/reboot-forced"])?;
+    let mark = "read -r now _ </proc/uptime; echo $((${now%.*} - 3600)) >/run/quorate/reboot-forced";
+    lab.masters[1].must("sh", &["-ec", mark])?;
     reboot_beside_a_dead_voter(lab)?;
     force_and_recover(lab)
 }
