@@ -37,8 +37,8 @@ pub async fn hand_over(paths: &Paths) -> Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// Hands the VIP over when logind announces a shutdown that another program delays: kubelet ends the API server in that
-/// time, before any unit stops. Without a delay [`hand_over`] comes early enough, and serves while it waits for the turn.
+/// Hands the VIP over when logind announces a shutdown that kubelet delays: it ends the API server in that time, before
+/// any unit stops. Otherwise [`hand_over`] comes early enough, and serves while it waits for the turn.
 ///
 /// This is the only resident process that may start units and use the API. So it also starts a run when the cluster
 /// changes, and withdraws a dead master's pods.
@@ -51,7 +51,7 @@ pub async fn await_shutdown(paths: &Paths) -> Result<Exit> {
     let bus = Bus::connect().await.context("cannot ask systemd")?;
     let mut shutdowns = bus.shutdowns().await?;
     while let Some(begins) = shutdowns.next().await {
-        if begins && bus.is_shutdown_delayed().await {
+        if begins && bus.kubelet_delays_shutdown().await {
             let resigned = bus.resign().await;
             sayln!("a shutdown is announced: {resigned}");
         }

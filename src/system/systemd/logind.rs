@@ -9,6 +9,9 @@ use zbus::zvariant;
 const WHO: &str = "quorate";
 const SHUTDOWN: &str = "shutdown";
 const BLOCK: &str = "block";
+const DELAY: &str = "delay";
+/// The name under which kubelet delays a shutdown (`InhibitShutdown` in its `nodeshutdown/systemd/inhibit_linux.go`).
+const KUBELET: &str = "kubelet";
 
 const NAME: &str = "org.freedesktop.login1";
 const PLACE: &str = "/org/freedesktop/login1";
@@ -16,6 +19,11 @@ const MANAGER: &str = "org.freedesktop.login1.Manager";
 
 /// An inhibitor: what, who, why, mode, user, process.
 type Row = (String, String, String, String, u32, u32);
+
+/// Returns whether `row` is an inhibitor of shutdowns by `holder` in that `mode`. Any user may take one under any name.
+fn is_held_by((kinds, who, _, how, user, _): &Row, holder: &str, mode: &str) -> bool {
+    *user == 0 && who == holder && how == mode && kinds.split(':').any(|kind| kind == SHUTDOWN)
+}
 
 /// The reason why logind did not answer.
 #[derive(Debug, thiserror::Error)]
@@ -52,10 +60,9 @@ impl Bus {
         reply.body().deserialize().map_err(|source| LogindError::Refused { what, source })
     }
 
-    /// Returns whether a program, such as kubelet, delays shutdowns to do work of its own first.
-    pub async fn is_shutdown_delayed(&self) -> bool {
-        let delays = |(kinds, _, _, mode, ..): &Row| mode == "delay" && kinds.split(':').any(|kind| kind == SHUTDOWN);
-        self.inhibitors().await.is_ok_and(|rows| rows.iter().any(delays))
+    /// Returns whether kubelet delays shutdowns to end its pods first. Others, such as unattended-upgrades, end none.
+    pub async fn kubelet_delays_shutdown(&self) -> bool {
+        self.inhibitors().await.is_ok_and(|rows| rows.iter().any(|row| is_held_by(row, KUBELET, DELAY)))
     }
 
     /// Returns whether logind has announced a shutdown. systemd learns of it only when all delays are over.
@@ -86,11 +93,7 @@ impl Bus {
     /// There is no logind, or it does not answer.
     pub async fn shutdown_blocks(&self) -> Result<Vec<String>, LogindError> {
         let rows = self.inhibitors().await?;
-        let ours = |(kinds, who, _, mode, user, _): &Row| {
-            // Any program may take one in our name.
-            *user == 0 && who == WHO && mode == BLOCK && kinds.split(':').any(|kind| kind == SHUTDOWN)
-        };
-        Ok(rows.into_iter().filter(ours).map(|(_, _, why, ..)| why).collect())
+        Ok(rows.into_iter().filter(|row| is_held_by(row, WHO, BLOCK)).map(|(_, _, why, ..)| why).collect())
     }
 
     /// Takes an inhibitor that blocks a shutdown. It stands as long as a copy of the descriptor is open.
@@ -103,5 +106,26 @@ impl Bus {
         let descriptor: zvariant::OwnedFd =
             reply.body().deserialize().map_err(|source| LogindError::Refused { what, source })?;
         Ok(descriptor.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_kubelets_own_delay_counts_as_kubelets() {
+        let table = [
+            ("shutdown", "kubelet", "delay", 0, true),
+            ("shutdown:sleep", "kubelet", "delay", 0, true),
+            ("shutdown", "Unattended Upgrades Shutdown", "delay", 0, false),
+            ("shutdown", "kubelet", "delay", 1000, false),
+            ("shutdown", "kubelet", "block", 0, false),
+            ("sleep", "kubelet", "delay", 0, false),
+        ];
+        for (what, who, mode, user, counts) in table {
+            let row = (what.into(), who.into(), String::new(), mode.into(), user, 1);
+            assert_eq!(is_held_by(&row, KUBELET, DELAY), counts, "{row:?}");
+        }
     }
 }
