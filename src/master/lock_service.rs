@@ -1,12 +1,12 @@
 //! The work of the units around the reboot lock: the hand-over at a shutdown, the inhibitor, and FleetLock requests.
 
-use crate::downtime::DowntimeError;
 use crate::downtime::fleetlock;
 use crate::downtime::inhibitor::{HoldBackError, inhibit_shutdown};
 use crate::downtime::system::System as _;
+use crate::downtime::{DowntimeError, PlannedDowntime};
 use crate::reconcile::follow::follow;
 use crate::reconcile::observe;
-use crate::{runtime, withdrawal};
+use crate::{intake, runtime, withdrawal};
 use anyhow::{Context, Result, anyhow};
 use futures_util::StreamExt as _;
 use quorate_base::exit::Exit;
@@ -16,6 +16,7 @@ use quorate_base::sayln;
 use quorate_model::reboot_lock::fleetlock::FleetLockResponse;
 use quorate_model::reboot_lock::shutdown::Inhibitor;
 use quorate_system::systemd::bus::Bus;
+use quorate_system::systemd::{Unit, UnitState};
 use std::os::fd::AsFd;
 use tokio::net::TcpStream;
 
@@ -26,7 +27,11 @@ pub async fn hand_over(paths: &Paths) -> Result<Exit> {
         sayln!("this host is not going down: nothing is handed over");
         return Ok(Exit::Fine);
     }
-    match observe::absence(paths).await {
+    let absence = match observe::absence(paths).await {
+        Err(error) => running_member(paths, &bus).await.ok_or(error),
+        found => found,
+    };
+    match absence {
         Ok(absence) => absence.hand_over(&bus, &mut |what| sayln!("{what}")).await,
         Err(error) => {
             let resigned = bus.resign().await;
@@ -35,6 +40,17 @@ pub async fn hand_over(paths: &Paths) -> Result<Exit> {
         }
     }
     Ok(Exit::Fine)
+}
+
+/// Opens the master whose etcd member runs here, by its certificate. A host that matches no identity, as after a change
+/// of its hostname, still votes until it goes down.
+async fn running_member(paths: &Paths, bus: &Bus) -> Option<PlannedDowntime> {
+    if bus.state(Unit::Etcd).await != UnitState::Active {
+        return None;
+    }
+    let (name, address) = quorate_etcd::observe::read_material(paths).ok()?.issued_to()?;
+    let desired = observe::asked_of(&name, intake::in_force(paths).ok()??.manifest, paths);
+    PlannedDowntime::of(desired.filter(|desired| desired.me().address == address)?.etcd(), paths).ok()
 }
 
 /// Hands the VIP over when logind announces a shutdown that kubelet delays: it ends the API server in that time, before
