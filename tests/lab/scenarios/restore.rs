@@ -14,7 +14,7 @@ const GO_BACK: &str = "quorate apply --key ~/.ssh/id_ed25519 --discard-newer-dat
 const GIT: &str = "git -c user.name=ops -c user.email=ops@example.net";
 
 fn mount_stores(lab: &Lab) -> Result<()> {
-    let mount = "mount -t tmpfs tmpfs /mnt && mkdir /mnt/backup";
+    let mount = "[ -d /mnt/backup ] || { mount -t tmpfs tmpfs /mnt && mkdir /mnt/backup; }";
     lab.masters.iter().try_for_each(|master| master.must("sh", &["-c", mount]).map(drop))
 }
 
@@ -217,6 +217,7 @@ pub fn an_interrupted_return_takes_no_write_until_it_is_cancelled_or_finished(la
         lab.masters[1].etcdctl(&["put", "other", "x"])?;
         lab.boot_all()?;
         desk.accept_host_key(lab.masters[0].address, 90)?;
+        mount_stores(lab)?;
         desk.run(APPLY)?;
         await_health(lab, &desk)?;
         ensure!(reads(&lab.masters[0], "later")? == "after-the-backup", "a cancelled return has lost a write");
