@@ -12,6 +12,7 @@ mod check;
 pub mod dates;
 pub mod document;
 pub mod earlier;
+pub mod edition;
 pub mod former;
 pub mod host;
 pub mod identity;
