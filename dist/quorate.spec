@@ -69,6 +69,11 @@ fi
 if [ "$1" -gt 0 ] && [ -d /run/systemd/system ] && ! quorate kubernetes --help >/dev/null 2>&1; then
     systemctl stop quorate-kubernetes.timer || :
 fi
+# Releases up to 0.7.0 refuse these keys. Their daemon tries again each second.
+config=/run/quorate/vrrpd.json
+if [ "$1" -gt 0 ] && [ -f $config ] && ! /usr/lib/quorate/quorate-vrrpd --check $config >/dev/null 2>&1; then
+    sed -i -e '/^      "\(incarnation\|etcd\)": {$/,/^      },$/d' -e '/^      "unsealed": true,$/d' $config || :
+fi
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then
     systemctl disable --now --quiet quorate.target || :
     systemctl stop 'quorate-*.timer' 'quorate-*.path' 'quorate-*.socket' || :
