@@ -5,14 +5,14 @@
 
 use super::firewall::{Admitted, Firewall};
 use super::health::target::{endpoint, own_service};
-use super::machine::{MOST_VOTERS, Preempt, Rules, Seat, lease, settling};
+use super::machine::{Incarnation, MOST_VOTERS, Preempt, Rules, Seat, lease, settling};
 use super::packet::{ChecksumForm, Family, OWNER, TTL, Version};
 use super::time::Interval;
 use quorate_base::ident::{Password, Vrid};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 /// As many IPv6 addresses as an advertisement carries in an Ethernet frame: (1500 - 40 - 8) / 16.
@@ -21,6 +21,8 @@ const ADDRESSES_MAX: usize = 90;
 const LIFETIME_BEHIND_LEASE: Duration = Duration::from_secs(10);
 /// The kernel counts lifetimes in seconds, and checks them with up to a quarter of one to spare.
 const LIFETIME_MIN: Duration = Duration::from_secs(2);
+/// The pause between two questions to an etcd member that no probe paces.
+const ASK_ETCD_EVERY_MS: u32 = 1000;
 
 /// The configuration of `quorate-vrrpd`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +44,16 @@ pub struct Config {
 pub struct Router {
     /// Its id, unique on its link.
     pub vrid: Vrid,
+    // A downgrade of the packages deletes the lines of these three keys (dist/), so none of them may come last.
+    /// The incarnation of this master's etcd data, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<Incarnation>,
+    /// True while the cluster may be new. Otherwise, a router that watches etcd does not claim after a start alone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unsealed: bool,
+    /// The metrics port of the etcd member that it watches, if `api` names none. Only its quorum counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd: Option<Target>,
     /// Kernel name of the link that carries it.
     pub link: String,
     /// VRRPv3 unless something old has to be migrated from.
@@ -215,7 +227,9 @@ impl Config {
     /// Returns the probe of this master's etcd member, if a router depends on one.
     pub fn etcd_probe(&self) -> Option<Probe> {
         let target = self.routers.iter().find_map(Router::etcd_target)?;
-        self.all_probes().into_iter().find(|probe| probe.target == *target)
+        let unpaced =
+            || Probe { target: target.clone(), expect: Vec::new(), interval_ms: ASK_ETCD_EVERY_MS, fall: 1, rise: 1 };
+        Some(self.all_probes().into_iter().find(|probe| probe.target == *target).unwrap_or_else(unpaced))
     }
 
     /// Returns the document as it is rendered: for people too, and the same text for the same configuration.
@@ -227,7 +241,19 @@ impl Config {
     }
 }
 
+/// Returns the link-local address of a router that has IPv6 addresses and names none. 0x70 is VRRP's protocol number,
+/// and no interface identifier is taken from the virtual MAC (RFC 9568 §7.4).
+pub fn default_link_local(vrid: u8) -> IpAddr {
+    Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0x70, u16::from(vrid)).into()
+}
+
 impl Router {
+    /// Returns the addresses that tell it from other routers with its id, which all have the same default link-local one.
+    pub fn own_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        let shared = (self.addresses.len() > 1).then(|| default_link_local(self.vrid.octet()));
+        self.addresses.iter().copied().filter(move |address| Some(*address) != shared)
+    }
+
     /// Returns the virtual addresses of one family, in order.
     pub fn addresses_of(&self, family: Family) -> Vec<IpAddr> {
         self.addresses.iter().copied().filter(|address| Family::of(*address) == family).collect()
@@ -268,9 +294,9 @@ impl Router {
         ((3..=MOST_VOTERS).contains(&seat.voters) && seat.rank < seat.voters && !self.yields).then_some(seat)
     }
 
-    /// Returns the probe of the etcd member behind its API server, which is the only one of theirs without TLS.
+    /// Returns the etcd member that it watches. Of its API server's probes, only that member's is without TLS.
     pub fn etcd_target(&self) -> Option<&Target> {
-        self.api.as_ref()?.probes.iter().find(|target| matches!(target, Target::Http(_)))
+        self.api.iter().flat_map(|api| &api.probes).chain(&self.etcd).find(|target| matches!(target, Target::Http(_)))
     }
 
     /// Returns what the machine needs to know.
@@ -283,6 +309,8 @@ impl Router {
             // The only master is the preferred one, and the lowest healthy priority is its own.
             seat: self.seat(),
             only_votes: self.only_votes,
+            sealed: !self.unsealed && self.etcd_target().is_some(),
+            incarnation: self.incarnation,
             interval: self.advert_interval_cs,
             preempt: self.preempt,
             lead: self.families().first().copied().unwrap_or(Family::V4),
@@ -314,6 +342,8 @@ impl Router {
             (1..=15).contains(&name.len()) && name.bytes().all(|b| b.is_ascii_graphic() && b != b'/' && b != b'"');
         bad(!named, format!("'{name}' is not the kernel name of a link, at most 15 visible characters"));
         bad(self.only_votes && self.priority == OWNER, "onlyVotes needs a priority below 255".into());
+        let is_member = |target: &Target| matches!(target, Target::Http(_)) && endpoint(target).is_ok();
+        bad(!self.etcd.iter().all(is_member), "etcd must be an 'http' target with an address and a port".into());
         bad(self.priority == 0, "priority 0 means resignation; write 1 to 255".into());
         bad(self.unhealthy_priority == 0, "unhealthyPriority 0 means resignation; write 1 to 254".into());
         bad(

@@ -22,9 +22,12 @@ const SETTLING: Duration = Duration::from_millis(20);
 pub fn pause(why: Reason, rules: &Rules) -> Duration {
     match why {
         // It is there already, and its claim stands for a moment.
-        Reason::HigherPriority | Reason::Unhealthy | Reason::GreaterAddress | Reason::Outvoted | Reason::Displaced => {
-            rules.settling + SETTLING
-        }
+        Reason::HigherPriority
+        | Reason::Unhealthy
+        | Reason::GreaterAddress
+        | Reason::Outvoted
+        | Reason::Superseded
+        | Reason::Displaced => rules.settling + SETTLING,
         // It heard the resignation, and starts after its skew.
         Reason::Stopped | Reason::VipRefused | Reason::Alone => skew(rules) + SETTLING,
         // It starts on its own, if there is one; else we do, and then no client is reset.
@@ -109,6 +112,8 @@ mod tests {
             healthy_from: 252,
             seat: None,
             only_votes: false,
+            sealed: false,
+            incarnation: None,
             interval: centiseconds.try_into().unwrap(),
             preempt: Preempt::Never,
             lead: Family::V4,

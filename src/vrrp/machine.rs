@@ -25,6 +25,7 @@ mod active;
 mod answers;
 mod backup;
 mod event;
+mod incarnation;
 mod interval;
 mod refusal;
 mod settling;
@@ -34,6 +35,7 @@ mod words;
 
 pub use active::lease;
 pub use event::Event;
+pub use incarnation::Incarnation;
 pub use settling::settling;
 pub use vote::{Etcd, Fallback, Holder, MOST_VOTERS, Mandate, PeerQuorum, Report, Seat, VoteView};
 pub use words::{Action, AddressesChanged, Heard, Obstacle, Preempt, Reason, Rules, Sources, State};
@@ -109,6 +111,7 @@ pub struct Machine {
     answers: answers::Answers,
     vote: Option<vote::Vote>,
     etcd: Etcd,
+    others: incarnation::Others,
     /// Advertisements of an equal that does not follow the lead family ([`Rules::lead`]).
     defied: u8,
     /// The interval before it became longer, and how many advertisements are due at it.
@@ -125,6 +128,7 @@ impl Machine {
         Self {
             vote: vote::Vote::new(&rules),
             etcd: Etcd::Unwatched,
+            others: incarnation::Others::default(),
             rules,
             health: Health::Healthy,
             stalled: false,
@@ -290,6 +294,9 @@ impl Machine {
     /// An advertisement that passed every check.
     pub fn handle_packet(&mut self, heard: Heard, now: Time) {
         self.demote_if_late(now);
+        if self.hears_successor() || self.is_predecessor(heard.source) {
+            return;
+        }
         if let Some(vote) = &mut self.vote {
             vote.peers.record_advert(heard, now);
         }
@@ -315,7 +322,7 @@ impl Machine {
                 if now.since(down) > interval.span() {
                     // We slept through more than an interval, and so perhaps through an advertisement: listen first.
                     self.rearm(interval.span() + self.skew(interval), Wait::Silence, now);
-                } else if self.rules.only_votes || !self.may_claim(now) {
+                } else if self.rules.only_votes || self.hears_successor() || !self.may_claim(now) {
                     self.postpone(now);
                 } else {
                     let why = match wait {
@@ -419,6 +426,7 @@ impl Machine {
             self.actions.push_back(Action::RemoveVip { why });
         }
         self.phase = Phase::Initialize;
+        self.others = incarnation::Others::default();
         self.active = None;
         self.actions.push_back(Action::Moved { from, to: State::Initialize, why });
     }

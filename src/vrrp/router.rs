@@ -2,6 +2,7 @@
 
 mod fitness;
 mod reports;
+mod strangers;
 mod yielding;
 
 use super::address_worker::Place;
@@ -16,6 +17,7 @@ use super::health::probation::Probation;
 use super::health::stranding::Stranding;
 use super::links::{Links, Sockets};
 use super::machine::{Action, AddressesChanged, Event, Heard, Machine, Obstacle, Preempt, Rules, Sources, State};
+use super::packet::report::{self, Tag};
 use super::packet::{self, ChecksumForm, Datagram, Discard, Family, NO_CLAIM, OWNER, Outgoing, Remark, Version};
 use super::recording::{Entry, Recording, Track};
 use super::reporter::RouterReport;
@@ -76,6 +78,9 @@ pub struct Router {
     stranding: Stranding,
     is_stranded: bool,
     contacts: reports::Contacts,
+    /// Its own addresses, as reports name them.
+    tags: Vec<Tag>,
+    strangers: Vec<strangers::Stranger>,
     transitions: u64,
     /// The rule for preemption that the machine has.
     preempt: Preempt,
@@ -140,6 +145,8 @@ impl Router {
             stranding: Stranding::default(),
             is_stranded: false,
             contacts: reports::Contacts::default(),
+            tags: config.own_addresses().map(report::tag).collect(),
+            strangers: Vec::new(),
             transitions: 0,
             preempt: config.preempt,
             told: None,
@@ -184,13 +191,20 @@ impl Router {
             self.addresses.iter().copied().filter(|address| !config.addresses.contains(address)).collect();
         let changed =
             if self.config.addresses == config.addresses { AddressesChanged::No } else { AddressesChanged::Yes };
+        let held = self.machine.state() == State::Active;
+        // Masters that got the new addresses first may have chosen a holder among themselves.
+        if config.own_addresses().any(|new| !self.addresses.contains(&new) && self.stranger_holds(new, now)) {
+            self.give_way(now);
+            self.await_search();
+        }
         self.config = config.clone();
+        self.tags = config.own_addresses().map(report::tag).collect();
         self.unchecked &= !config.ignore_conflicts || config.yields;
         self.addresses = config.addresses.clone().into();
         self.families = outlets(config);
         self.stood = None;
         self.apply_rules(fence, changed, now);
-        (self.machine.state() == State::Active && !stale.is_empty()).then_some(stale)
+        (held && !stale.is_empty()).then_some(stale)
     }
 
     /// Gives the machine the rules that apply now, behind this fence.
@@ -259,6 +273,9 @@ impl Router {
         if !self.config.accepts(datagram.source) {
             return Err(Discard::Source);
         }
+        if self.meet_stranger(datagram.source, &advert, now) {
+            return Err(Discard::Stranger);
+        }
         let same_interval = advert.interval == self.config.advert_interval_cs;
         if self.config.version == Version::V2 && !same_interval {
             return Err(Discard::IntervalMismatch);
@@ -280,8 +297,11 @@ impl Router {
         let priority = self.weigh(advert.priority, now);
         let heard = Heard { source: datagram.source, priority, interval: advert.interval };
         let moment = self.moment(at, now);
-        self.note_rival(datagram.source, advert.priority, now);
         self.handle(Event::Heard(heard), moment);
+        if self.machine.is_predecessor(datagram.source) {
+            return Ok(accepted);
+        }
+        self.note_rival(datagram.source, advert.priority, now);
         // Until the machine believes a longer interval, it would time out between two advertisements of the holder.
         let outwaits = self.machine.next_timeout().is_some_and(|at| at > moment.after(advert.interval.span()));
         accepted.is_followed = outwaits || advert.interval.span() <= self.config.advert_interval_cs.span();
@@ -388,6 +408,7 @@ impl Router {
             obstacle: self.obstacle.or((self.silenced > 0).then_some(Obstacle::CannotSend)),
             transitions: self.transitions,
             is_stranded: self.is_stranded,
+            hears_successor: self.machine.hears_successor(),
         };
         (self.told.replace(report) != Some(report)).then_some(report)
     }

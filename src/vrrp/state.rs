@@ -174,6 +174,9 @@ pub struct RouterState {
     /// True when it advertises bad health, because its etcd member has no leader and that is not true of all.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub etcd_stranded: bool,
+    /// True while this master hears a later incarnation of its cluster, and so neither holds the addresses nor votes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hears_successor: bool,
 }
 
 /// A night of flapping, in a document that is rewritten at every transition.

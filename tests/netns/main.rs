@@ -10,6 +10,7 @@ use quorate_testkit::wire;
 
 mod addresses;
 mod clients;
+mod clusters;
 mod conflicts;
 mod contention;
 mod fence;

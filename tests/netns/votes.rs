@@ -21,7 +21,8 @@ struct Site {
     quorum: Vec<Arc<AtomicBool>>,
 }
 
-fn serve_etcd(host: &Host) -> Arc<AtomicBool> {
+/// Starts a stand-in for etcd's metrics port, and returns the switch of its quorum.
+pub fn serve_etcd(host: &Host) -> Arc<AtomicBool> {
     let listener = host.wire.namespace.within(|| TcpListener::bind("127.0.0.1:2381").unwrap());
     let quorum = Arc::new(AtomicBool::new(true));
     let shared = Arc::clone(&quorum);

@@ -20,7 +20,7 @@ pub mod trust_files;
 
 pub use quorate_model::manifest::refusal::Class;
 pub use rehearsal::{Verdict, rehearse};
-pub use remembered::{earlier, former_masters, named_before};
+pub use remembered::{earlier, former_masters, generations_before, named_before};
 
 use choice::{Criteria, Offered, choose};
 use quorate_base::durable::DurableError;

@@ -33,6 +33,12 @@ pub fn former_masters(paths: &Paths, manifest: &Manifest) -> BTreeMap<NodeName, 
     former::masters(&before, manifest)
 }
 
+/// Returns the earlier generations of the same cluster that this host accepted and can read back, oldest first.
+pub fn generations_before(paths: &Paths, manifest: &Manifest) -> Vec<Manifest> {
+    let before = accepted_before(paths, manifest).into_iter().flatten().flatten();
+    before.filter(|it| it.cluster_id == manifest.cluster_id && it.generation < manifest.generation).collect()
+}
+
 /// Returns the master that this host was by the last earlier generation of the same cluster which names it.
 pub fn named_before(paths: &Paths, manifest: &Manifest, facts: &HostFacts) -> Option<Master> {
     let before = accepted_before(paths, manifest).ok()?;

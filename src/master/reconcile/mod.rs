@@ -70,6 +70,8 @@ pub struct Desired {
     paths: Paths,
     earlier: Earlier,
     former: BTreeMap<NodeName, IpAddr>,
+    /// The generations that this host accepted before, oldest first. A member of the named cluster needs none.
+    before: Vec<Manifest>,
     /// The name, address and etcd cluster that this host keeps while it lacks the manifest's address.
     kept: Option<(Master, u64)>,
 }
@@ -78,17 +80,30 @@ impl Desired {
     /// Returns what `manifest` asks of the master named `me`; none when it names no such master.
     pub fn new(manifest: Verified<Manifest>, me: &NodeName, paths: Paths) -> Option<Self> {
         let me = manifest.get().master(me)?.clone();
-        Some(Self { manifest, me, paths, earlier: Earlier::NotAsked, former: BTreeMap::new(), kept: None })
+        Some(Self::leaving(manifest, me, paths))
     }
 
     /// Returns what `manifest` asks of `me`, a former master of its cluster that it no longer names: to leave.
     pub fn leaving(manifest: Verified<Manifest>, me: Master, paths: Paths) -> Self {
-        Self { manifest, me, paths, earlier: Earlier::NotAsked, former: BTreeMap::new(), kept: None }
+        Self {
+            manifest,
+            me,
+            paths,
+            earlier: Earlier::NotAsked,
+            former: BTreeMap::new(),
+            before: Vec::new(),
+            kept: None,
+        }
     }
 
     /// Returns the same, where this host knows so much of earlier recoveries, and these masters of generations before.
     pub fn knowing(self, earlier: Earlier, former: BTreeMap<NodeName, IpAddr>) -> Self {
         Self { earlier, former, ..self }
+    }
+
+    /// Returns the same, where this host has accepted these generations `before`, oldest first.
+    pub fn after(self, before: Vec<Manifest>) -> Self {
+        Self { before, ..self }
     }
 
     /// Returns whether the manifest no longer names this host.
@@ -124,9 +139,15 @@ impl Desired {
     }
 
     /// Returns the part for the virtual router, on the link that was found for it, with whom the daemon lets to etcd's
-    /// ports.
-    pub fn vrrp(&self, link: &str, firewall: Option<Firewall>, further: Vec<Router>) -> vip::Desired {
-        self.vrrp_of(self.manifest(), link, firewall, further)
+    /// ports. `data` is the etcd cluster of this master's data.
+    pub fn vrrp(
+        &self,
+        link: &str,
+        firewall: Option<Firewall>,
+        further: Vec<Router>,
+        data: Option<u64>,
+    ) -> vip::Desired {
+        self.vrrp_of(self.manifest(), link, firewall, further, data)
     }
 
     fn vrrp_of(
@@ -135,10 +156,13 @@ impl Desired {
         link: &str,
         firewall: Option<Firewall>,
         further: Vec<Router>,
+        data: Option<u64>,
     ) -> vip::Desired {
         let mut config = vip::derive::config(manifest, &self.me, link, firewall);
-        vip::derive::watch_api(&mut config, self.manifest(), &etcd::metrics_url(self.me.address));
+        vip::derive::watch_etcd(&mut config, self.manifest(), &etcd::metrics_url(self.me.address));
         config.routers.extend(further);
+        let incarnation = data.map(|etcd| vip::derive::incarnation(etcd, &self.before, self.manifest()));
+        config.routers.iter_mut().for_each(|router| router.incarnation = incarnation);
         // Without a password, all users may run `quorate-vrrpd --check`.
         let is_secret = config.routers.iter().any(|router| router.password.is_some());
         let (mode, owner) = if is_secret { (0o640, Owner::Vrrpd) } else { (0o644, Owner::Root) };
@@ -233,7 +257,7 @@ impl Action {
             Action::Pki(pki::Action::Trust { .. }) => "spec.pki.trust",
             Action::Pki(pki::Action::Renew(_)) => "spec.pki.renewal",
             Action::Pki(pki::Action::HandOver { .. }) | Action::ApiServer(_) => "spec.api",
-            Action::Vrrp(vip::Action::WriteConfig(_)) => "spec.vip, spec.vrrp, spec.health, spec.etcd.firewall",
+            Action::Vrrp(vip::Action::WriteConfig(_)) => "metadata, spec.vip, spec.vrrp, spec.health, spec.etcd",
             Action::Vrrp(vip::Action::Unit(_)) => "spec.vip",
             Action::Etcd(E::Recovery(_)) => "spec.etcd.recovery",
             Action::Etcd(E::Members(_)) => "spec.masters",

@@ -13,7 +13,7 @@ use quorate_base::{durable, sanitize, untrusted};
 use quorate_etcd as etcd;
 use quorate_etcd::marker::{Marker, MarkerState, store};
 use quorate_model::manifest::identity::{Fact, HostFacts, IdentityError};
-use quorate_model::manifest::{Identity, Manifest, Master, identity};
+use quorate_model::manifest::{EtcdPhase, Identity, Manifest, Master, identity};
 use quorate_model::pki::SERVER_CA;
 use quorate_model::pki::bundle::MOST_BYTES;
 use quorate_model::pki::serving::Seen;
@@ -93,9 +93,12 @@ pub(super) fn has_address(desired: &Desired, network: &link::Observed) -> bool {
 pub fn asked_of(me: &NodeName, manifest: Verified<Manifest>, paths: &Paths) -> Option<Desired> {
     let earlier = intake::earlier(paths, manifest.get(), me);
     // Reading every generation back takes a while, and only who has no member of its own looks for others.
-    let is_member = matches!(store::read(paths), MarkerState::Marker(Marker::Formed { .. }));
-    let former = if is_member { BTreeMap::new() } else { intake::former_masters(paths, manifest.get()) };
-    Some(Desired::new(manifest, me, paths.clone())?.knowing(earlier, former))
+    let member_of =
+        if let MarkerState::Marker(Marker::Formed { etcd, .. }) = store::read(paths) { Some(etcd) } else { None };
+    let former = if member_of.is_some() { BTreeMap::new() } else { intake::former_masters(paths, manifest.get()) };
+    let is_named = member_of.is_some_and(|cluster_id| manifest.get().etcd == EtcdPhase::Formed { cluster_id });
+    let before = if is_named { Vec::new() } else { intake::generations_before(paths, manifest.get()) };
+    Some(Desired::new(manifest, me, paths.clone())?.knowing(earlier, former).after(before))
 }
 
 /// Returns the master that this host was in the same cluster. Where its marker says that it was a member, its

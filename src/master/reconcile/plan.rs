@@ -9,6 +9,7 @@ use quorate_base::plan::{Blocked, Hold, Part, Plan, Step};
 use quorate_etcd as etcd;
 use quorate_etcd::CareStep;
 use quorate_etcd::cluster::claim::Claimed;
+use quorate_etcd::marker::{Marker, MarkerState};
 use quorate_model::manifest::{EtcdPhase, Master, Transport};
 use quorate_model::pki;
 use quorate_model::reboot_lock::{Maintenance, Operation};
@@ -292,7 +293,7 @@ fn vip(desired: &Desired, observed: &Observed) -> Plan<Action> {
             let (firewall, held) = firewall::firewall(desired, observed);
             let not_in_force = |config| firewall::not_in_force(firewall.as_ref(), &config, &observed.vrrp.state);
             let (further, obstacles) = further_routers(desired, observed);
-            let wanted = desired.vrrp(&link.name, firewall.clone(), further);
+            let wanted = desired.vrrp(&link.name, firewall.clone(), further, served_cluster(&observed.etcd));
             let mut plan = vip::plan::plan(&wanted, &observed.vrrp).map(Action::Vrrp);
             plan.blocked.extend(held.or_else(|| not_in_force(wanted.config.digest())));
             plan.blocked.extend(obstacles);
@@ -325,7 +326,16 @@ fn without_refused_vips(desired: &Desired, observed: &Observed) -> Plan<vip::Act
     usable.vip.addresses.retain(|vip| carrier(vec![*vip]).is_ok());
     let (Ok(link), false) = (carrier(Vec::new()), usable.vip.addresses.is_empty()) else { return Plan::default() };
     let (firewall, further) = (firewall::firewall(desired, observed).0, further_routers(desired, observed).0);
-    vip::plan::plan(&desired.vrrp_of(&usable, &link.name, firewall, further), &observed.vrrp)
+    let wanted = desired.vrrp_of(&usable, &link.name, firewall, further, served_cluster(&observed.etcd));
+    vip::plan::plan(&wanted, &observed.vrrp)
+}
+
+/// Returns the etcd cluster of this master's data. During a recovery, only the running member knows its id.
+fn served_cluster(seen: &etcd::Observed) -> Option<u64> {
+    match (&seen.held, &seen.local) {
+        (MarkerState::Marker(Marker::Recovering { .. }), etcd::Local::Answers(status)) => Some(status.cluster),
+        _ => seen.data_cluster(),
+    }
 }
 
 #[cfg(test)]

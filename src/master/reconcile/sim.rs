@@ -38,7 +38,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use tokio::time::Instant;
 
-const ETCD_CLUSTER: u64 = 0xc1;
+pub(crate) const ETCD_CLUSTER: u64 = 0xc1;
 const MEMBER: u64 = 0xa1;
 
 /// The cause of the failure.
@@ -77,6 +77,8 @@ pub struct SimHost {
     pub dropped_meanwhile: bool,
     /// The part that the daemon plays once it runs.
     pub role: machine::State,
+    /// True while its VRRP daemon hears a later incarnation.
+    pub hears_successor: bool,
     /// The roles that the other masters report, at their next notice and after it; those that are missing do not
     /// answer.
     pub others: BTreeMap<NodeName, VrrpRole>,
@@ -123,6 +125,7 @@ impl SimHost {
             peers_agree: true,
             dropped_meanwhile: false,
             role: machine::State::Backup,
+            hears_successor: false,
             others: ["m2", "m3"].map(|name| (name.parse().unwrap(), VrrpRole::Backup)).into(),
             told_at: 0,
             talkative: true,
@@ -227,6 +230,7 @@ impl SimHost {
         RouterState {
             vote: None,
             etcd_stranded: false,
+            hears_successor: self.hears_successor,
             vrid: manifest.vrrp.router_id,
             link: "eth0".into(),
             state: self.role,

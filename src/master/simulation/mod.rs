@@ -380,11 +380,14 @@ impl World {
                 let former = former::masters(accepted, manifest.get());
                 let before = kept.accepted.iter().map(Verified::get);
                 let before = before.filter(|before| before.generation < manifest.get().generation);
+                let generations = before.clone().cloned().collect();
                 let earlier = match &manifest.get().etcd {
                     EtcdPhase::Recovery(order) if order.from == name => earlier::judge(before, order),
                     EtcdPhase::Recovery(_) | EtcdPhase::Genesis | EtcdPhase::Formed { .. } => Earlier::NotAsked,
                 };
-                return Some(Desired::new(manifest, &name, Paths::default())?.knowing(earlier, former));
+                return Some(
+                    Desired::new(manifest, &name, Paths::default())?.knowing(earlier, former).after(generations),
+                );
             }
             let was_master = kept.accepted.iter().any(|before| before.get().master(&name).is_some());
             let former =

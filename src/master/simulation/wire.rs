@@ -91,6 +91,11 @@ impl Wire {
         self.daemons[machine].machine.as_ref().filter(|it| it.state() == machine::State::Active)?.vote_view(self.now)
     }
 
+    /// Returns whether the daemon on `machine` hears a later incarnation.
+    pub(super) fn hears_successor(&self, machine: usize) -> bool {
+        self.daemons[machine].machine.as_ref().is_some_and(machine::Machine::hears_successor)
+    }
+
     fn reach(&self, one: usize, other: usize) -> bool {
         !self.cut.contains(&(one.min(other), one.max(other)))
     }
@@ -215,7 +220,7 @@ impl Wire {
                     };
                     self.send(at, &Event::Heard(Heard { source: manifests::address(at), priority, interval }));
                 }
-                Action::SendReport(report) => self.send(at, &Event::Report(report)),
+                Action::SendReport(report) | Action::Proclaim(report) => self.send(at, &Event::Report(report)),
                 Action::Moved { .. } => self.moved = self.now,
                 Action::ExtendLease { until } => {
                     self.daemons[at].lease = until;
@@ -258,7 +263,9 @@ impl Wire {
         let takes_part = |at: &usize| self.daemons[*at].machine.is_some() && !self.daemons[*at].is.frozen;
         let holds = |at: usize| self.answers(at);
         let all = || (0..self.daemons.len()).filter(takes_part);
-        for at in all().filter(|at| self.daemons[*at].is.healthy) {
+        // A master of a cluster that was given up stays out, however well it serves.
+        let is_fit = |at: &usize| self.daemons[*at].is.healthy && !self.hears_successor(*at);
+        for at in all().filter(is_fit) {
             // A holder stays if only a peer hears it.
             let hears_holder = |peer: usize| all().any(|other| holds(other) && self.reach(peer, other));
             if !all().any(|peer| self.reach(at, peer) && hears_holder(peer)) {
@@ -269,7 +276,7 @@ impl Wire {
         let is_whole = self.cut.is_empty();
         if is_whole
             && let Some(ill) = all().find(|at| holds(*at) && !self.daemons[*at].is.healthy)
-            && let Some(well) = all().find(|at| self.daemons[*at].is.healthy && self.reach(ill, *at))
+            && let Some(well) = all().find(|at| is_fit(at) && self.reach(ill, *at))
         {
             laws.break_it(Law::AHolder, format!("machine {ill} holds the VIP and fails, and machine {well} does not"));
         }
@@ -313,6 +320,7 @@ impl State {
         self.wire.see(conditions, &self.etcd.cut, &mut self.laws);
         for at in 0..self.machines.len() {
             self.machines[at].host.role = self.wire.role(at);
+            self.machines[at].host.hears_successor = self.wire.hears_successor(at);
         }
     }
 }

@@ -23,6 +23,8 @@ pub struct Signs {
     routers: Vec<(u64, Option<IpAddr>, Option<VoteView>)>,
     /// The number of probes that fail. A run tells the others of a failure, so another must tell them of its end.
     failing_probes: usize,
+    /// True while a router hears a later incarnation.
+    hears_successor: bool,
 }
 
 impl Signs {
@@ -31,7 +33,8 @@ impl Signs {
         let ObservedState::Present(state) = vrrp else { return Self { leaders, ..Self::default() } };
         let routers =
             state.routers.iter().map(|router| (router.transitions, router.active, router.vote.clone())).collect();
-        Self { leaders, routers, failing_probes: state.unhealthy.len() }
+        let hears_successor = state.routers.iter().any(|router| router.hears_successor);
+        Self { leaders, routers, failing_probes: state.unhealthy.len(), hears_successor }
     }
 }
 

@@ -5,17 +5,18 @@
 //! the addresses, which a master never is. The unhealthy ones lie below all of the healthy ones, in the same order, so
 //! that the VIP stays somewhere when every master is unhealthy.
 
+use quorate_base::ident::Digest;
 use quorate_model::manifest;
 use quorate_model::manifest::parse::API_PORT;
 use quorate_model::manifest::role::probes_of;
-use quorate_model::manifest::{Manifest, Master, ProbeTarget, VrrpChecksum, VrrpVersion};
-use quorate_vrrp::config::{ApiServer, Config, Probe, Router, Target, Transport};
+use quorate_model::manifest::{EtcdPhase, Manifest, Master, ProbeTarget, VrrpChecksum, VrrpVersion, edition};
+use quorate_vrrp::config::{ApiServer, Config, Probe, Router, Target, Transport, default_link_local};
 use quorate_vrrp::firewall::Firewall;
 use quorate_vrrp::health::target::endpoint;
-use quorate_vrrp::machine::Preempt;
+use quorate_vrrp::machine::{Incarnation, Preempt};
 use quorate_vrrp::packet::{ChecksumForm, TTL, Version};
 use quorate_vrrp::time::Interval;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 
 /// The preferred master's priority.
 const HIGHEST: u8 = 254;
@@ -29,15 +30,33 @@ pub fn config(manifest: &Manifest, master: &Master, link: &str, firewall: Option
     Config { routers: vec![router], probes: probes(probes_of(master, &manifest.health)), firewall }
 }
 
-/// Has the daemon also probe the etcd member at `metrics_url`, and reset the API server's clients while either fails.
-pub fn watch_api(config: &mut Config, manifest: &Manifest, metrics_url: &str) {
-    let Some((api, etcd)) = api_probe(manifest).zip(etcd_probe(manifest, metrics_url)) else { return };
-    if let Some(router) = config.routers.first_mut() {
-        // The arbiter has only its member. The servers judge theirs by its reports.
-        let probes = config.probes.contains(&api).then_some(api.target).into_iter().chain([etcd.target.clone()]);
-        router.api = Some(ApiServer { port: api_port(manifest), probes: probes.collect() });
-    }
+/// Has the daemon watch the quorum of the etcd member at `metrics_url`. Beside a probe of the API server, it also probes
+/// that member, and resets the server's clients while either fails.
+pub fn watch_etcd(config: &mut Config, manifest: &Manifest, metrics_url: &str) {
+    let Some(router) = config.routers.first_mut() else { return };
+    router.unsealed = manifest.etcd == EtcdPhase::Genesis;
+    let Some((api, etcd)) = api_probe(manifest).zip(etcd_probe(manifest, metrics_url)) else {
+        // Only the pre-vote asks for it.
+        router.etcd = router.seat().map(|_| Target::Http(metrics_url.to_owned()));
+        return;
+    };
+    // The arbiter has only its member. The servers judge theirs by its reports.
+    let probes = config.probes.contains(&api).then_some(api.target).into_iter().chain([etcd.target.clone()]);
+    router.api = Some(ApiServer { port: api_port(manifest), probes: probes.collect() });
     config.probes.push(etcd);
+}
+
+/// Returns the incarnation of a master with data of the etcd cluster `etcd`, which has accepted the manifests `before`
+/// the one in force. A cluster that none of them names is earlier than any other.
+pub fn incarnation(etcd: u64, before: &[Manifest], in_force: &Manifest) -> Incarnation {
+    let [a, b, c, d, e, f, g, h, ..] = Digest::of(in_force.cluster_id.to_string().as_bytes()).bytes();
+    let edition = edition::of(etcd, before.iter().chain([in_force]));
+    Incarnation {
+        cluster: u64::from_be_bytes([a, b, c, d, e, f, g, h]),
+        etcd,
+        issued_at_us: edition.map_or(0, |edition| edition.issued_at.as_microsecond()),
+        generation: edition.map_or(0, |edition| edition.generation.0),
+    }
 }
 
 fn api_port(manifest: &Manifest) -> u16 {
@@ -76,6 +95,9 @@ fn router(manifest: &Manifest, master: &Master, link: &str, vip: &manifest::Vip,
     let priority = HIGHEST - u8::try_from(place).unwrap_or(UNHEALTHY_BELOW).min(masters - 1);
     Router {
         vrid: wanted.router_id,
+        incarnation: None,
+        unsealed: false,
+        etcd: None,
         link: link.to_owned(),
         version: match wanted.version {
             VrrpVersion::V3 => Version::V3,
@@ -130,13 +152,12 @@ pub fn probes(health: &[manifest::Probe]) -> Vec<Probe> {
 }
 
 /// IPv6 advertisements begin with the link-local address of the virtual router (RFC 9568 §5.2.9). A manifest that names
-/// none gets `fe80::70:ID`: 0x70 is VRRP's protocol number, and no interface identifier is taken from the virtual MAC
-/// (§7.4).
+/// none gets the default one.
 fn with_link_local(addresses: &[IpAddr], vrid: u8) -> Vec<IpAddr> {
     let link_local = |address: &IpAddr| matches!(address, IpAddr::V6(v6) if v6.is_unicast_link_local());
     let mut ordered = addresses.to_vec();
     if addresses.iter().any(IpAddr::is_ipv6) && !addresses.iter().any(link_local) {
-        ordered.push(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0x70, u16::from(vrid)).into());
+        ordered.push(default_link_local(vrid));
     }
     // Stable: everything else stays in the manifest's order.
     ordered.sort_by_key(|address| (address.is_ipv6(), !link_local(address)));

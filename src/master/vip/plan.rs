@@ -14,6 +14,8 @@ use quorate_vrrp::machine;
 use quorate_vrrp::state::{ObservedState, RouterState};
 
 const PATH_PASSES: &str = "IP protocol 112 and UDP port 2383 reaching this host from the other masters";
+const SUPERSEDED: &str = "another master serves an etcd cluster that has replaced the one of this master's data";
+const REJOINED: &str = "this master getting the latest manifest, and joining that cluster";
 const GIVEN_UP: &str = "that host giving the address up, or a generation with a free one; if it is a router with proxy ARP, \
                         one with 'detectConflicts: false' under 'vip'";
 
@@ -42,6 +44,9 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan<Action> {
         }
         ObservedState::Present(state) => {
             state.routers.iter().filter_map(waiting).for_each(|blocked| plan.block(blocked));
+            if state.routers.iter().any(|router| router.hears_successor) {
+                plan.block(blocked(Code::VipSuperseded, SUPERSEDED, REJOINED));
+            }
             for conflict in state.conflicts.iter().filter(|conflict| !conflict.held) {
                 let (code, unblock) = if conflict.is_master {
                     (Code::VrrpPathBroken, PATH_PASSES)

@@ -211,8 +211,9 @@ impl Loop {
             if let Some(datagram) = received.report {
                 let router = report::vrid(&datagram).and_then(|vrid| self.links.router(link, vrid));
                 if let Some((at, sender)) = router.zip(received.sender) {
-                    self.routers[at].handle_report(&datagram, sender, received.at, now);
+                    let superseded = self.routers[at].handle_report(&datagram, sender, received.at, now);
                     self.perform(at);
+                    superseded.into_iter().for_each(|until| self.stand_down(until, now));
                 }
                 continue;
             }
@@ -246,6 +247,14 @@ impl Loop {
             }
         }
         Ok(())
+    }
+
+    /// Tells every router of a later incarnation, which may have other routers or be heard on only one link.
+    fn stand_down(&mut self, until: Time, now: Time) {
+        for at in 0..self.routers.len() {
+            self.routers[at].handle(Event::Superseded(until), now);
+            self.perform(at);
+        }
     }
 
     fn remark(&mut self, at: usize, remark: Remark, source: Option<IpAddr>, now: Time) {

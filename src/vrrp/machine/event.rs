@@ -41,6 +41,8 @@ pub enum Event {
     Displaced,
     /// A peer's report that passed every check.
     Report(Report),
+    /// Another router of this master hears a later incarnation, which counts until this time.
+    Superseded(Time),
     /// The time of [`Machine::report_due`] has come.
     ReportDue,
     /// This master's etcd member was asked.
@@ -51,6 +53,7 @@ impl Machine {
     /// Hands `event` to the function that handles it.
     pub fn handle(&mut self, event: Event, now: Time) {
         let first = self.actions.len();
+        self.others.expire(now);
         match event {
             Event::Link(sources) => self.handle_link(sources, now),
             Event::Obstacle(obstacle) => self.handle_obstacle(obstacle),
@@ -68,6 +71,7 @@ impl Machine {
             Event::RivalUnreached => self.handle_rival_unreached(now),
             Event::Displaced => self.give_way(now),
             Event::Report(report) => self.handle_report(report, now),
+            Event::Superseded(until) => self.stand_down(until, now),
             Event::ReportDue => self.send_report(now),
             Event::Etcd(etcd) => self.record_etcd(etcd),
         }

@@ -216,6 +216,8 @@ fn rules(at: usize, preempt: Preempt) -> Rules {
         healthy_from: 252,
         seat: None,
         only_votes: false,
+        sealed: false,
+        incarnation: None,
         interval: Interval::SECOND,
         preempt,
         lead: Family::V4,

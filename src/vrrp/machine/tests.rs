@@ -1,6 +1,7 @@
 mod active;
 mod backup;
 mod forged;
+mod incarnation;
 mod refusal;
 mod settling;
 mod unsent;
@@ -25,6 +26,8 @@ fn rules(priority: u8) -> Rules {
         healthy_from: 1,
         seat: None,
         only_votes: false,
+        sealed: false,
+        incarnation: None,
         interval: SECOND,
         preempt: Preempt::AtOnce,
         lead: Family::V4,
@@ -376,6 +379,6 @@ fn letter(action: &Action) -> char {
         Announce => 'G',
         Action::Moved { .. } => 'M',
         Action::Remark(_) => 'o',
-        Action::SendReport(_) => 'V',
+        Action::SendReport(_) | Action::Proclaim(_) => 'V',
     }
 }

@@ -92,13 +92,16 @@ impl Machine {
     /// Starts a new table of peers if the rules have changed their meaning. A holder keeps its mandate, because its
     /// peers go on backing it under its former rank until they get its next report.
     pub(super) fn take_seat(&mut self, now: Time) {
-        if self.vote.as_ref().is_some_and(|vote| vote.peers.fits(&self.rules)) {
+        if let Some(vote) = self.vote.as_mut().filter(|vote| vote.peers.fits(&self.rules)) {
+            vote.peers.had_majority |= self.rules.sealed;
             return;
         }
         let mandate = if self.advert_due().is_some() { self.mandate(now) } else { Mandate::Never };
         // A master that has lost its majority must not pass for the first one of a new cluster.
         let is_cut_off = |peers: &Peers| peers.had_majority && !peers.is_majority(peers.fresh(now).count());
-        let had_majority = self.vote.as_ref().is_some_and(|vote| is_cut_off(&vote.peers));
+        // A failing holder with a majority would take its empty table for a reason to resign.
+        let had_majority = self.vote.as_ref().is_some_and(|vote| is_cut_off(&vote.peers))
+            || (self.rules.sealed && self.advert_due().is_none());
         self.vote = Vote::new(&self.rules).map(|new| Vote {
             had_mandate: mandate > Mandate::Never,
             granted_until: if mandate == Mandate::Current {
@@ -251,8 +254,14 @@ impl Machine {
     /// Handles a peer's report that passed every check.
     pub(super) fn handle_report(&mut self, report: Report, now: Time) {
         self.demote_if_late(now);
+        if self.phase == Phase::Initialize || self.meet_incarnation(&report, now) || report.seat == Seat::NONE {
+            return;
+        }
         let Some(Vote { peers, .. }) = &mut self.vote else { return };
         peers.record_report(report, now);
+        if self.hears_successor() {
+            return;
+        }
         // VRRPv2 discards an advertisement with another interval (RFC 3768 §7.1).
         let advert =
             report.advert.filter(|_| self.rules.version == Version::V3 || report.interval == self.rules.interval);
@@ -305,25 +314,47 @@ impl Machine {
         }
     }
 
+    /// Returns a report that counts towards no majority.
+    pub(super) fn abstention(&self, seat: Seat) -> Report {
+        Report {
+            seat,
+            interval: self.rules.interval,
+            sources: self.sources,
+            backs: None,
+            advert: None,
+            hears: 0,
+            is_plain: false,
+            has_quorum: false,
+            is_slow: false,
+            misses_adverts: false,
+            incarnation: self.rules.incarnation,
+        }
+    }
+
+    /// Returns this Active as reports name it.
+    pub(super) fn as_holder(&self, seat: Seat, now: Time) -> Holder {
+        Holder { rank: seat.rank, priority: self.priority(), mandate: self.mandate(now) }
+    }
+
     /// Returns this master's report, without a copy of an advertisement.
-    fn compose(&self, now: Time) -> Option<Report> {
+    pub(super) fn compose(&self, now: Time) -> Option<Report> {
         let peers = &self.vote.as_ref()?.peers;
+        if self.hears_successor() {
+            return Some(self.abstention(peers.seat));
+        }
         let backs = if matches!(self.phase, Phase::Active { .. }) {
-            Some(Holder { rank: peers.seat.rank, priority: self.priority(), mandate: self.mandate(now) })
+            Some(self.as_holder(peers.seat, now))
         } else {
             peers.holders(now).map(|(holder, _)| holder).max_by_key(|holder| (self.standing(holder), holder.priority))
         };
         Some(Report {
-            seat: peers.seat,
-            interval: self.rules.interval,
-            sources: self.sources,
             backs,
-            advert: None,
             hears: peers.steady(now).map(|peer| 1 << peer.report.seat.rank).sum(),
             is_plain: peers.is_plain(now),
             has_quorum: matches!(self.etcd, Etcd::Quorum { .. }),
             is_slow: matches!(self.etcd, Etcd::Slow { .. }),
             misses_adverts: backs.is_some() && peers.misses_adverts(),
+            ..self.abstention(peers.seat)
         })
     }
 
@@ -339,17 +370,23 @@ impl Machine {
             vote.periodic = now.after(report.interval.span());
         }
         vote.said = (report.backs, report.has_quorum);
-        self.actions.push_back(Action::SendReport(report));
+        // The successor is not among its peers, and answers only while it hears this master.
+        let action = if self.hears_successor() { Action::Proclaim(report) } else { Action::SendReport(report) };
+        self.actions.push_back(action);
     }
 
     /// Ends an event whose actions begin at index `first`: copies its advertisement, and sets the report's timer.
     pub(super) fn schedule_report(&mut self, first: usize, now: Time) {
-        let Some((report, vote)) = self.compose(now).zip(self.vote.as_mut()) else { return };
-        vote.had_mandate = report.holding().is_some_and(|own| own.mandate > Mandate::Never);
         let advert = self.actions.iter().skip(first).rev().find_map(|action| match action {
             Action::SendAdvert { priority } => Some(*priority),
             _ => None,
         });
+        // An advertisement names no incarnation, and a holder of a later one would yield to it.
+        if let Some(proclamation) = advert.and(self.advert_due()).and_then(|_| self.proclamation(now)) {
+            self.actions.insert(first, proclamation);
+        }
+        let Some((report, vote)) = self.compose(now).zip(self.vote.as_mut()) else { return };
+        vote.had_mandate = report.holding().is_some_and(|own| own.mandate > Mandate::Never);
         if let Some(priority) = advert {
             // Rivals must know before they compare priorities.
             if report.holding().is_some_and(|own| own.mandate < Mandate::Current) {

@@ -1,6 +1,6 @@
 //! The words of the virtual router: its states, its inputs, its outputs, and the reasons of its transitions.
 
-use super::{Report, Seat};
+use super::{Incarnation, Report, Seat};
 use crate::packet::{Family, OWNER, Remark, Version};
 use crate::time::{Interval, Time};
 use serde::{Deserialize, Serialize};
@@ -49,6 +49,12 @@ pub struct Rules {
     /// True if it never claims.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_votes: bool,
+    /// True if its cluster exists already, so that a start without a majority means that it is cut off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sealed: bool,
+    /// The incarnation of this master's data, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<Incarnation>,
     /// The interval between advertisements of the Active.
     pub interval: Interval,
     /// The rule for taking over from a working Active.
@@ -152,6 +158,8 @@ pub enum Reason {
     GreaterAddress,
     /// A majority backs another Active.
     Outvoted,
+    /// A master of a later incarnation is heard.
+    Superseded,
     /// We woke up so late that a peer may have taken over.
     LateWake,
     /// The kernel kept refusing the addresses (B5).
@@ -181,6 +189,7 @@ impl Reason {
             Reason::HigherPriority => "another master has a higher priority",
             Reason::GreaterAddress => "another master has the same priority and a greater address",
             Reason::Outvoted => "most masters follow another holder",
+            Reason::Superseded => "another master serves an etcd cluster that has replaced this one's",
             Reason::LateWake => "it woke up so late that another one may have taken over",
             Reason::VipRefused => "the kernel refuses the addresses",
             Reason::CannotSend => "the kernel refuses to send its advertisements",
@@ -209,6 +218,8 @@ pub enum Action {
     },
     /// Send a report to each other voter.
     SendReport(Report),
+    /// Send a report to the destinations of advertisements, where masters of other incarnations hear it too.
+    Proclaim(Report),
     /// The advertisement just sent allows answering for the addresses until then, and no longer.
     ExtendLease {
         /// Before any peer's Active_Down_Interval can have passed.

@@ -61,6 +61,8 @@ reasons! {
         IntervalMismatch: "its VRRPv2 interval is not the configured one (RFC 3768 §7.1)",
         /// R20.
         Initialize: "the virtual router is not running yet (RFC 9568 §6.4.1)",
+        /// R12.
+        Stranger: "it is of another virtual router with the same id, and none of the same addresses",
     }
 }
 

@@ -36,6 +36,8 @@ pub struct RouterReport {
     pub transitions: u64,
     /// True when it is unhealthy because its etcd member has lost the others.
     pub is_stranded: bool,
+    /// True while it hears a later incarnation.
+    pub hears_successor: bool,
 }
 
 /// One thing to write down.

@@ -42,6 +42,7 @@ impl Record {
                 obstacle: None,
                 transitions: 0,
                 is_stranded: false,
+                hears_successor: false,
             },
             vote: None,
             since: now,
@@ -102,6 +103,7 @@ impl Record {
             counters: self.counters.read(),
             vote: self.vote.clone(),
             etcd_stranded: self.report.is_stranded,
+            hears_successor: self.report.hears_successor,
         }
     }
 }

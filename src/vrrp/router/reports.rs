@@ -4,7 +4,7 @@
 
 use super::Router;
 use crate::links::Links;
-use crate::machine::{Event, MOST_VOTERS, Report, State, VoteView};
+use crate::machine::{Event, MOST_VOTERS, Report, Seat, State, VoteView};
 use crate::packet::Datagram;
 use crate::packet::report::{self, Prefix};
 use crate::time::Time;
@@ -21,9 +21,17 @@ const CONFIRMED_AFTER: u32 = 5;
 #[derive(Debug, Default)]
 pub(super) struct Contacts {
     by_rank: [Option<(IpAddr, Mac)>; MOST_VOTERS as usize],
+    /// The last sender of each rank whose report named this router's addresses or cluster.
+    proven: [Option<IpAddr>; MOST_VOTERS as usize],
     discovered: Option<Time>,
     sampled: (Time, VoteView),
     shown: VoteView,
+}
+
+impl Contacts {
+    fn mac_of(&self, source: IpAddr) -> Option<Mac> {
+        self.by_rank.iter().flatten().find(|(known, _)| *known == source).map(|(_, mac)| *mac)
+    }
 }
 
 impl Router {
@@ -31,20 +39,33 @@ impl Router {
         Prefix::new(self.config.vrid, self.config.version, self.config.password.as_ref())
     }
 
-    /// Handles a UDP datagram that arrived `at` from `sender`. One that fails a check changes nothing.
-    pub fn handle_report(&mut self, datagram: &Datagram<'_>, sender: Mac, at: Time, now: Time) {
-        let Some(report) = report::decode(self.prefix(), datagram) else { return };
-        let votes = self.config.seat().is_some() && self.machine.state() != State::Initialize;
-        if !votes || datagram.ttl < self.config.ttl_min || !self.config.accepts(datagram.source) {
-            return;
+    /// Handles a UDP datagram that arrived `at` from `sender`. One that fails a check changes nothing. Returns until
+    /// when it supersedes this master, if it is of a later incarnation.
+    pub fn handle_report(&mut self, datagram: &Datagram<'_>, sender: Mac, at: Time, now: Time) -> Option<Time> {
+        let ((report, tags), source) = (report::decode(self.prefix(), datagram)?, datagram.source);
+        let runs = self.machine.state() != State::Initialize;
+        let is_admitted = datagram.ttl >= self.config.ttl_min && self.config.accepts(source);
+        if !runs || !is_admitted || self.is_strangers(source, &report, tags, now) {
+            return None;
         }
-        self.contacts.by_rank[usize::from(report.seat.rank)] = Some((datagram.source, sender));
         let moment = self.moment(at, now);
-        if let Some(priority) = report.advert.filter(|_| report.interval == self.config.advert_interval_cs) {
-            self.peer = Some(sender);
-            self.note_rival(datagram.source, priority, now);
-        }
         self.handle(Event::Report(report), moment);
+        if self.config.seat().is_some() && report.seat != Seat::NONE && !self.machine.is_predecessor(source) {
+            let rank = usize::from(report.seat.rank);
+            self.contacts.by_rank[rank] = Some((source, sender));
+            self.contacts.proven[rank] = tags.map(|_| source).or(self.contacts.proven[rank]);
+            if let Some(priority) = report.advert.filter(|_| report.interval == self.config.advert_interval_cs) {
+                self.peer = Some(sender);
+                self.note_rival(source, priority, now);
+            }
+        }
+        self.machine.superseded_until(&report, moment)
+    }
+
+    /// Returns whether `source` is unknown, and claims the rank of this master or of a proven peer.
+    pub(super) fn is_seat_taken(&self, source: IpAddr, rank: u8) -> bool {
+        let is_own = self.config.seat().is_some_and(|seat| seat.rank == rank);
+        (is_own || self.contacts.proven[usize::from(rank)].is_some()) && self.contacts.mac_of(source).is_none()
     }
 
     /// Returns whether reports have come from `mac`.
@@ -52,28 +73,41 @@ impl Router {
         self.contacts.by_rank.iter().flatten().any(|(_, known)| *known == mac)
     }
 
+    fn send_to(&self, links: &Links, report: &Report, to: IpAddr, mac: Mac) {
+        let Some(port) = self.families.first().and_then(|outlet| links.port_of(self.link, outlet.family)) else {
+            return;
+        };
+        if let Some(packet) = report::encode(self.prefix(), report, &self.tags, to, &mut [0; report::LONGEST]) {
+            // The peers notice a lost report, and status names the path.
+            let _ = port.send_packet(packet, mac);
+        }
+    }
+
+    /// Returns the destinations of its advertisements, in the family of its reports.
+    fn destinations(&self) -> impl Iterator<Item = IpAddr> {
+        self.families.iter().take(1).flat_map(|outlet| outlet.destinations.iter().copied())
+    }
+
+    /// Sends a report to the destinations of advertisements.
+    pub fn proclaim(&self, links: &Links, report: &Report) {
+        for to in self.destinations() {
+            self.send_to(links, report, to, self.contacts.mac_of(to).unwrap_or_else(|| group_mac(to)));
+        }
+    }
+
     /// Sends a report to each peer.
     pub fn send_report(&mut self, links: &Links, report: &Report, now: Time) {
-        let Some(outlet) = self.families.first() else { return };
-        let Some(port) = links.port_of(self.link, outlet.family) else { return };
-        let prefix = self.prefix();
-        let send = |to: IpAddr, mac: Mac| {
-            if let Some(packet) = report::encode(prefix, report, to, &mut [0; report::LONGEST]) {
-                // The peers notice a lost report, and status names the path.
-                let _ = port.send_packet(packet, mac);
-            }
-        };
         let ranks = (0..report.seat.voters).filter(|rank| *rank != report.seat.rank);
         // While manifests differ, a peer may have any rank.
         let known = (0..MOST_VOTERS).filter(|rank| report.is_plain || ranks.clone().any(|other| other == *rank));
         let contacts = known.map(|rank| self.contacts.by_rank[usize::from(rank)]);
-        contacts.flatten().for_each(|(to, mac)| send(to, mac));
+        contacts.flatten().for_each(|(to, mac)| self.send_to(links, report, to, mac));
         let is_due = self.contacts.discovered.is_none_or(|last| now.since(last) >= DISCOVER_EVERY);
         // The warning ahead of an advertisement without a mandate must reach unknown rivals too.
         let is_warning = report.holding().is_some() && report.advert.is_none();
         if (is_due || is_warning) && !ranks.clone().all(|rank| report.hears(rank)) {
             self.contacts.discovered = Some(now);
-            outlet.destinations.iter().for_each(|to| send(*to, group_mac(*to)));
+            self.destinations().for_each(|to| self.send_to(links, report, to, group_mac(to)));
         }
     }
 

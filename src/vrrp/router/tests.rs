@@ -1,5 +1,6 @@
 use super::*;
 use crate::address::{Found, Owner, Usability};
+use crate::machine::Incarnation;
 use crate::packet::{GROUP_V4, LONGEST, TTL};
 use crate::time::Interval;
 use quorate_base::ident::{Mac, Vrid};
@@ -62,7 +63,6 @@ fn r5_r11_r12_what_is_odd_is_remarked_and_heeded() {
     let table = [
         (message(Version::V3, 100, &[VIP], form), [None, None]),
         (message(Version::V3, 100, &[VIP], ChecksumForm::PseudoHeader), [Some(Remark::PseudoHeader), None]),
-        (message(Version::V3, 100, &["10.9.0.99"], form), [None, Some(Remark::Addresses)]),
         (message(Version::V3, 100, &[VIP, "10.9.0.99"], form), [None, Some(Remark::Addresses)]),
         (message(Version::V3, 200, &[VIP], form), [None, None]),
     ];
@@ -86,6 +86,7 @@ fn r13_whatever_fails_a_check_leaves_the_machine_as_it_was() {
         (json!({}), good.clone(), 254, Discard::Ttl),
         (json!({}), spoiled, TTL, Discard::Checksum),
         (json!({}), message(Version::V2, 100, &[VIP], form), TTL, Discard::Version),
+        (json!({}), message(Version::V3, 100, &["10.9.0.99"], form), TTL, Discard::Stranger),
         (unlisted, good.clone(), TTL, Discard::Source),
         (v2.clone(), good.clone(), TTL, Discard::Version),
         (v2, message(Version::V2, 200, &[VIP], form), TTL, Discard::IntervalMismatch),
@@ -97,6 +98,50 @@ fn r13_whatever_fails_a_check_leaves_the_machine_as_it_was() {
         assert_eq!(router.machine, before, "{reason:?}");
         assert_eq!(router.counters.read().received, 0);
     }
+}
+
+/// Returns whether `router` counts a report of `rank` from 10.9.0.`host`, which has these addresses or names none.
+fn counts(router: &Router, host: u8, rank: u8, addresses: Option<&[&str]>, cluster: Option<u64>) -> bool {
+    let mut sender = voter();
+    sender.handle(Event::ReportDue, now());
+    let Some(Action::SendReport(mut report)) = sender.poll_action() else { panic!("no report") };
+    report.seat.rank = rank;
+    report.incarnation = cluster.map(|cluster| Incarnation { cluster, ..Incarnation::default() });
+    let tags: Option<Vec<_>> = addresses.map(|all| all.iter().map(|it| report::tag(it.parse().unwrap())).collect());
+    !router.is_strangers([10, 9, 0, host].into(), &report, tags.as_deref(), now())
+}
+
+fn voter() -> Router {
+    let incarnation = Incarnation { cluster: 1, ..Incarnation::default() };
+    started(json!({ "priority": 254, "incarnation": incarnation, "addresses": [VIP, "fe80::70:33", "fd00::100"] }))
+}
+
+#[test]
+fn r12_a_report_counts_if_it_shares_an_address_or_the_cluster() {
+    for (addresses, cluster, expected) in [
+        (&[VIP][..], None, true),
+        (&["10.9.0.99", "fd00::100"], Some(2), true),
+        (&["10.9.0.99"], Some(1), true),
+        (&["10.9.0.99"], Some(2), false),
+        (&["fe80::70:33", "fd00::99"], None, false),
+    ] {
+        assert_eq!(counts(&voter(), 12, 1, Some(addresses), cluster), expected, "{addresses:?} {cluster:?}");
+    }
+}
+
+#[test]
+fn r12_a_report_without_addresses_counts_unless_its_sender_advertises_others_or_its_rank_is_taken() {
+    let mut router = voter();
+    assert!(counts(&router, 12, 1, None, None) && !counts(&router, 12, 0, None, None));
+    let foreign = message(Version::V3, 100, &["10.9.0.99"], ChecksumForm::MessageOnly);
+    assert_eq!(hear(&mut router, &foreign, TTL), Err(Discard::Stranger));
+    assert!(!counts(&router, 12, 1, None, None) && counts(&router, 13, 1, None, None));
+}
+
+#[test]
+fn r12_a_listed_peer_is_no_stranger() {
+    let mut router = started(json!({ "transport": { "unicast": { "peers": [PEER] } } }));
+    assert!(hear(&mut router, &message(Version::V3, 100, &["10.9.0.99"], ChecksumForm::MessageOnly), TTL).is_ok());
 }
 
 #[test]

@@ -108,7 +108,7 @@ async fn a_failed_step_ends_its_own_part_and_no_other() {
 #[test]
 fn the_simulated_daemon_runs_what_the_plan_renders() {
     let desired = desired();
-    let rendered = desired.vrrp("eth0", None, Vec::new()).config;
+    let rendered = desired.vrrp("eth0", None, Vec::new(), Some(1)).config;
     assert!(Config::parse(&rendered.content).is_ok());
 }
 

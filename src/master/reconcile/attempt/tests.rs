@@ -25,7 +25,7 @@ async fn converged() -> SimHost {
 async fn back(host: &mut SimHost) {
     let ending = converge(host, &sim::desired(&[]), Instant::now(), &mut |_| {}).await;
     assert!(matches!(ending, Ending::Converged), "{ending:?}");
-    let in_force = sim::desired(&[]).vrrp("eth0", None, Vec::new()).config.digest();
+    let in_force = sim::desired(&[]).vrrp("eth0", None, Vec::new(), Some(sim::ETCD_CLUSTER)).config.digest();
     assert_eq!(host.vrrpd_runs, Some(in_force), "the daemon runs the manifest in force");
 }
 
@@ -43,7 +43,10 @@ async fn held(host: &mut SimHost, asked: Asked, answer: Option<TrialDecision>) -
 async fn what_verifies_is_kept_and_runs() {
     let mut host = converged().await;
     assert_eq!(held(&mut host, Asked::NoPerson, None).await, Ok(()));
-    assert_eq!(host.vrrpd_runs, Some(sim::desired(&EDITS).vrrp("eth0", None, Vec::new()).config.digest()));
+    assert_eq!(
+        host.vrrpd_runs,
+        Some(sim::desired(&EDITS).vrrp("eth0", None, Vec::new(), Some(sim::ETCD_CLUSTER)).config.digest())
+    );
     assert_eq!(held(&mut host, Asked::Person, Some(TrialDecision::Keep)).await, Ok(()), "again, and confirmed");
 }
 

@@ -71,6 +71,7 @@ fn active() -> State {
         routers: vec![RouterState {
             vote: None,
             etcd_stranded: false,
+            hears_successor: false,
             vrid: 51.try_into().unwrap(),
             link: "eth0".into(),
             state: RouterPhase::Active,

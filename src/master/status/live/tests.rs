@@ -44,6 +44,7 @@ fn daemon_of_m2(to: machine::State, active: &str, moved: i64, updated: i64) -> O
         routers: vec![RouterState {
             vote: None,
             etcd_stranded: false,
+            hears_successor: false,
             vrid: 51.try_into().unwrap(),
             link: "eth0".into(),
             state: to,

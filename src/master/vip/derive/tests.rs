@@ -1,5 +1,5 @@
 use super::*;
-use quorate_vrrp::config::Config;
+use quorate_vrrp::config::{Config, Fence};
 use std::time::Duration;
 
 #[test]
@@ -54,6 +54,57 @@ fn the_etcd_member_is_probed_at_the_pace_of_the_api_server_and_only_beside_one()
     let other_port = example.replace(":6443/", ":7443/");
     assert_eq!(added(&other_port), None);
     assert_eq!(added(&other_port.replace("\nspec:\n", "\nspec:\n  api: { port: 7443 }\n")), etcd);
+}
+
+#[test]
+fn without_a_probe_the_vip_still_watches_etcd_and_only_a_new_cluster_is_unsealed() {
+    let mut manifest = sample(&["10.9.0.11", "10.9.0.12", "10.9.0.13"], manifest::Transport::Multicast);
+    manifest.health.clear();
+    for (phase, sealed) in [(EtcdPhase::Genesis, false), (EtcdPhase::Formed { cluster_id: 7 }, true)] {
+        manifest.etcd = phase;
+        let mut config = config(&manifest, &manifest.voters[0], "eth0", None);
+        watch_etcd(&mut config, &manifest, "http://127.0.0.1:2381");
+        let config = Config::parse(&config.render()).unwrap();
+        assert_eq!(config.routers[0].rules(Fence::Lease).sealed, sealed);
+        assert_eq!(config.etcd_probe().unwrap().target.to_string(), "http://127.0.0.1:2381");
+        assert_eq!(
+            (config.all_probes(), &config.routers[0].api),
+            (Vec::new(), &None),
+            "a restart of etcd moves nothing"
+        );
+    }
+}
+
+#[test]
+fn a_new_generation_makes_only_the_cluster_that_it_names_later() {
+    let first = sample(&["10.9.0.11"], manifest::Transport::Multicast);
+    let formed = |generation, cluster_id| Manifest {
+        generation: quorate_base::ident::Generation(generation),
+        etcd: EtcdPhase::Formed { cluster_id },
+        ..first.clone()
+    };
+    let (old, before) = (incarnation(7, &[], &formed(2, 7)), [formed(2, 7)]);
+    assert!(!incarnation(7, &before, &formed(3, 7)).succeeds(&old), "an ordinary change");
+    assert!(incarnation(8, &before, &formed(3, 8)).succeeds(&old));
+    assert_eq!(incarnation(7, &before, &formed(3, 8)), old);
+}
+
+#[test]
+fn a_downgrade_of_the_packages_takes_the_keys_out_that_earlier_releases_refuse() {
+    let manifest = sample(&["10.9.0.11", "10.9.0.12", "10.9.0.13"], manifest::Transport::Multicast);
+    let earlier = config(&manifest, &manifest.voters[0], "eth0", None);
+    let mut current = earlier.clone();
+    watch_etcd(&mut current, &manifest, "http://127.0.0.1:2381");
+    current.routers[0].incarnation = Some(incarnation(7, &[], &manifest));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for script in
+        [include_str!("../../../../dist/debian/quorate-master/postrm"), include_str!("../../../../dist/quorate.spec")]
+    {
+        std::fs::write(&file, current.render()).unwrap();
+        let line = script.lines().find(|line| line.contains("incarnation")).unwrap();
+        std::process::Command::new("sh").args(["-c", line]).env("config", file.path()).status().unwrap();
+        assert_eq!(std::fs::read(&file).unwrap(), earlier.render());
+    }
 }
 
 #[test]

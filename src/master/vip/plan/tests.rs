@@ -21,6 +21,7 @@ fn running_with(digest: Digest, state: MachineState, obstacle: Option<Obstacle>)
     let router = RouterState {
         vote: None,
         etcd_stranded: false,
+        hears_successor: false,
         vrid: Vrid::try_from(51).unwrap(),
         link: "eth0".into(),
         state,
@@ -106,4 +107,13 @@ fn each_observation_leads_to_its_steps_or_says_why_not() {
         assert_eq!(found, steps, "{observed:?}");
         assert_eq!(plan.blocked.first().map_or("", |blocked| blocked.why.as_str()), why, "{observed:?}");
     }
+}
+
+#[test]
+fn a_master_that_hears_a_later_incarnation_says_so_once() {
+    let mut state = running_with(desired().config.digest(), MachineState::Backup, None);
+    let ObservedState::Present(present) = &mut state else { panic!() };
+    present.routers = vec![RouterState { hears_successor: true, ..present.routers[0].clone() }; 2];
+    let plan = plan(&desired(), &Observed { config_file: written(), unit: UnitState::Active, state });
+    assert_eq!(plan.blocked.iter().map(|blocked| blocked.code).collect::<Vec<_>>(), [Code::VipSuperseded]);
 }

@@ -2,7 +2,7 @@
 //! except during a migration.
 
 use super::Loop;
-use crate::config::Config;
+use crate::config::{self, Config};
 use crate::conflict::Search;
 use crate::machine::State;
 use crate::reporter::Note;
@@ -32,18 +32,19 @@ impl Conflicts {
         Self { worker, busy: false, last: Time::default(), pending: None, found: Vec::new() }
     }
 
-    /// Returns the addresses that the pending configuration adds to a router in service.
-    fn added(&self, router: &Router) -> Vec<IpAddr> {
+    /// Returns the addresses that the pending configuration adds to a router in service, and no router with its id holds.
+    fn added(&self, router: &Router, now: Time) -> Vec<IpAddr> {
         let next = self.pending.iter().flat_map(|(config, _)| &config.routers);
         let next = next.filter(|next| router.is(next) && !next.ignore_conflicts && !router.unchecked && is_up(router));
-        next.flat_map(|next| &next.addresses).filter(|new| !router.addresses.contains(new)).copied().collect()
+        let is_new = |new: &IpAddr| !router.addresses.contains(new) && !router.stranger_holds(*new, now);
+        next.flat_map(config::Router::own_addresses).filter(is_new).collect()
     }
 
     /// Returns the addresses to search for.
-    fn wanted(&self, router: &Router) -> Vec<IpAddr> {
+    fn wanted(&self, router: &Router, now: Time) -> Vec<IpAddr> {
         let holds = router.machine.state() == State::Active && !router.config.ignore_conflicts;
-        let own = router.addresses.iter().filter(|_| holds || searches_always(router));
-        own.copied().chain(self.added(router)).collect()
+        let own = router.config.own_addresses().filter(|_| holds || searches_always(router));
+        own.chain(self.added(router, now)).collect()
     }
 }
 
@@ -65,7 +66,7 @@ impl Loop {
         self.conflicts.pending = Some((config, digest));
         self.conflicts.found.clear();
         self.notes.tell(Note::Conflicts { found: Vec::new(), held_back: None });
-        if self.routers.iter().all(|router| self.conflicts.added(router).is_empty()) {
+        if self.routers.iter().all(|router| self.conflicts.added(router, now).is_empty()) {
             self.run_pending(now);
         }
     }
@@ -86,7 +87,7 @@ impl Loop {
         let mut searches = Vec::new();
         for router in &self.routers {
             let Some(place) = router.place else { continue };
-            searches.extend(state.wanted(router).into_iter().map(|address| Search {
+            searches.extend(state.wanted(router, now).into_iter().map(|address| Search {
                 index: place.index,
                 mac: place.mac,
                 address,
@@ -107,7 +108,7 @@ impl Loop {
         let (mut found, mut may_reload) = (Vec::new(), true);
         for router in self.routers.iter_mut().filter(|router| is_up(router)) {
             let (mut all_free, mut unanswered, mut is_displaced) = (true, router.unchecked, false);
-            for address in self.conflicts.wanted(router) {
+            for address in self.conflicts.wanted(router, now) {
                 let (index, held) = (router.place.map(|place| place.index), holds(router, address));
                 let search = searches.iter().find(|it| (Some(it.index), it.address, it.held) == (index, address, held));
                 let mut holders = search.iter().flat_map(|it| &it.holders).filter(|mac| router.counts_as_holder(**mac));

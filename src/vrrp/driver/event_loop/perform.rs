@@ -31,6 +31,7 @@ impl Loop {
                 Action::SendReport(report) => {
                     self.routers[at].send_report(&self.links, &report, socket::now().unwrap_or_default());
                 }
+                Action::Proclaim(report) => self.routers[at].proclaim(&self.links, &report),
                 Action::InstallVip | Action::RenewVip => {
                     let lifetime = self.routers[at].config.lifetime(self.fence);
                     self.command(at, Arc::clone(&self.routers[at].addresses), Task::Install { lifetime });

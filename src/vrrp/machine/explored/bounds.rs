@@ -89,6 +89,8 @@ pub(super) fn rules(at: u8, bounds: &Bounds) -> Rules {
         healthy_from: 144,
         seat: bounds.votes.then_some(Seat { rank: at, voters: bounds.routers }),
         only_votes: bounds.arbiter == Some(at),
+        sealed: false,
+        incarnation: None,
         interval: Interval::SECOND,
         preempt: bounds.preempt,
         lead: Family::V4,

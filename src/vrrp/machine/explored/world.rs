@@ -297,7 +297,7 @@ impl World {
             match action {
                 Action::SendAdvert { .. } if node.gagged => node.machine.handle(Input::Unsent, NOW),
                 Action::SendAdvert { priority } => self.send(at, priority, None),
-                Action::SendReport(report) => self.send(at, 0, Some(report)),
+                Action::SendReport(report) | Action::Proclaim(report) => self.send(at, 0, Some(report)),
                 Action::ExtendLease { until } => node.lease = until.after(clock::tick() * u32::from(bounds.slack)),
                 Action::InstallVip | Action::RenewVip if node.refused => node.machine.handle(Input::VipRefused, NOW),
                 Action::InstallVip | Action::RenewVip => {

@@ -11,16 +11,16 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 /// The first of three masters.
-struct Voter {
-    machine: Machine,
-    now: Time,
+pub(super) struct Voter {
+    pub(super) machine: Machine,
+    pub(super) now: Time,
 }
 
-fn sources(rank: u8) -> Sources {
+pub(super) fn sources(rank: u8) -> Sources {
     Sources { v4: Some(Ipv4Addr::new(10, 0, 0, rank + 1)), v6: None }
 }
 
-fn rules(rank: u8, voters: u8) -> Rules {
+pub(super) fn rules(rank: u8, voters: u8) -> Rules {
     let router = serde_json::json!({
         "vrid": 51, "link": "eth0", "priority": 254 - rank, "unhealthyPriority": 238 - rank, "healthyFrom": 255 - voters,
         "advertIntervalCs": 100, "preempt": "never", "transport": "multicast", "addresses": ["10.0.0.100"]
@@ -29,7 +29,7 @@ fn rules(rank: u8, voters: u8) -> Rules {
 }
 
 /// Returns the report of a peer that hears all others, and backs the holder of rank `backs`.
-fn report(rank: u8, backs: Option<u8>) -> Report {
+pub(super) fn report(rank: u8, backs: Option<u8>) -> Report {
     Report {
         seat: Seat { rank, voters: 3 },
         interval: Interval::SECOND,
@@ -41,12 +41,17 @@ fn report(rank: u8, backs: Option<u8>) -> Report {
         has_quorum: false,
         is_slow: false,
         misses_adverts: false,
+        incarnation: None,
     }
 }
 
 impl Voter {
-    fn started(health: Health) -> Self {
-        let mut machine = Machine::new(rules(0, 3));
+    pub(super) fn started(health: Health) -> Self {
+        Self::started_with(rules(0, 3), health)
+    }
+
+    pub(super) fn started_with(rules: Rules, health: Health) -> Self {
+        let mut machine = Machine::new(rules);
         let now = Time::from_nanos(1 << 40);
         for event in [Event::Health(health), Event::Etcd(Etcd::Unknown), Event::Link(sources(0))] {
             machine.handle(event, now);
@@ -54,26 +59,26 @@ impl Voter {
         Self { machine, now }
     }
 
-    fn backup() -> Self {
+    pub(super) fn backup() -> Self {
         let mut voter = Self::started(Health::Healthy);
         voter.hears(5, &[report(1, Some(1)), report(2, Some(1))]);
         voter
     }
 
     /// Returns a holder that the third master backs.
-    fn holder() -> Self {
+    pub(super) fn holder() -> Self {
         let mut voter = Self::started(Health::Healthy);
         voter.hears(5, &[]);
         voter.hears(5, &[report(2, Some(0))]);
         voter
     }
 
-    fn handle(&mut self, event: Event) {
+    pub(super) fn handle(&mut self, event: Event) {
         self.machine.handle(event, self.now);
     }
 
     /// Gets `reports` at the start of each of so many seconds, and returns its actions.
-    fn hears(&mut self, seconds: u8, reports: &[Report]) -> Vec<Action> {
+    pub(super) fn hears(&mut self, seconds: u8, reports: &[Report]) -> Vec<Action> {
         for _ in 0..seconds {
             reports.iter().for_each(|report| self.machine.handle(Event::Report(*report), self.now));
             let end = self.now.after(Duration::from_secs(1));
@@ -283,5 +288,33 @@ fn a_backup_in_a_minority_of_five_does_not_relieve_its_holder() {
     voter.hears(15, &[of_five(1, 0b1)]);
     let backs = Some(Holder { rank: 1, priority: 237, mandate: Mandate::Lapsed });
     voter.hears(10, &[Report { backs, advert: Some(237), ..of_five(1, 0b1) }]);
+    assert_eq!(voter.machine.state(), State::Backup);
+}
+
+#[test]
+fn in_a_sealed_cluster_a_master_that_starts_alone_claims_only_with_a_majority_or_a_quorum() {
+    let sealed = Rules { sealed: true, ..rules(0, 3) };
+    for has_peer in [true, false] {
+        let mut voter = Voter::started_with(sealed.clone(), Health::Healthy);
+        assert!(!voter.hears(60, &[]).contains(&Action::InstallVip));
+        voter.handle(Event::Reconfigured(Rules { sealed: true, ..rules(1, 3) }, AddressesChanged::No));
+        assert!(!voter.hears(60, &[]).contains(&Action::InstallVip), "under a new rank");
+        if has_peer {
+            voter.hears(5, &[report(2, None)]);
+        } else {
+            voter.handle(Event::Etcd(Etcd::Quorum { since: voter.now, last: voter.now }));
+            voter.hears(5, &[]);
+        }
+        assert_eq!(voter.machine.state(), State::Active);
+    }
+}
+
+#[test]
+fn the_seal_ends_the_term_of_a_failing_holder_that_never_met_a_majority() {
+    let mut voter = Voter::started(Health::Unhealthy);
+    voter.hears(60, &[]);
+    assert_eq!(voter.machine.state(), State::Active);
+    voter.handle(Event::Reconfigured(Rules { sealed: true, ..rules(0, 3) }, AddressesChanged::No));
+    voter.hears(2, &[]);
     assert_eq!(voter.machine.state(), State::Backup);
 }

@@ -19,7 +19,7 @@ pub enum Fallback {
     NoReports,
     /// The masters disagree on their list or on the interval.
     SettingsDiffer,
-    /// It has not exchanged reports with a majority since it started.
+    /// It has not exchanged reports with a majority since it started, and its cluster may be new.
     NoMajorityYet,
 }
 
@@ -47,6 +47,7 @@ pub(in crate::machine) struct Peers {
     pub copies_without_advert: u8,
     /// Until this time, a peer is known to run other settings.
     pub differ_until: Time,
+    /// True once a majority is known to have existed.
     pub had_majority: bool,
 }
 
@@ -60,7 +61,7 @@ impl Peers {
             adverts_without_copy: 0,
             copies_without_advert: 0,
             differ_until: Time::default(),
-            had_majority: false,
+            had_majority: rules.sealed,
         }
     }
 

@@ -1,6 +1,6 @@
 //! The messages and inputs of the pre-vote.
 
-use crate::machine::Sources;
+use crate::machine::{Incarnation, Sources};
 use crate::time::{Interval, Time};
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,11 @@ pub struct Seat {
     pub rank: u8,
     /// The length of that list.
     pub voters: u8,
+}
+
+impl Seat {
+    /// The seat in the reports of a master without a pre-vote, which only tell its incarnation.
+    pub const NONE: Self = Self { rank: 0, voters: 1 };
 }
 
 /// A master that advertises.
@@ -64,6 +69,9 @@ pub struct Report {
     pub is_slow: bool,
     /// True when the sender gets only the copies of the holder's advertisements.
     pub misses_adverts: bool,
+    /// The incarnation of the sender's data; none without data, or from a release up to 0.7.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<Incarnation>,
 }
 
 impl Report {

@@ -50,7 +50,7 @@ impl VoteView {
 impl Machine {
     /// Returns its view of the voters, if it is one.
     pub fn vote_view(&self, now: Time) -> Option<VoteView> {
-        let (peers, own) = (&self.vote.as_ref()?.peers, self.compose(now)?);
+        let (peers, own) = (&self.vote.as_ref().filter(|_| !self.hears_successor())?.peers, self.compose(now)?);
         let reports: Vec<_> = peers.fresh(now).map(|peer| peer.report).chain([own]).collect();
         let runs = |rank: &u8| reports.iter().any(|report| report.seat.rank == *rank || report.hears(*rank));
         let (running, silent): (BTreeSet<u8>, _) = (0..own.seat.voters).partition(runs);
