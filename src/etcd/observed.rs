@@ -118,6 +118,11 @@ impl Observed {
         }
     }
 
+    /// Adds whether the VRRP daemon hears a later incarnation of the cluster.
+    pub fn note_successor(&mut self, is_heard: bool) {
+        self.recovery.iter_mut().for_each(|recovery| recovery.hears_successor = is_heard);
+    }
+
     /// Returns whether this master has refuted the order in force.
     pub fn is_refuted(&self) -> bool {
         self.recovery.as_ref().is_some_and(|recovery| recovery.is_refuted)

@@ -453,6 +453,13 @@ pub const MUTANTS: &[Mutant] = &[
         "|_| false",
         (MASTER, "simulation::mistakes::a_second_return"),
     ),
+    mutant(
+        "return: the VIP does not know its cluster",
+        "src/vrrp/machine/incarnation.rs",
+        "&& self.etcd != other.etcd",
+        "&& self.etcd == other.etcd && self.etcd == 0",
+        (MASTER, "simulation::mistakes::a_lost_majority"),
+    ),
     // Trust
     mutant(
         "the generation before is accepted again",

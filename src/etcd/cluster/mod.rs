@@ -20,6 +20,7 @@ use super::marker::round::Nonce;
 use claim::Claimed;
 use list::Listed;
 use quorate_base::ident::{Generation, NodeName};
+pub use quorate_model::manifest::edition::Edition;
 use quorate_model::reboot_lock::LockState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -116,16 +117,6 @@ impl MemberList {
     pub fn replaces(&self, cluster: u64) -> bool {
         self.recovered.as_ref().is_some_and(|recovered| recovered.given_up.contains(&cluster))
     }
-}
-
-/// The age of a manifest. The date comes first, because a recovery drafted from an old file repeats a generation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Edition {
-    /// Its date.
-    pub issued_at: jiff::Timestamp,
-    /// Its generation.
-    pub generation: Generation,
 }
 
 /// The health of all members, read with quorum. The rules of the reboot lock use it.

@@ -27,6 +27,7 @@ use quorate_etcd::{EtcdError, upkeep};
 use quorate_model::pki;
 use quorate_system::systemd::bus::{Bus, BusError};
 use quorate_system::systemd::{Unit, UnitAction, UnitState, Verb};
+use quorate_vrrp::state::ObservedState;
 use std::cell::RefCell;
 use std::path::Path;
 use std::pin::Pin;
@@ -258,6 +259,10 @@ impl Host for LinuxHost {
         );
         let began = Instant::now();
         let mut etcd = self.etcd.observe(&desired.etcd(), member).await;
+        let daemon = observe::state(&self.paths.vrrpd_state());
+        etcd.note_successor(
+            matches!(daemon, ObservedState::Present(it) if it.routers.iter().any(|it| it.hears_successor)),
+        );
         self.downgraded = etcd.programs.downgrade().is_some();
         self.readdressed = desired.kept.is_some() && observe::has_address(desired, &network);
         let stranger = migration::ports::stranger(&self.paths, desired.me().address, &etcd.unit);

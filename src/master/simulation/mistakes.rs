@@ -272,7 +272,9 @@ fn a_survivor_that_returns_with_newer_data_replaces_the_drafted_one() {
 
 #[test]
 fn of_two_recoveries_only_the_later_goes_on() {
-    live(0, 3, &[Off(0), Off(2), Draft, Apply, Off(1), Boot(0), OldFile(0), Draft, Apply, Heal]);
+    for seed in 0..4 {
+        live(seed, 3, &[Off(0), Off(2), Draft, Apply, Off(1), Boot(0), OldFile(0), Draft, Apply, Heal]);
+    }
 }
 
 #[test]

@@ -56,6 +56,7 @@ impl Seat {
         self.world.with(|state| state.laws.looked(self.me));
         let mut seen = self.world.with(|state| node::local(state, self.me, state.etcd.now, before));
         etcd::observe::cluster::look(desired, &mut seen, self, self, None).await;
+        seen.note_successor(self.world.with(|state| state.wire.hears_successor(self.me)));
         let now_s = self.world.ms() / 1000;
         self.with(|Machine { record, .. }| {
             *record = std::mem::take(record).after(desired, seen.view.as_ref(), &seen.watched.applied, now_s);

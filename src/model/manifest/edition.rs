@@ -4,9 +4,11 @@
 use super::{EtcdPhase, Manifest};
 use jiff::Timestamp;
 use quorate_base::ident::Generation;
+use serde::{Deserialize, Serialize};
 
 /// The age of a manifest. The date comes first, because a recovery drafted from an old file repeats a generation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Edition {
     /// `metadata.issuedAt`.
     pub issued_at: Timestamp,

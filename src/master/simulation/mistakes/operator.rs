@@ -129,7 +129,7 @@ impl Operator {
     /// Applies the file, skips the masters that are off or that `recover` named, and seals a finished recovery.
     pub(super) async fn apply(&mut self, intent: discard::Intent) {
         let printed = std::mem::take(&mut self.printed_skip);
-        let skip: Vec<NodeName> = self.are_on(false).into_iter().map(manifests::name).chain(printed).collect();
+        let mut skip: Vec<NodeName> = self.are_on(false).into_iter().map(manifests::name).chain(printed).collect();
         for _ in 0..TRIES {
             let overwriting = self.order().is_none() && self.errs && self.world.with(|state| state.chance.once_in(4));
             let prepared = self.desk.prepare(&skip, &Accepts { overwriting, intent, ..Accepts::default() }).await;
@@ -142,6 +142,9 @@ impl Operator {
                         false => self.deliver(&machines),
                     }
                     return self.seal(&skip, &machines).await;
+                }
+                Err(ref why) if let Some(name) = quoted(why).find_map(|it| it.strip_prefix("--skip ")) => {
+                    skip.extend(name.parse());
                 }
                 Err(why) if self.follow(&why).await => {}
                 Err(_) => return,

@@ -68,6 +68,11 @@ pub enum Refusal {
          that, write 'formed: {{ clusterId: \"{2:016x}\", follows: \"{1:016x}\" }}' in 'spec.etcd'"
     )]
     Stranded(NodeName, u64, u64),
+    /// Masters of two given-up clusters need a generation each.
+    #[error(
+        "the masters have manifests of several given-up etcd clusters; repeat this command with '--skip {0}', and then without"
+    )]
+    JoinsLater(NodeName),
 }
 
 /// Returns the entry of `spec.etcd` that replaces the file's recovery before the delivery, and the reason.
@@ -183,12 +188,26 @@ fn check_id(path: &str, file: &Manifest, cluster: &Cluster, named: u64) -> Resul
     }
     // A master that has refuted the id in force accepts the right one as it is.
     let has_refuted = |host: &Host| host.status().is_some_and(|it| it.is_blocked_by(Code::ClusterIdMismatch));
-    let stranded = cluster.in_force().filter(|(host, _)| !has_refuted(host)).find_map(|(host, found)| {
-        let Err(SuccessionError::OtherEtcd { formed, .. }) = succession::judge(&found.manifest, file) else {
-            return None;
-        };
-        let is_replaced = live.contains(&named) && !live.contains(&formed);
-        is_replaced.then(|| Refusal::Stranded(host.master.name.clone(), formed, named))
-    });
-    stranded.map_or(Ok(()), Err)
+    let next = cluster.newest().map(|(_, found)| Generation(found.manifest.generation.0.saturating_add(1)));
+    let stranded = |file: &Manifest| {
+        let raised = Manifest { generation: file.generation.max(next.unwrap_or_default()), ..file.clone() };
+        cluster.in_force().filter(|(host, _)| !has_refuted(host)).find_map(|(host, found)| {
+            let Err(SuccessionError::OtherEtcd { formed, .. }) = succession::judge(&found.manifest, &raised) else {
+                return None;
+            };
+            (live.contains(&named) && !live.contains(&formed)).then(|| (host.master.name.clone(), formed))
+        })
+    };
+    let Some((name, formed)) = stranded(file) else { return Ok(()) };
+    // 'follows' names one cluster, and another master may need the one that it names now.
+    match stranded(&Manifest { follows: Some(formed), ..file.clone() }) {
+        Some(_)
+            if cluster.in_force().any(|(_, it)| {
+                file.follows.is_some_and(|id| it.manifest.etcd == EtcdPhase::Formed { cluster_id: id })
+            }) =>
+        {
+            Err(Refusal::JoinsLater(name))
+        }
+        _ => Err(Refusal::Stranded(name, formed, named)),
+    }
 }
