@@ -303,6 +303,20 @@ fn a_source_that_dies_after_its_restore_leaves_the_old_cluster_fenced() {
 }
 
 #[test]
+fn a_cancellation_right_after_an_interruption_keeps_the_data_or_is_refused() {
+    for step in [2, 6, 9, 12, 15] {
+        on_sealed_cluster(1, 3, &format!("abandoned after step {step}"), async |world, operator| {
+            live_through(world, operator, &[TakeBackup]).await;
+            explored::interrupt(world, operator, GoBackToBackup, step, None).await;
+            // A passphrase is typed between the look and the delivery.
+            operator.signs_for = Duration::from_secs(25);
+            live_through(world, operator, &[Cancel]).await;
+            assert!(operator.ledger.healthy().is_some(), "after step {step}, no cluster that counts takes writes");
+        });
+    }
+}
+
+#[test]
 fn no_return_begins_without_its_command() {
     for delivery in [Apply, DropByHand] {
         live(0, 3, &[TakeBackup, Edit, DraftReturn, Isolate(0), delivery, Heal]);

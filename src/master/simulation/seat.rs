@@ -186,6 +186,12 @@ impl Seat {
                     machine.environment = Some(String::from_utf8_lossy(&file.content).into_owned());
                 }
             }),
+            etcd::Action::ArchiveData { name }
+                if world
+                    .with(|it| it.etcd.hosts[me].disk.is_some() && it.machines[me].kept.archive.contains_key(name)) =>
+            {
+                return Err(failed("archive", "Directory not empty"));
+            }
             etcd::Action::ArchiveData { name } => world.change(|state| {
                 let kept = &mut state.machines[me].kept;
                 kept.archive.extend(state.etcd.hosts[me].disk.take().map(|disk| (name.clone(), disk)));

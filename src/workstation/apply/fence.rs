@@ -1,9 +1,9 @@
 //! The operator's part in a return to a backup: it has the source fence the cluster, and stays until that has restored.
 
-use crate::remote::cluster::Host;
+use crate::remote::cluster::{Cluster, Host};
 use crate::remote::poll::{Poll, poll};
 use crate::remote::progress::{Progress, Watch, progress};
-use crate::remote::ssh::Connection;
+use crate::remote::ssh::{Connection, in_parallel};
 use crate::signed::Signed;
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
@@ -23,14 +23,20 @@ pub(super) struct Fence {
 
 impl Fence {
     /// Has `source` check that it can carry `signed` out, and commit the fence. No master has stored the order yet.
-    pub(super) fn raise(source: &Host, signed: &Signed) -> Result<Self> {
+    pub(super) fn raise(source: &Host, cluster: &Cluster, signed: &Signed) -> Result<Self> {
+        // Whichever master survives has to be able to lift the fence.
+        let known = in_parallel(&cluster.hosts, |host| host.connection.knows_fence());
+        known.into_iter().collect::<crate::remote::Result>().context(Exit::Refused)?;
         let delivery = Delivery { master: Some(source.master.name.clone()), ..super::delivery::without_master(signed) };
         source.connection.fence(&delivery).map_err(|error| {
             let _or_the_next_run = source.connection.remove_backup();
             let advice = "No data is discarded; 'quorate status --all' shows whether etcd takes writes";
             anyhow!("{error}. {advice}").context(crate::exit::of(&error.into()))
         })?;
-        sayln!("{}  etcd takes no more writes. If this command ends early, {FINISH_OR_CANCEL}", source.master.name);
+        sayln!(
+            "{}  etcd no longer takes writes. If this command ends before the data is restored, {FINISH_OR_CANCEL}",
+            source.master.name
+        );
         Ok(Self { source: source.connection.clone(), delivery })
     }
 
@@ -41,6 +47,7 @@ impl Fence {
         let ask = |elapsed| {
             let (state, line) = match self.source.fence(&self.delivery).and_then(|()| self.source.status()) {
                 Ok(report) if report.summary.etcd_id().is_some_and(|id| id != order.lost) => {
+                    sayln!("{}  serves the restored data; the return can no longer be cancelled", self.source.name);
                     return Poll::Ready(Ok(()));
                 }
                 Ok(report) => progress(&report.summary, manifest, delivered),

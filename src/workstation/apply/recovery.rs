@@ -20,10 +20,15 @@ impl Change {
     pub(super) fn guard_data(&self, mode: Mode, draft: &mut Draft, cluster: &Cluster) -> Result<Option<Decrypted>> {
         let path = word(&sanitize::path(&self.file));
         let intent = self.accepts.intent;
-        let disks = if intent == Intent::Cancel { cluster.disks().context(UNREAD_DISK)? } else { Vec::new() };
-        if let Some((entry, why)) =
-            discard::replacement(&draft.manifest, cluster, &disks, intent).context(Exit::Refused)?
-        {
+        // A skipped master may have finished the recovery.
+        let everyone = (intent == Intent::Cancel).then(|| Cluster::observe(&self.login, &draft.manifest, &[]));
+        let disks = everyone.as_ref().map(Cluster::disks).transpose().context(UNREAD_DISK)?.unwrap_or_default();
+        let replacement = discard::replacement(&draft.manifest, everyone.as_ref().unwrap_or(cluster), &disks, intent)
+            .map_err(|why| {
+                let exit = if matches!(why, guard::Refusal::Restoring(_)) { Exit::Waiting } else { Exit::Refused };
+                anyhow!(why).context(exit)
+            });
+        if let Some((entry, why)) = replacement? {
             if mode == Mode::Deliver {
                 return Err(anyhow!("{why}; run 'quorate apply {path} --key KEY'")).context(Exit::Refused);
             }

@@ -30,6 +30,10 @@ use quorate_model::pki::history::Record;
 use quorate_model::pki::set::CertificateSet;
 use quorate_model::pki::undone::PendingWork;
 use std::path::Path;
+use std::time::Duration;
+
+/// The time for the source of a return to finish a step, and to notice that its command has ended.
+const PAUSES_WITHIN: Duration = Duration::from_secs(120);
 
 impl Change {
     /// Makes the whole change with `key`. Without one, it delivers the signed file.
@@ -39,7 +43,11 @@ impl Change {
     }
 
     fn run(&self, mode: Mode, signer: &mut Signer<'_>) -> Result<()> {
-        let mut state = self.prepare(mode).inspect_err(|_| warnln!("quorate: nothing was delivered"))?;
+        // The source of an interrupted return goes on for some seconds.
+        let patience =
+            if self.accepts.intent == Intent::Cancel { self.wait.min(PAUSES_WITHIN) } else { Duration::ZERO };
+        let prepared = exit::retry(patience, || self.prepare(mode));
+        let mut state = prepared.inspect_err(|_| warnln!("quorate: nothing was delivered"))?;
         let packages = Hosts::plan(self, state.manifest(), &state.cluster)?;
         state.show();
         packages.iter().for_each(Hosts::show);
@@ -47,8 +55,11 @@ impl Change {
         if let Some(loss) = loss.as_ref().filter(|_| self.accepts.intent != Intent::Discard) {
             self.confirm_loss(loss)?;
         }
-        let is_risky =
-            state.needs_consent(loss.is_some()) || packages.as_ref().is_some_and(|it| it.plan.risk.is_some());
+        let unheard = discard::risk_of_keeping(state.manifest(), &state.cluster);
+        unheard.iter().for_each(|risk| sayln!("risk: {risk}"));
+        let is_risky = (unheard.is_some() && state.signed.is_none())
+            || state.needs_consent(loss.is_some())
+            || packages.as_ref().is_some_and(|it| it.plan.risk.is_some());
         if is_risky && !self.accepts.risks {
             confirm()?;
         }
@@ -100,8 +111,8 @@ impl Change {
         if self.accepts.risks || !consent::has_terminal() {
             let file = quorate_base::shell::word(&sanitize::path(&self.file));
             let why = anyhow!(
-                "the recovery in the file loses {loss}, which --yes does not accept; add --discard-newer-data, or keep the \
-                 data: discard a mere draft with 'quorate fetch {file}', and a begun one with --cancel-recovery"
+                "the recovery in the file loses {loss}; add --discard-newer-data to accept that (--yes does not), or keep \
+                 the data: discard a mere draft with 'quorate fetch {file}', and a begun one with --cancel-recovery"
             );
             return Err(why).context(Exit::Refused);
         }
@@ -252,7 +263,7 @@ impl Run<'_, '_> {
         let Prepared { plan, cluster, .. } = &self.state;
         let fences = plan.steps.iter().any(|step| matches!(step, Step::Fence(_)));
         let source = recovery::restorer(&self.signed.manifest, cluster).filter(|_| fences);
-        let fence = source.map(|source| Fence::raise(source, &self.signed)).transpose()?;
+        let fence = source.map(|source| Fence::raise(source, cluster, &self.signed)).transpose()?;
         if self.change.accepts.intent == Intent::Cancel {
             let _or_it_stays = in_parallel(&cluster.hosts, |host| host.connection.remove_backup());
         }

@@ -149,15 +149,16 @@ impl Connection {
         self.upload(&["sh", "-c", UPLOAD, BACKUP, &digest.to_string()], file)
     }
 
+    /// Fails if the master's release can neither raise nor lift a fence.
+    pub fn knows_fence(&self) -> Result {
+        let help = self.output(&["quorate", "receive", "--help"], &[])?;
+        String::from_utf8_lossy(&help).contains("--fence").then_some(()).ok_or_else(|| Error::TooOld(self.name.clone()))
+    }
+
     /// Has the source of a return fence the live cluster, and go on with the return for some seconds.
     pub fn fence(&self, delivery: &Delivery) -> Result {
-        match self.answer_within::<Receipt>(Limit::of(SLOW), &["quorate", "receive", "--fence"], &self.json(delivery)?)
-        {
-            Err(Error::Failed { code: 2, cause, .. }) if cause.contains("--fence") => {
-                Err(Error::TooOld(self.name.clone()))
-            }
-            fenced => fenced.map(drop),
-        }
+        self.answer_within::<Receipt>(Limit::of(SLOW), &["quorate", "receive", "--fence"], &self.json(delivery)?)
+            .map(drop)
     }
 
     /// Removes the copy of the backup, which has all of the cluster's secrets.

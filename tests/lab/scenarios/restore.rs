@@ -94,7 +94,7 @@ pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &m
             }
             desk.expect(&page.replace(" --discard-newer-data", ""), 3, "add --discard-newer-data")?;
             desk.expect(&format!("{page} {skip}"), 3, "risk: every write since")?;
-            desk.expect(&format!("{APPLY} --yes {skip}"), 3, "which --yes does not accept")?;
+            desk.expect(&format!("{APPLY} --yes {skip}"), 3, "(--yes does not)")?;
             ensure!(reads(&lab.masters[1], "later")? == "after-the-backup", "a draft has changed the cluster");
             let seen = revision(&lab.masters[0])?;
             desk.run(&format!("{GO_BACK} {skip}"))?;
@@ -213,7 +213,8 @@ pub fn an_interrupted_return_takes_no_write_until_it_is_cancelled_or_finished(la
         desk.accept_host_key(lab.masters[2].address, 90)?;
         desk.await_output("! quorate status --on m3", "--cancel-recovery", 120)?;
         ensure!(is_fenced(lab)?, "the fence has not outlived a boot");
-        desk.expect(&format!("{} --skip m1", page[1]), 0, "is in force on 2 of 3 masters")?;
+        desk.expect(&format!("{} --skip m1", page[1]), 3, "make sure that it is off")?;
+        desk.expect(&format!("{} --skip m1 --yes", page[1]), 0, "is in force on 2 of 3 masters")?;
         lab.masters[1].etcdctl(&["put", "other", "x"])?;
         lab.boot_all()?;
         desk.accept_host_key(lab.masters[0].address, 90)?;
@@ -223,13 +224,22 @@ pub fn an_interrupted_return_takes_no_write_until_it_is_cancelled_or_finished(la
         ensure!(reads(&lab.masters[0], "later")? == "after-the-backup", "a cancelled return has lost a write");
 
         // The command is killed as soon as the fence stands.
-        let killed = "until grep -q 'takes no more writes' applied; do kill -0 $!; sleep 0.01; done; kill -9 $!";
+        let killed = "until grep -q 'no longer takes writes' applied; do kill -0 $!; sleep 0.01; done; kill -9 $!";
         desk.run(&format!("{draft}; {GO_BACK} >applied 2>&1 & {killed}"))?;
         ensure!(is_fenced(lab)?, "the command has ended the fence");
         desk.expect(&format!("{APPLY} --yes"), 3, "add --discard-newer-data")?;
         desk.expect(GO_BACK, 0, "is in force on 3 of 3 masters")?;
         await_health(lab, &desk)?;
         ensure!(reads(&lab.masters[2], "later")?.is_empty(), "the repeated return has kept a later write");
+
+        // The archive undoes a finished return.
+        let page = blocks("upgrades.md", "Go back to a snapshot")?;
+        let newest =
+            lab.masters[0].must("sh", &["-c", "ls -t /var/lib/quorate-etcd/archive/*/member/snap/db | head -n 1"])?;
+        let sum = lab.masters[0].must("sh", &["-ec", &page[0].replace("FILE", newest.trim())])?;
+        desk.run(&format!("{} --discard-newer-data", page[1].replace("SHA256", &sum[..64])))?;
+        await_health(lab, &desk)?;
+        ensure!(reads(&lab.masters[2], "later")? == "after-the-backup", "the archive lacks a write");
         Ok(())
     })
 }

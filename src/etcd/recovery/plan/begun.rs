@@ -26,12 +26,14 @@ pub(super) fn under_way(desired: &Desired, seen: &Observed, marker: Option<&Mark
         // Another master's recovery of the same cluster was signed later and succeeded: this one is over.
         let ended = Ended { etcd: begun.lost, member: begun.member };
         let why = format!("etcd cluster {:x} came out of another recovery", view.cluster);
-        let marker_only = || {
+        let mut plan = put_aside(seen, &ended, marker, &why);
+        if begun.stage == Stage::Aside || seen.data != DataDirectory::HasWal {
+            // The old data is in that archive already.
+            plan = archive_restored(seen, begun);
             let removed = Marker::Removed { cluster: desired.cluster.clone(), etcd: begun.lost, member: begun.member };
-            one(Action::WriteMarker { marker: removed }, &why)
-        };
-        let has_data = seen.data == DataDirectory::HasWal;
-        return Turn::Instead(if has_data { put_aside(seen, &ended, marker, &why) } else { marker_only() });
+            plan.step(Action::WriteMarker { marker: removed }, why);
+        }
+        return Turn::Instead(plan);
     }
     if let Some(turn) = no_longer_asked_for(desired, seen, marker, begun) {
         return turn;
@@ -75,7 +77,13 @@ fn held_up(desired: &Desired, seen: &Observed, begun: &Begun, order: &Recovery) 
         Some(Turn::Beside(_)) => Some(undo(desired, seen, begun)),
         // A later order names other data.
         None if order.snapshot != begun.snapshot => Some(undo(desired, seen, begun)),
-        turn => turn.or_else(|| live::unattended(seen, order).map(only)),
+        // A start that is under way would end in a cluster that takes writes.
+        None if let Some(blocked) = live::unattended(seen, order) => {
+            let mut plan = if begun.stage == Stage::Aside { stop(seen, &blocked.why) } else { Plan::default() };
+            plan.block(blocked);
+            Some(Turn::Instead(plan))
+        }
+        turn => turn,
     }
 }
 
@@ -83,10 +91,7 @@ fn held_up(desired: &Desired, seen: &Observed, begun: &Begun, order: &Recovery) 
 fn undo(desired: &Desired, seen: &Observed, begun: &Begun) -> Turn {
     let (cluster, mut plan) = (desired.cluster.clone(), Plan::default());
     if begun.stage == Stage::Aside {
-        plan = stop(seen, INSTEAD);
-        if seen.data == DataDirectory::HasWal {
-            plan.step(Action::ArchiveData { name: format!("restored-{}", begun.nonce) }, "data is never deleted");
-        }
+        plan = archive_restored(seen, begun);
         let begun = Begun { stage: Stage::Affirmed, ..begun.clone() };
         plan.step(Action::WriteMarker { marker: Marker::Recovering { cluster, begun } }, INSTEAD);
     } else {
@@ -97,6 +102,14 @@ fn undo(desired: &Desired, seen: &Observed, begun: &Begun) -> Turn {
         plan.step(Action::WriteMarker { marker }, INSTEAD);
     }
     Turn::Instead(plan)
+}
+
+fn archive_restored(seen: &Observed, begun: &Begun) -> Plan<Action> {
+    let mut plan = stop(seen, INSTEAD);
+    if seen.data == DataDirectory::HasWal {
+        plan.step(Action::ArchiveData { name: format!("restored-{}", begun.nonce) }, "data is never deleted");
+    }
+    plan
 }
 
 /// Returns what becomes of a recovery that was begun here, where the manifest in force asks for something else by now.

@@ -251,9 +251,9 @@ fn an_empty_master_joins_only_the_cluster_that_follows() {
 fn a_recovery_that_lost_against_a_later_one_puts_its_data_aside() {
     let recovered = Some(Recovered { nonce: Nonce::of([8; 16]), by: None, given_up: vec![ETCD] });
     let other = view([voter(2)]).map(|view| MemberList { cluster: 0xbeef, recovered, ..view });
-    for stage in [Stage::Affirmed, Stage::Aside] {
+    for (stage, steps) in [(Stage::Affirmed, "stop removed archive"), (Stage::Aside, "stop archive removed")] {
         let seen = Observed { held: begun(stage), view: other.clone(), ..survivor() };
-        assert_eq!(outline(&directive(2, false), &seen), "stop removed archive");
+        assert_eq!(outline(&directive(2, false), &seen), steps);
         let empty = Observed { data: DataDirectory::Empty, unit: UnitState::Inactive, ..seen };
         assert_eq!(outline(&directive(2, false), &empty), "removed");
     }

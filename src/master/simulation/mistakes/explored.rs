@@ -40,7 +40,13 @@ async fn steps(world: &Shared, count: usize) {
 }
 
 /// Runs the command with `fault` after `step`; none abandons it. Returns false if it has fewer steps.
-async fn interrupt(world: &Shared, operator: &mut Operator, command: Event, step: usize, fault: Option<Event>) -> bool {
+pub(super) async fn interrupt(
+    world: &Shared,
+    operator: &mut Operator,
+    command: Event,
+    step: usize,
+    fault: Option<Event>,
+) -> bool {
     let mut running = Box::pin(async {
         happen(world, operator, command).await;
         sleep(SETTLES / 10).await;
@@ -84,11 +90,19 @@ impl Story {
     }
 }
 
-#[test]
-fn a_return_keeps_the_laws_with_every_fault_after_every_step() {
-    let endings: &[&[Event]] = &[&[Finish], &[Cancel], &[Heal, Finish], &[Heal, Cancel]];
+fn explore_return(endings: &'static [&'static [Event]]) {
     let faults = &[Off(0), Off(1), Off(2), Isolate(0), Isolate(1), Isolate(2)];
     assert!(Story { before: &[TakeBackup], command: GoBackToBackup, faults, endings }.explore() > 20);
+}
+
+#[test]
+fn a_repeated_return_keeps_the_laws_with_every_fault_after_every_step() {
+    explore_return(&[&[Finish], &[Heal, Finish]]);
+}
+
+#[test]
+fn a_cancelled_return_keeps_the_laws_with_every_fault_after_every_step() {
+    explore_return(&[&[Cancel], &[Heal, Cancel]]);
 }
 
 #[test]

@@ -26,8 +26,10 @@ pub(super) struct Operator {
     pub(super) ledger: Ledger,
     /// False if they neither overwrite changes nor abandon a command by chance.
     pub(super) errs: bool,
-    /// What they do about a return that has not finished.
+    /// Their answer to a return that has not finished.
     pub(super) unfinished: discard::Intent,
+    /// The time between a command's look and its delivery.
+    pub(super) signs_for: Duration,
     world: Shared,
     desk: Workstation,
     /// Every file that they have had.
@@ -53,6 +55,7 @@ impl Operator {
             masters,
             ledger,
             errs: true,
+            signs_for: Duration::ZERO,
             unfinished,
             world: world.clone(),
             old_files,
@@ -136,6 +139,7 @@ impl Operator {
             self.world.tell("*", format_args!("apply {intent:?}: {prepared:?}"));
             match prepared {
                 Ok((machines, fences)) => {
+                    sleep(self.signs_for).await;
                     match fences {
                         true if !self.go_back(&machines).await => return,
                         true => {}
@@ -143,6 +147,7 @@ impl Operator {
                     }
                     return self.seal(&skip, &machines).await;
                 }
+                Err(why) if why.contains("may still be restoring") => sleep(Duration::from_secs(20)).await,
                 Err(ref why) if let Some(name) = quoted(why).find_map(|it| it.strip_prefix("--skip ")) => {
                     skip.extend(name.parse());
                 }

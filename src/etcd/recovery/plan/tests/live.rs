@@ -51,6 +51,7 @@ fn a_return_takes_each_step_only_while_its_command_runs() {
         (stopped(Stage::Affirmed, DataDirectory::HasWal), "archive", "WAIT"),
         (stopped(Stage::Aside, DataDirectory::Empty), "restore", "WAIT"),
         (stopped(Stage::Aside, DataDirectory::HasWal), "start", "WAIT"),
+        (Observed { unit: UnitState::Changing, ..stopped(Stage::Aside, DataDirectory::HasWal) }, "WAIT", "stop WAIT"),
     ] {
         assert_eq!(outline(&order, &with(seen.clone(), false, true)), attended);
         assert_eq!(outline(&order, &with(seen, false, false)), unattended);

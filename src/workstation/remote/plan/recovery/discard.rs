@@ -3,11 +3,13 @@
 use super::guard::{Refusal, settled};
 use super::remains::Disk;
 use crate::remote::cluster::Cluster;
-use quorate_base::ident::Generation;
+use crate::remote::status::Summary;
+use quorate_base::code::Code;
+use quorate_base::ident::{Generation, NodeName};
 use quorate_model::manifest::{EtcdPhase, Manifest, Recovery};
 use quorate_model::quorum::quorum;
 
-/// What the running command says about the recovery in its file.
+/// The words of the running command about the recovery in its file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Intent {
     /// Nothing.
@@ -53,7 +55,7 @@ pub fn loss(file: &Manifest, cluster: &Cluster) -> Option<String> {
 /// cancellation needs the `disks`.
 ///
 /// # Errors
-/// The recovery to cancel has finished, or too few masters could go on with the cluster that it has fenced.
+/// The recovery to cancel has finished or may yet do so, or too few masters could go on with the cluster that it has fenced.
 pub fn replacement(
     file: &Manifest,
     cluster: &Cluster,
@@ -63,19 +65,40 @@ pub fn replacement(
     let EtcdPhase::Recovery(order @ Recovery { lost, from, .. }) = &file.etcd else { return Ok(None) };
     // The source puts its old data back.
     let keeping = disks.iter().filter(|disk| disk.survives(Some(*lost)) || disk.name == *from).count();
+    let has_paused =
+        |it: &Summary| it.is_blocked_by(Code::RecoveryPending) || it.is_blocked_by(Code::RecoveryNotNeeded);
+    let mut sources =
+        cluster.in_force().filter(|(host, found)| host.master.name == *from && found.manifest.etcd == file.etcd);
+    // It could finish between this look and the delivery.
+    let may_go_on = order.discards_live_cluster() && sources.any(|(host, _)| !host.status().is_some_and(has_paused));
     match intent {
         Intent::Cancel if unfinished(file, cluster).is_none() => Err(Refusal::Finished),
         Intent::Cancel if order.discards_live_cluster() && keeping < quorum(file.voters.len()) => {
             Err(Refusal::TooFewKeep(*lost))
         }
+        Intent::Cancel if may_go_on => Err(Refusal::Restoring(from.clone())),
         Intent::Cancel => Ok(Some((
             format!("formed: {{ clusterId: \"{lost:016x}\" }}"),
-            format!("the recovery is cancelled; if {from} has restored the data and taken writes, those are given up"),
+            "the recovery is cancelled, and the present data stays".into(),
         ))),
         // A command that asks for a void return must not report success for its cancellation.
         Intent::Discard if pending_return(file, cluster).is_some() => Ok(None),
         Intent::Discard | Intent::Unstated => Ok(settled(file, cluster)),
     }
+}
+
+/// Returns the risk of a `file` that keeps a fenced cluster without hearing from every master that may have replaced it.
+pub fn risk_of_keeping(file: &Manifest, cluster: &Cluster) -> Option<String> {
+    let (_, newest) = cluster.newest().filter(|_| matches!(file.etcd, EtcdPhase::Formed { .. }))?;
+    let may_be_source = |name: &&NodeName| match &newest.manifest.etcd {
+        EtcdPhase::Recovery(order) => order.from == **name && file.etcd == EtcdPhase::Formed { cluster_id: order.lost },
+        _ => fence(cluster) > Some(newest.manifest.generation),
+    };
+    let is_heard = |name: &&NodeName| cluster.in_force().any(|(host, _)| host.master.name == **name);
+    let name = file.voters.iter().map(|it| &it.name).filter(may_be_source).find(|name| !is_heard(name))?;
+    Some(format!(
+        "{name} may have restored the data; make sure that it is off. Any write that it has taken since is gone"
+    ))
 }
 
 /// Refuses a file that would end or ignore a return by accident, or leave it without its source.

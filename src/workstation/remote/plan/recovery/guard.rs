@@ -44,8 +44,13 @@ pub enum Refusal {
     )]
     Fenced(Generation),
     /// The recovery to cancel has made its cluster.
-    #[error("the recovery has finished, and its cluster takes writes; repeat this command without --cancel-recovery")]
+    #[error(
+        "the recovery has finished, and its cluster takes writes; repeat this command without --cancel-recovery. The earlier data is in each master's archive; see 'quorate help recovery'"
+    )]
     Finished,
+    /// The source of the return to cancel has not said that it waits.
+    #[error("{0} may still be restoring the data; if it does not pause, switch it off and add '--skip {0}'")]
+    Restoring(NodeName),
     /// The cluster to keep could not get a quorum.
     #[error(
         "too few masters that answer have the data of etcd cluster {0:016x}; boot the others, or run 'quorate recover'"

@@ -175,6 +175,9 @@ fn a_return_needs_the_consent_of_each_command_and_its_fence_ends_only_on_purpose
     let drafted = recover(&healthy(), &disks, None, "", backup(age(Some(40), 40)), true);
     let (order, mut fenced) = (parse("", drafted.as_bytes()).unwrap().manifest, healthy());
     fenced["fence"] = json!(order.generation);
+    let at_work = discard::replacement(&order, &masters(&order, &disks, &fenced), &disks, Intent::Cancel);
+    assert_eq!(at_work, Err(Refusal::Restoring("m1".parse().unwrap())));
+    fenced["blocked"] = json!([{ "hold": "waiting", "code": "recovery-pending" }]);
     for in_force in [&before, &order] {
         let cluster = masters(in_force, &disks, &fenced);
         assert_eq!(discard::loss(&order, &cluster).unwrap(), "every write since 2026-12-01T00:40:00Z");
@@ -185,6 +188,8 @@ fn a_return_needs_the_consent_of_each_command_and_its_fence_ends_only_on_purpose
             Err(Refusal::TooFewKeep(LOST))
         );
     }
+    let risk = |disks| discard::risk_of_keeping(&before, &masters(&order, disks, &fenced));
+    assert!(risk(&disks[1..]).unwrap().starts_with("m1 may have restored") && risk(&disks[..2]).is_none());
     let undelivered = masters(&before, &disks, &fenced);
     assert_eq!(discard::check(&before, &undelivered, Intent::Unstated), Err(Refusal::Fenced(order.generation)));
     let cancel = super::super::origin::next_generation(&text(&[FORMED]), &before, &undelivered, minute(100)).unwrap();
