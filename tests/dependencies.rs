@@ -26,7 +26,7 @@ const LICENCES: [&str; 11] = [
 
 /// Crates that are there in several versions until those that need them meet. A new one is a cost to
 /// look at first: `cargo tree --duplicates` says who asks for it.
-const IN_SEVERAL_VERSIONS: [&str; 20] = [
+const IN_SEVERAL_VERSIONS: [&str; 23] = [
     "base64",
     "bit-vec",
     "crypto-common",
@@ -35,6 +35,10 @@ const IN_SEVERAL_VERSIONS: [&str; 20] = [
     "getrandom",
     "hashbrown",
     "lock_api",
+    // The VRRP daemon stays with the series that netlink-packet-netfilter needs.
+    "netlink-packet-core",
+    "netlink-packet-route",
+    "netlink-sys",
     "nix",
     "nom",
     "parking_lot",

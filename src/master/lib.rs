@@ -14,6 +14,7 @@ pub mod kubernetes;
 pub mod kubernetes_service;
 pub mod lock_service;
 pub mod migration;
+mod netlink;
 pub mod pki;
 pub mod preflight;
 pub mod process;

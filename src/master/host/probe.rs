@@ -2,10 +2,11 @@
 
 use super::change::{Path, Peers};
 use super::{links, system};
+use crate::netlink;
 use crate::vip::link::Link;
-use futures_util::TryStreamExt;
 use futures_util::future::join_all;
-use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourState};
+use rtnetlink::NeighbourMessageBuilder;
+use rtnetlink::packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourState};
 use quorate_etcd::PEER_PORT;
 use quorate_model::manifest::host::Network;
 use quorate_model::manifest::{Manifest, Master, api};
@@ -85,8 +86,8 @@ pub async fn silent_routers(
 /// The kernel's neighbour table cannot be read.
 async fn silent_gateways(link: &str, gateways: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
     let index = nix::net::if_::if_nametoindex(link)?;
-    let kernel = system::netlink()?;
-    let table: Vec<_> = kernel.neighbours().get().execute().try_collect().await.map_err(io::Error::other)?;
+    let kernel = netlink::connect()?;
+    let table = netlink::dump(|| kernel.neighbour().dump().execute()).await?;
     let mut silent = Vec::new();
     for &gateway in gateways {
         let address = NeighbourAttribute::Destination(match gateway {
@@ -96,7 +97,7 @@ async fn silent_gateways(link: &str, gateways: &[IpAddr]) -> io::Result<Vec<IpAd
         let entry = table.iter().find(|entry| entry.header.ifindex == index && entry.attributes.contains(&address));
         match entry.map(|entry| entry.header.state) {
             Some(NeighbourState::Reachable) => {}
-            Some(NeighbourState::Permanent | NeighbourState::Noarp) => {
+            Some(NeighbourState::Permanent | NeighbourState::NoArp) => {
                 quorate_base::warning!(
                     GatewayUntested,
                     "the gateway {gateway} has a static neighbour entry, so the trial cannot test it"
@@ -104,9 +105,9 @@ async fn silent_gateways(link: &str, gateways: &[IpAddr]) -> io::Result<Vec<IpAd
             }
             _ => {
                 // As if a packet waited for it. A real one would follow the routes, which may lead elsewhere.
-                let ask =
-                    kernel.neighbours().add(index, gateway).state(NeighbourState::None).flags(NeighbourFlags::Use);
-                ask.replace().execute().await.map_err(io::Error::other)?;
+                let ask = NeighbourMessageBuilder::new().ifindex(index).destination(gateway);
+                let ask = ask.state(NeighbourState::None).flags(NeighbourFlags::Use).build();
+                kernel.neighbour().replace(ask).execute().await.map_err(io::Error::other)?;
                 silent.push(gateway);
             }
         }

@@ -2,6 +2,7 @@
 
 use super::store::{put, save};
 use super::{Record, lease, links, networkd, plan};
+use crate::netlink;
 use crate::vip::link;
 use crate::vip::link::Link;
 use ipnet::IpNet;
@@ -55,7 +56,7 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
         put(&place.join(name), files.get(name).map(String::as_str))?;
         put(&place.join(format!("{name}.d/match.conf")), files.get(name).and_then(|text| networkd::older_match(text)))?;
     }
-    let (kernel, present) = (netlink()?, links().await?);
+    let (kernel, present) = (netlink::connect()?, links().await?);
     let first = network.and_then(|network| links::port(network.ports.first()?, true, &present));
     let mac = first.and_then(|port| port.permanent_macs.first().copied().or(port.mac));
     for (name, text) in networkd::dhcp_drop_ins(network, lease::stored(paths).as_ref(), mac) {
@@ -69,13 +70,13 @@ pub async fn set_network(paths: &Paths, network: Option<&Network>, record: &Reco
         .collect();
     // The index is looked up late: a VLAN goes with its bond.
     for index in stacked.iter().filter_map(|name| if_nametoindex(*name).ok()) {
-        kernel.link().del(index).execute().await.map_err(io::Error::other)?;
+        kernel.link().del_ifindex(index).execute().await.map_err(io::Error::other)?;
     }
     let used = network.map_or(Ok(Vec::new()), |network| links::ports(network, &present));
     let is_unused = |name: &str| used.as_ref().is_ok_and(|used| used.iter().all(|port| port.name != name));
     for (name, mtu) in record.original_mtus.iter().filter(|(name, _)| is_unused(name)) {
         let Ok(index) = if_nametoindex(name.as_str()) else { continue };
-        let link = LinkUnspec::new_with_index(index).mtu(*mtu).build();
+        let link = LinkUnspec::new_with_ifindex(index).mtu(*mtu).build();
         kernel.link().set(link).execute().await.map_err(io::Error::other)?;
     }
     for (to, via) in plan::outdated_routes(&applied, network) {
@@ -104,10 +105,9 @@ async fn protect_foreign_routes(paths: &Paths) -> io::Result<()> {
 
 /// Deletes a static route of the main table, if it exists.
 async fn delete_route(kernel: &Handle, to: IpNet, via: IpAddr) -> io::Result<()> {
-    let route = RouteMessageBuilder::<IpAddr>::new().destination_prefix(to.addr(), to.prefix_len());
-    let route = route.and_then(|route| route.gateway(via)).map_err(io::Error::other)?;
+    let route = RouteMessageBuilder::<IpAddr>::new_static().destination_prefix(to.addr(), to.prefix_len()).gateway(via);
     match kernel.route().del(route.build()).execute().await {
-        Err(rtnetlink::Error::NetlinkError(error)) if error.raw_code() == -libc::ESRCH => Ok(()),
+        Err(rtnetlink::Error::NetlinkError(error)) if error.to_io().raw_os_error() == Some(libc::ESRCH) => Ok(()),
         deleted => deleted.map_err(io::Error::other),
     }
 }
@@ -140,13 +140,6 @@ pub async fn links() -> io::Result<Vec<Link>> {
 /// Returns the MTU of a link.
 pub fn mtu(link: &str) -> Option<u32> {
     fs::read_to_string(format!("/sys/class/net/{link}/mtu")).ok()?.trim().parse().ok()
-}
-
-/// Opens a netlink connection, which ends with its handle.
-pub(super) fn netlink() -> io::Result<Handle> {
-    let (connection, handle, _) = rtnetlink::new_connection()?;
-    tokio::spawn(connection);
-    Ok(handle)
 }
 
 pub(super) async fn call(

@@ -1,8 +1,8 @@
 //! Probes an address of a former master, to learn whether its host is off.
 
 use super::kubelet;
-use futures_util::TryStreamExt;
-use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState};
+use crate::netlink;
+use rtnetlink::packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState};
 use quorate_model::kubernetes::retirement::Probe;
 use quorate_model::kubernetes::{Error, Result};
 use std::io::{self, ErrorKind};
@@ -34,9 +34,6 @@ pub(super) async fn probe(address: IpAddr) -> Result<Probe> {
 }
 
 async fn neighbours() -> io::Result<Vec<NeighbourMessage>> {
-    let (connection, handle, _) = rtnetlink::new_connection()?;
-    let connection = tokio::spawn(connection);
-    let all = handle.neighbours().get().execute().try_collect().await;
-    connection.abort();
-    all.map_err(io::Error::other)
+    let kernel = netlink::connect()?;
+    netlink::dump(|| kernel.neighbour().dump().execute()).await
 }

@@ -5,6 +5,7 @@ use super::clock::Moment;
 use super::namespace::Namespace;
 use futures_util::TryStreamExt;
 use rtnetlink::LinkUnspec;
+use rtnetlink::packet_route::address::AddressAttribute;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ impl Lab {
         let port = host.port;
         self.switch.within(|| {
             netlink(async |handle| {
-                handle.link().set(LinkUnspec::new_with_index(port).down().build()).execute().await.unwrap();
+                handle.link().set(LinkUnspec::new_with_ifindex(port).down().build()).execute().await.unwrap();
             });
         });
     }
@@ -103,7 +104,8 @@ impl Host {
     pub fn remove(&self, address: IpAddr) -> Option<Moment> {
         self.namespace.within(|| {
             netlink(async |handle| {
-                let found = handle.address().get().set_address_filter(address).execute().try_next().await.unwrap();
+                let all: Vec<_> = handle.address().dump().execute().try_collect().await.unwrap();
+                let found = all.into_iter().find(|it| it.attributes.contains(&AddressAttribute::Address(address)));
                 let asked = Moment::now();
                 handle.address().del(found?).execute().await.unwrap();
                 Some(asked)

@@ -1,56 +1,43 @@
 //! Asks the kernel for links, addresses and routers over rtnetlink. Reads only.
 
 use super::{Carrier, Link, Observed};
-use futures_util::TryStreamExt;
+use crate::netlink;
 use ipnet::IpNet;
-use netlink_packet_route::address::{AddressAttribute, AddressMessage};
-use netlink_packet_route::link::{InfoBondPort, InfoPortData, LinkAttribute, LinkFlags, LinkInfo, LinkMessage, Prop};
-use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
+use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
+use rtnetlink::packet_route::link::{InfoBondPort, InfoPortData, LinkAttribute, LinkFlags, LinkInfo, LinkMessage, Prop};
+use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteNextHopAttribute};
 use quorate_base::ident::Mac;
-use rtnetlink::RouteMessageBuilder;
+use rtnetlink::packet_route::AddressFamily;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::io;
+use std::net::IpAddr;
 
 /// Returns all links of this network namespace with their addresses, in the kernel's order.
 pub async fn observe() -> Observed {
     match dump().await {
         Ok(links) => Observed::Links(links),
-        Err(why) => Observed::Unknown { why },
+        Err(error) => Observed::Unknown { why: format!("cannot list links, addresses and routes: {error}") },
     }
 }
 
-async fn dump() -> Result<Vec<Link>, String> {
-    let (connection, handle, _) =
-        rtnetlink::new_connection().map_err(|error| format!("cannot open a netlink socket: {error}"))?;
-    let connection = tokio::spawn(connection);
-    let dumped = async {
-        let mut links: BTreeMap<u32, Link> = BTreeMap::new();
-        let mut messages = handle.link().get().execute();
-        while let Some(message) = messages.try_next().await? {
-            links.insert(message.header.index, link(&message));
+async fn dump() -> io::Result<Vec<Link>> {
+    let kernel = netlink::connect()?;
+    let messages = netlink::dump(|| kernel.link().dump().execute()).await?;
+    let mut links: BTreeMap<u32, Link> = messages.iter().map(|message| (message.header.index, link(message))).collect();
+    for message in netlink::dump(|| kernel.address().dump().execute()).await? {
+        if let (Some(link), Some(address)) = (links.get_mut(&message.header.index), address(&message)) {
+            link.addresses.push(address);
         }
-        let mut messages = handle.address().get().execute();
-        while let Some(message) = messages.try_next().await? {
-            if let (Some(link), Some(address)) = (links.get_mut(&message.header.index), address(&message)) {
-                link.addresses.push(address);
-            }
-        }
-        let families = [RouteMessageBuilder::<Ipv4Addr>::new().build(), RouteMessageBuilder::<Ipv6Addr>::new().build()];
-        for family in families {
-            let mut messages = handle.route().get(family).execute();
-            while let Some(message) = messages.try_next().await? {
-                for (index, gateway) in gateways(&message) {
-                    if let Some(link) = links.get_mut(&index).filter(|link| !link.gateways.contains(&gateway)) {
-                        link.gateways.push(gateway);
-                    }
-                }
-            }
-        }
-        Ok::<_, rtnetlink::Error>(links.into_values().collect())
     }
-    .await;
-    connection.abort();
-    dumped.map_err(|error| format!("cannot list links, addresses and routes: {error}"))
+    for family in [AddressFamily::Inet, AddressFamily::Inet6] {
+        let routes = netlink::dump(|| kernel.route().dump().match_family(family).execute()).await?;
+        for (index, gateway) in routes.iter().flat_map(gateways) {
+            if let Some(link) = links.get_mut(&index).filter(|link| !link.gateways.contains(&gateway)) {
+                link.gateways.push(gateway);
+            }
+        }
+    }
+    Ok(links.into_values().collect())
 }
 
 fn link(message: &LinkMessage) -> Link {
@@ -74,7 +61,7 @@ fn link(message: &LinkMessage) -> Link {
             LinkAttribute::IfName(name) => link.name.clone_from(name),
             LinkAttribute::Address(octets) => link.mac = mac(octets),
             // Of the hardware; a virtual link has none.
-            LinkAttribute::PermAddress(octets) => link.permanent_macs.extend(mac(octets)),
+            LinkAttribute::PermHwaddr(octets) => link.permanent_macs.extend(mac(octets)),
             // What the bond gives back when the port leaves it.
             LinkAttribute::LinkInfo(infos) => {
                 link.permanent_macs.extend(infos.iter().flat_map(of_a_port).filter_map(|octets| mac(octets)));
@@ -123,23 +110,26 @@ fn address(message: &AddressMessage) -> Option<IpNet> {
 
 /// Returns the routers of a route, each with the index of the link it is reached by.
 fn gateways(message: &RouteMessage) -> Vec<(u32, IpAddr)> {
-    let router = |attributes: &[RouteAttribute]| {
-        attributes.iter().find_map(|attribute| match attribute {
-            RouteAttribute::Gateway(RouteAddress::Inet(address)) => Some(IpAddr::from(*address)),
-            RouteAttribute::Gateway(RouteAddress::Inet6(address)) => Some(IpAddr::from(*address)),
-            _ => None,
-        })
-    };
-    let link = message.attributes.iter().find_map(|attribute| match attribute {
-        RouteAttribute::Oif(index) => Some(*index),
+    let (mut link, mut router, mut found) = (None, None, Vec::new());
+    for attribute in &message.attributes {
+        match attribute {
+            RouteAttribute::Oif(index) => link = Some(*index),
+            RouteAttribute::Gateway(address) => router = Some(address),
+            RouteAttribute::MultiPath(hops) => found.extend(hops.iter().filter_map(|hop| {
+                hop.attributes.iter().find_map(|attribute| match attribute {
+                    RouteNextHopAttribute::Gateway(address) => Some((hop.interface_index, address)),
+                    _ => None,
+                })
+            })),
+            _ => {}
+        }
+    }
+    let with_address = |(index, router): (u32, &RouteAddress)| match router {
+        RouteAddress::Inet(address) => Some((index, IpAddr::from(*address))),
+        RouteAddress::Inet6(address) => Some((index, IpAddr::from(*address))),
         _ => None,
-    });
-    let single = link.zip(router(&message.attributes));
-    let hops = message.attributes.iter().flat_map(|attribute| match attribute {
-        RouteAttribute::MultiPath(hops) => hops.as_slice(),
-        _ => &[],
-    });
-    single.into_iter().chain(hops.filter_map(|hop| Some((hop.interface_index, router(&hop.attributes)?)))).collect()
+    };
+    link.zip(router).into_iter().chain(found).filter_map(with_address).collect()
 }
 
 /// Returns the MAC addresses by which a host can be known: of every link, permanent and current, each once.
@@ -169,15 +159,15 @@ mod tests {
 
     #[test]
     fn the_routers_of_single_and_multipath_routes_are_read() {
-        use netlink_packet_route::route::RouteNextHop;
-        let gateway = |text: &str| RouteAttribute::Gateway(RouteAddress::Inet(text.parse().unwrap()));
+        use rtnetlink::packet_route::route::RouteNextHop;
+        let address = |text: &str| RouteAddress::Inet(text.parse().unwrap());
         let mut single = RouteMessage::default();
-        single.attributes = vec![RouteAttribute::Oif(2), gateway("10.20.0.1")];
+        single.attributes = vec![RouteAttribute::Oif(2), RouteAttribute::Gateway(address("10.20.0.1"))];
         let mut direct = RouteMessage::default();
         direct.attributes = vec![RouteAttribute::Oif(2)];
         let mut hop = RouteNextHop::default();
         hop.interface_index = 3;
-        hop.attributes = vec![gateway("10.30.0.1")];
+        hop.attributes = vec![RouteNextHopAttribute::Gateway(address("10.30.0.1"))];
         let mut several = RouteMessage::default();
         several.attributes = vec![RouteAttribute::MultiPath(vec![hop])];
         let read: Vec<(u32, String)> = [single, direct, several]
