@@ -1,7 +1,7 @@
 // The add-ons of the whole-cluster lab, and Kubernetes' conformance tests: see build.
 module quorate/tests/kube/addons
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/coredns/coredns v1.13.2
