@@ -64,12 +64,7 @@ if [ -d /run/systemd/system ]; then
 fi
 
 %preun master
-# A downgrade has replaced the files by now. Releases before 0.4.0 lack this timer, and systemd marks one that vanishes
-# as failed. Its file is removed only after this script.
-if [ "$1" -gt 0 ] && [ -d /run/systemd/system ] && ! quorate kubernetes --help >/dev/null 2>&1; then
-    systemctl stop quorate-kubernetes.timer || :
-fi
-# Releases up to 0.7.0 refuse these keys. Their daemon tries again each second.
+# A downgrade has replaced the files by now. 0.7.0 refuses these keys. Its daemon tries again each second.
 config=/run/quorate/vrrpd.json
 if [ "$1" -gt 0 ] && [ -f $config ] && ! /usr/lib/quorate/quorate-vrrpd --check $config >/dev/null 2>&1; then
     sed -i -e '/^      "\(incarnation\|etcd\)": {$/,/^      },$/d' -e '/^      "unsealed": true,$/d' $config || :

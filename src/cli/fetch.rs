@@ -37,7 +37,7 @@ pub fn run(args: &FetchArgs) -> Result<Exit> {
     let Listing { manifest, silent, .. } = list(&args.login.login(), &listing(args)?, &[]);
     silent.values().for_each(|why| warnln!("quorate: {why}"));
     let down = manifest.voters.iter().filter(|it| silent.contains_key(&it.address)).map(|it| it.name.clone());
-    let cluster = Cluster::observe(&args.login.login(), &manifest, &down.collect::<Vec<_>>());
+    let cluster = Cluster::observe(&args.login.login(), &manifest, &down.collect::<Vec<_>>())?;
     let Signed { manifest, text, signature } = Signed::in_force(&cluster)?;
     // A symbolic link stays one.
     let path = args.manifest.canonicalize().unwrap_or_else(|_| args.manifest.clone());

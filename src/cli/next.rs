@@ -42,7 +42,7 @@ pub fn run(args: &NextArgs) -> Result<Exit> {
 
 /// Saves `draft` as the generation after the one that its masters run.
 pub(super) fn write(mut draft: Draft, pki: &Path, login: &Login, overwrites: bool) -> Result<()> {
-    let (file, cluster) = (sanitize::path(&draft.path), Cluster::observe(login, &draft.manifest, &[]));
+    let (file, cluster) = (sanitize::path(&draft.path), Cluster::observe(login, &draft.manifest, &[])?);
     for host in &cluster.hosts {
         match &host.answer {
             Ok(answer) if answer.in_force.is_some() => {}

@@ -42,7 +42,7 @@ pub fn hand_back(facts: Facts<'_>, parted: &BTreeSet<u64>) -> Option<Step<Action
 
 /// Returns the `running` followers at either end of a broken path, and those that have not probed in the leader's `term`.
 /// Often only one end can tell: a member without a leader publishes nothing. A server without a report is not waited
-/// for: 0.6.0 makes none, and the notice of a master that has stopped reconciling expires.
+/// for: the notice of a master that has stopped reconciling expires.
 pub fn parted(running: &BTreeMap<NodeName, u64>, reports: &BTreeMap<NodeName, Paths>, term: u64) -> BTreeSet<u64> {
     let paths = reports.iter().flat_map(|(from, report)| report.unreached.iter().map(move |to| (from, to)));
     let broken = paths.filter_map(|(from, to)| Some([*running.get(from)?, *running.get(to)?])).flatten();

@@ -37,7 +37,10 @@ mod tests {
             let count = Cell::new(0);
             let request = || {
                 count.update(|count| count + 1);
-                stream::iter([Ok(count.get()), if count.get() > interrupted { Ok(0) } else { Err(Error::IncompleteDump) }])
+                stream::iter([
+                    Ok(count.get()),
+                    if count.get() > interrupted { Ok(0) } else { Err(Error::IncompleteDump) },
+                ])
             };
             assert_eq!(dump(request).await.ok(), expected);
         }

@@ -1,4 +1,4 @@
-//! The requests and answers that pass between the workstation and a master over SSH. Either side may run any release.
+//! The requests and answers that pass between the workstation and a master over SSH. One side may run the previous release.
 
 use jiff::Timestamp;
 use quorate_base::ident::NodeName;

@@ -24,9 +24,6 @@ use std::time::Duration;
 /// sooner one would be in vain.
 const ROUNDS: [Duration; 3] = [Duration::from_millis(10), Duration::from_millis(600), Duration::from_millis(1700)];
 
-/// A former holder of release 0.6.0 does not reset the clients that its successor lists this soon.
-const UNLISTED_FOR: Duration = Duration::from_secs(1);
-
 const TCP: u8 = 6;
 const HOPS: u8 = 64;
 const TCP_HEADER: u16 = 20;
@@ -77,7 +74,6 @@ pub struct Tickling {
     clients: Vec<(Time, Client)>,
     /// The delay of each round, and the number of clients that have had it.
     rounds: [(Duration, usize); 3],
-    began: Time,
 }
 
 impl Tickling {
@@ -90,11 +86,7 @@ impl Tickling {
         if matches!(why, Reason::Resignation | Reason::ActiveUnhealthy) {
             rounds[0].0 = Duration::ZERO;
         }
-        Self {
-            clients: clients.iter().enumerate().map(|(rank, client)| (start(rank), *client)).collect(),
-            rounds,
-            began,
-        }
+        Self { clients: clients.iter().enumerate().map(|(rank, client)| (start(rank), *client)).collect(), rounds }
     }
 
     /// Returns when the next tickle is due; nothing when all are sent.
@@ -112,10 +104,9 @@ impl Tickling {
         ranks.into_iter().map(|rank| self.clients[rank].1).collect()
     }
 
-    /// Returns the clients whose turn has not come, by rank. At first the Backups still have them from the former holder.
+    /// Returns the clients whose turn has not come, by rank.
     pub fn waiting(&self, now: Time) -> impl Iterator<Item = Client> {
-        let is_listed = now.since(self.began) >= UNLISTED_FOR;
-        self.clients.iter().filter(move |(start, _)| is_listed && *start > now).map(|(_, client)| *client)
+        self.clients.iter().filter(move |(start, _)| *start > now).map(|(_, client)| *client)
     }
 }
 
@@ -158,11 +149,11 @@ mod tests {
     }
 
     #[test]
-    fn waiting_clients_are_listed_only_after_the_former_holder_has_reset_them() {
+    fn clients_wait_until_their_first_tickle() {
         let at = |ms: u64| Time::from_nanos(ms * 1_000_000);
         let clients: Vec<_> = (1..=40).map(|port| Client { port, ..client("10.7.0.100", "10.7.0.9") }).collect();
         let tickling = Tickling::new(&clients, Some(Pace { processors: 1 }), Reason::Resignation, at(0));
-        assert_eq!(tickling.waiting(at(999)).count(), 0);
+        assert_eq!(tickling.waiting(at(0)).collect::<Vec<_>>(), clients[16..]);
         assert_eq!(tickling.waiting(at(1000)).collect::<Vec<_>>(), clients[36..]);
     }
 

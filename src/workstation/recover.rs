@@ -55,7 +55,7 @@ pub fn run(args: &Options) -> Result<Exit> {
         }
         None => args.snapshot.map_or(Source::Member, Source::Snapshot),
     };
-    let cluster = Cluster::observe(&args.login, &draft.manifest, &[]);
+    let cluster = Cluster::observe(&args.login, &draft.manifest, &[])?;
     draft.follow(&cluster, None, false)?;
     backup.iter().for_each(|it| sayln!("the named backup: {}", it.label.age()));
     let stored = newest_backup(&draft, &cluster);

@@ -137,7 +137,7 @@ fn recovery_key(site: &mut Site, desk: &Workstation, _: &Server) -> Result<()> {
 
     let release = site.released_disk()?.with_file_name("../target/release/quorate");
     desk.run(&format!("{SSH} install /dev/stdin /var/tmp/quorate <'{}'", release.display()))?;
-    desk.expect(&format!("{SSH} quorate image check-rollback /var/tmp/quorate"), 3, "cannot open this master's")?;
+    desk.expect(&format!("{SSH} quorate image check-rollback /var/tmp/quorate"), 3, "do not roll back")?;
     let reserve = "~/quorate/image/mkosi.profiles/kubernetes/mkosi.extra/usr/lib/bareos/reserve";
     desk.expect(&format!("{SSH} 'sh -s /var /var/lib/quorate-etcd && findmnt -lu /var' <{reserve}"), 0, "resuid=")
 }

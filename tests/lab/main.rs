@@ -15,31 +15,24 @@ use upgrade::{host, kubernetes, packages};
 
 /// Masters that change between a release and this tree: `make test-upgrade`.
 const UPGRADES: &[Named<Lab>] = scenarios![
-    upgrade::an_arbiter_is_replaced_before_a_rollback,
-    upgrade::the_last_release_is_upgraded_and_rolled_back_without_losing_a_write,
-    host::the_third_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation,
-    upgrade::the_fifth_release_is_upgraded_and_rolled_back,
-    upgrade::the_fourth_release_is_upgraded_and_rolled_back,
-    upgrade::the_third_release_is_upgraded_and_rolled_back,
-    upgrade::the_second_release_is_upgraded_and_rolled_back,
-    upgrade::the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps,
+    upgrade::the_previous_release_is_upgraded_and_rolled_back_without_losing_a_write,
+    host::the_previous_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation,
     upgrade::masters_of_different_releases_form_one_cluster,
-    upgrade::a_manifest_that_only_the_newer_version_reads_costs_no_master,
+    upgrade::a_manifest_waits_while_an_image_is_on_trial,
     upgrade::a_master_that_cannot_read_its_manifest_runs_the_one_before,
 ];
 
 /// The same suite's part on Debian.
 const PACKAGE_UPGRADES: &[Named<Lab>] = scenarios![
-    packages::the_packages_of_the_third_release_are_upgraded_and_downgraded,
+    packages::the_packages_of_the_previous_release_are_upgraded_and_downgraded,
     packages::a_migration_that_the_third_release_began_is_undone,
     packages::a_migration_that_the_third_release_began_is_finished,
 ];
 
 /// Its part on the whole cluster, which runs alone.
 const CLUSTER_UPGRADES: &[Named<Lab>] = scenarios![
-    kubernetes::a_whole_cluster_of_the_last_release_is_upgraded_and_rolled_back,
-    kubernetes::a_whole_cluster_of_the_fifth_release_is_upgraded_and_rolled_back,
-    kubernetes::a_whole_cluster_of_the_fourth_release_is_freed_upgraded_and_rolled_back,
+    kubernetes::a_whole_cluster_of_the_previous_release_is_upgraded_and_rolled_back,
+    kubernetes::a_renewal_that_the_fourth_release_left_stuck_is_finished,
 ];
 
 fn main() -> anyhow::Result<std::process::ExitCode> {

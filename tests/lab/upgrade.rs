@@ -1,4 +1,4 @@
-//! Upgrades and rollbacks between the releases and this tree, each with its own programs and units.
+//! Upgrades and rollbacks between the previous release and this tree, each with its own programs and units.
 
 mod fixture;
 pub mod host;
@@ -6,11 +6,10 @@ pub mod kubernetes;
 pub mod packages;
 
 use crate::harness::desk::Signer;
-use crate::harness::master::{DropPlace, Fittings, Master};
+use crate::harness::master::{DropPlace, Master};
 use crate::harness::releases::Version;
 use crate::harness::writer::{Writer, Written};
 use crate::harness::{Lab, wait};
-use crate::scenarios::{arbiter, servers};
 use anyhow::{Context as _, Result, ensure};
 use quorate_base::ident::{Digest, Generation};
 use quorate_base::paths::Paths;
@@ -19,71 +18,11 @@ use serde_json::Value as Json;
 use std::fs;
 use std::time::Duration;
 
-const FIRST: &str = "b981ddc";
-const SECOND: &str = "ba6152c";
-const THIRD: &str = "5cdbffd5";
-const FOURTH: &str = "5205c58d";
-const FIFTH: &str = "d64ad06d";
-const LAST: &str = "76ba25e4";
+const PREVIOUS: &str = "76d82cac";
 const LIMIT: Duration = Duration::from_secs(120);
 
-pub fn the_last_release_is_upgraded_and_rolled_back_without_losing_a_write(lab: &mut Lab) -> Result<()> {
-    there_and_back(lab, LAST, |_, _| Ok(()))
-}
-
-pub fn the_fifth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
-    there_and_back(lab, FIFTH, |_, _| Ok(()))
-}
-
-pub fn the_fourth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
-    there_and_back(lab, FOURTH, |_, _| Ok(()))
-}
-
-pub fn the_third_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
-    there_and_back(lab, THIRD, |_, _| Ok(()))
-}
-
-pub fn the_second_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
-    there_and_back(lab, SECOND, |_, _| Ok(()))
-}
-
-/// Needs those steps, because the first release cannot open a sealed key.
-pub fn the_first_release_is_upgraded_and_rolled_back_by_the_printed_steps(lab: &mut Lab) -> Result<()> {
-    there_and_back(lab, FIRST, follow_refusal)
-}
-
-pub fn an_arbiter_is_replaced_before_a_rollback(lab: &mut Lab) -> Result<()> {
-    servers::seeded(lab, |lab, _| {
-        let mut desk = arbiter::form(lab)?;
-        let old = lab.release(FIFTH)?;
-        for master in &lab.masters {
-            let refusal = check_rollback(master, &old, 3)?;
-            ensure!(refusal.contains("replace m1 by a server"), "{refusal}");
-        }
-        arbiter::replace_by_server(lab, &mut desk)?;
-        (0..3).try_for_each(|master| {
-            // The first two servers have stored generations with the arbiter.
-            if master > 0 {
-                follow_refusal(&lab.masters[master], &old)?;
-            }
-            let said = check_rollback(&lab.masters[master], &old, 0)?;
-            // The first seeds name the arbiter.
-            ensure!(said.contains("Remove the outdated manifest in volume") == (master > 0), "{said}");
-            lab.masters[master].fit(Fittings { bare: true, ..Fittings::default() });
-            restart(lab, master, &old)
-        })
-    })
-}
-
-/// Expects the rollback to be refused, and runs the commands that the refusal prints.
-fn follow_refusal(master: &Master, to: &Version) -> Result<()> {
-    let refusal = check_rollback(master, to, 3)?;
-    let mut steps = refusal.lines().filter_map(|line| line.strip_prefix("    "));
-    steps.try_for_each(|step| master.must("sh", &["-c", step]).map(drop))
-}
-
-fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Version) -> Result<()>) -> Result<()> {
-    let (old, new) = (lab.release(commit)?, lab.current());
+pub fn the_previous_release_is_upgraded_and_rolled_back_without_losing_a_write(lab: &mut Lab) -> Result<()> {
+    let (old, new) = (lab.release(PREVIOUS)?, lab.current());
     form(lab, [&old; 3])?;
     fixture::record_if_missing(lab, &old)?;
     let before = members(lab)?;
@@ -98,8 +37,7 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
         hand_over_for_health(&lab.masters[lab.holder()?], "quorate-etcd")?;
         lab.await_converged()?;
         (0..3).try_for_each(|master| {
-            before_rollback(&lab.masters[master], &old)?;
-            check_rollback(&lab.masters[master], &old, 0)?;
+            check_rollback(&lab.masters[master], &old)?;
             restart(lab, master, &old)
         })
     };
@@ -111,7 +49,7 @@ fn there_and_back(lab: &mut Lab, commit: &str, before_rollback: fn(&Master, &Ver
     lab.wipe_all()
 }
 
-/// Kills the VIP holder's probed unit, so that its VRRP state gets a reason that no release before 0.4.0 can read.
+/// Kills the VIP holder's probed unit, and waits until it has given the VIP up.
 fn hand_over_for_health(holder: &Master, unit: &str) -> Result<()> {
     until("a hand-over for health", || {
         // A restart can come before the probe has failed often enough. Between restarts, there is nothing to kill.
@@ -138,45 +76,21 @@ fn kept_all(lab: &Lab, written: &Written) -> Result<()> {
 
 /// m1 leads the formation, so each version leads once.
 pub fn masters_of_different_releases_form_one_cluster(lab: &mut Lab) -> Result<()> {
-    for commit in [FIRST, THIRD, FOURTH, FIFTH, LAST, SECOND] {
-        let (old, new) = (lab.release(commit)?, lab.current());
-        form(lab, [&old, &new, &new]).with_context(|| format!("{commit} leads"))?;
-        form(lab, [&new, &old, &old]).with_context(|| format!("{commit} follows"))?;
-    }
-    // m1 never ran a release, and has its data where none looks.
-    let (old, before) = (lab.release(SECOND)?, members(lab)?);
-    follow_refusal(&lab.masters[0], &old)?;
-    lab.await_converged()?;
-    check_rollback(&lab.masters[0], &old, 0)?;
-    restart(lab, 0, &old)?;
-    ensure!(members(lab)? == before, "a member was replaced");
+    let (old, new) = (lab.release(PREVIOUS)?, lab.current());
+    form(lab, [&old, &new, &new]).context("the previous release leads")?;
+    form(lab, [&new, &old, &old]).context("the previous release follows")?;
     lab.wipe_all()
 }
 
-pub fn a_manifest_that_only_the_newer_version_reads_costs_no_master(lab: &mut Lab) -> Result<()> {
-    let (old, new) = (lab.release(SECOND)?, lab.current());
+pub fn a_manifest_waits_while_an_image_is_on_trial(lab: &mut Lab) -> Result<()> {
+    let (old, new) = (lab.release(PREVIOUS)?, lab.current());
     form(lab, [&old; 3])?;
-    let newer = generation(lab, 2)?.replace("  etcd:", "  etcd:\n    maxRequestBytes: 1.5Mi");
-
-    // On trial it is not stored, so the fallback works.
     lab.masters[2].give_boot_partition("2", &["bareos_1.efi", "bareos_2+2-1.efi"])?;
     restart(lab, 2, &new)?;
-    deliver(lab, &lab.masters[2], &newer)?;
+    deliver(lab, &lab.masters[2], &generation(lab, 2)?)?;
     await_status(&lab.masters[2], "image 2 is on trial")?;
     restart(lab, 2, &old)?;
     await_generation(&lab.masters[2], 1)?;
-
-    // Once blessed it is stored, and the rollback is refused until a generation that both read.
-    lab.masters[2].give_boot_partition("2", &["bareos_1.efi", "bareos_2.efi"])?;
-    restart(lab, 2, &new)?;
-    deliver(lab, &lab.masters[2], &newer)?;
-    await_generation(&lab.masters[2], 2)?;
-    let refusal = check_rollback(&lab.masters[2], &old, 3)?;
-    ensure!(refusal.contains("cannot read generation 2") && refusal.contains("1.5Mi"), "{refusal}");
-    lab.masters.iter().try_for_each(|master| deliver(lab, master, &generation(lab, 3)?))?;
-    await_generation(&lab.masters[2], 3)?;
-    check_rollback(&lab.masters[2], &old, 0)?;
-    restart(lab, 2, &old)?;
     lab.wipe_all()
 }
 
@@ -218,17 +132,7 @@ fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
     lab.wipe_all()?;
     lab.masters.iter().try_for_each(Master::forget_boot_partition)?;
     let backup = format!("  backup: {{ to: {{ directory: /mnt }}, recipients: [\"{}\"] }}\n", lab.desk.public_key()?);
-    let all = |commit| versions.iter().all(|version| version.name == commit);
-    lab.desk.prepare_edited(|starter| {
-        // The releases' own 'init' wrote no heartbeat, and the first one does not know the field.
-        let starter: String = starter.split_inclusive('\n').filter(|line| !line.contains("heartbeat:")).collect();
-        match (all(FIRST), [SECOND, THIRD, FOURTH, FIFTH, LAST].into_iter().any(all)) {
-            // Forms that the first release accepted and the second refused.
-            (true, _) => format!("%YAML 1.2\n---\n# \u{1f9d1}\u{200d}\u{1f692}\n{starter}"),
-            (_, true) => format!("{starter}{backup}"),
-            _ => starter,
-        }
-    })?;
+    lab.desk.prepare_edited(|starter| format!("{starter}{backup}"))?;
     versions.iter().enumerate().try_for_each(|(master, version)| lab.boot_with(master, version))?;
     lab.drop_everywhere()?;
     lab.await_converged()
@@ -236,23 +140,19 @@ fn form(lab: &mut Lab, versions: [&Version; 3]) -> Result<()> {
 
 fn restart(lab: &mut Lab, master: usize, version: &Version) -> Result<()> {
     let host = &lab.masters[master];
-    if version.name == FIRST {
-        // As check-rollback says: that release would never give the reboot lock back.
-        host.must("systemctl", &["stop", "quorate-handover"])?;
-    }
     until("a shutdown", || host.must("systemctl", &["--no-block", "poweroff"]).map(drop))?;
     lab.masters[master].await_off(LIMIT)?;
     lab.boot_with(master, version)?;
     lab.await_converged().with_context(|| format!("{} with {}", lab.masters[master].name, version.name))
 }
 
-/// Runs the check, which has to end with `code`, and returns what it printed.
-fn check_rollback(master: &Master, to: &Version, code: i32) -> Result<String> {
+/// Fails unless the master allows the rollback.
+fn check_rollback(master: &Master, to: &Version) -> Result<()> {
     fs::copy(&to.program, master.var().join("earlier"))?;
     let output = master.ask("quorate", &["image", "check-rollback", "/var/earlier"])?;
     fs::remove_file(master.var().join("earlier"))?;
-    ensure!(output.status.code() == Some(code), "check-rollback on {}: {output:?}", master.name);
-    Ok(String::from_utf8(output.stdout)?)
+    ensure!(output.status.success(), "check-rollback on {}: {output:?}", master.name);
+    Ok(())
 }
 
 fn generation(lab: &Lab, number: u64) -> Result<String> {

@@ -62,19 +62,18 @@ fn every_tested_manifest_rule_is_in_the_table() {
 }
 
 #[test]
-fn a_status_without_codes_or_with_later_ones_is_read() {
+fn a_status_with_the_code_of_a_later_release_is_read() {
     let mut document = json!(named("converged").status);
-    let item = |what| json!({ "part": "etcd", "hold": "waiting", "what": what, "why": "", "unblock": "" });
-    document["blocked"] = json!([item("the migration is not finished"), item("other"), item("later")]);
-    document["blocked"][2]["code"] = json!("from-a-later-release");
-    document["warnings"] = json!([{ "part": "vrrp", "what": "address conflict: a host", "remedy": "" }]);
+    document["blocked"] = json!([
+        { "part": "etcd", "hold": "waiting", "code": "from-a-later-release", "what": "later", "why": "", "unblock": "" }
+    ]);
     let status: Status = serde_json::from_value(document).unwrap();
     let codes: Vec<_> = findings(&status, now()).iter().map(|finding| finding.code).collect();
-    assert_eq!(codes, [Code::AddressConflict, Code::MigrationUnfinished, Code::Unknown, Code::Unknown]);
+    assert_eq!(codes, [Code::Unknown]);
 }
 
 #[test]
-fn a_warning_keeps_its_code_without_a_field_that_earlier_releases_refuse() {
+fn a_warning_keeps_its_code_in_a_list_of_its_own() {
     let (code, part) = (Code::AddressConflict, quorate_base::plan::Part::Vrrp);
     let warnings = vec![Warning { code, part, what: "reworded".into(), remedy: "x".into() }];
     let document = json!(Status { warnings, ..named("converged").status });

@@ -1,6 +1,7 @@
-//! `quorate apply --key` against stand-in masters. They run the workstation's shell commands below a folder each, lack
-//! `quorate receive` as the first releases do, and answer with a release's recorded status.
+//! `quorate apply --key` against stand-in masters. They run the workstation's shell commands below a folder each, accept
+//! every delivery, and answer with the previous release's recorded status.
 
+use super::releases::PREVIOUS;
 use super::site::Site;
 
 const SSH: &str = r#"#!/bin/bash
@@ -11,7 +12,18 @@ exec sh -c "$command"
 "#;
 
 const QUORATE: &str = r#"#!/bin/sh
-[ "$1" = status ] || { echo "error: unrecognized subcommand '$1'" >&2; exit 2; }
+case "$*" in
+    --version) exec cat ../version ;;
+    'receive --check'*) cat >/dev/null; exec date -u '+{"at": "%FT%T.%NZ"}' ;;
+    receive) python3 -c 'import json, sys
+delivery = json.load(sys.stdin)
+for field, name in ("bundle", "node.pem"), ("signature", "manifest.yaml.sig"), ("manifest", "manifest.yaml"):
+    if delivery[field]:
+        open("run/quorate/drop/" + name, "w").write(delivery[field])'
+        exec date -u '+{"at": "%FT%T.%NZ"}' ;;
+    status*) ;;
+    *) echo "error: unrecognized subcommand '$1'" >&2; exit 2 ;;
+esac
 current=var/lib/quorate/manifests/current
 generation() { sed -n 's/^ *generation: \([0-9]*\).*/\1/p' "$1/manifest.yaml" | grep . || echo 0; } 2>/dev/null
 [ -e deaf ] || [ "$(generation run/quorate/drop)" -le "$(generation $current)" ] || cp run/quorate/drop/manifest.yaml* $current
@@ -24,13 +36,13 @@ sed "s/\(\"at\": *\"\)[^\"]*/\1$(date -u +%FT%T.%NZ)/; s/\(\"digest\": *\"\)[^\"
 const APPLY: &str = "quorate apply --key $SITE/key";
 
 /// Returns a sealed cluster at generation 2, and a colleague's copy of the folder.
-fn sealed(release: &str) -> Site {
+fn sealed() -> Site {
     let (site, checkout) = (Site::new(), env!("CARGO_MANIFEST_DIR"));
     site.write("script", SSH);
     site.write("master", QUORATE);
     let said = site.run(&format!(
-        "install script ssh; install -D master bin/quorate; ln -s /bin/true bin/systemctl
-         tar -xOf '{checkout}/tests/releases/{release}/state.tar.gz' ./host/run/quorate/status.json >status.json
+        "install script ssh; install -D master bin/quorate; ln -s /bin/true bin/systemctl; echo quorate 0.7.0 >version
+         tar -xOf '{checkout}/tests/releases/{PREVIOUS}/state.tar.gz' ./host/run/quorate/status.json >status.json
          ssh-keygen -q -t ed25519 -N '' -f key; quorate pki issue; quorate sign --key key
          for m in m1 m2 m3; do
              mkdir -p $m/run/quorate/drop; install -Dt $m/var/lib/quorate/manifests/current manifest.yaml*
@@ -38,7 +50,7 @@ fn sealed(release: &str) -> Site {
          done
          {APPLY}; mkdir colleague; cp -a manifest.yaml* pki colleague"
     ));
-    assert!(said.contains("generation 2 will seal"), "{release}: {said}");
+    assert!(said.contains("generation 2 will seal"), "{said}");
     site
 }
 
@@ -56,12 +68,17 @@ impl Site {
 }
 
 #[test]
-fn a_change_takes_one_command_with_masters_of_every_release() {
-    for release in ["b981ddc", "ba6152c", "5cdbffd5", "5205c58d", "d64ad06d", "76ba25e4"] {
-        let site = sealed(release);
-        site.run(&format!("sed -i 's/renew: true/renew: false/' manifest.yaml; {APPLY}"));
-        site.runs("manifest.yaml", 3);
+fn a_change_takes_one_command_with_the_previous_release_and_an_older_one_is_refused_first() {
+    let site = sealed();
+    site.run(
+        "sed -i 's/renew: true/renew: false/' manifest.yaml; cp manifest.yaml edited; echo quorate 0.6.0 >version",
+    );
+    for command in [APPLY, "quorate apply --dry-run --unsigned", "quorate next", "quorate recover"] {
+        site.fails(3, command, "m1 runs quorate 0.6.0; upgrade the cluster to 0.7.0 first");
     }
+    site.runs("colleague/manifest.yaml", 2);
+    site.run(&format!("cmp manifest.yaml edited; echo quorate 0.7.0 >version; {APPLY}"));
+    site.runs("manifest.yaml", 3);
 }
 
 #[test]
@@ -94,7 +111,7 @@ fn a_trust_file_that_reaches_no_master_gets_a_warning_whose_remedy_works() {
 
 #[test]
 fn a_file_that_breaks_a_newer_rule_is_not_applied_but_still_finds_the_masters() {
-    let site = sealed("76ba25e4");
+    let site = sealed();
     site.run(r#"echo "  host: { sshKeys: [$(sed s/NTE5AAAAI/NTE5AAABI/ key.pub)] }" >>manifest.yaml"#);
     site.fails(6, APPLY, "damaged");
     for command in ["status --all", "status --on m2"] {
@@ -109,7 +126,7 @@ fn a_file_that_breaks_a_newer_rule_is_not_applied_but_still_finds_the_masters() 
 
 #[test]
 fn nothing_is_signed_without_a_change_or_without_consent_to_its_risk() {
-    let site = sealed("5205c58d");
+    let site = sealed();
     site.run("echo '# a comment' >>manifest.yaml; quorate apply --key missing");
     site.run("sed -i 's/10.20.0.100/10.20.0.101/' manifest.yaml; cp manifest.yaml edited");
     site.fails(3, APPLY, "add --yes");
@@ -121,7 +138,7 @@ fn nothing_is_signed_without_a_change_or_without_consent_to_its_risk() {
 
 #[test]
 fn an_outdated_or_rival_file_is_refused_until_it_is_fetched_or_forced() {
-    let site = sealed("5205c58d");
+    let site = sealed();
     site.run("cp -a colleague rival; cd rival; quorate next");
     site.run(&format!("sed -i 's/pki: {{/& revoked: [5F3A],/' manifest.yaml; {APPLY} --yes"));
     for folder in ["colleague", "rival"] {
@@ -137,7 +154,7 @@ fn an_outdated_or_rival_file_is_refused_until_it_is_fetched_or_forced() {
 
 #[test]
 fn a_delivery_under_way_keeps_a_rival_out_and_is_continued() {
-    let site = sealed("5205c58d");
+    let site = sealed();
     site.run("touch m1/deaf m2/deaf m3/deaf; sed -i 's/renew: true/renew: false/' manifest.yaml");
     site.fails(75, &format!("{APPLY} --wait 0s"), "not every master");
     site.run("cd colleague; sed -i 's/name: prod/name: other/' manifest.yaml; cp manifest.yaml edited");
@@ -148,7 +165,7 @@ fn a_delivery_under_way_keeps_a_rival_out_and_is_continued() {
 
 #[test]
 fn a_lost_ca_is_replaced_in_steps_and_never_at_once() {
-    let site = sealed("5205c58d");
+    let site = sealed();
     site.run("rm -r pki");
     site.fails(2, "quorate pki issue", "quorate pki replace");
     site.run("cd colleague; rm -r pki; sed -i \"s/sha256:[0-9a-f]*/$(quorate pki init | grep -o 'sha256:[0-9a-f]*')/\" manifest.yaml");
@@ -180,7 +197,7 @@ fn an_image_build_lists_the_files_of_its_own_version() {
 
 #[test]
 fn poweroff_leaves_out_a_host_without_a_manifest() {
-    let site = sealed("d64ad06d");
+    let site = sealed();
     let said = site.run("rm -r m2/var; quorate poweroff --dry-run && exit 1; test $? = 8");
     assert!(said.contains("may not be m2") && said.matches("would power off").count() == 2, "{said}");
 }

@@ -1,4 +1,4 @@
-//! Each release's stored files still open, and its interfaces are still there (tests/releases/README.md).
+//! Each release's stored files still open, and the previous release's interfaces are still there (tests/releases/README.md).
 
 mod surface;
 
@@ -20,12 +20,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
 
+/// The commit of the previous release.
+pub const PREVIOUS: &str = "76d82cac";
 const CURRENT: &str = env!("CARGO_BIN_EXE_quorate");
 
 fn releases() -> Vec<PathBuf> {
     let entries = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases")).unwrap();
     let folders: Vec<_> = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()).collect();
-    assert!(folders.len() >= 2, "{folders:?}");
+    assert!(folders.len() >= 7, "{folders:?}");
     folders
 }
 
@@ -56,7 +58,7 @@ fn the_state_and_the_ca_directory_of_every_release_open() {
         let (directory, then) = (CaDirectory::at(&place.path().join("pki")), manifest.issued_at);
         let (authority, master) = (directory.authority(CaKind::Cluster).unwrap(), &manifest.voters[0]);
         let issued = directory.issued(&master.name).unwrap().unwrap().unwrap();
-        // Only the systemd of its own machine opens a sealed key; the upgrade suite covers that.
+        // Only the systemd of its own machine opens a sealed key; the old disks of tests/image cover that.
         let key = paths.node_pki().join(pki::KEY);
         if secrets::is_sealed(&fs::read(&key).unwrap()) {
             fs::write(key, issued.key()).unwrap();
@@ -128,32 +130,25 @@ fn the_status_of_every_release_gives_the_same_series() {
 }
 
 #[test]
-fn the_surface_of_every_release_is_still_there() {
-    for release in releases() {
-        let file = release.join("surface.txt");
-        if let Some(built) = std::env::var_os("QUORATE_RELEASES").filter(|_| !file.exists()) {
-            let program = Path::new(&built).join(release.file_name().unwrap()).join("quorate");
-            let lines = surface::of(&program, unpack(&release).path());
-            fs::write(&file, lines.into_iter().map(|line| line + "\n").collect::<String>()).unwrap();
-        }
-        let recorded = fs::read_to_string(file).unwrap().lines().map(str::to_owned).collect();
-        nothing_is_gone(&recorded, &surface::of(Path::new(CURRENT), unpack(&release).path()));
+fn the_surface_of_the_previous_release_is_still_there() {
+    let release = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases").join(PREVIOUS);
+    let file = release.join("surface.txt");
+    if let Some(built) = std::env::var_os("QUORATE_RELEASES").filter(|_| !file.exists()) {
+        let lines = surface::of(&Path::new(&built).join(PREVIOUS).join("quorate"), unpack(&release).path());
+        fs::write(&file, lines.into_iter().map(|line| line + "\n").collect::<String>()).unwrap();
     }
+    let recorded = fs::read_to_string(file).unwrap().lines().map(str::to_owned).collect();
+    nothing_is_gone(&recorded, &surface::of(Path::new(CURRENT), unpack(&release).path()));
 }
 
 #[test]
-fn status_adds_nothing_to_the_objects_that_the_third_release_reads_strictly() {
-    let strict = "activity api certificates failed hindrance manifest masters probes protection refusedDrops since \
-                  storage units vip warnings";
-    let release = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/5cdbffd5");
-    let recorded = fs::read_to_string(release.join("surface.txt")).unwrap();
-    let mut added = surface::of(Path::new(CURRENT), unpack(&release).path());
-    added.retain(|line| {
-        let object = line.strip_prefix("schema status.").and_then(|path| path.split(['.', '[', ' ']).next());
-        strict.split(' ').any(|name| object == Some(name)) && !recorded.lines().any(|known| known == line)
-    });
-    // That release cannot read a manifest with an arbiter either.
-    assert_eq!(Vec::from_iter(added), ["schema status.masters[].role = \"arbiter\""]);
+fn a_rollback_past_the_previous_release_is_refused() {
+    let place = tempfile::tempdir().unwrap();
+    let script =
+        "printf '#!/bin/sh\\necho quorate 0.6.0' >earlier; chmod +x earlier; \"$0\" image check-rollback earlier";
+    let output = Command::new("sh").args(["-c", script, CURRENT]).current_dir(&place).output().unwrap();
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("Roll back to 0.7.0 first"), "{output:?}");
 }
 
 fn nothing_is_gone(recorded: &BTreeSet<String>, now: &BTreeSet<String>) {

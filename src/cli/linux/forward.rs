@@ -7,8 +7,6 @@ use quorate_base::ident::NodeName;
 use quorate_base::{out, sanitize, say, sayln, warnln};
 use quorate_master::status::encryption::Encryption;
 use quorate_master::status::{Status, human};
-use quorate_model::pki::undone::PendingWork;
-use quorate_workstation::ca::observe;
 use quorate_workstation::files::input;
 use quorate_workstation::kubernetes::masters::Masters;
 use quorate_workstation::remote::cluster::Cluster;
@@ -53,20 +51,13 @@ pub(super) struct Targets {
 }
 
 impl Targets {
-    /// Names unfinished work, if all masters are chosen. Masters up to 0.5.0 do not report it themselves.
-    pub(super) fn remind_of_retired(&self) -> Result<()> {
+    /// Names the disks whose recovery keys the folder lacks, if all masters are chosen.
+    pub(super) fn remind_of_recovery_keys(&self) -> Result<()> {
         let Some(Listing { manifest, .. }) = self.listing.get().filter(|_| self.all).map(Box::as_ref) else {
             return Ok(());
         };
-        let cluster = Cluster::observe(&self.login.login(), manifest, &[]);
+        let cluster = Cluster::observe(&self.login.login(), manifest, &[])?;
         quorate_workstation::recovery_keys::remind(&self.manifest, &cluster);
-        let directory = observe::directory(&self.manifest.with_file_name("pki"), manifest, &cluster)?;
-        let history =
-            observe::observe(&directory, manifest, &cluster)?.history(manifest, &cluster, quorate_base::clock::now());
-        let undone = PendingWork::all(&quorate_workstation::apply::revoke::facts(&history, manifest, &cluster));
-        let is_shown =
-            |undone: &PendingWork| cluster.statuses().next().is_some_and(|status| status.says(&undone.what()));
-        undone.iter().filter(|it| !is_shown(it)).for_each(|undone| warnln!("warning: {undone}"));
         Ok(())
     }
 
@@ -139,7 +130,7 @@ fn overview(masters: &[Connection], reports: &[remote::Result<Report>]) -> Overv
     for (master, answer) in masters.iter().zip(reports) {
         match answer.as_ref().map_err(|error| anyhow!("{error}")).and_then(|report| Ok((report, page(report)?))) {
             Ok((report, page)) => {
-                let version = sanitize::line(report.summary.version.as_deref().unwrap_or("<0.4"));
+                let version = sanitize::line(&report.summary.version);
                 let disk = if any_encrypted { format!("  [{}]", encryption(report)) } else { String::new() };
                 lines.push(format!("{}  {version:<5}  {}{disk}", master.name, page.lines().next().unwrap_or_default()));
                 pages.push((exit(answer), page));

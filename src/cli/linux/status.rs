@@ -57,7 +57,7 @@ pub fn run(args: &StatusArgs) -> Result<Exit> {
         }
         let exit = super::forward::status(&args.targets, &masters, args.json)?;
         if exit == Exit::Fine && !args.json {
-            args.targets.remind_of_retired().unwrap_or_else(|error| quorate_base::warnln!("warning: {error:#}"));
+            args.targets.remind_of_recovery_keys().unwrap_or_else(|error| quorate_base::warnln!("warning: {error:#}"));
         }
         return Ok(exit);
     }

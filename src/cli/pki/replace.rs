@@ -42,7 +42,7 @@ pub(super) struct ReplaceArgs {
 
 pub(super) fn run(args: &ReplaceArgs) -> Result<Exit> {
     let (mut draft, login) = (Draft::read(&args.manifest)?, args.login.login());
-    let cluster = Cluster::observe(&login, &draft.manifest, &[]);
+    let cluster = Cluster::observe(&login, &draft.manifest, &[])?;
     draft.follow(&cluster, None, false)?;
     let (manifest, file) = (draft.manifest.clone(), sanitize::path(&args.manifest));
     let directory = observe::directory(&args.dir, &manifest, &cluster)?;

@@ -161,7 +161,7 @@ fn attest(desired: &Desired, node: &dyn Node) -> Attestation {
         digest: desired.digest,
         data,
         held: node.marker(),
-        formers: formers.attested(desired.generation, &desired.members),
+        formers,
         clock_s: node.now().as_second(),
     }
 }

@@ -41,14 +41,6 @@ impl InitialMembers {
     pub fn is_not_seen(&self) -> bool {
         *self == InitialMembers::NotSeen
     }
-
-    /// Returns what to attest. A note that does not change the verdict is left out, because the first release refuses
-    /// an attestation that has one.
-    #[must_use]
-    pub fn attested(self, generation: Generation, masters: &Masters) -> Self {
-        let matters = vouch(&self, generation, masters) != vouch(&InitialMembers::NotSeen, generation, masters);
-        if matters { self } else { InitialMembers::NotSeen }
-    }
 }
 
 /// The answer to whether the masters of a manifest may form its cluster, by what one master knows.

@@ -2,9 +2,9 @@
 
 use super::kubelet;
 use crate::netlink;
-use rtnetlink::packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState};
 use quorate_model::kubernetes::retirement::Probe;
 use quorate_model::kubernetes::{Error, Result};
+use rtnetlink::packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState};
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;

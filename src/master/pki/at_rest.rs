@@ -1,9 +1,5 @@
-//! The form in which private keys lie on this host's disk: sealed, unless an older image may have to read them.
-//!
-//! An image that is on trial is left for the one before it when it fails. That one may be of a time before keys were
-//! sealed, and would have none. So a host whose key lies in clear keeps it so until its image is blessed.
+//! The form in which private keys lie on this host's disk: sealed, where systemd can do that.
 
-use crate::update::here;
 use quorate_base::durable::DurableError;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
@@ -19,15 +15,12 @@ use zeroize::Zeroizing;
 
 /// Returns the content of `file`, a private key in PEM, as it may lie on the disk.
 pub(super) fn form(paths: &Paths, file: &Path, key: &str) -> Zeroizing<Vec<u8>> {
-    if stays_in_clear(paths) {
-        return Zeroizing::new(key.as_bytes().to_vec());
-    }
     secrets::sealed(paths, &name(file), key)
 }
 
 /// Returns the files of private keys that lie in clear and should not, or are sealed with an unwanted binding.
 pub(super) fn in_clear(paths: &Paths) -> Vec<PathBuf> {
-    if !secrets::are_sealed_here(paths) || stays_in_clear(paths) {
+    if !secrets::are_sealed_here(paths) {
         return Vec::new();
     }
     let installed = [KEY, CLIENT_KEY, SERVER_KEY].map(|name| paths.node_pki().join(name));
@@ -101,10 +94,6 @@ pub(super) fn read(path: &Path) -> Option<Result<Zeroizing<Vec<u8>>, Fault>> {
     })
 }
 
-fn stays_in_clear(paths: &Paths) -> bool {
-    lies_in_clear(&paths.node_pki().join(KEY)) && here::may_be_left(paths)
-}
-
 /// Read as [`seal`] reads it: what that cannot seal is not asked of it.
 fn lies_in_clear(file: &Path) -> bool {
     matches!(read(file), Some(Ok(content)) if !secrets::is_sealed(&content))
@@ -116,9 +105,8 @@ mod tests {
     use super::*;
     use std::fs;
 
-    /// A host that came from an image before keys were sealed, and may have to go back to it.
     #[test]
-    fn a_key_that_an_older_image_can_read_stays_so_until_the_new_image_is_blessed() {
+    fn a_key_in_clear_is_to_be_sealed_where_systemd_can() {
         let root = tempfile::tempdir().unwrap();
         let paths = Paths::below(root.path());
         let lay = |file: &Path, text: &str| {
@@ -129,18 +117,7 @@ mod tests {
         lay(&key, "-----BEGIN PRIVATE KEY-----\n");
         assert_eq!(in_clear(&paths), [] as [&Path; 0], "this systemd seals nothing");
         lay(&paths.credentials(), "");
-        assert_eq!(in_clear(&paths), [key.as_path()], "a package on a host without images");
-        lay(&paths.os_release(), "IMAGE_ID=bareos\nIMAGE_VERSION=2\n");
-        let kernels = &paths.kernels()[0];
-        lay(&kernels.join("bareos_1.efi"), "");
-        let trial = kernels.join("bareos_2+2-1.efi");
-        lay(&trial, "");
-        assert_eq!(in_clear(&paths), [] as [&Path; 0]);
-        assert_eq!(*form(&paths, &key, "renewed"), *b"renewed");
-        fs::rename(trial, kernels.join("bareos_2.efi")).unwrap();
         assert_eq!(in_clear(&paths), [key.as_path()]);
-        // Born under the new image: the one before never had this key.
-        lay(&kernels.join("bareos_2+2-1.efi"), "");
         fs::remove_file(&key).unwrap();
         lay(&paths.waiting_keys(), "-----BEGIN PRIVATE KEY-----\n");
         assert_eq!(in_clear(&paths), [paths.waiting_keys()]);

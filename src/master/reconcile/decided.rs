@@ -8,7 +8,6 @@
 use super::plan::VipRole;
 use super::{Action, Desired, Observed, plan};
 use jiff::Timestamp;
-use quorate_base::code::Code;
 use quorate_base::plan::{Blocked, Part, Plan, Step};
 use quorate_etcd as etcd;
 use quorate_model::pki;
@@ -26,9 +25,6 @@ pub struct Decided {
     seen: etcd::Observed,
     #[serde(flatten)]
     role: VipRole,
-    /// False in recordings up to 0.4.0, which gave etcd no empty revocation list.
-    #[serde(default)]
-    has_crl: bool,
     plan: Plan<Json>,
 }
 
@@ -77,7 +73,7 @@ impl Decided {
         role: VipRole,
         plan: Plan<etcd::Action>,
     ) -> Self {
-        Self { at, desired: desired.clone(), seen: seen.without_secrets(), role, has_crl: true, plan: noted(plan) }
+        Self { at, desired: desired.clone(), seen: seen.without_secrets(), role, plan: noted(plan) }
     }
 
     /// Returns the steps and waits, as `quorate plan --json` has them.
@@ -91,19 +87,9 @@ impl Decided {
     /// It comes out otherwise.
     pub fn again(&self) -> Result<(), Box<ReplayMismatch>> {
         let now = noted(plan::member(&self.desired, &self.seen, self.role));
-        // Texts change between versions, and a recording from an earlier release has no codes.
-        let same =
-            |(then, now): (&Blocked, &Blocked)| then.hold == now.hold && [Code::Unknown, now.code].contains(&then.code);
-        // Releases up to 0.5.0 rendered this file with fewer variables, or not at all.
-        let versioned = format!("/{}", etcd::service::memory::FILE);
-        let is_compared = |action: &String| {
-            !action.contains(&versioned)
-                && (self.has_crl
-                    || !["/environment", etcd::service::revoked::FILE].iter().any(|file| action.contains(file)))
-        };
-        let actions = |plan: &Plan<Json>| {
-            plan.steps.iter().map(|step| step.action.to_string()).filter(is_compared).collect::<Vec<_>>()
-        };
+        // Texts change between versions.
+        let same = |(then, now): (&Blocked, &Blocked)| (then.hold, then.code) == (now.hold, now.code);
+        let actions = |plan: &Plan<Json>| plan.steps.iter().map(|step| step.action.to_string()).collect::<Vec<_>>();
         if actions(&self.plan) == actions(&now)
             && self.plan.blocked.len() == now.blocked.len()
             && self.plan.blocked.iter().zip(&now.blocked).all(same)

@@ -242,7 +242,6 @@ fn disk(state: &State, host: &Host) -> Disk {
         },
         voters: shown.map(|(_, agreed)| agreed.voters().map(|member| address(&member.peer_url)).collect()),
         is_joining: matches!(kept.held, MarkerState::Marker(Marker::Joining { .. })),
-        is_old_release: false,
         snapshot: None,
         accepted: kept.accepted.iter().map(|manifest| manifest.get().clone()).collect(),
     }

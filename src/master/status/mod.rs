@@ -9,7 +9,6 @@ mod api_server;
 pub mod changes;
 pub mod compose;
 pub mod document;
-pub(crate) mod earlier;
 pub mod elapsed;
 pub mod encryption;
 pub mod findings;
@@ -30,6 +29,7 @@ pub mod trigger;
 mod vip;
 mod volume;
 mod vote;
+mod warnings;
 pub mod worker;
 
 pub use api_server::ApiServerStatus;
@@ -53,8 +53,6 @@ pub const SCHEMA: &str = "quorate/status/v1";
 
 /// Everything `quorate status` shows. Unknown fields are let pass, so that what `quorate status --json` prints (the
 /// document with its verdict and findings beside it) reads back as the document.
-///
-/// Add new fields at this level: release 0.3 refuses unknown fields in most nested objects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
@@ -154,12 +152,11 @@ pub struct Status {
     pub backup: Option<crate::backup::State>,
     /// Things that work and should be looked at all the same; from the planners, for example an etcd version with a
     /// known fault.
-    #[serde(flatten, serialize_with = "earlier::write_warnings", deserialize_with = "earlier::read_warnings")]
+    #[serde(flatten, with = "warnings")]
     pub warnings: Vec<Warning>,
     /// The steps that the last plan still wants, in words.
     pub pending: Vec<String>,
     /// The items that stay undone, each with the reason.
-    #[serde(deserialize_with = "earlier::blocked")]
     pub blocked: Vec<Blocked>,
     /// Steps that failed in the last run.
     pub failed: Vec<FailedStep>,

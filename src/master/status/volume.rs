@@ -21,7 +21,7 @@ pub struct Volume {
     /// The directories that take its room; looked at only when it is full.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<Usage>,
-    /// The document has it in `storageFaults`, because release 0.3 refuses further fields here.
+    /// The document has it in `storageFaults`.
     #[serde(skip)]
     pub fault: Option<FaultKind>,
 }

@@ -208,7 +208,7 @@ pub enum Step {
     DrainFor(Version),
     /// Archive and delete the Node of a former master whose containers the workstation has stopped.
     RemoveNode(String),
-    /// Do the same for any other former master, if its host is off. Releases up to 0.6.0 lack this step.
+    /// Do the same for any other former master, if its host is off.
     RemoveNodeIfOff(String),
     /// Let ordinary pods run on this master, or keep them off.
     Schedule(bool),

@@ -11,10 +11,9 @@ use crate::remote::plan::recovery::discard::{self, Intent};
 use crate::remote::plan::{Step, drift};
 use crate::sign::key;
 use crate::signed::signature_of;
-use anyhow::{Context, Result, anyhow};
+use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::{out, sanitize, sayln, warnln};
-use quorate_model::manifest::succession;
 use quorate_model::protocol::Delivery;
 use quorate_model::trust::envelope::Envelope;
 use serde_json::{Value, json};
@@ -85,14 +84,14 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
     match &prepared.signed {
         _ if plan.steps.contains(&Step::Trust) => {
             unchecked.push("the trust file and the signing key: masters judge them on delivery".into());
-            rehearse(prepared, &[], &mut unchecked)?;
+            rehearse(prepared, &[])?;
         }
         Some(signed) => drop(delivery::check(cluster, signed)?),
         None => {
             let signers = key.map(|key| signers(prepared, key)).transpose()?.unwrap_or_default();
             let named = key.map(|key| format!(", because '{}' is no OpenSSH key", sanitize::path(key)));
             unchecked.extend(signers.is_empty().then(|| format!("the signing key{}", named.unwrap_or_default())));
-            rehearse(prepared, &signers, &mut unchecked)?;
+            rehearse(prepared, &signers)?;
         }
     }
     let silent = cluster.hosts.iter().filter_map(|host| host.answer.as_ref().err());
@@ -120,24 +119,16 @@ fn signers(prepared: &Prepared, key: &Path) -> Result<Vec<String>> {
     Ok(others.chain([own]).collect::<BTreeSet<_>>().into_iter().collect())
 }
 
-fn rehearse(prepared: &Prepared, signers: &[String], unchecked: &mut Vec<String>) -> Result<()> {
-    for host in &prepared.cluster.hosts {
-        let (name, Ok(answer)) = (&host.master.name, &host.answer) else { continue };
+fn rehearse(prepared: &Prepared, signers: &[String]) -> Result<()> {
+    for host in prepared.cluster.hosts.iter().filter(|host| host.answer.is_ok()) {
         let delivery = Delivery {
-            master: Some(name.clone()),
+            master: Some(host.master.name.clone()),
             manifest: prepared.draft.text.clone(),
             signature: String::new(),
             bundle: None,
             signers: Some(signers.to_vec()),
         };
-        if host.connection.rehearse(&delivery)? {
-            continue;
-        }
-        unchecked.push(format!("the identity, version and trusted keys of {name}, which runs 0.5.0 or earlier"));
-        let Some(before) = &answer.in_force else { continue };
-        succession::follows(&before.manifest, prepared.manifest())
-            .map_err(|why| anyhow!("{name} would refuse the manifest: {why}"))
-            .context(Exit::Refused)?;
+        host.connection.rehearse(&delivery)?;
     }
     Ok(())
 }

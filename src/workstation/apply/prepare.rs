@@ -92,7 +92,7 @@ impl Change {
     }
 
     fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
-        let mut cluster = Cluster::observe(&self.login, manifest, &self.skip);
+        let mut cluster = Cluster::observe(&self.login, manifest, &self.skip)?;
         if cluster.hosts.is_empty() {
             return Err(anyhow!("--skip leaves no master")).context(Exit::Usage);
         }

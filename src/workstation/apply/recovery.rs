@@ -21,7 +21,8 @@ impl Change {
         let path = word(&sanitize::path(&self.file));
         let intent = self.accepts.intent;
         // A skipped master may have finished the recovery.
-        let everyone = (intent == Intent::Cancel).then(|| Cluster::observe(&self.login, &draft.manifest, &[]));
+        let everyone =
+            (intent == Intent::Cancel).then(|| Cluster::observe(&self.login, &draft.manifest, &[])).transpose()?;
         let disks = everyone.as_ref().map(Cluster::disks).transpose().context(UNREAD_DISK)?.unwrap_or_default();
         let replacement = discard::replacement(&draft.manifest, everyone.as_ref().unwrap_or(cluster), &disks, intent)
             .map_err(|why| {
@@ -41,7 +42,8 @@ impl Change {
         discard::check(file, cluster, intent).context(Exit::Refused)?;
         let backup = Decrypted::ordered(&self.file, file, self.backup.as_deref()).context(Exit::Usage)?;
         let needs_evidence = guard::needs_evidence(file, cluster);
-        let all = (needs_evidence && !self.skip.is_empty()).then(|| Cluster::observe(&self.login, file, &[]));
+        let all =
+            (needs_evidence && !self.skip.is_empty()).then(|| Cluster::observe(&self.login, file, &[])).transpose()?;
         let cluster = all.as_ref().unwrap_or(cluster);
         let mut copies = guard::Copies { named: backup.as_ref().map(|it| it.label.age()), ..Default::default() };
         if needs_evidence {

@@ -98,7 +98,7 @@ impl Change {
         }
         .finish()?;
         if let Some(manifest) = upgrades_later {
-            let cluster = Cluster::observe(&self.login, &manifest, &self.skip);
+            let cluster = Cluster::observe(&self.login, &manifest, &self.skip)?;
             Hosts::plan(self, &manifest, &cluster)?.map_or(Ok(()), |packages| packages.upgrade(&manifest))?;
         }
         if has_workers {
@@ -427,7 +427,7 @@ impl Run<'_, '_> {
 
     /// Observes the masters again, and stops if another administrator has applied a generation meanwhile.
     fn observe(&mut self) -> Result<()> {
-        let cluster = Cluster::observe(&self.login, &self.signed.manifest, &self.change.skip);
+        let cluster = Cluster::observe(&self.login, &self.signed.manifest, &self.change.skip)?;
         refuse_outdated(&self.change.file, &self.signed.manifest, &cluster)?;
         Obstacle::first_down(&cluster)?;
         self.state.plan.history.0.extend(cluster.history(now()).0);

@@ -2,11 +2,9 @@
 
 use super::masters::Masters;
 use super::{configure, retire, up};
-use crate::exit;
 use crate::kubernetes::with_exit_code;
 use crate::remote::ssh::Login;
 use anyhow::Result;
-use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::sayln;
 use quorate_model::kubernetes::change::Reach;
@@ -36,16 +34,11 @@ pub fn readdress(mut masters: Masters) -> Result<()> {
 
 /// Restarts these control planes, whose caches describe a lost etcd cluster.
 pub fn restart_recovered(masters: &Masters, names: &[NodeName]) -> Result<()> {
-    let restart = |name| match masters.ask(name, Step::Restart) {
-        // Releases up to 0.5.0 restart only for a renewal.
-        Err(error) if exit::of(&error) == Exit::Usage => {
-            masters.ask(name, Step::Renew).and_then(|()| Ok(masters.to(name)?.settle_restart()?))
+    let restart = |name| {
+        if !masters.ask::<bool>(name, Step::Restart)? {
+            sayln!("{name}  not restarted: it is stopped, or restarts when it gets its new address");
         }
-        ended => ended.map(|has_restarted: bool| {
-            if !has_restarted {
-                sayln!("{name}  not restarted: it is stopped, or restarts when it gets its new address");
-            }
-        }),
+        Ok(())
     };
     for name in names {
         masters.change(name, "restart the control plane", || restart(name))?;

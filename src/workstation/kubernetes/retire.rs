@@ -69,7 +69,6 @@ impl<'a> Nodes<'a> {
         sayln!("{name}  remove its node");
         let Err(error) = self.masters.ask::<()>(self.asked, step) else { return Ok(true) };
         match exit::of(&error) {
-            Exit::Usage => Ok(kept(&format!("the release on {} cannot tell whether it is off", self.asked))),
             Exit::Refused => Ok(kept(&error.root_cause().to_string())),
             exit => {
                 kept(&error.root_cause().to_string());
@@ -119,14 +118,12 @@ pub fn drain(masters: &Masters, host: &Master) -> Result<()> {
         sayln!("{name}  drain its node");
         masters.ask(nodes.asked, Step::Drain(node.name))
     });
-    match drained {
-        Err(error) if exit::of(&error) == Exit::Usage => {
-            warnln!("warning: the masters' release cannot drain {name}, so its pods are stopped without eviction");
-            Ok(())
-        }
-        ended => ended.inspect_err(|_| warnln!("quorate: {name} is still a master, and may be cordoned. Fix the cause below and repeat this, or call it off \
-             with 'kubectl uncordon'. '--skip {name}' replaces it without a drain, and leaves its pods running")),
-    }
+    drained.inspect_err(|_| {
+        warnln!(
+            "quorate: {name} is still a master, and may be cordoned. Fix the cause below and repeat this, or call it off \
+             with 'kubectl uncordon'. '--skip {name}' replaces it without a drain, and leaves its pods running"
+        );
+    })
 }
 
 /// Stops the containers of a master that has just left, and removes its Node, which a new one of that name would take

@@ -4,8 +4,11 @@ use super::requests::{InForce, Keys};
 use super::ssh::{Connection, Login};
 use super::status::Summary;
 use super::{Error, Result};
+use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;
+use quorate_base::exit::Exit;
 use quorate_base::ident::{Digest, NodeName};
+use quorate_base::release::{self, PREVIOUS};
 use quorate_model::manifest::{Manifest, Master};
 use quorate_model::pki::history::{History, Record};
 use quorate_model::pki::retired::Usage;
@@ -63,7 +66,10 @@ fn ask(master: &Connection, manifest: &Manifest) -> Result<MasterState> {
 
 impl Cluster {
     /// Asks the masters one after the other, because ssh may ask questions.
-    pub fn observe(login: &Login, manifest: &Manifest, skip: &[NodeName]) -> Self {
+    ///
+    /// # Errors
+    /// A master runs a release that this one does not work beside.
+    pub fn observe(login: &Login, manifest: &Manifest, skip: &[NodeName]) -> anyhow::Result<Self> {
         let host = |master: &Master, connection: Connection, moved| {
             let answer = ask(&connection, manifest).map_err(|error| error.to_string());
             Host { master: master.clone(), connection, moved, answer }
@@ -81,7 +87,8 @@ impl Cluster {
                 *silent = host(&master, login.to(was), Some(moved));
             }
         }
-        cluster
+        cluster.hosts.iter().try_for_each(Host::refuse_old_release)?;
+        Ok(cluster)
     }
 
     /// Observes the masters that `manifest` removes.
@@ -100,15 +107,13 @@ impl Cluster {
     /// Returns the union of the masters' histories, with their installed certificates.
     pub fn history(&self, now: Timestamp) -> History {
         let mut history = History::default();
-        for MasterState { keys, status, .. } in
+        for MasterState { keys, .. } in
             self.hosts.iter().chain(&self.former).filter_map(|host| host.answer.as_ref().ok())
         {
             history.0.extend(keys.history.0.iter().cloned());
             let Some(set) = &keys.installed else { continue };
             history.add_installed(set.issued());
-            // Releases before 0.4.0 have no such mark.
-            let is_generated = !keys.is_marked_enrolled && status.as_ref().is_some_and(|it| it.version.is_some());
-            history.0.extend(is_generated.then_some(Record::Generated(set.node.key)));
+            history.0.extend((!keys.is_marked_enrolled).then_some(Record::Generated(set.node.key)));
         }
         history.limit_to(now);
         history
@@ -199,6 +204,17 @@ impl Cluster {
 }
 
 impl Host {
+    fn refuse_old_release(&self) -> anyhow::Result<()> {
+        let Some(version) = self.answer.as_ref().ok().and_then(|it| release::too_old(&it.keys.version)) else {
+            return Ok(());
+        };
+        let why = anyhow!(
+            "{} runs quorate {version}; upgrade the cluster to {PREVIOUS} first, with that release's quorate and manual",
+            self.master.name
+        );
+        Err(why).context(Exit::Refused)
+    }
+
     /// Returns whether it has made its installed key. Up to 0.5.0, any certificate without a key sets the mark.
     pub fn is_enrolled(&self, history: &History) -> bool {
         self.answer.as_ref().is_ok_and(|answer| answer.keys.is_marked_enrolled)

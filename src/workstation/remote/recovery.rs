@@ -110,7 +110,6 @@ fn disk(host: &Host) -> Result<Disk> {
         true => Ok(None),
         false => master.answer_within::<Option<Position>>(Limit::of(SLOW), &["quorate", "etcd", "position"], &[]),
     };
-    let is_old_release = matches!(position, Err(Error::TooOld(_)));
     let position = match position {
         Err(error @ Error::Unreachable(_)) => return Err(error),
         position => position.ok().flatten(),
@@ -129,7 +128,7 @@ fn disk(host: &Host) -> Result<Disk> {
     accepted.sort_by_key(|manifest| manifest.generation);
     let noted = || master.read_json::<Position>(VOTERS).ok().flatten().filter(|it| Some(it.cluster) == age.cluster);
     let (name, voters) = (host.master.name.clone(), position.or_else(noted).map(|it| it.voters));
-    Ok(Disk { name, data, age, voters, is_joining, is_old_release, snapshot, accepted })
+    Ok(Disk { name, data, age, voters, is_joining, snapshot, accepted })
 }
 
 impl Connection {

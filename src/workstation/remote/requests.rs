@@ -1,5 +1,4 @@
-//! The requests that a master answers, one method each. Files are read and written with the shell where that reaches
-//! masters of more releases.
+//! The requests that a master answers, one method each.
 
 use super::ssh::{Connection, LONG, Limit, ORDINARY, Reply, SLOW};
 use super::status::Report;
@@ -10,8 +9,8 @@ use quorate_base::paths::Paths;
 use quorate_base::sanitize;
 use quorate_model::kubernetes::workers::Call;
 use quorate_model::kubernetes::{Request, Step, UPLOADED_KUBEADM};
+use quorate_model::manifest::Manifest;
 use quorate_model::manifest::parse::parse_in_force;
-use quorate_model::manifest::{DROPPED_BUNDLE, Manifest};
 use quorate_model::pki::history::History;
 use quorate_model::pki::ledger::Issued;
 use quorate_model::pki::set::CertificateSet;
@@ -38,7 +37,7 @@ const KEYS: &str = r#"part() { for file; do [ ! -e "$file" ] || cat "$file"; ech
     part /run/quorate/etcd/node.crt /run/quorate/apiserver/*.crt /etc/kubernetes/pki/apiserver-etcd-client.crt
     [ ! -e /var/lib/quorate/pki/enrolled ] || echo enrolled; part
     if [ -e /run/bareos/encrypted ]; then echo encrypted; part /var/lib/bareos/recovery-key.saved; else part; fi
-    part "$1.date"; part "$0""#;
+    part "$1.date"; quorate --version 2>/dev/null || true; part; part "$0""#;
 /// Prints the stored manifests, each ended by a null byte.
 const EARLIER: &str = r#"for file in /var/lib/quorate/manifests/*/manifest.yaml; do cat "$file"; printf '\0'; done"#;
 const HAS_DATA: &str = r#"member=/var/lib/etcd/member; [ -e $member ] || member=/var/lib/quorate-etcd/member
@@ -75,6 +74,8 @@ pub struct Keys {
     pub recovery_key: Option<Option<Digest>>,
     /// The digest and date of the last manifest that a workstation began to deliver.
     pub claimed: Option<(Digest, Timestamp)>,
+    /// The output of its `quorate --version`.
+    pub version: String,
     /// Its copy of the cluster's history.
     pub history: History,
 }
@@ -129,8 +130,9 @@ impl Connection {
     pub fn keys(&self) -> Result<Keys> {
         let output = self.output(&["sh", "-ec", KEYS, HISTORY, CLAIM_FILE], &[])?;
         let text = String::from_utf8_lossy(&output);
-        let mut parts = text.splitn(6, '\0');
-        let [installed, copies, marker, disk, claim, history] = [(); 6].map(|()| parts.next().unwrap_or_default());
+        let mut parts = text.splitn(7, '\0');
+        let [installed, copies, marker, disk, claim, version, history] =
+            [(); 7].map(|()| parts.next().unwrap_or_default());
         Ok(Keys {
             installed: CertificateSet::read(installed, &self.name),
             copies: copies
@@ -140,6 +142,7 @@ impl Connection {
             is_marked_enrolled: !marker.is_empty(),
             recovery_key: disk.strip_prefix("encrypted").map(|rest| rest.split_whitespace().next()?.parse().ok()),
             claimed: claim.trim().split_once(' ').and_then(|(digest, date)| digest.parse().ok().zip(date.parse().ok())),
+            version: sanitize::line(version.trim()),
             history: History::read(history),
         })
     }
@@ -191,31 +194,17 @@ impl Connection {
     /// Asks whether the master would accept `delivery`. It gets no private key, having yet to prove who it is.
     pub fn check(&self, delivery: &Delivery) -> Result {
         let input = self.json(&Delivery { bundle: None, ..delivery.clone() })?;
-        match self.answer::<Receipt>(&["quorate", "receive", "--check"], &input) {
-            // Releases before 0.3 judge a manifest only once it is dropped.
-            Err(Error::TooOld(_)) if self.status()?.summary.host.as_deref() == Some(self.name.as_str()) => Ok(()),
-            checked => checked.map(drop),
-        }
+        self.answer::<Receipt>(&["quorate", "receive", "--check"], &input).map(drop)
     }
 
-    /// Does the same for a delivery without signatures. Returns false if the master's release cannot judge one.
-    pub fn rehearse(&self, delivery: &Delivery) -> Result<bool> {
-        match self.answer::<Receipt>(&["quorate", "receive", "--check", "--unsigned"], &self.json(delivery)?) {
-            Err(Error::TooOld(_)) => Ok(false),
-            Err(Error::Failed { code: 2, cause, .. }) if cause.contains("--unsigned") => Ok(false),
-            checked => checked.map(|_| true),
-        }
+    /// Does the same for a delivery without signatures.
+    pub fn rehearse(&self, delivery: &Delivery) -> Result {
+        self.answer::<Receipt>(&["quorate", "receive", "--check", "--unsigned"], &self.json(delivery)?).map(drop)
     }
 
     /// Delivers a manifest that has passed [`Connection::check`], and returns the master's time.
     pub fn deliver(&self, delivery: &Delivery) -> Result<Timestamp> {
-        match self.answer::<Receipt>(&["quorate", "receive"], &self.json(delivery)?) {
-            Err(Error::TooOld(_)) => {
-                delivery.bundle.iter().try_for_each(|bundle| self.drop_file(DROPPED_BUNDLE, bundle).map(drop))?;
-                self.drop_signed("manifest.yaml", &delivery.manifest, &delivery.signature)
-            }
-            delivered => Ok(delivered?.at),
-        }
+        Ok(self.answer::<Receipt>(&["quorate", "receive"], &self.json(delivery)?)?.at)
     }
 
     /// Puts a file and its signatures into the drop directory, and returns the master's time.
@@ -293,11 +282,6 @@ impl Connection {
     /// Has the master's status ask for a restart of its control plane, until that has happened.
     pub fn owe_restart(&self) -> Result {
         self.output(&["sh", "-c", WRITE, &Paths::default().kubernetes_stale().to_string_lossy()], &[]).map(drop)
-    }
-
-    /// Removes that record on a master whose release does not.
-    pub fn settle_restart(&self) -> Result {
-        self.output(&["rm", "-f", &Paths::default().kubernetes_stale().to_string_lossy()], &[]).map(drop)
     }
 
     /// Stores the kubeadm that an upgrade brings along.

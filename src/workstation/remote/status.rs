@@ -1,5 +1,5 @@
 //! The part of a master's status document that the workstation decides by. Every field is optional, because the master
-//! may run any release.
+//! may run another release.
 
 use jiff::Timestamp;
 use quorate_base::code::Code;
@@ -23,8 +23,8 @@ pub struct Report {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Summary {
-    /// The master's version; none before 0.4.0.
-    pub version: Option<String>,
+    /// The master's version.
+    pub version: String,
     /// The age of the document by the master's clock.
     pub age_seconds: Option<i64>,
     pub(super) at: Option<Timestamp>,
@@ -114,7 +114,7 @@ pub(super) struct RefusedDrop {
 #[serde(default)]
 pub(super) struct ControlPlane {
     pub unfinished: Vec<String>,
-    pub drift: Option<Vec<quorate_model::kubernetes::state::Drift>>,
+    pub drift: Vec<quorate_model::kubernetes::state::Drift>,
 }
 
 impl Summary {
@@ -133,10 +133,9 @@ impl Summary {
         self.blocked.iter().any(|it| it.code.as_str().and_then(Code::named) == Some(code))
     }
 
-    /// Returns whether a former master has seen that it is out of etcd. Release 0.3 reports no codes.
+    /// Returns whether a former master has seen that it is out of etcd.
     pub fn has_left(&self) -> bool {
         self.is_blocked_by(Code::MemberLeft)
-            || self.blocked.iter().any(|it| it.why.ends_with("the cluster does not list it"))
     }
 
     /// Returns whether etcd's member list, read with quorum, lacks this master.
@@ -165,11 +164,6 @@ impl Summary {
     /// Returns whether it sees that server hold the VIP with a healthy member.
     pub fn sees_serving(&self, server: &str) -> bool {
         self.masters.iter().any(|it| it.name == server && it.vrrp == "active" && it.health == "healthy")
-    }
-
-    /// Returns whether it has this finding.
-    pub fn says(&self, what: &str) -> bool {
-        self.findings.iter().any(|finding| finding.what == what)
     }
 
     /// Returns whether the master cannot use the private key of its certificate.

@@ -35,8 +35,17 @@ pub fn form(lab: &mut Lab) -> Result<Workstation> {
     Ok(desk)
 }
 
+pub fn an_arbiter_is_replaced_by_a_server(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, _| {
+        let mut desk = form(lab)?;
+        replace_by_server(lab, &mut desk)?;
+        ensure!(lab.healthy_voters()? == 3, "the new server does not vote");
+        Ok(())
+    })
+}
+
 /// Replaces the arbiter of [`form`] by the server m4.
-pub fn replace_by_server(lab: &mut Lab, desk: &mut Workstation) -> Result<()> {
+fn replace_by_server(lab: &mut Lab, desk: &mut Workstation) -> Result<()> {
     desk.run("sed -i '/role: arbiter/ { s/ role: arbiter,//; s/m1/m4/; s/0.11/0.14/; s/:01/:04/ }' manifest.yaml")?;
     desk.expect(APPLY, 75, "seeds/m4.iso")?;
     let new = lab.new_master(4)?;

@@ -1,7 +1,7 @@
 //! The scenarios by subject. Names are sentences.
 
 mod ansible;
-pub mod arbiter;
+mod arbiter;
 mod authority;
 mod backup;
 mod boot;
@@ -75,6 +75,7 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     workstation::of_two_administrators_one_wins_and_the_other_fetches,
     workstation::a_master_that_missed_its_replacement_is_wiped_and_a_member_is_not,
     arbiter::an_arbiter_votes_hands_leadership_back_and_is_a_source_for_recovery,
+    arbiter::an_arbiter_is_replaced_by_a_server,
     team::two_administrators_take_turns_and_etcd_refuses_every_retired_certificate,
     workstation::a_lost_folder_gets_a_new_ca_under_writes,
     servers::the_real_cloud_init_delivers_the_user_data_of_a_seed,

@@ -1,6 +1,6 @@
-//! Masters that have their network and SSH keys from `spec.host` alone change between the last release and this tree.
+//! Masters that have their network and SSH keys from `spec.host` alone change between the previous release and this tree.
 
-use super::{THIRD, check_rollback, kept_all, members, restart};
+use super::{PREVIOUS, check_rollback, kept_all, members, restart};
 use crate::harness::Lab;
 use crate::harness::master::Fittings;
 use crate::harness::releases::Version;
@@ -9,13 +9,13 @@ use crate::harness::workstation::Workstation;
 use crate::harness::writer::Writer;
 use crate::scenarios::servers::{seal, seeds};
 use anyhow::{Result, anyhow, ensure};
-use quorate_base::release::VERSION;
+use quorate_base::release::{self, VERSION};
 use std::time::Duration;
 
-pub fn the_third_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation(
+pub fn the_previous_release_with_host_settings_is_upgraded_and_rolled_back_from_the_workstation(
     lab: &mut Lab,
 ) -> Result<()> {
-    let old = lab.release(THIRD)?;
+    let old = lab.release(PREVIOUS)?;
     lab.wipe_all()?;
     let mut desk = lab.workstation()?;
     desk.use_program(&old.program);
@@ -40,16 +40,16 @@ fn there_and_back(lab: &mut Lab, desk: &mut Workstation, old: &Version) -> Resul
     let writer = Writer::start_every(lab, Duration::from_millis(50))?;
     let mut travel = || {
         restart(lab, 0, &new)?;
-        desk.await_output("quorate status --all", "m1  prod  fine", 90)?;
+        desk.await_output("quorate status --all", &format!("m1  {VERSION}  prod  fine"), 90)?;
         desk.use_program(&new.program);
         desk.expect("quorate status --all", 0, &format!("m1  {VERSION}  prod  fine"))?;
-        desk.expect("quorate status --all", 0, "m2  <0.4   prod  fine")?;
+        desk.expect("quorate status --all", 0, &format!("m2  {}  prod  fine", release::PREVIOUS))?;
         (1..3).try_for_each(|master| restart(lab, master, &new))?;
         // The way back then reads a network that the new version has tried and stored.
         change_mtu(lab, desk, ("gateways:", "mtu: 1400\n      gateways:"))?;
         has_mtu(lab, 1400)?;
         for master in 0..3 {
-            check_rollback(&lab.masters[master], old, 0)?;
+            check_rollback(&lab.masters[master], old)?;
             restart(lab, master, old)?;
         }
         has_mtu(lab, 1400)?;

@@ -1,7 +1,7 @@
 //! A whole cluster that a release has set up changes to this tree and back. This file switches the machines;
 //! tests/kube/upgrade has the administrator's commands and the checks.
 
-use super::{FIFTH, FOURTH, LAST, until};
+use super::{PREVIOUS, until};
 use crate::harness::daemon::Daemon;
 use crate::harness::network::{BRIDGE, Cable, VIP};
 use crate::harness::whole::{self, NEW, Whole};
@@ -11,6 +11,9 @@ use crate::scenarios::servers::seeded;
 use anyhow::{Context as _, Result, ensure};
 use std::process::Command;
 use std::time::Duration;
+
+/// Release 0.4.0, which keeps the reboot lock after a failed renewal.
+const FOURTH: &str = "5205c58d";
 
 fn steps(desk: &Workstation, steps: &[&str]) -> Result<()> {
     whole::steps(desk, "upgrade", steps)
@@ -48,25 +51,18 @@ fn fail_over_between_releases(lab: &Lab, desk: &Workstation) -> Result<()> {
     Ok(())
 }
 
-pub fn a_whole_cluster_of_the_last_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
-    seeded(lab, |lab, desk| there_and_back(lab, desk, LAST))
+pub fn a_whole_cluster_of_the_previous_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+    seeded(lab, there_and_back)
 }
 
-pub fn a_whole_cluster_of_the_fifth_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
-    seeded(lab, |lab, desk| there_and_back(lab, desk, FIFTH))
-}
-
-fn there_and_back(lab: &mut Lab, desk: &mut Workstation, commit: &str) -> Result<()> {
-    let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(commit).join("quorate");
+fn there_and_back(lab: &mut Lab, desk: &mut Workstation) -> Result<()> {
+    let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(PREVIOUS).join("quorate");
     let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
     site.install(lab, desk, &old)?;
     desk.use_program(&old);
     site.set_up(lab, desk)?;
     steps(desk, &["export_credentials", "back_up_old", &format!("copy_earlier '{}'", old.display()), "mark"])?;
-    let has_history = commit != FIFTH;
-    if has_history {
-        steps(desk, &["copy_history"])?;
-    }
+    steps(desk, &["copy_history"])?;
     let _clients = clients(desk)?;
     desk.use_program(&new);
     for (program, begin, end) in [(&new, "begin_reboot", "finish_upgrade"), (&old, "roll_back", "check rollback")] {
@@ -79,16 +75,13 @@ fn there_and_back(lab: &mut Lab, desk: &mut Workstation, commit: &str) -> Result
                 fail_over_between_releases(lab, desk)?;
             }
         }
-        steps(desk, &[end])?;
-        if has_history {
-            steps(desk, &["check_history"])?;
-        }
+        steps(desk, &[end, "check_history"])?;
     }
     desk.use_program(&old);
     steps(desk, &["change_etcd 13000", "check afterwards", "check_holders"])
 }
 
-pub fn a_whole_cluster_of_the_fourth_release_is_freed_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+pub fn a_renewal_that_the_fourth_release_left_stuck_is_finished(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, desk| {
         let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(FOURTH).join("quorate");
         let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
@@ -107,15 +100,6 @@ pub fn a_whole_cluster_of_the_fourth_release_is_freed_upgraded_and_rolled_back(l
             reboot(lab, desk, &site, "begin_reboot", number)?;
             steps(desk, &["finish_reboot"])?;
         }
-        steps(desk, &["open_old_files", "use_new_settings", "check upgrade"])?;
-
-        site.install(lab, desk, &old)?;
-        steps(desk, &[&format!("refuse_rollback '{}'", old.display())])?;
-        for number in [1, 2, 3] {
-            reboot(lab, desk, &site, "roll_back", number)?;
-            steps(desk, &[&format!("finish_rollback {number}")])?;
-        }
-        desk.use_program(&old);
-        steps(desk, &["carry_on", "check rollback", "check_holders"])
+        steps(desk, &["open_old_files", "check upgrade"])
     })
 }

@@ -1,6 +1,6 @@
-//! Debian masters go from the packages of the last release to those of this tree, by the commands of the manual.
+//! Debian masters go from the packages of a release to those of this tree, by the commands of the manual.
 
-use super::{THIRD, hand_over_for_health, kept_all};
+use super::{PREVIOUS, hand_over_for_health, kept_all};
 use crate::harness::desk::API_PROBE;
 use crate::harness::master::Master;
 use crate::harness::workstation::{SIGN, Workstation, blocks};
@@ -9,34 +9,36 @@ use crate::harness::{Lab, releases};
 use crate::scenarios::migration::{MEMBER_IDS, finish, hosts, kill_at, old_nodelet, on_all, page, shell, under_writes};
 use crate::scenarios::safety::{eventually, status_says};
 use anyhow::{Context as _, Result, ensure};
-use quorate_base::release::VERSION;
+use quorate_base::release::{self, VERSION};
 use std::time::Duration;
 
-/// The packages of the last release, as a host sees them.
-const RELEASED: &str = "/opt/old/released";
+/// Release 0.3, the first that migrates.
+const THIRD: &str = "5cdbffd5";
+/// Has a folder with the packages of each release, as a host sees it.
+const RELEASED: &str = "/opt/old";
 
 /// Starts the unit `api`, which accepts connections on the API server's port and restarts after a kill.
 const START_API: &str = "systemd-run --unit=api --property=Restart=always --property=RestartSec=5 \
                          systemd-socket-activate --listen=127.0.0.1:6443 --accept /bin/true";
 
-fn install_released(lab: &Lab, desk: &mut Workstation) -> Result<()> {
-    desk.use_program(&releases::built().context("run 'make test-upgrade'")?.join(THIRD).join("quorate"));
+fn install_released(lab: &Lab, desk: &mut Workstation, commit: &str) -> Result<()> {
+    desk.use_program(&releases::built().context("run 'make test-upgrade'")?.join(commit).join("quorate"));
     let turn_on = page("Prepare", 0)?.lines().skip(1).collect::<Vec<_>>().join("\n");
-    on_all(lab, &format!("cd /packages; apt install -y ./etcd-*.deb {RELEASED}/*.deb\n{turn_on}")).map(drop)
+    on_all(lab, &format!("cd /packages; apt install -y ./etcd-*.deb {RELEASED}/{commit}/*.deb\n{turn_on}")).map(drop)
 }
 
 /// Runs a block of the upgrade page in `folder`, and checks the version that is installed then.
 fn follow(master: &Master, block: usize, folder: &str, version: &str) -> Result<()> {
     let commands = &blocks("upgrades.md", "Change packages by hand")?[block];
     shell(master, &format!("mkdir -p /root/{version}; cd /root/{version}; cp {folder}/quorate*.deb .\n{commands}"))?;
-    let printed = shell(master, "quorate --version")?;
-    ensure!(printed.trim() == format!("quorate {version}"), "{printed}");
+    let printed = shell(master, "dpkg-query --show --showformat '${Version}' quorate")?;
+    ensure!(printed.trim() == version, "{printed}");
     Ok(())
 }
 
-pub fn the_packages_of_the_third_release_are_upgraded_and_downgraded(lab: &mut Lab) -> Result<()> {
+pub fn the_packages_of_the_previous_release_are_upgraded_and_downgraded(lab: &mut Lab) -> Result<()> {
     let mut desk = hosts(lab, "released")?;
-    install_released(lab, &mut desk)?;
+    install_released(lab, &mut desk, PREVIOUS)?;
     on_all(lab, START_API)?;
     desk.run("quorate init >manifest.yaml; quorate pki init; quorate pki issue manifest.yaml")?;
     desk.edit(API_PROBE, "tcp: \"127.0.0.1:6443\"")?;
@@ -44,10 +46,11 @@ pub fn the_packages_of_the_third_release_are_upgraded_and_downgraded(lab: &mut L
     let etcd = || on_all(lab, "systemctl show --property MainPID quorate-etcd");
     let (before, writer) = (etcd()?, Writer::start_every(lab, Duration::from_millis(50))?);
     let travel = || {
-        for (block, folder, version) in [(0, "/packages", VERSION), (1, RELEASED, "0.1.0")] {
+        let released = [format!("{RELEASED}/{PREVIOUS}"), format!("{}~released", release::PREVIOUS)];
+        for (block, folder, version) in [(0, "/packages", VERSION), (1, &released[0], &released[1])] {
             // The former holder goes first: another transition would replace the reason in its state file.
             let first = lab.holder()?;
-            if version != VERSION {
+            if block == 1 {
                 hand_over_for_health(&lab.masters[first], "api")?;
                 status_says(&lab.masters[first], "fine:")?;
             }
@@ -68,11 +71,11 @@ pub fn the_packages_of_the_third_release_are_upgraded_and_downgraded(lab: &mut L
     kept_all(lab, &written)
 }
 
-/// Kills the last release's migration while the second master moves its data, upgrades the packages, and runs
+/// Kills 0.3's migration while the second master moves its data, upgrades the packages, and runs
 /// `command`. Returns the former members' ids too.
 fn resumed(lab: &mut Lab, auth: &str, command: &str) -> Result<(Workstation, String)> {
     let mut desk = old_nodelet(lab, auth)?;
-    install_released(lab, &mut desk)?;
+    install_released(lab, &mut desk, THIRD)?;
     on_all(lab, "install /usr/bin/etcd /opt/etcd; systemctl restart etcd")?;
     let ids = shell(&lab.masters[0], MEMBER_IDS)?;
     desk.run(&format!("{}\nquorate pki issue; {SIGN}; quorate apply", page("Migrate", 0)?))?;

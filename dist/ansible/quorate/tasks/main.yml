@@ -2,12 +2,9 @@
 - name: Ask this master whether it accepts the manifest
   ansible.builtin.raw: |
     set -e
-    # Older masters lack this verb; they judge the manifest once it is dropped.
-    if quorate receive --help >/dev/null 2>&1; then
-      echo {{ {'manifest': lookup('ansible.builtin.file', quorate_manifest, rstrip=false),
-               'signature': lookup('ansible.builtin.file', quorate_manifest ~ '.sig', rstrip=false)}
-              | to_json | b64encode }} | base64 -d | quorate receive --check
-    fi
+    echo {{ {'manifest': lookup('ansible.builtin.file', quorate_manifest, rstrip=false),
+             'signature': lookup('ansible.builtin.file', quorate_manifest ~ '.sig', rstrip=false)}
+            | to_json | b64encode }} | base64 -d | quorate receive --check
     quorate --version
     quorate status --json || true
   check_mode: false

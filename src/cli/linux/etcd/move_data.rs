@@ -1,4 +1,4 @@
-//! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`, or back.
+//! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`.
 
 use crate::cli::duration;
 use crate::cli::linux::turn::{exit_of, in_words};
@@ -11,7 +11,6 @@ use quorate_etcd::local::storage;
 use quorate_master::downtime::{LockOutcome, member};
 use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
-use quorate_master::update::here;
 use quorate_model::reboot_lock::Operation;
 use quorate_system::run_lock;
 use quorate_system::systemd::bus::Bus;
@@ -21,9 +20,6 @@ use std::time::Duration;
 /// Arguments of `quorate etcd move-data`.
 #[derive(Debug, clap::Args)]
 pub(super) struct MoveArgs {
-    /// Move it back to /var/lib/etcd, before going back to a release that knows only that directory
-    #[arg(long)]
-    back: bool,
     /// Longest time to wait until the other masters can do without this one: 0s, 90s, 30m
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
     wait: Duration,
@@ -33,7 +29,7 @@ pub(super) struct MoveArgs {
 }
 
 pub(super) async fn run(paths: &Paths, args: &MoveArgs, json: bool) -> Result<Exit> {
-    let to = if args.back { paths.etcd_data() } else { paths.own_etcd_data() };
+    let to = paths.own_etcd_data();
     let moved = storage::directory(paths) != to;
     if moved {
         stop_and_move(paths, args, &to).await?;
@@ -54,11 +50,6 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
     let refused = |why: String| anyhow!(why).context(Exit::Refused);
     if *paths != Paths::default() {
         return Err(refused("only the data of the running system can be moved".into()));
-    }
-    if !args.back && here::may_be_left(paths) {
-        return Err(refused(
-            "this image is on trial, and the one before may not find moved data; wait until it is blessed".into(),
-        ));
     }
     let checked = Move::check(paths, to).map_err(refused)?;
     if !quorate_etcd::marker::store::path(paths).exists() {

@@ -514,7 +514,7 @@ fn a_correction_forms_the_cluster_only_where_the_first_masters_cannot_have_commi
         ("generation 2 may have formed it with another m3", 3, mistyped([1, 2, 30]), 2, false),
     ] {
         let (desired, mut all) = later(generation, &[1, 2, 3], &[]);
-        let note = InitialMembers::Of { masters: first }.attested(desired.generation, &desired.members);
+        let note = InitialMembers::Of { masters: first };
         all[..noted].iter_mut().for_each(|master| master.formers = note.clone());
         match next(&desired, &all[0], &heard(all[1..].to_vec()), Nonce::of([9; 16])) {
             Move::Refuse { why } => assert!(!forms && why.contains("'quorate etcd reset --yes'"), "{what}: {why}"),

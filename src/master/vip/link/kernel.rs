@@ -3,11 +3,13 @@
 use super::{Carrier, Link, Observed};
 use crate::netlink;
 use ipnet::IpNet;
-use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
-use rtnetlink::packet_route::link::{InfoBondPort, InfoPortData, LinkAttribute, LinkFlags, LinkInfo, LinkMessage, Prop};
-use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteNextHopAttribute};
 use quorate_base::ident::Mac;
 use rtnetlink::packet_route::AddressFamily;
+use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
+use rtnetlink::packet_route::link::{
+    InfoBondPort, InfoPortData, LinkAttribute, LinkFlags, LinkInfo, LinkMessage, Prop,
+};
+use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteNextHopAttribute};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;

@@ -88,7 +88,7 @@ fn names<'a>(hosts: impl Iterator<Item = &'a Host>) -> Option<Vec<NodeName>> {
 pub(super) fn split(steps: Vec<Step>, folder: &Folder<'_>, cluster: &Cluster) -> (Vec<Step>, Vec<Step>) {
     let masters = folder.manifest.voters.len();
     // A skipped master would return without the new names. That is worth it only if the API is broken already.
-    let mut drift = cluster.statuses().filter_map(|status| status.kubernetes.as_ref()?.drift.as_ref()).flatten();
+    let mut drift = cluster.statuses().flat_map(|status| &status.kubernetes).flat_map(|plane| &plane.drift);
     let is_broken = drift.any(|it| it.is_harmful && it.closed_by == ClosedBy::Apply);
     let can_configure = cluster.hosts.len() == masters || is_broken || !steps.contains(&Step::Configure);
     steps.into_iter().partition(|step| match step {
@@ -132,22 +132,14 @@ pub(super) fn left_undone(
     undone
 }
 
-/// Masters of 0.4.0 neither report drift nor know the step.
 fn needs_configure(before: &Manifest, file: &Manifest, cluster: &Cluster) -> bool {
-    let planes = cluster.hosts.iter().filter_map(|host| host.status()?.kubernetes.as_ref());
-    let drift: Option<Vec<_>> = planes.map(|plane| plane.drift.as_ref()).collect();
-    drift.is_some_and(|all| {
-        api::moves(before, file) || all.into_iter().flatten().any(|it| it.closed_by == ClosedBy::Apply)
-    })
+    let mut drift = cluster.statuses().flat_map(|status| &status.kubernetes).flat_map(|plane| &plane.drift);
+    api::moves(before, file) || drift.any(|it| it.closed_by == ClosedBy::Apply)
 }
 
-/// Releases before 0.4.0 do not say whether they have a control plane.
 fn lacks_control_plane(host: &Host) -> bool {
     match host.status() {
-        Some(status) => match &status.kubernetes {
-            Some(control_plane) => control_plane.unfinished.iter().any(|work| work == "join"),
-            None => status.version.is_some(),
-        },
+        Some(status) => status.kubernetes.as_ref().is_none_or(|it| it.unfinished.iter().any(|work| work == "join")),
         None => host.answer.as_ref().is_ok_and(|answer| answer.in_force.is_none()),
     }
 }

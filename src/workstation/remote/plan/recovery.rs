@@ -132,9 +132,6 @@ pub fn choose(evidence: &Evidence<'_>, request: &Request<'_>) -> Result<Choice, 
         lost.ok_or("the manifest has no 'spec.etcd.formed', so the lost cluster is unknown; use its newest version")?;
     evidence.check_order_in_force(request, lost, from)?;
     let (discards, warning) = match works {
-        Some(_) if disks.iter().any(|disk| disk.is_old_release) => {
-            return Err("masters of 0.6.0 and earlier cannot discard a live cluster; upgrade them first".into());
-        }
         Some(_) if let Some(names) = unreached_majority(file, cluster) => {
             return Err(guard::Refusal::Unreached(names).to_string());
         }
@@ -166,7 +163,7 @@ impl<'a> Evidence<'a> {
             let others = usable().filter(|other| other.name != disk.name).map(|other| other.age);
             let mut copies = others.chain(named).chain(self.backup.map(|it| it.age));
             let may_start = self.sealed().is_none_or(|id| disk.survives(Some(id)));
-            !disk.runs() && may_start && !disk.is_old_release && copies.any(|age| disk.age.compare(&age).is_none())
+            !disk.runs() && may_start && copies.any(|age| disk.age.compare(&age).is_none())
         };
         usable().find(is_undecided).filter(|_| self.cluster.etcd_ids().is_empty()).map(|disk| &disk.name)
     }
@@ -265,8 +262,7 @@ impl<'a> Evidence<'a> {
         };
         if is_meant {
             let is_guarded = survivor.is_some() || !matches!(request.source, Source::Backup { .. });
-            let is_understood = is_guarded && self.disks.iter().all(|disk| !disk.is_old_release);
-            return Ok((is_understood.then_some(Discards::NewerData), Some(why)));
+            return Ok((is_guarded.then_some(Discards::NewerData), Some(why)));
         }
         Err(match is_known {
             true => format!("{why}; run {remedy}. {DISCARD} would lose that data"),

@@ -39,7 +39,7 @@ pub(super) fn names(list: &str) -> Vec<NodeName> {
 }
 
 pub(super) fn healthy() -> Value {
-    json!({ "version": "0.4.0", "phase": "converged", "etcd": { "clusterId": "00000000000000ab" } })
+    json!({ "phase": "converged", "etcd": { "clusterId": "00000000000000ab" } })
 }
 
 /// Returns the masters of `file`, each with its manifest in force, or without an answer.

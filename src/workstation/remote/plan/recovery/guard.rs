@@ -149,15 +149,13 @@ pub fn check(path: &str, file: &Manifest, cluster: &Cluster, copies: &Copies) ->
     if let Some(names) = majority(before, file, &survivors).filter(|_| order.discards.is_none()) {
         return not_lost(format!("{names} are a majority and have their data"));
     }
-    // An order for an older release cannot say that it discards newer data on purpose.
-    let may_discard = order.discards.is_some() || disks.iter().any(|disk| disk.is_old_release);
     let source = source_age(order, disks, copies.named);
     let is_newer = |it: &&Disk| (order.snapshot.is_some() || it.name != order.from) && !source.covers(&it.age);
     let survivor = newest(file, survivors.into_iter().filter(is_newer)).map(|it| (it.name.to_string(), it.age));
     // A restored backup leaves the others in the store, and a master that is off has no age to compare.
     let is_comparable = order.backup.is_none() && disks.iter().any(|disk| disk.name == order.from);
     let stored = copies.stored.iter().find(|age| is_comparable && !source.covers(age));
-    match survivor.or(stored.map(|age| ("a backup".into(), *age))).filter(|_| !may_discard) {
+    match survivor.or(stored.map(|age| ("a backup".into(), *age))).filter(|_| order.discards.is_none()) {
         Some((what, age)) => Err(Refusal::Newer(what, age, path.into())),
         None => Ok(()),
     }

@@ -22,8 +22,6 @@ pub struct Disk {
     pub voters: Option<Vec<IpAddr>>,
     /// True if it has not seen its member become a voter.
     pub is_joining: bool,
-    /// True if it runs a release up to 0.6.0, which tells no revision and does not know `discards`.
-    pub is_old_release: bool,
     /// Its newest snapshot, if it has no data.
     pub snapshot: Option<(Digest, Age)>,
     /// The manifests that it has accepted, oldest first.
@@ -42,7 +40,7 @@ pub enum Data {
 }
 
 impl Disk {
-    /// Returns whether its etcd runs. Releases up to 0.6.0 do not tell.
+    /// Returns whether its etcd runs.
     pub fn runs(&self) -> bool {
         self.age.revision.is_some()
     }

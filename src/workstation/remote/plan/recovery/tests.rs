@@ -23,7 +23,6 @@ fn survivor(name: &str, revision: i64) -> Disk {
         age: age(Some(revision), revision),
         voters: None,
         is_joining: false,
-        is_old_release: false,
         snapshot: None,
         accepted: Vec::new(),
     }
@@ -143,8 +142,6 @@ fn a_working_cluster_is_discarded_only_on_purpose() {
         let drafted = recover(&status, &disks, None, "", older, true);
         assert!(drafted.contains(&format!("discards: \"{what}\"")), "{drafted}");
     }
-    let old = disks.map(|disk| Disk { is_old_release: true, ..disk });
-    assert!(recover(&healthy(), &old, None, "", older, true).contains("upgrade them first"));
 }
 
 #[test]
