@@ -433,10 +433,10 @@ pub const MUTANTS: &[Mutant] = &[
         (MASTER, "simulation::mistakes::an_old"),
     ),
     mutant(
-        "return: the members resume the discarded cluster once the source is silent",
+        "return: the members resume the discarded cluster after a time limit",
         "src/etcd/recovery/live.rs",
         "if is_kept || matches!",
-        "if is_kept || (desired.recovery().is_some() && seen.conditions.values().any(|it| *it != crate::cluster::Condition::Healthy)) || matches!",
+        "if is_kept || seen.recovery.as_ref().is_some_and(|it| it.now.duration_since(desired.issued_at).as_secs() > 120) || matches!",
         (MASTER, "simulation::mistakes::a_source_that_dies"),
     ),
     mutant(
