@@ -54,7 +54,7 @@ impl Task<'_> {
     /// Commits the fence of a return unless this master has done so, and notes that the operator's command runs.
     ///
     /// # Errors
-    /// What `look` or [`may_fence`] refuses, or etcd did not answer.
+    /// What `look` or `may_fence` refuses, or etcd did not answer.
     pub async fn fence(&self, look: impl AsyncFnOnce() -> Result<Observed, EtcdError>) -> Result<(), EtcdError> {
         let Desired { digest, generation, members, .. } = self.desired;
         if !self.node.is_fenced(*digest) {

@@ -90,6 +90,7 @@ fn a_new_generation_makes_only_the_cluster_that_it_names_later() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "it runs a line of the packages' scripts")]
 fn a_downgrade_of_the_packages_takes_the_keys_out_that_earlier_releases_refuse() {
     let manifest = sample(&["10.9.0.11", "10.9.0.12", "10.9.0.13"], manifest::Transport::Multicast);
     let earlier = config(&manifest, &manifest.voters[0], "eth0", None);
