@@ -65,12 +65,13 @@ pub(super) async fn interrupt(
 }
 
 impl Story {
-    /// Returns the number of steps. `SHARE=N` takes only every Nth world.
+    /// Returns the number of steps. `SHARE=N` takes only every Nth world, and `STEP=N` begins at that step.
     fn explore(&self) -> usize {
-        let share = std::env::var("SHARE").map_or(1, |number| number.parse().unwrap());
+        let number = |name, default| std::env::var(name).map_or(default, |number| number.parse().unwrap());
+        let (share, first) = (number("SHARE", 1), number("STEP", 0));
         let faults = self.faults.iter().copied().map(Some).chain([None]);
         let cases: Vec<_> = faults.flat_map(|fault| self.endings.iter().map(move |ending| (fault, *ending))).collect();
-        let worlds = (0..).flat_map(|step| cases.iter().map(move |case| (step, *case)));
+        let worlds = (first..).flat_map(|step| cases.iter().map(move |case| (step, *case)));
         for (count, (step, (fault, ending))) in worlds.step_by(share).enumerate() {
             let name = format!("{:?}, {fault:?} after step {step}, {ending:?}", self.command);
             let has_step = on_sealed_cluster(1, MASTERS, &name, async |world, operator| {

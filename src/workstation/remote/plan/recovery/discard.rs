@@ -63,8 +63,14 @@ pub fn replacement(
     intent: Intent,
 ) -> Result<Option<(String, String)>, Refusal> {
     let EtcdPhase::Recovery(order @ Recovery { lost, from, .. }) = &file.etcd else { return Ok(None) };
+    // A later draft does not bring back the data that masters have archived for a return.
+    let mut returns = [file].into_iter().chain(cluster.in_force().map(|(_, found)| &found.manifest));
+    let fenced_for = returns.find_map(|it| pending_return(it, cluster).filter(|order| order.lost == *lost));
     // The source puts its old data back.
-    let keeping = disks.iter().filter(|disk| disk.survives(Some(*lost)) || disk.name == *from).count();
+    let too_few_keep = fenced_for.is_some_and(|order| {
+        let keeping = disks.iter().filter(|disk| disk.survives(Some(*lost)) || disk.name == order.from);
+        keeping.count() < quorum(file.voters.len())
+    });
     let has_paused =
         |it: &Summary| it.is_blocked_by(Code::RecoveryPending) || it.is_blocked_by(Code::RecoveryNotNeeded);
     let mut sources =
@@ -73,9 +79,7 @@ pub fn replacement(
     let may_go_on = order.discards_live_cluster() && sources.any(|(host, _)| !host.status().is_some_and(has_paused));
     match intent {
         Intent::Cancel if unfinished(file, cluster).is_none() => Err(Refusal::Finished),
-        Intent::Cancel if order.discards_live_cluster() && keeping < quorum(file.voters.len()) => {
-            Err(Refusal::TooFewKeep(*lost))
-        }
+        Intent::Cancel if too_few_keep => Err(Refusal::TooFewKeep(*lost)),
         Intent::Cancel if may_go_on => Err(Refusal::Restoring(from.clone())),
         Intent::Cancel => Ok(Some((
             format!("formed: {{ clusterId: \"{lost:016x}\" }}"),

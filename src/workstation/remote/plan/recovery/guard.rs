@@ -182,15 +182,22 @@ fn check_id(path: &str, file: &Manifest, cluster: &Cluster, named: u64) -> Resul
         // If both run, the cluster's own manifest says which is the recovered one.
         true => file.follows.filter(|id| *id != named && live.contains(id) && is_in_force(id)),
     };
+    // A master that has refuted the id in force accepts the right one as it is.
+    let has_refuted = |host: &Host| host.status().is_some_and(|it| it.is_blocked_by(Code::ClusterIdMismatch));
     if let Some(id) = given_up {
+        // One without data refutes nothing, and needs 'follows'. That is safe if no master has the named cluster.
+        let runs_it = |host: &Host| host.status().is_some_and(|it| it.etcd_id() == Some(id));
+        let others: Vec<_> = cluster.hosts.iter().filter(|host| !runs_it(host)).collect();
+        let is_gone = cluster.hosts.len() == file.voters.len() && others.iter().all(|host| has_refuted(host));
         let remedy = match is_in_force(&id) {
             true => format!("run 'quorate fetch {path}' and make your edit again"),
+            false if is_in_force(&named) && is_gone && !others.is_empty() => {
+                format!("write 'formed: {{ clusterId: \"{id:016x}\", follows: \"{named:016x}\" }}' in 'spec.etcd'")
+            }
             false => format!("write 'formed: {{ clusterId: \"{id:016x}\" }}' in 'spec.etcd'"),
         };
         return Err(Refusal::Live(id, remedy));
     }
-    // A master that has refuted the id in force accepts the right one as it is.
-    let has_refuted = |host: &Host| host.status().is_some_and(|it| it.is_blocked_by(Code::ClusterIdMismatch));
     let next = cluster.newest().map(|(_, found)| Generation(found.manifest.generation.0.saturating_add(1)));
     let stranded = |file: &Manifest| {
         let raised = Manifest { generation: file.generation.max(next.unwrap_or_default()), ..file.clone() };

@@ -185,6 +185,12 @@ fn a_return_needs_the_consent_of_each_command_and_its_fence_ends_only_on_purpose
             Err(Refusal::TooFewKeep(LOST))
         );
     }
+    let EtcdPhase::Recovery(first) = order.etcd.clone() else { panic!("no order") };
+    let second = quorate_model::manifest::Recovery { from: "m2".parse().unwrap(), discards: None, ..first };
+    let redrafted = Manifest { etcd: EtcdPhase::Recovery(second), ..order.clone() };
+    let archived = [1, 2].map(|at| Disk { data: Data::Missing, ..disks[at].clone() });
+    let cancelled = discard::replacement(&redrafted, &masters(&order, &archived, &down()), &archived, Intent::Cancel);
+    assert_eq!(cancelled, Err(Refusal::TooFewKeep(LOST)));
     let risk = |disks| discard::risk_of_keeping(&before, &masters(&order, disks, &fenced));
     assert!(risk(&disks[1..]).unwrap().starts_with("m1 may have restored") && risk(&disks[..2]).is_none());
     let undelivered = masters(&before, &disks, &fenced);
@@ -282,6 +288,20 @@ fn no_cluster_id_gives_up_a_cluster_that_has_a_quorum() {
         assert!(refusal.contains("run 'quorate fetch m.yaml'") && !refusal.contains("follows"), "{refusal}");
     }
     assert_eq!(check("", &before, &running, &Copies::default()), Ok(()));
+}
+
+#[test]
+fn the_cluster_in_force_is_given_up_only_if_every_master_shows_that_it_lacks_it() {
+    let file = manifest(&[FORMED]);
+    let refusing = json!({ "blocked": [{ "hold": "refused", "code": "cluster-id-mismatch" }] });
+    for (third, follows) in [(Some(&file), true), (None, false)] {
+        let mut masters = cluster(&file, [Some(&file), Some(&file), third], &refusing);
+        masters.hosts[0].answer.as_mut().unwrap().status =
+            serde_json::from_value(json!({ "etcd": { "clusterId": "00000000000000cd" } })).unwrap();
+        let refusal = check("", &file, &masters, &Copies::default()).unwrap_err().to_string();
+        assert!(refusal.contains("clusterId: \"00000000000000cd\""), "{refusal}");
+        assert_eq!(refusal.contains("follows"), follows, "{refusal}");
+    }
 }
 
 #[test]
