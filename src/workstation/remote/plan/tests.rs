@@ -249,7 +249,6 @@ fn kubernetes_is_configured_for_a_new_name_and_until_no_master_reports_drift() {
     let drift = |closed_by| json!({ "drift": [{ "what": "", "closedBy": closed_by, "isHarmful": false }] });
     for (file, plane, expected) in [
         (&named, json!({ "drift": [] }), true),
-        (&named, json!({}), false),
         (&before, json!({ "drift": [] }), false),
         (&before, drift("apply"), true),
         (&before, drift("configure"), false),
