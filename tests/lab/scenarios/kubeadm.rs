@@ -166,12 +166,8 @@ pub fn data_in_var_lib_etcd_stays_until_it_is_moved_and_a_wipe_costs_no_key(lab:
     lab.form_anew()?;
     lab.masters[0].etcdctl(&["put", "key", "kept"])?;
     // This leaves the master as an earlier release set it up.
+    shell(&lab.masters[2], "quorate etcd move-data --back --wait 3m")?;
     lab.masters[2].cut_power()?;
-    let paths = quorate_base::paths::Paths::below(lab.masters[2].var().join(".."));
-    std::fs::create_dir_all(paths.etcd_data())?;
-    std::fs::rename(paths.own_etcd_data().join("member"), paths.etcd_data().join("member"))?;
-    std::fs::remove_file(paths.own_etcd_data_chosen())?;
-    std::fs::remove_file(paths.markers().join("storage.json"))?;
     lab.boot_all()?;
     lab.await_converged()?;
     let master = &lab.masters[2];

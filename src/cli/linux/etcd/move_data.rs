@@ -1,4 +1,4 @@
-//! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`.
+//! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`, or back.
 
 use crate::cli::duration;
 use crate::cli::linux::turn::{exit_of, in_words};
@@ -20,6 +20,9 @@ use std::time::Duration;
 /// Arguments of `quorate etcd move-data`.
 #[derive(Debug, clap::Args)]
 pub(super) struct MoveArgs {
+    /// Move it back to /var/lib/etcd
+    #[arg(long)]
+    back: bool,
     /// Longest time to wait until the other masters can do without this one: 0s, 90s, 30m
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
     wait: Duration,
@@ -29,7 +32,7 @@ pub(super) struct MoveArgs {
 }
 
 pub(super) async fn run(paths: &Paths, args: &MoveArgs, json: bool) -> Result<Exit> {
-    let to = paths.own_etcd_data();
+    let to = if args.back { paths.etcd_data() } else { paths.own_etcd_data() };
     let moved = storage::directory(paths) != to;
     if moved {
         stop_and_move(paths, args, &to).await?;
