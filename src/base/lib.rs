@@ -26,6 +26,7 @@ pub mod record;
 pub mod release;
 pub mod sanitize;
 pub mod shell;
+pub mod text;
 pub mod tls;
 #[cfg(target_os = "linux")]
 pub mod untrusted;

@@ -1,6 +1,8 @@
 //! Lines as wide as the terminal: broken between words, continued under their text, and a command is never cut.
 
 use std::io::IsTerminal;
+use textwrap::core::{Word, display_width};
+use textwrap::{Options, WordSeparator, WordSplitter};
 
 /// Returns `text` as wide as the terminal of standard output. A pipe gets whole lines: what reads it counts on them.
 pub fn fitted(text: String) -> String {
@@ -17,23 +19,12 @@ pub fn wrapped(text: &str, columns: usize) -> String {
 }
 
 fn wrapped_line(line: &str, columns: usize) -> String {
-    if width(line) <= columns {
+    if display_width(line) <= columns {
         return line.to_owned();
     }
-    let (mut out, mut taken) = (String::new(), 0);
-    let indent = hanging(line).min(columns / 2);
-    for piece in pieces(line) {
-        let wide = width(piece);
-        if taken > indent && taken + wide > columns && !piece.trim().is_empty() {
-            out.truncate(out.trim_end().len());
-            out.push('\n');
-            out.push_str(&" ".repeat(indent));
-            taken = indent;
-        }
-        out.push_str(piece);
-        taken += wide;
-    }
-    out
+    let indent = " ".repeat(hanging(line).min(columns / 2));
+    let options = Options::new(columns).subsequent_indent(&indent).word_separator(WordSeparator::Custom(words));
+    textwrap::fill(line, options.break_words(false).word_splitter(WordSplitter::NoHyphenation))
 }
 
 /// Returns where the text of a line begins: after its label, which two blanks or more end.
@@ -42,39 +33,27 @@ fn hanging(line: &str) -> usize {
     let Some(gap) = line[start..].find("  ") else { return start.max(2) };
     let label = start + gap;
     let after = line[label..].len() - line[label..].trim_start().len();
-    width(&line[..label + after])
+    display_width(&line[..label + after])
 }
 
-/// Words and the blanks between them, one after the other; what stands in single quotes is one word.
-fn pieces(line: &str) -> Vec<&str> {
-    let (mut pieces, mut start, mut quoted, mut before) = (Vec::new(), 0, false, ' ');
+/// Splits a line into words. A label belongs to the first one, and text in single quotes is one word.
+fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
+    let (mut starts, mut is_quoted, mut before, label) = (vec![0], false, ' ', hanging(line));
     for (at, letter) in line.char_indices() {
-        let inside = quoted;
+        if !is_quoted
+            && before == ' '
+            && letter != ' '
+            && at > 0
+            && (starts.len() > 1 || display_width(&line[..at]) > label)
+        {
+            starts.push(at);
+        }
         // An apostrophe stands after a letter and opens nothing.
-        if letter == '\'' && (quoted || !before.is_alphanumeric()) {
-            quoted = !quoted;
-        }
-        if at > start && !inside && letter.is_whitespace() != before.is_whitespace() {
-            pieces.push(&line[start..at]);
-            start = at;
-        }
+        is_quoted ^= letter == '\'' && (is_quoted || !before.is_alphanumeric());
         before = letter;
     }
-    pieces.push(&line[start..]);
-    pieces
-}
-
-/// Letters that take room.
-fn width(text: &str) -> usize {
-    let (mut taken, mut escape) = (0, false);
-    for letter in text.chars() {
-        escape |= letter == '\x1b';
-        match escape {
-            true => escape = letter != 'm',
-            false => taken += 1,
-        }
-    }
-    taken
+    starts.push(line.len());
+    Box::new((1..starts.len()).map(move |next| Word::from(&line[starts[next - 1]..starts[next]])))
 }
 
 #[cfg(test)]
@@ -99,7 +78,7 @@ mod tests {
     fn an_apostrophe_opens_no_command_and_colours_take_no_room() {
         let line = "  why  \x1b[31mthis master's certificate\x1b[0m has expired and its peers refuse it";
         let found = wrapped(line, 30);
-        assert!(found.lines().all(|line| width(line) <= 30), "{found}");
+        assert!(found.lines().all(|line| display_width(line) <= 30), "{found}");
         assert_eq!(found.split_whitespace().collect::<Vec<_>>(), line.split_whitespace().collect::<Vec<_>>());
     }
 
@@ -108,8 +87,8 @@ mod tests {
         let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/status/cases");
         for case in std::fs::read_dir(cases).unwrap() {
             let Ok(screen) = std::fs::read_to_string(case.unwrap().path().join("screen.txt")) else { continue };
-            for line in wrapped(&screen, 80).lines().filter(|line| width(line) > 80) {
-                assert!(pieces(line.trim()).iter().any(|piece| width(piece) > 40), "{line}");
+            for line in wrapped(&screen, 80).lines().filter(|line| display_width(line) > 80) {
+                assert!(words(line.trim()).any(|word| display_width(&word) > 40), "{line}");
             }
         }
     }

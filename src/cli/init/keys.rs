@@ -12,11 +12,7 @@ use std::path::Path;
 /// Returns the keys in `file` as lines of an authorized_keys file.
 pub(super) fn read(file: &Path) -> Result<Vec<String>> {
     let (bytes, shown) = (input::read(file)?, sanitize::path(file));
-    if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
-        return Err(anyhow!("'{shown}' is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8'")).context(Exit::Usage);
-    }
-    let text = String::from_utf8_lossy(&bytes).replace("\r\n", "\n").replace('\r', "\n");
-    let text = text.trim_start_matches('\u{feff}');
+    let text = &quorate_base::text::lossy(&bytes).replace("\r\n", "\n").replace('\r', "\n");
     if let Some(key) = rfc4716(text) {
         return Ok(vec![key]);
     }

@@ -19,11 +19,11 @@ pub fn keepalived(files: &[PathBuf], host: Option<&str>) -> Result<Draft, String
 fn text(file: &Path) -> Result<String, String> {
     let bytes = quorate_base::limited::read(file, MOST_BYTES as u64);
     let bytes = bytes.map_err(|error| format!("cannot read '{}': {error}", file.display()))?;
-    if bytes.contains(&0) {
-        return Err(format!("'{}' is binary or UTF-16; save it as UTF-8", file.display()));
+    let text = quorate_base::text::lossy(&bytes);
+    if text.contains('\0') {
+        return Err(format!("'{}' is not text; save it as UTF-8", file.display()));
     }
-    // Comments may be in any encoding.
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(text.into_owned())
 }
 
 fn included(from: &Path, pattern: &str) -> Result<Vec<(PathBuf, String)>, String> {

@@ -79,7 +79,7 @@ impl Parser<'_> {
 
     fn file(&mut self, file: &Path, text: &str, depth: usize) -> Result<(), String> {
         self.spend(text.len() + 256)?;
-        for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").split(['\n', '\r'])) {
+        for (number, line) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
             let place = format!("{}:{number}", file.display());
             self.line(file, &place, uncommented(line).trim(), depth).map_err(|why| format!("{place}: {why}"))?;
         }

@@ -50,7 +50,7 @@ impl Input {
     /// # Errors
     /// It is no YAML, or has no document.
     pub fn read(text: &str, manifest: &Manifest, generated: &Settings) -> Result<Self> {
-        let (text, all) = (text.trim_start_matches('\u{feff}'), documents(text)?);
+        let all = documents(text)?;
         if all.is_empty() {
             return Err(Error::Refused("it has no YAML document; write kubeadm's settings into it".into()));
         }

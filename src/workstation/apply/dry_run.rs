@@ -112,7 +112,7 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
 
 /// Returns the fingerprints of `key` and of those who have signed the file; none if `key` cannot be read.
 fn signers(prepared: &Prepared, key: &Path) -> Result<Vec<String>> {
-    let own = input::read(key).ok().and_then(|bytes| key::fingerprint(&String::from_utf8_lossy(&bytes)));
+    let own = input::read(key).ok().and_then(|bytes| key::fingerprint(&quorate_base::text::lossy(&bytes)));
     let Some(own) = own else { return Ok(Vec::new()) };
     let others = Envelope::read_all(&signature_of(&prepared.draft.path)?).unwrap_or_default();
     let others = others.iter().filter(|it| it.covers(prepared.draft.text.as_bytes())).map(Envelope::fingerprint);

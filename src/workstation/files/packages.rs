@@ -15,7 +15,7 @@ pub fn list(folder: &Path) -> Result<Vec<Package>> {
     let remedy = || format!("give --packages the folder that 'make packages' wrote, not '{}'", sanitize::path(folder));
     let sums = input::read(&folder.join("SHA256SUMS")).map_err(|error| anyhow!(exit::without_class(&error)));
     let sums = sums.with_context(remedy).context(Exit::Usage)?;
-    let listed = String::from_utf8_lossy(&sums).lines().filter_map(Package::listed).collect::<Vec<_>>();
+    let listed = quorate_base::text::lossy(&sums).lines().filter_map(Package::listed).collect::<Vec<_>>();
     Ok(listed.into_iter().filter(|package| folder.join(&package.file).exists()).collect())
 }
 

@@ -33,7 +33,8 @@ pub(super) fn files(words: &[String], settings: &[&Settings]) -> Result<Files> {
 }
 
 fn text(file: &Path) -> Result<String> {
-    String::from_utf8(read(file)?)
+    quorate_base::text::exact(&read(file)?)
+        .map(String::from)
         .with_context(|| format!("save '{}' as UTF-8", sanitize::path(file)))
         .context(Exit::Usage)
 }

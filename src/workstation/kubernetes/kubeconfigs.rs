@@ -20,7 +20,10 @@ impl Existing {
     pub fn read(file: PathBuf) -> Result<Self> {
         let (shown, path) = (sanitize::path(&file), resolved(&file));
         let bytes = if path.try_exists().unwrap_or(true) { read(&path)? } else { Vec::new() };
-        let text = String::from_utf8(bytes).with_context(|| format!("save '{shown}' as UTF-8")).context(Exit::Usage)?;
+        let text = quorate_base::text::exact(&bytes)
+            .map(String::from)
+            .with_context(|| format!("save '{shown}' as UTF-8"))
+            .context(Exit::Usage)?;
         Ok(Self { path, shown, text })
     }
 }

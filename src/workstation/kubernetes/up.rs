@@ -148,7 +148,10 @@ fn check_ranges(masters: &Masters, plan: &plan::Up<'_>, file: &Path, objects: &s
 /// Reads a file of Kubernetes objects. Only the API server can check them; this catches a failed download early.
 fn objects(file: &Path) -> Result<String> {
     let (bytes, file) = (read(file)?, sanitize::path(file));
-    let text = String::from_utf8(bytes).with_context(|| format!("save '{file}' as UTF-8")).context(Exit::Usage)?;
+    let text = quorate_base::text::exact(&bytes)
+        .map(String::from)
+        .with_context(|| format!("save '{file}' as UTF-8"))
+        .context(Exit::Usage)?;
     let has_objects = text.contains("apiVersion") && !text.trim_start().starts_with('<');
     let advice =
         || format!("'{file}' has no Kubernetes objects; give the CNI plugin's YAML, or the output of 'helm template'");

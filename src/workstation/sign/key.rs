@@ -68,7 +68,7 @@ impl Key {
     /// # Errors
     /// When the text is not one key, or is a public key whose private key is out of reach.
     pub fn open(path: &Path, text: &str) -> Result<Self, SigningError> {
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = text.trim();
         let in_agent = |key: &KeyData| held(key).map(|agent| Key::Agent(agent, Box::new(key.clone())));
         if let Ok(public) = PublicKey::from_openssh(text) {
             if quorate_model::trust::keyring::has_second_key(text) {
@@ -116,7 +116,7 @@ impl Key {
 
 /// Returns the fingerprint of the public or private key in `text`, without asking for a passphrase.
 pub fn fingerprint(text: &str) -> Option<String> {
-    let text = text.trim_start_matches('\u{feff}').trim();
+    let text = text.trim();
     let public = PublicKey::from_openssh(text).ok().or_else(|| Some(private_key(text)?.public_key().clone()))?;
     Some(public.fingerprint(HashAlg::Sha256).to_string())
 }

@@ -60,7 +60,7 @@ impl<'a> Signer<'a> {
 
 pub fn key(path: &Path) -> Result<Key> {
     let bytes = input::read(path)?;
-    let text = String::from_utf8(bytes).unwrap_or_default();
+    let text = quorate_base::text::lossy(&bytes);
     Key::open(path, &text).with_context(|| format!("cannot use '{}'", path.display())).context(Exit::Usage)
 }
 

@@ -79,7 +79,7 @@ impl Access {
         profile: Option<&str>,
     ) -> Result<Self, BucketError> {
         let failed = |fault| BucketError { store: place.to_string(), fault };
-        let key = credentials::read(&String::from_utf8_lossy(text), profile);
+        let key = credentials::read(&quorate_base::text::lossy(text), profile);
         let key = key.map_err(|why| failed(Fault::Key(format!("'{origin}' is none: {why}"))))?;
         let authorities = match &place.ca {
             Some(ca) => ca.clone().into_bytes(),

@@ -47,7 +47,7 @@ pub(super) fn read(text: &str, wanted: Option<&str>) -> Result<AwsCredential, St
 fn profiles(text: &str) -> Vec<(&str, Settings<'_>)> {
     let (mut profiles, mut current) = (vec![("", Settings::new())], 0);
     for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
-        let line = line.trim_start_matches('\u{feff}').trim();
+        let line = line.trim();
         if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
             let name = name.strip_prefix("profile ").unwrap_or(name).trim();
             current = profiles.iter().position(|(known, _)| *known == name).unwrap_or_else(|| {
@@ -94,7 +94,7 @@ mod tests {
             (profile("z") + &profile("a"), None, "z"),
             (profile("z") + "[default]\nregion = eu-west-1\n", None, "z"),
             (format!("region = x\n{}{}", profile("z"), profile("a")), None, "z"),
-            (format!("\u{feff}{}", both.replace('\n', "\r\n")), Some("ci"), "ci"),
+            (both.replace('\n', "\r\n"), Some("ci"), "ci"),
             (format!("; a = b\n{}", profile("ci")), None, "ci"),
             ("export AWS_ACCESS_KEY_ID='env'\nAWS_SECRET_ACCESS_KEY=\"hush=\"".into(), Some("ci"), "env"),
         ] {

@@ -19,7 +19,7 @@ fn lines(input: &Input, weight: Weight) -> Vec<usize> {
 #[test]
 fn an_older_file_that_agrees_with_the_manifest_is_taken_whole() {
     let input = read(
-        "\u{feff}apiVersion: kubeadm.k8s.io/v1beta3\r
+        "apiVersion: kubeadm.k8s.io/v1beta3\r
 kind: InitConfiguration\r
 bootstrapTokens: [{ ttl: 24h }]\r
 localAPIEndpoint: { advertiseAddress: 10.20.0.11, bindPort: 6443 }\r
