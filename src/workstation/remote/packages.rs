@@ -15,13 +15,7 @@ pub const STAGED_PROGRAM: &str = "/var/cache/quorate-packages/root/usr/bin/quora
 /// The reason of an upgrade's maintenance. A repeated upgrade recognises its own by this text.
 pub const UPGRADE_REASON: &str = "package upgrade; if it was interrupted, repeat 'quorate apply --packages'";
 
-const HAS_FILE: &str =
-    r#"echo "$1  /var/cache/quorate-packages/$0" | sha256sum --check --status 2>/dev/null && echo true || echo false"#;
-/// Syncs each block, so that etcd's log does not wait behind the whole file.
-const UPLOAD: &str = r#"umask 022; mkdir -p /var/cache/quorate-packages; cd /var/cache/quorate-packages
-    dd of="$0.$$" bs=2M iflag=fullblock oflag=dsync status=none && echo "$1  $0.$$" | sha256sum --check --status &&
-        exec mv "$0.$$" "$0"
-    rm -f "$0.$$"; echo "$0 did not arrive whole; check the free space in /var/cache" >&2; exit 1"#;
+const FOLDER: &str = "/var/cache/quorate-packages";
 /// `ln` fails if the file exists.
 const ADD_TRUST: &str = r#"umask 022; mkdir -p /etc/quorate/trust; cd /etc/quorate/trust
     cat >"$0.new"; sync "$0.new"; [ -e "$0" ] || ln "$0.new" "$0"; rm "$0.new"; sync ."#;
@@ -52,11 +46,8 @@ impl Connection {
 
     /// Uploads `package` unless the host has it, and verifies its checksum there.
     pub fn upload_package(&self, package: &Package, content: impl Read + Send) -> Result {
-        let digest = package.digest.to_string();
-        if self.answer_within(Limit::of(SLOW), &["sh", "-c", HAS_FILE, &package.file, &digest], &[])? {
-            return Ok(());
-        }
-        self.upload(&["sh", "-c", UPLOAD, &package.file, &digest], content)
+        let file = format!("{FOLDER}/{}", package.file);
+        if self.has_file(&file, package.digest)? { Ok(()) } else { self.upload(&file, package.digest, "644", content) }
     }
 
     /// Downloads what the uploaded `packages` need from the distribution, and unpacks [`STAGED_PROGRAM`].

@@ -21,12 +21,6 @@ const VOTERS: &str = "/var/lib/quorate/etcd/voters.json";
 const MARKS: &str = r#"cd /var/lib/quorate/etcd 2>/dev/null || exec echo '[null, false]'
     time=null; [ ! -e reached.json ] || time=$(date -u -r reached.json '+"%FT%TZ"')
     grep -qs '"joining"' member.json && echo "[$time, true]" || echo "[$time, false]""#;
-const HAS_FILE: &str = r#"[ -e "$0" ] && [ "$(sha256sum <"$0")" = "$1  -" ] && echo true || echo false"#;
-/// Syncs each block, so that etcd's log does not wait behind the whole file. A part of one must not fill the disk.
-const UPLOAD: &str = r#"umask 077; mkdir -p "${0%/*}"
-    dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && [ "$(sha256sum <"$0.new")" = "$1  -" ] &&
-        exec mv "$0.new" "$0"
-    rm -f "$0.new"; echo "the copy of the backup is incomplete; check the space in ${0%/*}" >&2; exit 1"#;
 /// The time for listing a backup store, which may have died with the masters.
 const LISTED_WITHIN_S: u32 = 20;
 
@@ -140,12 +134,12 @@ impl Connection {
 
     /// Returns whether the master has the backup with this digest in its drop directory.
     pub fn has_backup(&self, digest: Digest) -> Result<bool> {
-        self.answer_within(Limit::of(SLOW), &["sh", "-c", HAS_FILE, BACKUP, &digest.to_string()], &[])
+        self.has_file(BACKUP, digest)
     }
 
     /// Puts a backup there, if it arrives with this digest.
     pub fn copy_backup(&self, digest: Digest, file: impl Read + Send) -> Result {
-        self.upload(&["sh", "-c", UPLOAD, BACKUP, &digest.to_string()], file)
+        self.upload(BACKUP, digest, "600", file)
     }
 
     /// Fails if the master's release can neither raise nor lift a fence.

@@ -26,9 +26,7 @@ const CLAIM_FILE: &str = "/run/quorate-delivery";
 
 const READ: &str = r#"[ ! -e "$0" ] || cat "$0""#;
 const WRITE: &str = r#"umask 077 && cat >"$0.new" && mv "$0.new" "$0" && date -u '+"%FT%T.%NZ"'"#;
-/// Syncs each block, so that etcd's log does not wait behind the whole file.
-const UPLOAD: &str = r#"exec 9<"${0%/*}"; flock 9
-    dd of="$0.new" bs=2M iflag=fullblock oflag=dsync status=none && chmod 700 "$0.new" && mv "$0.new" "$0""#;
+const HAS_FILE: &str = r#"[ -e "$0" ] && [ "$(sha256sum <"$0")" = "$1  -" ] && echo true || echo false"#;
 const HISTORY: &str = "/var/lib/quorate/history.jsonl";
 const APPEND: &str = r#"mkdir -p "${0%/*}" && cat >>"$0" && sync "$0""#;
 /// Prints the parts of [`Keys`], each ended by a null byte.
@@ -286,7 +284,7 @@ impl Connection {
 
     /// Stores the kubeadm that an upgrade brings along.
     pub fn upload_kubeadm(&self, program: &[u8]) -> Result {
-        self.upload(&["sh", "-c", UPLOAD, UPLOADED_KUBEADM], program)
+        self.upload(UPLOADED_KUBEADM, Digest::of(program), "700", program)
     }
 
     /// Saves a snapshot of etcd as `file` on the master.
@@ -363,10 +361,15 @@ impl Connection {
         self.succeeded(self.run(limit, words, input)?)
     }
 
-    /// Streams `input` to `words`, for as long as that makes progress. After a failure, the command sees the end of
-    /// its input early, so it has to check that it got all of it.
-    pub(super) fn upload(&self, words: &[&str], input: impl Read + Send) -> Result {
-        self.succeeded(self.run(Limit::of(SLOW), words, input)?).map(drop)
+    /// Returns whether the host has this `file` with this `digest`.
+    pub(super) fn has_file(&self, file: &str, digest: Digest) -> Result<bool> {
+        self.answer_within(Limit::of(SLOW), &["sh", "-c", HAS_FILE, file, &digest.to_string()], &[])
+    }
+
+    /// Streams `content` into `file`, for as long as that makes progress. Only content with this `digest` is kept.
+    pub(super) fn upload(&self, file: &str, digest: Digest, mode: &str, content: impl Read + Send) -> Result {
+        let words = ["sh", "-c", include_str!("upload.sh"), file, &digest.to_string(), mode];
+        self.succeeded(self.run(Limit::of(SLOW), &words, content)?).map(drop)
     }
 
     pub(super) fn succeeded(&self, Reply { code, output, errors }: Reply) -> Result<Vec<u8>> {
