@@ -5,6 +5,7 @@
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
+mod api_client;
 pub mod backup;
 pub mod downtime;
 pub mod host;

@@ -1,7 +1,8 @@
 //! The API server's static pod, as planned work stops and starts it.
 
 use super::kubelet::Kubelet;
-use super::{files, pods, programs};
+use super::{files, pods};
+use crate::api_client::Api;
 use crate::intake;
 use crate::pki::handshake;
 use quorate_base::paths::Paths;
@@ -30,9 +31,9 @@ pub fn presence(paths: &Paths) -> Presence {
 /// Returns whether `spec.api.service` has taken it out of the Service. A site may have set the same flag itself, which
 /// only the API can tell.
 pub fn is_switched(paths: &Paths) -> bool {
-    let words = ["get", "endpointslice", service::OWN_SLICE, "--namespace=default", "--ignore-not-found"];
+    let own = || Api::new(paths)?.find(&format!("{}/{}", super::service::SLICES, service::OWN_SLICE));
     pods::read(paths, pods::API_SERVER).ok().flatten().is_some_and(|pod| !service::is_listed(&pod))
-        && !programs::kubectl_unscoped(paths, &words).is_ok_and(|found| found.trim().is_empty())
+        && !own().is_ok_and(|found| found.is_null())
 }
 
 /// Has kubelet stop it. Returns false if kubelet is down.
@@ -60,14 +61,14 @@ fn edit(paths: &Paths, change: fn(&str) -> Result<String>) -> Result {
 /// Observes the server of the master at `address`.
 ///
 /// A starting server accepts TLS early, and answers 403 until it has loaded its roles (kubernetes/kubernetes#101422).
-/// One that refuses anonymous requests always answers 401, so kubectl repeats the request where there is an admin.conf.
+/// One that refuses anonymous requests always answers 401, so the administrator asks again where there is an admin.conf.
 pub async fn observe(paths: &Paths, address: IpAddr) -> Server {
     let own = pods::read(paths, pods::API_SERVER).ok().flatten().as_ref().and_then(pods::probed);
     let declared = || Some(api::port(intake::in_force(paths).ok()??.manifest.get()));
     let server = SocketAddr::new(address, own.map(|own| own.port()).or_else(declared).unwrap_or(API_PORT));
     let is_ready_for_admin = || {
         !paths.kubernetes().join("admin.conf").exists()
-            || programs::kubectl(paths, &["get", "--raw=/readyz", &format!("--server=https://{server}")]).is_ok()
+            || Api::at(paths, &format!("https://{server}")).and_then(|api| api.check("/readyz")).is_ok()
     };
     match readyz(server).await {
         Ok(answer) if has_expired(&answer) => Server::Unready,

@@ -1,6 +1,7 @@
 //! Works out the files of a change to this master's running control plane. kubeadm writes them into a staging folder.
 
 use super::{Local, certificates, files, kubelet, pods, programs};
+use crate::api_client::Api;
 use quorate_base::durable::failed;
 use quorate_model::kubernetes::change::{Change, Edit, Files, Reach};
 use quorate_model::kubernetes::pod::{API_SERVER, Fields};
@@ -76,10 +77,10 @@ impl Local<'_> {
         if let Some(line) = edit.difference.lost.first().filter(|_| !change.overwrites) {
             return Err(Error::Refused(format!("an edit by hand would be lost ({line}); see '--dry-run'")));
         }
-        let old_endpoint_works = || programs::kubectl(self.paths, &["get", "--raw=/version"]).is_ok();
+        let old_endpoint_works = || Api::new(self.paths).and_then(|api| api.check("/version")).is_ok();
         if edit.files.0.contains_key(&self.paths.kubernetes().join("admin.conf")) && old_endpoint_works() {
             let url = format!("https://{}", endpoint::wanted(self.site.manifest, &self.settings()?));
-            programs::kubectl(self.paths, &["get", "--raw=/version", "--server", &url]).map_err(|error| {
+            Api::at(self.paths, &url)?.check("/version").map_err(|error| {
                 Error::Refused(format!("the new endpoint {url} does not work from here; check its DNS record: {error}"))
             })?;
         }

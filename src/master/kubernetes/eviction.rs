@@ -1,7 +1,6 @@
 //! Evicts this master's pods before a reboot. `kubectl drain` would either stop at a pod without a controller, or delete it.
 
-use super::programs;
-use quorate_base::paths::Paths;
+use crate::api_client::{self, Api, MERGE, escaped};
 use quorate_model::kubernetes::eviction::{is_leaving, may_go, movable, replica_selector, replicas};
 use quorate_model::kubernetes::{Error, Result};
 use serde_json::{Value, json};
@@ -14,13 +13,13 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Cordons `node`, evicts the pods that it has then, and waits until they are gone. The error names one that is left.
 #[expect(clippy::disallowed_methods, reason = "a driver: it waits by the real clock")]
-pub(super) fn evict(paths: &Paths, node: &str) -> Result {
+pub(super) fn evict(api: &Api, node: &str) -> Result {
     let (start, mut refusals) = (Instant::now(), BTreeMap::new());
-    programs::kubectl(paths, &["cordon", node])?;
+    cordon(api, node, true)?;
     let mut found = None;
     loop {
-        let on_node = list(paths, "--all-namespaces", &format!("={node}"), "")?;
-        let mut here = movable(&on_node);
+        let all = on_node(api, node)?;
+        let mut here = movable(&all);
         // The replacement of a pod that tolerates the cordon may land here again, any number of times.
         let found: &Vec<_> =
             found.get_or_insert_with(|| here.iter().map(|pod| pod["metadata"]["uid"].clone()).collect());
@@ -37,13 +36,15 @@ pub(super) fn evict(paths: &Paths, node: &str) -> Result {
         }
         for ((namespace, selector), pods) in groups.iter().take_while(|_| start.elapsed() < LIMIT) {
             let elsewhere = match selector {
-                Some(labels) => list(paths, &format!("--namespace={namespace}"), &format!("!={node}"), labels)?,
+                Some(labels) => {
+                    list(api, &format!("/api/v1/namespaces/{namespace}/pods"), &format!("!={node}"), labels)?
+                }
                 None => Value::Null,
             };
             let elsewhere = replicas(&elsewhere, quorate_base::clock::now());
             for pod in pods.iter().filter(|pod| start.elapsed() < LIMIT && !is_leaving(pod)) {
                 let asked = match may_go(pod, &here, &elsewhere) {
-                    true => request(paths, pod),
+                    true => request(api, pod),
                     false => Err(Error::Waiting("it stays until a replica on another node is ready".into())),
                 };
                 match asked {
@@ -56,10 +57,19 @@ pub(super) fn evict(paths: &Paths, node: &str) -> Result {
     }
 }
 
-/// Lists the pods in `scope` that match `labels` and whose node matches `node`, which is `=NAME` or `!=NAME`.
-pub(super) fn list(paths: &Paths, scope: &str, node: &str, labels: &str) -> Result<Value> {
-    let (fields, labels) = (format!("--field-selector=spec.nodeName{node}"), format!("--selector={labels}"));
-    programs::json(&programs::kubectl_unscoped(paths, &["get", "pods", scope, &fields, &labels, "--output=json"])?)
+/// Keeps new pods off `node`, or ends that.
+pub(super) fn cordon(api: &Api, node: &str, is_cordoned: bool) -> Result {
+    api.patch(&api_client::node(node), MERGE, &json!({ "spec": { "unschedulable": is_cordoned.then_some(true) } }))
+}
+
+/// Lists the pods of all namespaces on `node`.
+pub(super) fn on_node(api: &Api, node: &str) -> Result<Value> {
+    list(api, "/api/v1/pods", &format!("={node}"), "")
+}
+
+/// Lists the `pods` that match `labels` and whose node matches `node`, which is `=NAME` or `!=NAME`.
+fn list(api: &Api, pods: &str, node: &str, labels: &str) -> Result<Value> {
+    api.get(&format!("{pods}?fieldSelector=spec.nodeName{}&labelSelector={}", escaped(node), escaped(labels)))
 }
 
 pub(super) fn id(pod: &Value) -> (&str, &str) {
@@ -72,12 +82,11 @@ fn path(pod: &Value) -> String {
     format!("/api/v1/namespaces/{namespace}/pods/{name}/eviction")
 }
 
-fn request(paths: &Paths, pod: &Value) -> Result {
+fn request(api: &Api, pod: &Value) -> Result {
     // A StatefulSet's replacement has the same name.
     let options = json!({ "preconditions": { "uid": pod["metadata"]["uid"] } });
     let metadata = json!({ "name": id(pod).1 });
     let eviction =
         json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata, "deleteOptions": options });
-    let file = programs::private_file(paths, &eviction.to_string())?;
-    programs::kubectl(paths, &["create", "--raw", &path(pod), "--filename", &file.path().to_string_lossy()]).map(drop)
+    api.create(&path(pod), &eviction).map(drop)
 }

@@ -1,6 +1,7 @@
 //! A master's part of the work on workers: their tokens, their Nodes, and the record of those that are out of service.
 
-use super::{Local, files, pods, programs};
+use super::{Local, SYSTEM, eviction, files, pods, programs};
+use crate::api_client::{self, Api, MERGE};
 use quorate_base::clock::now;
 use quorate_model::kubernetes::workers::claims::{self, Claims, Edit, Facts, OBJECT};
 use quorate_model::kubernetes::workers::node::{Listing, WorkerNode};
@@ -35,7 +36,7 @@ impl Local<'_> {
     }
 
     fn fleet(&self) -> Result<Fleet> {
-        let (nodes, settings) = (programs::get(self.paths, &["nodes"])?, self.current_settings()?);
+        let (nodes, settings) = (Api::new(self.paths)?.get("/api/v1/nodes")?, self.current_settings()?);
         Ok(Fleet {
             nodes: items(&nodes["items"]).map(WorkerNode::read).map(|node| (node.name.clone(), node)).collect(),
             claims: self.claims()?.0,
@@ -50,7 +51,7 @@ impl Local<'_> {
 
     /// Returns a Node and its resource version.
     fn worker_node(&self, name: &str) -> Result<(Option<WorkerNode>, Value)> {
-        let object = programs::get(self.paths, &["node", name, "--ignore-not-found"])?;
+        let object = Api::new(self.paths)?.find(&api_client::node(name))?;
         Ok(((!object.is_null()).then(|| WorkerNode::read(&object)), object["metadata"]["resourceVersion"].clone()))
     }
 
@@ -58,7 +59,7 @@ impl Local<'_> {
         let (node, version) = self.worker_node(name)?;
         let Some(mut patch) = node.filter(|it| !it.is_master).and_then(|it| it.patch(wanted)) else { return Ok(()) };
         patch["metadata"]["resourceVersion"] = version;
-        programs::kubectl(self.paths, &["patch", "node", name, "--type=merge", "--patch", &patch.to_string()]).map(drop)
+        Api::new(self.paths)?.patch(&api_client::node(name), MERGE, &patch)
     }
 
     fn kubeadm_token(&self, words: &[&str]) -> Result<String> {
@@ -85,7 +86,7 @@ impl Local<'_> {
 
     /// Returns the claims and their resource version.
     fn claims(&self) -> Result<(Claims, Value)> {
-        let object = programs::get(self.paths, &["configmap", OBJECT, "--ignore-not-found"])?;
+        let object = Api::new(self.paths)?.find(&format!("{SYSTEM}/configmaps/{OBJECT}"))?;
         let mut claims: Claims = serde_json::from_str(object["data"][OBJECT].as_str().unwrap_or("{}")).map_err(|_| {
             Error::Failed(format!(
                 "the ConfigMap {OBJECT} is damaged; run 'kubectl -n kube-system delete configmap {OBJECT}', and uncordon \
@@ -100,25 +101,26 @@ impl Local<'_> {
         let (mut claims, version) = self.claims()?;
         let node = edit.node().map(|name| self.worker_node(name)).transpose()?.and_then(|(node, _)| node);
         let facts = Facts { now: now(), generation: self.site.manifest.generation, node: node.as_ref() };
+        let api = Api::new(self.paths)?;
         if claims.edit(edit, facts)? {
-            programs::kubectl(self.paths, &["uncordon", edit.node().unwrap_or_default()])?;
+            eviction::cordon(&api, edit.node().unwrap_or_default(), false)?;
         }
-        let verb = if version.is_null() { "create" } else { "replace" };
         let (metadata, data) =
             (json!({ "name": OBJECT, "resourceVersion": version }), json!({ OBJECT: json!(claims).to_string() }));
         let object = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data });
-        let file = programs::private_file(self.paths, &object.to_string())?;
-        programs::kubectl(self.paths, &[verb, "--validate=false", "--filename", &file.path().to_string_lossy()])?;
+        match version.is_null() {
+            true => api.create(&format!("{SYSTEM}/configmaps"), &object).map(drop)?,
+            false => api.patch(&format!("{SYSTEM}/configmaps/{OBJECT}"), MERGE, &object)?,
+        }
         Ok(claims)
     }
 }
 
 /// Repeats `write` while another writer came first. After many such conflicts, the workstation asks again later.
-fn until_stored<T>(write: impl Fn() -> Result<T>) -> Result<T> {
-    let is_conflict = |why: &str| ["has been modified", "already exists"].iter().any(|words| why.contains(words));
+pub(super) fn until_stored<T>(write: impl Fn() -> Result<T>) -> Result<T> {
     for _ in 0..ATTEMPTS {
         match write() {
-            Err(Error::Failed(why)) if is_conflict(&why) => {}
+            Err(error) if api_client::is_conflict(&error) => {}
             ended => return ended,
         }
     }

@@ -1,7 +1,8 @@
 //! The health of this master's control plane: a quick look for status, and the proof after a change.
 
 use super::kubelet::Kubelet;
-use super::{Local, certificates, files, logs, pods, programs, work};
+use super::{Local, SYSTEM, certificates, files, logs, pods, programs, work};
+use crate::api_client::{Api, escaped};
 use crate::pki::handshake;
 use quorate_base::paths::Paths;
 use quorate_model::kubernetes::state::{ControlPlane, KUBELET, RUNTIME};
@@ -88,7 +89,7 @@ fn tracked(paths: &Paths) -> BTreeMap<String, bool> {
 /// The API does not answer; the last record then stays.
 pub fn track_nodes(paths: &Paths) -> Result {
     let before = tracked(paths);
-    let now = workloads::track(&before, &programs::kubectl(paths, &["get", "nodes", "--no-headers"])?);
+    let now = workloads::track(&before, &Api::new(paths)?.table("/api/v1/nodes")?);
     if now == before { Ok(()) } else { files::save(&paths.kubernetes_nodes(), &now) }
 }
 
@@ -101,7 +102,7 @@ pub(super) fn answers(pod: &Value) -> Option<bool> {
 /// # Errors
 /// The API does not answer.
 pub fn nodes(paths: &Paths) -> Result<Vec<Node>> {
-    Ok(items(&programs::get(paths, &["nodes"])?["items"]).map(Node::read).collect())
+    Ok(items(&Api::new(paths)?.get("/api/v1/nodes")?["items"]).map(Node::read).collect())
 }
 
 impl Local<'_> {
@@ -138,8 +139,9 @@ impl Local<'_> {
         if !names.contains(&pods::API_SERVER) {
             return Ok(());
         }
-        let here = format!("--field-selector=spec.nodeName={}", certificates::node_name(self.paths)?);
-        let mirrors = programs::get(self.paths, &["pods", &here, "--server", &self.site.server(&self.site.me)])?;
+        let here =
+            format!("{SYSTEM}/pods?fieldSelector=spec.nodeName={}", escaped(&certificates::node_name(self.paths)?));
+        let mirrors = Api::at(self.paths, &self.site.server(&self.site.me))?.get(&here)?;
         match wanted.iter().find(|(_, pod)| !items(&mirrors["items"]).any(|mirror| pods::is_ready(pod, mirror))) {
             Some((name, _)) => Err(Error::Failed(format!("{name} is not ready"))),
             None => self.serves(&self.site.me),
@@ -147,6 +149,6 @@ impl Local<'_> {
     }
 
     pub(super) fn serves(&self, master: &Master) -> Result {
-        programs::kubectl(self.paths, &["get", "--raw=/readyz", "--server", &self.site.server(master)]).map(drop)
+        Api::at(self.paths, &self.site.server(master))?.check("/readyz")
     }
 }

@@ -1,11 +1,14 @@
 //! Installs a change's files and restarts what reads them, or puts the earlier files back.
 
-use super::{Local, certificates, files, logs, pods, programs, work};
+use super::{Local, certificates, eviction, files, logs, pods, programs, work};
+use crate::api_client::{self, Api};
 use quorate_model::kubernetes::change::Edit;
 use quorate_model::kubernetes::pod::API_SERVER;
 use quorate_model::kubernetes::{Error, Result, Work, items, pod, workloads};
+use quorate_model::manifest::api::port;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 /// The state before a change, as the record of its work.
@@ -61,10 +64,8 @@ impl Local<'_> {
         }
         // The server reads a new certificate without a restart.
         if let Some(name) = edit.difference.names.iter().find(|name| !name.contains('*')).filter(|_| has_server) {
-            let (server, name) = (self.site.server(&self.site.me), format!("--tls-server-name={name}"));
-            programs::wait(|| {
-                programs::kubectl(self.paths, &["get", "--raw=/version", "--server", &server, &name]).map(drop)
-            })?;
+            let server = SocketAddr::new(self.site.me.address, port(self.site.manifest));
+            programs::wait(|| api_client::check_name(self.paths, server, name))?;
         }
         if edit.renumbers && has_server { self.restart_node_agents() } else { Ok(()) }
     }
@@ -108,21 +109,17 @@ impl Local<'_> {
 
     /// Replaces this node's DaemonSet pods on the host's network. A CNI plugin reads the node's address only at its start.
     fn restart_node_agents(&self) -> Result {
-        let (name, server) = (certificates::node_name(self.paths)?, self.site.server(&self.site.me));
+        let (name, api) =
+            (certificates::node_name(self.paths)?, Api::at(self.paths, &self.site.server(&self.site.me))?);
         programs::wait(|| {
-            let node = quorate_model::kubernetes::Node::read(&programs::get(
-                self.paths,
-                &["node", &name, "--server", &server],
-            )?);
+            let node = quorate_model::kubernetes::Node::read(&api.get(&api_client::node(&name))?);
             node.addresses
                 .contains(&self.site.me.address)
                 .then_some(())
                 .ok_or_else(|| Error::Failed("the node lacks its new address".into()))
         })?;
-        let here = format!("--field-selector=spec.nodeName={name}");
-        let all = programs::get(self.paths, &["pods", "--all-namespaces", &here, "--server", &server])?;
-        for (namespace, name) in items(&all["items"]).filter_map(workloads::node_agent) {
-            programs::delete(|words| self.ask(namespace, words), &["pod", name], "--wait=false")?;
+        for (namespace, name) in items(&eviction::on_node(&api, &name)?["items"]).filter_map(workloads::node_agent) {
+            api.delete(&format!("/api/v1/namespaces/{namespace}/pods/{name}"))?;
         }
         Ok(())
     }

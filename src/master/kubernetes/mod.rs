@@ -1,4 +1,4 @@
-//! Runs kubeadm and kubectl on this host, and reads and edits the control plane's files. The model plans these steps.
+//! Runs kubeadm on this host, asks the API, and reads and edits the control plane's files. The model plans these steps.
 //!
 //! It may use the folders `intake` and `pki`.
 
@@ -35,14 +35,21 @@ mod workloads;
 pub use health::{nodes, observe, track_nodes};
 pub(crate) use kubeadm::Kubeadm;
 
+use crate::api_client::Api;
 use quorate_base::ident::Digest;
 use quorate_base::paths::Paths;
+use quorate_model::kubernetes::service::SERVICE;
 use quorate_model::kubernetes::settings::{CLUSTER, KUBELET, Settings, Site};
 use quorate_model::kubernetes::{Result, Survey, document, kubeconfig, older, plan};
+use quorate_model::manifest::api::port;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The stored copy of kubeadm's configuration is refreshed at this age.
 const REFRESH_AFTER: Duration = Duration::from_secs(3600);
+
+/// The API's path of the namespace kube-system.
+const SYSTEM: &str = "/api/v1/namespaces/kube-system";
 
 /// This master.
 #[derive(Debug)]
@@ -114,6 +121,21 @@ impl Local<'_> {
         }
     }
 
+    /// Returns the client of this master's own server: admin.conf may name a VIP that the manifest has replaced.
+    fn own_api(&self) -> Result<Api> {
+        self.api_at(SocketAddr::new(self.site.me.address, port(self.site.manifest)))
+    }
+
+    /// Returns the client of `server`. kubeadm's certificates always have the Service's name, but may lack a new address.
+    fn api_at(&self, server: SocketAddr) -> Result<Api> {
+        let pod = pods::read(self.paths, pods::API_SERVER)?;
+        let names = certificates::served_names(self.paths, pod.as_ref()).ok().flatten().unwrap_or_default();
+        match names.iter().any(|name| name == SERVICE) {
+            true => Api::named(self.paths, server, SERVICE),
+            false => Api::at(self.paths, &format!("https://{server}")),
+        }
+    }
+
     fn sign_admin(&self) -> Result<String> {
         self.sign(&["kubeconfig", "user", "--client-name=kubernetes-admin", "--org=kubeadm:cluster-admins"])
     }
@@ -124,11 +146,13 @@ impl Local<'_> {
     /// The API does not answer.
     pub fn refresh(&self) -> Result {
         let mut settings = self.stored()?;
-        let words = ["get", "configmap", "kubeadm-config", "kubelet-config", "--output=json"];
-        let maps =
-            programs::json(&self.ask("kube-system", &words).or_else(|_| programs::kubectl(self.paths, &words))?)?;
-        for (at, key, kind) in [(0, CLUSTER, CLUSTER), (1, "kubelet", KUBELET)] {
-            if let Some(text) = maps["items"][at]["data"][key].as_str() {
+        let read = |api: Result<Api>| -> Result<_> {
+            let (api, path) = (api?, |name| format!("{SYSTEM}/configmaps/{name}"));
+            Ok([api.get(&path("kubeadm-config"))?, api.get(&path("kubelet-config"))?])
+        };
+        let [kubeadm, kubelet] = read(self.own_api()).or_else(|_| read(Api::new(self.paths)))?;
+        for (map, key, kind) in [(kubeadm, CLUSTER, CLUSTER), (kubelet, "kubelet", KUBELET)] {
+            if let Some(text) = map["data"][key].as_str() {
                 settings.0.insert(kind.into(), document(text)?);
             }
         }

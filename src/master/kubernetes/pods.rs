@@ -1,6 +1,7 @@
 //! The control plane's static pods.
 
 use super::{files, programs};
+use crate::api_client::Api;
 use quorate_base::paths::Paths;
 use quorate_model::kubernetes::pod::{RESTARTED, SECTIONS};
 use quorate_model::kubernetes::settings::merge;
@@ -43,7 +44,7 @@ pub(super) fn oldest(paths: &Paths) -> Result<Option<Version>> {
 
 /// Returns the versions of the cluster's API servers, and of this master's oldest component.
 pub(super) fn server_versions(paths: &Paths) -> Result<Vec<Version>> {
-    let servers = super::programs::get(paths, &["pods", "--selector=component=kube-apiserver"])?;
+    let servers = Api::new(paths)?.get(&format!("{}/pods?labelSelector=component=kube-apiserver", super::SYSTEM))?;
     let mut servers = quorate_model::kubernetes::items(&servers["items"]).map(version).collect::<Result<Vec<_>>>()?;
     servers.extend(oldest(paths)?);
     Ok(servers)

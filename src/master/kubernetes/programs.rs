@@ -5,8 +5,7 @@ use quorate_base::durable::failed;
 use quorate_base::paths::Paths;
 use quorate_base::sanitize;
 use quorate_model::kubernetes::version::Version;
-use quorate_model::kubernetes::{Error, Result, items};
-use serde_json::Value;
+use quorate_model::kubernetes::{Error, Result};
 use std::io::Write;
 use std::path::Path;
 use std::process::Command;
@@ -23,8 +22,7 @@ pub(super) fn run(program: &str, words: &[&str]) -> Result<String> {
 #[expect(clippy::disallowed_methods, reason = "these programs are Kubernetes' interface")]
 fn run_with(program: &str, words: &[&str], variables: &[(&str, &Path)]) -> Result<String> {
     let mut command = Command::new(program);
-    // From 1.34 on, root's ~/.kube/kuberc changes kubectl's defaults, and can make it cancel a deletion without an
-    // error.
+    // From 1.34 on, root's ~/.kube/kuberc changes kubectl's defaults.
     command.env_remove("KUBECONFIG").env("KUBERC", "off").envs(proxy::environment());
     let output = command.args(words).envs(variables.iter().copied()).output().map_err(|error| {
         Error::Failed(format!(
@@ -62,50 +60,11 @@ pub(super) fn stage_pods(paths: &Paths, configuration: &str, stage: &Path) -> Re
     run_with("kubeadm", &words, &[("KUBEADM_INIT_DRYRUN_DIR", stage)]).map(drop)
 }
 
-/// Runs kubectl as the administrator, against the VIP unless `words` name a server.
+/// Runs kubectl as the administrator, against the VIP.
 pub(super) fn kubectl(paths: &Paths, words: &[&str]) -> Result<String> {
-    kubectl_unscoped(paths, &[words, &["--namespace=kube-system"]].concat())
-}
-
-/// Does the same for objects that name their own namespaces.
-pub(super) fn kubectl_unscoped(paths: &Paths, words: &[&str]) -> Result<String> {
-    kubectl_with(paths, &paths.kubernetes().join("admin.conf"), words)
-}
-
-/// Does the same as the user of another `kubeconfig`.
-pub(super) fn kubectl_with(paths: &Paths, kubeconfig: &Path, words: &[&str]) -> Result<String> {
-    let user = format!("--kubeconfig={}", kubeconfig.display());
+    let user = format!("--kubeconfig={}", paths.kubernetes().join("admin.conf").display());
     let cache = format!("--cache-dir={}", paths.run().join("kubectl").display());
     run("kubectl", &[words, &[&user, &cache, "--request-timeout=15s"]].concat())
-}
-
-pub(super) fn get(paths: &Paths, words: &[&str]) -> Result<Value> {
-    json(&kubectl(paths, &[&["get"], words, &["--output=json"]].concat())?)
-}
-
-/// Deletes the `objects` with `kubectl`, and checks that each is gone or terminating. The flag `wait` limits the wait.
-pub(super) fn delete(kubectl: impl Fn(&[&str]) -> Result<String>, objects: &[&str], wait: &str) -> Result {
-    let run = |verb, flag| kubectl(&[&[verb], objects, &["--ignore-not-found", flag]].concat());
-    let staying = || -> Result<Vec<Value>> {
-        let found = json(&run("get", "--output=json")?)?;
-        let all = items(&found["items"]).chain([&found]).map(|object| &object["metadata"]);
-        Ok(all.filter(|it| it["deletionTimestamp"].is_null()).filter_map(|it| it.get("uid").cloned()).collect())
-    };
-    let before = staying()?;
-    run("delete", wait)?;
-    if staying()?.iter().any(|uid| before.contains(uid)) {
-        let objects = objects.join(" ");
-        return Err(Error::Failed(format!(
-            "'kubectl delete {objects}' succeeded, but deleted nothing; check this master's kubectl, and repeat this command"
-        )));
-    }
-    Ok(())
-}
-
-/// Reads kubectl's output. With `--ignore-not-found` it may be empty, which is null.
-pub(super) fn json(output: &str) -> Result<Value> {
-    serde_json::from_str(if output.is_empty() { "null" } else { output })
-        .map_err(|error| Error::Failed(format!("kubectl printed no JSON: {error}")))
 }
 
 pub(super) fn version(text: &str) -> Result<Version> {

@@ -1,6 +1,7 @@
 //! Updates the cluster's own records of the endpoint and of kubeadm's settings, once all masters run them.
 
-use super::{Local, files, programs};
+use super::{Local, files};
+use crate::api_client::STRATEGIC;
 use quorate_base::sanitize;
 use quorate_model::kubernetes::change::Reach;
 use quorate_model::kubernetes::settings::{CLUSTER, merge};
@@ -40,8 +41,7 @@ impl Local<'_> {
                 self.restart_proxy(&mark)?;
                 // A rolling update stops at the first node that has lost the API with the old endpoint.
                 if url.is_some() && endpoint::is_gone(self.site.manifest, old.trim_start_matches("https://")) {
-                    let pods = ["pods", "--selector=k8s-app=kube-proxy"];
-                    programs::delete(|words| self.ask(SYSTEM, words), &pods, "--wait=false")?;
+                    self.own_api()?.delete(&format!("{}/pods?labelSelector=k8s-app=kube-proxy", super::SYSTEM))?;
                 }
             }
         }
@@ -76,17 +76,16 @@ impl Local<'_> {
     }
 
     fn restart_proxy(&self, mark: &Value) -> Result {
-        if !self.ask(SYSTEM, &["get", "daemonset", "kube-proxy", "--ignore-not-found", "--output=name"])?.is_empty() {
-            let patch = json!({ "spec": { "template": { "metadata": mark } } }).to_string();
-            self.ask(SYSTEM, &["patch", "daemonset", "kube-proxy", "--patch", &patch])?;
+        let (api, path) = (self.own_api()?, "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy");
+        if !api.find(path)?.is_null() {
+            api.patch(path, STRATEGIC, &json!({ "spec": { "template": { "metadata": mark } } }))?;
         }
         Ok(())
     }
 
     /// Returns a ConfigMap and the YAML document under its `key`; both are null if it does not exist.
     pub(super) fn read_map(&self, namespace: &str, name: &str, key: &str) -> Result<(Value, Value)> {
-        let map =
-            programs::json(&self.ask(namespace, &["get", "configmap", name, "--ignore-not-found", "--output=json"])?)?;
+        let map = self.own_api()?.find(&map_path(namespace, name))?;
         let content = document(map["data"][key].as_str().unwrap_or_default())?;
         Ok((map, content))
     }
@@ -96,8 +95,10 @@ impl Local<'_> {
         let text = |field: &str| map["metadata"][field].as_str().unwrap_or_default();
         let mut patch = json!({ "metadata": metadata, "data": { key: yaml(content)? } });
         patch["metadata"]["resourceVersion"] = text("resourceVersion").into();
-        let file = programs::private_file(self.paths, &patch.to_string())?;
-        let file = format!("--patch-file={}", file.path().display());
-        self.ask(text("namespace"), &["patch", "configmap", text("name"), &file]).map(drop)
+        self.own_api()?.patch(&map_path(text("namespace"), text("name")), STRATEGIC, &patch)
     }
+}
+
+fn map_path(namespace: &str, name: &str) -> String {
+    format!("/api/v1/namespaces/{namespace}/configmaps/{name}")
 }

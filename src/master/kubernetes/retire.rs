@@ -1,7 +1,8 @@
 //! Drains and deletes the Node of another master, which leaves the cluster.
 
 use super::probe::probe;
-use super::{Local, eviction, files, programs};
+use super::{Local, eviction, files};
+use crate::api_client::{self, Api};
 use quorate_model::kubernetes::eviction::unmanaged;
 use quorate_model::kubernetes::retirement::{Probe, check_ended};
 use quorate_model::kubernetes::{Error, Node, Result};
@@ -12,17 +13,18 @@ impl Local<'_> {
     /// # Errors
     /// A pod would be lost, or has not left yet.
     pub fn drain(&self, name: &str) -> Result {
-        let pods = eviction::list(self.paths, "--all-namespaces", &format!("={name}"), "")?;
+        let api = Api::new(self.paths)?;
+        let pods = eviction::on_node(&api, name)?;
         if let Some((namespace, pod)) = unmanaged(&pods).map(eviction::id) {
             return Err(Error::Refused(format!(
                 "cannot drain {name}: no controller would restart its pod {pod}; move that pod, or run 'kubectl -n \
                  {namespace} delete pod {pod} --wait=false'"
             )));
         }
-        if Node::read(&programs::get(self.paths, &["node", name])?).is_ready {
-            return eviction::evict(self.paths, name);
+        if Node::read(&api.get(&api_client::node(name))?).is_ready {
+            return eviction::evict(&api, name);
         }
-        programs::kubectl(self.paths, &["cordon", name]).map(drop)
+        eviction::cordon(&api, name, true)
     }
 
     /// Saves a Node among this master's records, and deletes it. Kubernetes then starts its pods elsewhere.
@@ -31,7 +33,8 @@ impl Local<'_> {
     /// Its pods may run, unless the workstation `has_stopped` them, or the Node stays. `NotReady` proves nothing: that
     /// kubelet lost its API server with the membership.
     pub async fn remove_node(&self, name: &str, has_stopped: bool) -> Result {
-        let node = programs::get(self.paths, &["node", name, "--ignore-not-found"])?;
+        let (api, path) = (Api::new(self.paths)?, api_client::node(name));
+        let node = api.find(&path)?;
         if node.is_null() {
             return Ok(());
         }
@@ -43,6 +46,6 @@ impl Local<'_> {
         check_ended(name, has_stopped, &probes)?;
         files::save(&self.paths.kubernetes_work().join("removed").join(format!("{name}.json")), &node)?;
         // A finalizer can hold the Node, and its pods with it.
-        programs::delete(|words| programs::kubectl(self.paths, words), &["node", name], "--timeout=10s")
+        api.delete_and_wait(&path, 10)
     }
 }

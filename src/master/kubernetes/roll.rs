@@ -2,6 +2,7 @@
 
 use super::kubelet::Kubelet;
 use super::{certificates, eviction, files, pods, programs};
+use crate::api_client::{self, Api};
 use quorate_base::paths::Paths;
 use quorate_model::kubernetes::state::Certificate;
 use quorate_model::kubernetes::version::Version;
@@ -34,7 +35,7 @@ pub struct Departure {
 /// That kubelet is outside the skew, or the API does not answer.
 pub fn plan(paths: &Paths, next: Option<Version>) -> Result<Departure> {
     let drains = plan::drains(programs::kubelet_version()?, next, &pods::server_versions(paths)?)?;
-    let node = programs::get(paths, &["node", &certificates::node_name(paths)?])?;
+    let node = Api::new(paths)?.get(&api_client::node(&certificates::node_name(paths)?))?;
     Ok(Departure { drains, ..departure(paths, &node, drains)? })
 }
 
@@ -54,7 +55,7 @@ pub fn prepare(paths: &Paths, evicts: bool) -> Result {
     let Some((name, node)) = own_node(paths)?.filter(|(_, node)| Node::read(node).is_ready) else { return Ok(()) };
     let before = departure(paths, &node, evicts)?;
     files::save(&paths.kubernetes_roll(), &Departure { has_evicted: before.has_evicted || evicts, ..before })?;
-    if evicts && !before.has_evicted { eviction::evict(paths, &name) } else { Ok(()) }
+    if evicts && !before.has_evicted { eviction::evict(&Api::new(paths)?, &name) } else { Ok(()) }
 }
 
 /// Returns this master's node and its name; none without kubeadm's files, or if the node was deleted.
@@ -63,7 +64,7 @@ fn own_node(paths: &Paths) -> Result<Option<(String, Value)>> {
         return Ok(None);
     }
     let name = certificates::node_name(paths)?;
-    let node = programs::get(paths, &["node", &name, "--ignore-not-found"])?;
+    let node = Api::new(paths)?.find(&api_client::node(&name))?;
     Ok((!node.is_null()).then_some((name, node)))
 }
 
@@ -94,7 +95,7 @@ pub fn come_back(paths: &Paths, boot: Option<&BootId>) -> Result {
         }
     }
     if departure.uncordons {
-        programs::kubectl(paths, &["uncordon", &name])?;
+        eviction::cordon(&Api::new(paths)?, &name, false)?;
     }
     files::remove(&paths.kubernetes_roll())
 }

@@ -1,13 +1,16 @@
 //! Keeps the `kubernetes` Service as `spec.api.service` says.
 
 use super::api_server::CONNECT_LIMIT;
-use super::{Local, certificates, files, pods, programs};
+use super::{Local, files, pods, programs};
 use quorate_model::kubernetes::service::{Change, OWN_SLICE, Plan, SERVICE};
 use quorate_model::kubernetes::settings::CLUSTER;
 use quorate_model::kubernetes::{Result, service};
 use quorate_model::manifest::api;
 use serde_json::json;
 use std::net::{SocketAddr, TcpStream};
+
+/// The API's path of the Service's EndpointSlices.
+pub(super) const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 
 impl Local<'_> {
     /// Updates the Service's endpoints. Returns the plan, of which the restart is left to do.
@@ -16,8 +19,8 @@ impl Local<'_> {
     /// That server does not answer, or refuses the change.
     pub fn keep_endpoints(&self) -> Result<Plan> {
         let Some(pod) = pods::read(self.paths, pods::API_SERVER)? else { return Ok(Plan::default()) };
-        let selector = format!("--selector=kubernetes.io/service-name={SERVICE}");
-        let slices = programs::json(&self.ask("default", &["get", "endpointslices", &selector, "--output=json"])?)?;
+        let own = self.own_api()?;
+        let slices = own.get(&format!("{SLICES}?labelSelector=kubernetes.io/service-name={SERVICE}"))?;
         let manifest = self.site.manifest;
         let vips: Vec<_> = api::service_vips(manifest).map(|vip| SocketAddr::new(vip, api::port(manifest))).collect();
         let published = service::published(&slices);
@@ -26,16 +29,12 @@ impl Local<'_> {
             service::plan(vips.first().copied(), held, service::is_listed(&pod), &slices, manifest.servers().count());
         match plan.change {
             Some(Change::Publish(vip)) => {
-                let file = programs::private_file(self.paths, &service::objects(vip).to_string())?;
-                let file = format!("--filename={}", file.path().display());
-                self.ask(
-                    "default",
-                    &["apply", "--server-side", "--force-conflicts", "--field-manager=quorate", &file],
-                )?;
+                let [first, second, endpoints] = service::objects(vip);
+                own.apply(&format!("{SLICES}/{OWN_SLICE}"), &first)?;
+                own.apply(&format!("{SLICES}/{SERVICE}"), &second)?;
+                own.apply(&format!("/api/v1/namespaces/default/endpoints/{SERVICE}"), &endpoints)?;
             }
-            Some(Change::Retract) => {
-                programs::delete(|words| self.ask("default", words), &["endpointslice", OWN_SLICE], "--wait=false")?;
-            }
+            Some(Change::Retract) => own.delete(&format!("{SLICES}/{OWN_SLICE}"))?,
             None => {}
         }
         Ok(plan)
@@ -73,19 +72,6 @@ impl Local<'_> {
     /// Returns whether this cluster's API answers at `vip`. For one that `is_published`, an open port is enough.
     fn is_held(&self, vip: SocketAddr, is_published: bool) -> bool {
         TcpStream::connect_timeout(&vip, CONNECT_LIMIT).is_ok()
-            && (is_published || self.ask_at(&format!("https://{vip}"), &["get", "--raw=/version"]).is_ok())
-    }
-
-    /// Runs kubectl against this master's own server: admin.conf may name a VIP that the manifest has replaced.
-    pub(super) fn ask(&self, namespace: &str, words: &[&str]) -> Result<String> {
-        self.ask_at(&self.site.server(&self.site.me), &[words, &["--namespace", namespace]].concat())
-    }
-
-    /// Runs kubectl against `server`. kubeadm's certificates always have the Service's name, but may lack a new address.
-    fn ask_at(&self, server: &str, words: &[&str]) -> Result<String> {
-        let pod = pods::read(self.paths, pods::API_SERVER)?;
-        let names = certificates::served_names(self.paths, pod.as_ref()).ok().flatten().unwrap_or_default();
-        let name = names.iter().any(|name| name == SERVICE).then_some("--tls-server-name=kubernetes");
-        programs::kubectl_unscoped(self.paths, &[words, &["--server", server], name.as_slice()].concat())
+            && (is_published || self.api_at(vip).and_then(|api| api.check("/version")).is_ok())
     }
 }

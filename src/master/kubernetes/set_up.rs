@@ -2,14 +2,13 @@
 //! first attempt; the other phases can be repeated.
 
 use super::{Local, files, keys, kubelet_access, logs, nodes, pods, programs, work};
+use crate::api_client::{self, Api, STRATEGIC};
 use quorate_model::kubernetes::change::Files;
 use quorate_model::kubernetes::settings::{CLUSTER, Settings};
 use quorate_model::kubernetes::{Error, Keys, Result, Work, change, drift, encryption, hardening};
 use serde_json::Value;
 use std::path::Path;
 use zeroize::Zeroizing;
-
-const NOT_READY: &str = r#"{"status":{"conditions":[{"type":"Ready","status":"Unknown","reason":"Rejoining"}]}}"#;
 
 impl Local<'_> {
     /// Creates the cluster.
@@ -73,7 +72,9 @@ impl Local<'_> {
         programs::run("systemctl", &["stop", "kubelet"])?;
         let (name, address) = (self.site.me.name.as_str(), &self.site.me.address);
         if nodes(self.paths)?.iter().any(|node| node.name == name && node.addresses.contains(address)) {
-            programs::kubectl(self.paths, &["patch", "node", name, "--subresource=status", "--patch", NOT_READY])?;
+            let unknown = serde_json::json!({ "type": "Ready", "status": "Unknown", "reason": "Rejoining" });
+            let patch = serde_json::json!({ "status": { "conditions": [unknown] } });
+            Api::new(self.paths)?.patch(&format!("{}/status", api_client::node(name)), STRATEGIC, &patch)?;
         }
         kubelet_access::grant(self.paths)?;
         let witness = self.witness()?;

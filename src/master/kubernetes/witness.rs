@@ -1,8 +1,9 @@
 //! Gets a token and Secrets from a working API server before a change, and tries them on this master's afterwards.
 
-use super::{Local, files, logs, programs};
+use super::{Local, SYSTEM, logs, programs};
+use crate::api_client::Api;
 use quorate_model::kubernetes::proof::{Answers, Fitness, judge};
-use quorate_model::kubernetes::{Error, Result, document};
+use quorate_model::kubernetes::{Error, Result};
 use quorate_model::manifest::Master;
 use serde_json::json;
 use std::cell::RefCell;
@@ -32,26 +33,23 @@ impl Local<'_> {
     }
 
     fn witness_at(&self, master: &Master) -> Result<Witness> {
-        let server = format!("--server={}", self.site.server(master));
-        let run = |words: &[&str]| programs::kubectl(self.paths, &[words, &[&server]].concat());
+        let (api, own) = (Api::at(self.paths, &self.site.server(master))?, format!("{SYSTEM}/secrets/{SECRET}"));
         let data = json!({ "written": format!("by {} at {}", master.name, quorate_base::clock::now()) });
         let secret =
             json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": SECRET }, "stringData": data });
-        let file = programs::private_file(self.paths, &secret.to_string())?;
-        let file = format!("--filename={}", file.path().display());
         // An admission webhook may refuse it. The stored Secrets then have to do.
-        let _written = run(&["apply", "--server-side", "--force-conflicts", "--validate=false", &file]);
-        let mut secrets = vec![format!("/api/v1/namespaces/kube-system/secrets/{SECRET}"), STORED.into()];
-        secrets.retain(|path| run(&["get", "--raw", path]).is_ok());
+        let _written = api.apply(&own, &secret);
+        let mut secrets = vec![own, STORED.into()];
+        secrets.retain(|path| api.check(path).is_ok());
         Ok(Witness { token: self.token(master), secrets })
     }
 
     /// Returns a new token. A refusal says nothing about the server, since an admission webhook can block the request.
     fn token(&self, master: &Master) -> Option<Zeroizing<String>> {
-        let server = self.site.server(master);
+        let api = Api::at(self.paths, &self.site.server(master)).ok()?;
         TOKEN_NAMESPACES.into_iter().find_map(|namespace| {
-            let words = ["create", "token", "default", "--namespace", namespace, "--server", &server];
-            programs::kubectl_unscoped(self.paths, &words).ok().map(Zeroizing::new)
+            let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/default/token");
+            Some(api.create(&path, &json!({ "spec": {} })).ok()?["status"]["token"].as_str()?.to_owned().into())
         })
     }
 
@@ -83,7 +81,7 @@ impl Local<'_> {
     }
 
     fn try_out(&self, witness: Option<&Witness>) -> Answers {
-        let read = |path: &str| self.ask("default", &["get", "--raw", path]).map(drop);
+        let read = |path: &str| self.own_api()?.check(path);
         let ready = self.serves(&self.site.me);
         let token = witness
             .and_then(|it| it.token.clone())
@@ -93,12 +91,6 @@ impl Local<'_> {
     }
 
     fn log_in(&self, token: &str) -> Result {
-        let mut config = document(&files::required(&self.paths.kubernetes().join("admin.conf"))?)?;
-        // With the administrator's certificate, the server would not look at the token.
-        let users = config["users"].as_array_mut().into_iter().flatten();
-        users.filter_map(|entry| entry.get_mut("user")).for_each(|user| *user = json!({ "token": token.trim() }));
-        let file = programs::private_file(self.paths, &config.to_string())?;
-        let words = ["get", "--raw=/api", "--server", &self.site.server(&self.site.me)];
-        programs::kubectl_with(self.paths, file.path(), &words).map(drop)
+        Api::with_token(self.paths, &self.site.server(&self.site.me), token)?.check("/api")
     }
 }

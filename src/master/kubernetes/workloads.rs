@@ -1,14 +1,16 @@
 //! Prepares the cluster for pods: schedulable masters and the user's CNI plugin.
 
+use super::fleet::until_stored;
 use super::kubelet::{Kubelet, flags_file};
-use super::{Local, certificates, eviction, files, nodes, programs};
+use super::{Local, SYSTEM, certificates, eviction, files, nodes, programs};
+use crate::api_client::{self, Api, MERGE};
 use quorate_etcd::capacity::quota_bytes;
-use quorate_model::kubernetes::marks::{CONTROL_PLANE, NO_BALANCER};
+use quorate_model::kubernetes::marks::CONTROL_PLANE;
 use quorate_model::kubernetes::settings::Settings;
 use quorate_model::kubernetes::{Error, Result, items, marks, workloads};
 use serde_json::{Value, json};
 
-const DNS: &str = "--selector=k8s-app=kube-dns";
+const DNS: &str = "?labelSelector=k8s-app=kube-dns";
 
 impl Local<'_> {
     /// Lets ordinary pods run on this master, or keeps new ones off, and records that for masters that join later.
@@ -16,10 +18,9 @@ impl Local<'_> {
     /// # Errors
     /// kubelet or the API does not answer.
     pub fn schedule(&self, is_schedulable: bool) -> Result {
-        let name = certificates::node_name(self.paths)?;
-        let change = |verb, what: String| programs::kubectl(self.paths, &[verb, "node", &name, &what, "--overwrite"]);
+        let (api, path) = (Api::new(self.paths)?, api_client::node(&certificates::node_name(self.paths)?));
         if is_schedulable {
-            let node = programs::get(self.paths, &["node", &name])?;
+            let node = api.get(&path)?;
             let is_tainted = items(&node["spec"]["taints"]).any(|taint| taint["key"] == CONTROL_PLANE);
             // The taint goes last, so it also shows that an earlier attempt may have missed the restart.
             if self.reserve_memory()? || is_tainted {
@@ -28,14 +29,8 @@ impl Local<'_> {
                 let silent = || Error::Failed("kubelet does not answer".into());
                 programs::wait(|| (kubelet.answers() == Some(true)).then_some(()).ok_or_else(silent))?;
             }
-            change("label", format!("{NO_BALANCER}-"))?;
-            if is_tainted {
-                change("taint", format!("{CONTROL_PLANE}-"))?;
-            }
-        } else {
-            change("taint", format!("{CONTROL_PLANE}:NoSchedule"))?;
-            change("label", format!("{NO_BALANCER}="))?;
         }
+        until_stored(|| api.patch(&path, MERGE, &marks::scheduling(&api.get(&path)?, is_schedulable)))?;
         let mut stored: Settings = files::load(&self.paths.kubeadm_settings())?;
         stored.set_schedulable(is_schedulable);
         files::save(&self.paths.kubeadm_settings(), &stored)
@@ -47,11 +42,9 @@ impl Local<'_> {
     /// # Errors
     /// The API does not answer, or refuses the change.
     pub fn mark_node(&self) -> Result<bool> {
-        let name = certificates::node_name(self.paths)?;
-        let node = programs::get(self.paths, &["node", &name, "--ignore-not-found"])?;
-        let Some(patch) = marks::patch(&node, &self.stored()?) else { return Ok(false) };
-        programs::kubectl(self.paths, &["patch", "node", &name, "--type=merge", "--patch", &patch.to_string()])
-            .map(|_| true)
+        let (api, path) = (Api::new(self.paths)?, api_client::node(&certificates::node_name(self.paths)?));
+        let Some(patch) = marks::patch(&api.find(&path)?, &self.stored()?) else { return Ok(false) };
+        api.patch(&path, MERGE, &patch).map(|()| true)
     }
 
     /// Returns whether kubelet's flags have changed.
@@ -76,7 +69,7 @@ impl Local<'_> {
     pub fn apply(&self, objects: &str) -> Result {
         let file = programs::private_file(self.paths, objects)?;
         let path = file.path().to_string_lossy();
-        let applied = programs::kubectl_unscoped(self.paths, &["apply", "--server-side", "--filename", &path]);
+        let applied = programs::kubectl(self.paths, &["apply", "--server-side", "--filename", &path]);
         applied.map(drop).map_err(|error| workloads::refusal(&error.to_string().replace(&*path, "the file"), objects))
     }
 
@@ -85,11 +78,12 @@ impl Local<'_> {
     /// # Errors
     /// The API does not answer.
     pub fn spread_dns(&self) -> Result {
-        let pods = programs::get(self.paths, &["pods", DNS])?;
+        let api = Api::new(self.paths)?;
+        let pods = api.get(&format!("{SYSTEM}/pods{DNS}"))?;
         let Some(pod) = workloads::crowded(&pods).filter(|_| self.site.manifest.servers().count() > 1) else {
             return Ok(());
         };
-        programs::delete(|words| programs::kubectl(self.paths, words), &["pod", pod], "--timeout=2m")
+        api.delete_and_wait(&format!("{SYSTEM}/pods/{pod}"), 120)
     }
 
     /// Checks that pods can use Services and DNS.
@@ -100,14 +94,15 @@ impl Local<'_> {
         let look = || -> Result<Option<String>> {
             let mut masters = nodes(self.paths)?;
             masters.retain(|node| self.site.manifest.servers().any(|it| node.addresses.contains(&it.address)));
-            let dns = programs::get(self.paths, &["deployments", DNS])?;
+            let api = Api::new(self.paths)?;
+            let dns = api.get(&format!("/apis/apps/v1/namespaces/kube-system/deployments{DNS}"))?;
             let is_elsewhere = |pod: &&Value| masters.iter().all(|node| pod["spec"]["nodeName"] != node.name);
             let mut pods = Vec::new();
             for node in &masters {
-                let on_node = eviction::list(self.paths, "--all-namespaces", &format!("={}", node.name), "")?;
+                let on_node = eviction::on_node(&api, &node.name)?;
                 pods.extend(items(&on_node["items"]).cloned());
             }
-            pods.extend(items(&programs::get(self.paths, &["pods", DNS])?["items"]).filter(is_elsewhere).cloned());
+            pods.extend(items(&api.get(&format!("{SYSTEM}/pods{DNS}"))?["items"]).filter(is_elsewhere).cloned());
             Ok(workloads::obstacle(&masters, &dns, &json!({ "items": pods })))
         };
         look().unwrap_or_else(|error| Some(error.to_string())).map_or(Ok(()), |why| Err(Error::Waiting(why)))

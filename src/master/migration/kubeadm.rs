@@ -1,22 +1,21 @@
 //! The `etcd` section of kubeadm's stored configuration, from which `kubeadm upgrade` writes the static pods.
 
-use super::{ADMIN_CONF, Error, Result, pod, service, store};
+use super::{Error, Result, pod, store};
+use crate::api_client::{Api, MERGE};
 use quorate_base::paths::Paths;
 use serde_json::{Value, json};
 use std::path::Path;
 
 const ORIGINAL: &str = "kubeadm-etcd.json";
+const STORED: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
 
-fn kubectl(arguments: &[&str]) -> Result<String> {
-    service::run(
-        "kubectl",
-        &[&["--kubeconfig", ADMIN_CONF, "--request-timeout=30s", "-n", "kube-system"], arguments].concat(),
-    )
+fn ask<T>(request: impl FnOnce(Api) -> quorate_model::kubernetes::Result<T>) -> Result<T> {
+    Api::new(&Paths::default()).and_then(request).map_err(|error| Error::Failed(error.to_string()))
 }
 
 /// Returns the `ClusterConfiguration`.
 pub(super) fn read() -> Result<String> {
-    kubectl(&["get", "configmap", "kubeadm-config", "-o", "jsonpath={.data.ClusterConfiguration}"])
+    Ok(ask(|api| api.get(STORED))?["data"]["ClusterConfiguration"].as_str().unwrap_or_default().to_owned())
 }
 
 pub(super) fn save(paths: &Paths) -> Result {
@@ -44,5 +43,5 @@ fn set(etcd: Value) -> Result {
     let mut configuration = pod::parse(&read()?)?;
     configuration["etcd"] = etcd;
     let patch = json!({ "data": { "ClusterConfiguration": pod::print(&configuration)? } });
-    kubectl(&["patch", "configmap", "kubeadm-config", "--type=merge", "--patch", &patch.to_string()]).map(drop)
+    ask(|api| api.patch(STORED, MERGE, &patch))
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Runs a program and returns its output.
-#[expect(clippy::disallowed_methods, reason = "systemctl and kubectl are the interfaces of the old software")]
+#[expect(clippy::disallowed_methods, reason = "systemctl is the interface of the old software")]
 pub(super) fn run(program: &str, arguments: &[&str]) -> Result<String> {
     let failed = |why: String| Error::Failed(format!("'{program} {}' failed: {why}", arguments.join(" ")));
     let output = Command::new(program).args(arguments).output().map_err(|error| failed(error.to_string()))?;

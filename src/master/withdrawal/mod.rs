@@ -2,13 +2,12 @@
 //!
 //! It may use the folders `intake` and `reconcile`.
 
-mod api;
 pub mod facts;
 
+use crate::api_client::{Api, JSON_PATCH, Request, STRATEGIC};
 use crate::intake;
 use crate::reconcile::observe;
 use anyhow::{Context as _, Result};
-use api::Api;
 use facts::Evidence;
 use futures_util::future::{join_all, try_join};
 use quorate_base::journal::chain;
@@ -19,6 +18,8 @@ use quorate_model::manifest::Manifest;
 use quorate_model::manifest::api::port;
 use quorate_vrrp::machine::{State, VoteView};
 use quorate_vrrp::state::ObservedState;
+use reqwest::{Method, StatusCode};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -28,6 +29,11 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+/// A name in every API server's certificate, which may lack a new address.
+const SERVER_NAME: &str = "kubernetes.default.svc";
+const READ_LIMIT: Duration = Duration::from_secs(10);
+/// The verdict is checked before each write, and must still be fresh when that takes effect.
+const WRITE_LIMIT: Duration = Duration::from_secs(2);
 /// The time between two looks at the VRRP daemon's state, and the limit of one connection attempt.
 const PERIOD: Duration = Duration::from_millis(250);
 /// The pause when all hosts answer, or no pod is left to withdraw.
@@ -120,32 +126,50 @@ async fn is_silent(address: SocketAddr) -> bool {
     }
 }
 
+/// Returns none if there is no such object.
+async fn get<T: DeserializeOwned>(api: &Api, path: &str) -> Result<Option<T>> {
+    let request = Request { method: Method::GET, path, media_type: "application/json", body: None, limit: READ_LIMIT };
+    let answer = api.send(&request).await?;
+    Ok((answer.status != StatusCode::NOT_FOUND).then(|| answer.json()).transpose()?)
+}
+
+/// Sends a patch. Returns false if the object has changed or is gone.
+async fn write(api: &Api, path: &str, media_type: &str, patch: &Value) -> Result<bool> {
+    let path = &format!("{path}?timeout={}s", WRITE_LIMIT.as_secs());
+    let request = Request { method: Method::PATCH, path, media_type, body: Some(patch), limit: WRITE_LIMIT };
+    let answer = api.send(&request).await?;
+    if matches!(answer.status, StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::UNPROCESSABLE_ENTITY) {
+        return Ok(false);
+    }
+    Ok(answer.bytes().map(|_| true)?)
+}
+
 /// Makes one round of writes, and returns whether there was any to make.
 async fn withdraw(paths: &Paths, manifest: &Manifest, view: &VoteView, evidence: &mut Evidence) -> Result<bool> {
     let voters = &manifest.voters;
     let master = |rank: u8| voters.get(usize::from(rank)).context("the VRRP daemon runs another manifest");
-    let api = Api::new(paths, SocketAddr::new(master(view.rank)?.address, port(manifest)))?;
+    let api = Api::named(paths, SocketAddr::new(master(view.rank)?.address, port(manifest)), SERVER_NAME)?;
     for rank in evidence.dead(view, voters.len()) {
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{}", master(rank)?.name);
-        evidence.renewed(rank, api.get::<Value>(&path).await?.unwrap_or_default()["spec"]["renewTime"].to_string());
+        evidence.renewed(rank, get::<Value>(&api, &path).await?.unwrap_or_default()["spec"]["renewTime"].to_string());
     }
     let dead = evidence.dead(view, voters.len());
     let names: BTreeSet<_> = dead.iter().map(|rank| Ok(master(*rank)?.name.to_string())).collect::<Result<_>>()?;
-    let slices = api.get::<List<Slice>>("/apis/discovery.k8s.io/v1/endpointslices");
-    let (slices, services) = try_join(slices, api.get::<List<Service>>("/api/v1/services")).await?;
+    let slices = get::<List<Slice>>(&api, "/apis/discovery.k8s.io/v1/endpointslices");
+    let (slices, services) = try_join(slices, get::<List<Service>>(&api, "/api/v1/services")).await?;
     let (slices, services) = slices.zip(services).context("the API lists no Services")?;
     let all = plan(&slices.items, &services.items, &names);
     let (mut marked, mut failure) = (0, None);
     'writes: for withdrawal in &all {
-        let pods = withdrawal.pods.iter().map(|pod| (pod.path(), "strategic-merge-patch", pod.patch(clock::now()), 1));
+        let pods = withdrawal.pods.iter().map(|pod| (pod.path(), STRATEGIC, pod.patch(clock::now()), 1));
         for (path, kind, patch, count) in
-            pods.chain([(withdrawal.path.clone(), "json-patch", withdrawal.patch.clone(), 0)])
+            pods.chain([(withdrawal.path.clone(), JSON_PATCH, withdrawal.patch.clone(), 0)])
         {
             if holder_view(paths).is_none_or(|view| !evidence.dead(&view, voters.len()).is_superset(&dead)) {
                 break 'writes;
             }
             // A webhook may stall the writes of one Service only.
-            match api.patch(&path, kind, &patch).await {
+            match write(&api, &path, kind, &patch).await {
                 Ok(is_written) => marked += count * usize::from(is_written),
                 Err(error) => failure = failure.or(Some(error)),
             }

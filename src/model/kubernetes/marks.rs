@@ -32,6 +32,17 @@ pub fn patch(node: &Value, settings: &Settings) -> Option<Value> {
     )
 }
 
+/// Returns the merge patch that lets ordinary pods run on a master's `node`, or keeps new ones off.
+pub fn scheduling(node: &Value, is_schedulable: bool) -> Value {
+    let is_replaced =
+        |taint: &&Value| taint["key"] == CONTROL_PLANE && (is_schedulable || taint["effect"] == "NoSchedule");
+    let mut taints: Vec<_> = items(&node["spec"]["taints"]).filter(|taint| !is_replaced(taint)).cloned().collect();
+    taints.extend((!is_schedulable).then(|| json!({ "key": CONTROL_PLANE, "effect": "NoSchedule" })));
+    let labels = json!({ NO_BALANCER: (!is_schedulable).then_some("") });
+    let metadata = json!({ "labels": labels, "resourceVersion": node["metadata"]["resourceVersion"] });
+    json!({ "metadata": metadata, "spec": { "taints": taints } })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -53,6 +64,22 @@ mod tests {
             let expected =
                 json!({ "metadata": { "labels": labels, "resourceVersion": "7" }, "spec": { "taints": taints } });
             assert_eq!(patch(&bare, &settings), Some(expected));
+        }
+    }
+
+    #[test]
+    fn scheduling_changes_only_kubeadms_taint_and_label() {
+        let taint = |key| json!({ "key": key, "effect": "NoSchedule" });
+        let node = json!({ "metadata": { "resourceVersion": "7" }, "spec": { "taints": [taint(CONTROL_PLANE), taint("own")] } });
+        for (is_schedulable, label, taints) in [
+            (true, Value::Null, json!([taint("own")])),
+            (false, json!(""), json!([taint("own"), taint(CONTROL_PLANE)])),
+        ] {
+            let metadata = json!({ "labels": { NO_BALANCER: label }, "resourceVersion": "7" });
+            assert_eq!(
+                scheduling(&node, is_schedulable),
+                json!({ "metadata": metadata, "spec": { "taints": taints } })
+            );
         }
     }
 

@@ -77,7 +77,7 @@ fn endpoints(slice: &Value) -> Vec<SocketAddr> {
 }
 
 /// Returns the objects that lead to `vip`. kube-proxy needs only one slice; other programs read the API servers' objects.
-pub fn objects(vip: SocketAddr) -> Value {
+pub fn objects(vip: SocketAddr) -> [Value; 3] {
     let ports = json!([{ "name": "https", "port": vip.port(), "protocol": "TCP" }]);
     let slice = |name: &str| {
         json!({
@@ -95,7 +95,7 @@ pub fn objects(vip: SocketAddr) -> Value {
         "metadata": { "name": SERVICE, "labels": { "endpointslice.kubernetes.io/skip-mirror": "true" } },
         "subsets": [{ "addresses": [{ "ip": vip.ip() }], "ports": ports }],
     });
-    json!({ "apiVersion": "v1", "kind": "List", "items": [slice(OWN_SLICE), slice(SERVICE), endpoints] })
+    [slice(OWN_SLICE), slice(SERVICE), endpoints]
 }
 
 /// Returns whether the API server of this static pod lists itself in the Service.
@@ -164,8 +164,8 @@ mod tests {
             ("the next", Some(vip), true, slices(Some(100), &[2, 3]), None, true),
             ("the last has left", Some(vip), false, slices(Some(100), &[]), publish, false),
             ("another VIP", Some(vip), false, slices(Some(99), &[99]), publish, false),
-            ("done", Some(vip), false, objects(vip), None, false),
-            ("the way back", None, false, objects(vip), None, true),
+            ("done", Some(vip), false, json!({ "items": objects(vip) }), None, false),
+            ("the way back", None, false, json!({ "items": objects(vip) }), None, true),
             ("one is missing", None, true, slices(Some(100), &[1, 2]), None, false),
             ("all are back", None, true, slices(Some(100), &[1, 2, 3]), Some(Change::Retract), false),
             ("an older cluster", None, true, slices(None, &[1, 2, 3]), None, false),
@@ -180,9 +180,9 @@ mod tests {
         let [old, new] = ["10.0.0.100:6443", "10.0.0.200:6443"].map(|vip| vip.parse().unwrap());
         for (held, is_listed, seen, change) in [
             (None, true, slices(None, &[1, 2, 3]), None),
-            (None, false, objects(old), None),
-            (Some(old), false, objects(old), None),
-            (Some(old), false, objects(new), Some(Change::Publish(old))),
+            (None, false, json!({ "items": objects(old) }), None),
+            (Some(old), false, json!({ "items": objects(old) }), None),
+            (Some(old), false, json!({ "items": objects(new) }), Some(Change::Publish(old))),
         ] {
             assert_eq!(plan(Some(new), held, is_listed, &seen, 3), Plan { change, restarts: false, unheld: Some(new) });
         }

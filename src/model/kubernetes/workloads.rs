@@ -27,14 +27,14 @@ pub fn reserve(flags: &str, config: &Value, quota_bytes: u64, memory_bytes: u64)
     Some(flags.replacen(FLAGS_START, &format!("{FLAGS_START}--system-reserved=memory={mebibytes}Mi{others} "), 1))
 }
 
-/// Returns the nodes that have ever been Ready, each with its present state, from the lines of `kubectl get nodes`.
-pub fn track(before: &BTreeMap<String, bool>, table: &str) -> BTreeMap<String, bool> {
-    let node = |line: &str| {
-        let mut columns = line.split_whitespace();
+/// Returns the nodes that have ever been Ready, each with its present state, from the API's table of nodes.
+pub fn track(before: &BTreeMap<String, bool>, table: &Value) -> BTreeMap<String, bool> {
+    let node = |row: &Value| {
+        let mut columns = items(&row["cells"]).filter_map(Value::as_str);
         let (name, is_ready) = (columns.next()?, columns.next()?.split(',').any(|word| word == "Ready"));
         (is_ready || before.contains_key(name)).then(|| (name.to_owned(), is_ready))
     };
-    table.lines().filter_map(node).collect()
+    items(&table["rows"]).filter_map(node).collect()
 }
 
 /// Returns why pods cannot use Services and DNS yet. `dns` lists the DNS Deployments, and `pods` their pods and
@@ -121,8 +121,11 @@ mod tests {
 
     #[test]
     fn a_node_counts_from_its_first_ready_until_it_is_deleted() {
-        let first = track(&BTreeMap::new(), "m1 Ready,SchedulingDisabled x\nm2 NotReady x\nw1 Ready x\nw2 Ready x\n");
-        let second = track(&first, "m1 NotReady x\nm2 NotReady x\nw1 Ready x\n");
+        let table =
+            |rows: &[[&str; 2]]| json!({ "rows": Vec::from_iter(rows.iter().map(|it| json!({ "cells": it }))) });
+        let all = [["m1", "Ready,SchedulingDisabled"], ["m2", "NotReady"], ["w1", "Ready"], ["w2", "Ready"]];
+        let first = track(&BTreeMap::new(), &table(&all));
+        let second = track(&first, &table(&[["m1", "NotReady"], ["m2", "NotReady"], ["w1", "Ready"]]));
         assert_eq!(second, [("m1".into(), false), ("w1".into(), true)].into());
     }
 

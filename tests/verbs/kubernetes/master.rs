@@ -1,25 +1,18 @@
-//! The steps of one master, below a folder and with stand-ins for kubectl and kubeadm.
+//! The steps of one master, below a folder and with stand-ins for the API server and kubeadm.
 
 use crate::site::Site;
 use quorate_model::manifest::parse::parse;
 use serde_json::{Value, json};
 use std::fs;
 
-/// Each file that it tests for is a trait of the cluster. An evicted pod returns with a new uid.
-const KUBECTL: &str = r#"#!/bin/bash
-cd "$SITE"; echo "$*" >>calls
-case "$*" in
-'create token '*) [ ! -e "blocks-$5" ] && echo token || { echo 'failed calling webhook' >&2; exit 1; } ;;
-'get --raw=/api '*) [ ! -e rejects-tokens ] ;;
-'get node '*) [ ! -e node.json ] || cat node.json ;;
-'delete node '*) [ "$KUBERC" != off ] || [ -e cancels ] || rm node.json ;;
-'get pods --all-namespaces '*) cat pods.json ;;
-'get pods '*) cat mirrors.json ;;
-'create --raw '*/eviction*) ! rm refuses-once 2>/dev/null && sed -i 's/"uid":"/&x/' pods.json ;;
-esac
-"#;
+/// Runs its arguments beside the stand-in API server, in a network namespace of their own.
+const BESIDE_API: &str = concat!(
+    "unshare --map-root-user --net python3 -B '",
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/verbs/kubernetes/api_server.py'"
+);
 const KUBEADM: &str = r#"#!/bin/sh
-case $1 in version) echo v1.34.3 ;; kubeconfig) echo 'users: [{ user: {} }]' ;; esac
+case $1 in version) echo v1.34.3 ;; kubeconfig) cat "$SITE/admin.conf" ;; esac
 "#;
 const API_SERVER: &str = "host/etc/kubernetes/manifests/kube-apiserver.yaml";
 
@@ -32,18 +25,21 @@ struct Master {
 impl Master {
     fn new() -> Self {
         let site = Site::new();
-        for (name, script) in [("kubectl", KUBECTL), ("kubeadm", KUBEADM)] {
-            site.write("script", script);
-            site.run(&format!("install script {name}"));
-        }
+        site.write("script", KUBEADM);
         site.run(
-            r#"ln -s /bin/true systemctl; ssh-keygen -q -t ed25519 -N '' -f key; quorate sign --key key
+            r#"install script kubeadm; ln -s /bin/true systemctl; ssh-keygen -q -t ed25519 -N '' -f key; quorate sign --key key
             mkdir -p host/etc/kubernetes/manifests host/run/quorate host/var/lib/quorate/kubernetes host/usr/lib/quorate/trust
             echo "ops $(cat key.pub)" >host/usr/lib/quorate/trust/allowed_signers; echo m1 >host/etc/hostname
             install -Dt host/var/lib/quorate/manifests/1 manifest.yaml*; ln -s 1 host/var/lib/quorate/manifests/current
             openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=system:node:m1 -out host/kubelet.crt
-            echo 'users: [{ user: { client-certificate: /kubelet.crt } }]' | tee host/etc/kubernetes/admin.conf \
-                >host/etc/kubernetes/kubelet.conf"#,
+            echo 'users: [{ user: { client-certificate: /kubelet.crt } }]' >host/etc/kubernetes/kubelet.conf
+            openssl req -x509 -newkey ed25519 -nodes -keyout ca.key -subj /CN=kubernetes -out ca.crt
+            openssl req -x509 -newkey ed25519 -nodes -keyout api.key -subj /CN=api -out api.crt -CA ca.crt -CAkey ca.key \
+                -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:10.20.0.11,IP:10.20.0.12,IP:10.20.0.13,IP:10.20.0.100
+            tee admin.conf >host/etc/kubernetes/admin.conf <<END
+clusters: [{ cluster: { server: "https://10.20.0.100:6443", certificate-authority-data: $(base64 -w0 ca.crt) } }]
+users: [{ user: { client-certificate-data: $(base64 -w0 api.crt), client-key-data: $(base64 -w0 api.key) } }]
+END"#,
         );
         let pods = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"].map(|name| {
             let spec = json!({ "containers": [{ "name": name, "image": "image:v1.34.3" }] });
@@ -68,7 +64,9 @@ impl Master {
     /// Runs a step under the command `prefix`, and returns its output, which ends with the exit code.
     fn step(&self, prefix: &str, step: &Value) -> String {
         self.site.write("request", json!({ "cluster": self.cluster, "master": "m1", "settings": {}, "step": step }));
-        self.site.run(&format!("set +e; {prefix} quorate kubernetes step --root host <request; printf 'exit %s' $?"))
+        self.site.run(&format!(
+            "set +e; {BESIDE_API} {prefix} quorate kubernetes step --root host <request; printf 'exit %s' $?"
+        ))
     }
 }
 
@@ -111,26 +109,22 @@ fn a_drain_waits_for_the_pods_that_it_found_and_not_for_their_replacements() {
 }
 
 #[test]
-fn a_deletion_ignores_roots_preferences_and_counts_only_once_the_node_is_gone() {
+fn a_deletion_counts_only_once_the_node_is_gone() {
     let (master, step) = (Master::new(), json!({ "RemoveNode": "m3" }));
     master.add_node("127.0.0.13");
-    master.site.write("cancels", "");
+    master.site.write("finalizer", "");
     let said = master.step("", &step);
-    assert!(said.contains("deleted nothing") && said.ends_with("exit 8"), "{said}");
-    master.site.run("rm cancels");
+    assert!(said.contains("check its finalizers") && said.ends_with("exit 8"), "{said}");
+    master.site.run("rm finalizer");
     let said = master.step("", &step);
     assert!(said.ends_with("exit 0") && !master.has("node.json"), "{said}");
 }
 
 #[test]
 fn a_node_goes_without_stopped_containers_only_if_nothing_on_the_link_has_its_address() {
-    const ISOLATED: &str = "unshare --map-root-user --net";
     let master = Master::new();
-    if !master.site.run(&format!("{ISOLATED} true || echo refused")).is_empty() {
-        return println!("SKIPPED the probe of a former master: this user gets no network namespace ('unshare --net')");
-    }
     // A known neighbour that stays silent is what a firewall's drop looks like.
-    let network = r#"PATH=$PATH:/usr/sbin; ip link set lo up; ip link add near type veth peer name far
+    let network = r#"PATH=$PATH:/usr/sbin; ip link add near type veth peer name far
         ip link set near up; ip link set far up; ip address add 192.0.2.1/24 dev near
         ip address add 2001:db8::1/64 dev near nodad; ip neighbour add 192.0.2.2 lladdr 02:00:00:00:00:02 dev near
         exec "$@""#;
@@ -143,7 +137,7 @@ fn a_node_goes_without_stopped_containers_only_if_nothing_on_the_link_has_its_ad
         ("2001:db8::3", "exit 0"),
     ] {
         master.add_node(address);
-        let said = master.step(&format!("{ISOLATED} sh -e network"), &json!({ "RemoveNodeIfOff": "m3" }));
+        let said = master.step("sh -e network", &json!({ "RemoveNodeIfOff": "m3" }));
         assert!(said.contains(expected) && master.has("node.json") != (expected == "exit 0"), "{address}: {said}");
     }
 }
@@ -152,5 +146,7 @@ fn a_node_goes_without_stopped_containers_only_if_nothing_on_the_link_has_its_ad
 fn the_timer_marks_a_node_that_kubelet_has_registered_again() {
     let master = Master::new();
     master.add_node("127.0.0.11");
-    master.site.run("quorate kubernetes tend --root host; grep '^patch node m1 .*control-plane.*NoSchedule' calls");
+    master.site.write("starting", "");
+    master.site.run(&format!("{BESIDE_API} quorate kubernetes tend --root host"));
+    master.site.run("grep '^PATCH /api/v1/nodes/m1 .*control-plane.*NoSchedule' calls; test ! -e starting");
 }
