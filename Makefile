@@ -82,7 +82,7 @@ etcd: prepare
 
 SECONDS ?= 60
 fuzz:
-	@tests/fuzz/run $(SECONDS)
+	@tests/search/fuzz/run $(SECONDS)
 
 kube:
 	@KUBE_VERSION=$$(tests/kube/cluster/version) tests/kube/install --all
@@ -111,12 +111,12 @@ image-arm64: prepare
 prove: prepare
 ifeq ($(SEED)$(SEEDS)$(HOURS),)
 	@for package in vrrp model master; do \
-		QUORATE_PROVE=1 tests/selected --profile prove --package quorate-$$package --lib explored -- --nocapture --test-threads=1 || exit; \
+		QUORATE_PROVE=1 tests/suites/selected --profile prove --package quorate-$$package --lib explored -- --nocapture --test-threads=1 || exit; \
 	done
-	@QUORATE_PROVE=1 tests/selected --profile prove --test proof -- --nocapture --test-threads=1
+	@QUORATE_PROVE=1 tests/suites/selected --profile prove --test proof -- --nocapture --test-threads=1
 else
 	@SEED="$(SEED)" EVENTS="$(EVENTS)" SEEDS="$(SEEDS)" FIRST="$(FIRST)" HOURS="$(HOURS)" \
-		tests/selected --profile prove --package quorate-master --lib worlds_keep_the_laws -- --nocapture
+		tests/suites/selected --profile prove --package quorate-master --lib worlds_keep_the_laws -- --nocapture
 endif
 
 # Random faults on the real masters of the lab, drawn from a seed. The page at its end is text.
@@ -144,7 +144,7 @@ download:
 	@dist/download
 
 release-check:
-	@tests/release-check $(if $(filter-out 0,$(STALE)),--stale) $(SUITES)
+	@tests/suites/release-check $(if $(filter-out 0,$(STALE)),--stale) $(SUITES)
 
 picture: prepare
 	@dist/picture spec/demo.svg '$$ make demo' $(MAKE) --silent demo

@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn every_screen_of_the_cases_fits_eighty_columns_but_for_whole_words() {
-        let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/status/cases");
+        let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/status/cases");
         for case in std::fs::read_dir(cases).unwrap() {
             let Ok(screen) = std::fs::read_to_string(case.unwrap().path().join("screen.txt")) else { continue };
             for line in wrapped(&screen, 80).lines().filter(|line| display_width(line) > 80) {

@@ -4,9 +4,9 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::disallowed_methods, clippy::print_stdout, dead_code)]
 
-#[path = "../verbs/site.rs"]
+#[path = "../cli/verbs/site.rs"]
 mod site;
-#[path = "../verbs/team"]
+#[path = "../cli/verbs/team"]
 mod team {
     pub mod etcd;
     pub mod kubernetes;
@@ -70,8 +70,11 @@ fn cluster(count: usize) -> World {
 /// Gives the masters a real master's status, because the model's has too few fields for a page.
 fn record_status(world: &World) {
     for master in ["m1", "m2", "m3"] {
-        fs::write(world.masters.file(master, "recorded-status"), include_str!("../status/cases/lab-fine/account.json"))
-            .unwrap();
+        fs::write(
+            world.masters.file(master, "recorded-status"),
+            include_str!("../cli/status/cases/lab-fine/account.json"),
+        )
+        .unwrap();
     }
     let said = world.must("a", "quorate status --all");
     assert!(said.contains("3 of 3 voters healthy") && said.contains("workers are fine"), "{said}");

@@ -28,7 +28,7 @@ const AT_ONCE: Duration = Duration::ZERO;
 
 /// Returns the account of `host` after a run that had nothing to do.
 fn account(host: &Host) -> Status {
-    let text = include_str!("../status/cases/converged/status.json");
+    let text = include_str!("../cli/status/cases/converged/status.json");
     let mut status: Status = serde_json::from_str(text).unwrap();
     status.host = Some(host.desired.me.clone());
     status.at = jiff::Timestamp::now();

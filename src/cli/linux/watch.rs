@@ -278,7 +278,7 @@ mod tests {
     use super::*;
 
     fn document(case: &str) -> Status {
-        let path = format!("{}/tests/status/cases/{case}/status.json", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/tests/cli/status/cases/{case}/status.json", env!("CARGO_MANIFEST_DIR"));
         quorate_master::status::document::read(std::path::Path::new(&path)).unwrap()
     }
 

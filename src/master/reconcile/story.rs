@@ -1,6 +1,6 @@
 //! A plan as people read it: by part, each step with the field that asks for it, each obstacle with its remedy.
 //!
-//! Pure. The two forms are held by the cases in `tests/plan` and, as JSON, by `spec/plan.schema.json`.
+//! Pure. The two forms are held by the cases in `tests/cli/verbs/plan` and, as JSON, by `spec/plan.schema.json`.
 
 use super::Action;
 use crate::status::human::{Paint, Tone};

@@ -1,7 +1,7 @@
 //! The status document for Prometheus' text-file collector.
 //!
 //! Names, units and types follow the Prometheus conventions; `promtool check metrics` reads every case of
-//! `tests/status`. Labels are bounded by the manifest (master names, probe targets) or by the words of this program.
+//! `tests/cli/status`. Labels are bounded by the manifest (master names, probe targets) or by the words of this program.
 //! What is not known has no sample: absent is not 0. The cluster's name stands in `quorate_manifest_info` alone, to be
 //! joined `on (instance)`, as the convention for such labels is.
 

@@ -74,7 +74,7 @@ mod tests {
 
     /// Returns a backup that became active and backup again, so often, for these reasons in turn, until `last`.
     fn stormy(count: u32, reasons: [Reason; 2], last: i64) -> Status {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/status/cases/converged/status.json");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/cli/status/cases/converged/status.json");
         let mut status: Status = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
         status.certificates.clear();
         let vip = status.vip.as_mut().unwrap();

@@ -1,7 +1,7 @@
 //! One line of allowed_signers (ssh-keygen(1), "ALLOWED SIGNERS"), read strictly.
 //!
 //! A line that is not understood completely is not used: a misspelt restriction must not become no restriction. It is
-//! never laxer than ssh-keygen (`tests/manifest/openssh.rs` asks it), and stricter in these points: times end in `Z`,
+//! never laxer than ssh-keygen (`tests/cli/manifest/openssh.rs` asks it), and stricter in these points: times end in `Z`,
 //! because a host's time zone is not known when a key is written down; certificate authorities are never trusted,
 //! because a manifest is signed by a key and not by a certificate; principals are plain names and patterns, because any
 //! principal counts here: one after `!`, and one that reads like an option, are no names.

@@ -1,4 +1,4 @@
-//! The answers of `quorate status` on a host of the lab, kept as a case of `tests/status`.
+//! The answers of `quorate status` on a host of the lab, kept as a case of `tests/cli/status`.
 //!
 //! `UPDATE=1 cargo test --test lab -- NAME` writes the case anew; without it the host is compared with the case: the
 //! same verdict, and the same first finding. What differs from machine to machine and from run to run is made the same
@@ -15,7 +15,7 @@ use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The time at which all cases are read (`tests/status/cases.rs`).
+/// The time at which all cases are read (`tests/cli/status/cases.rs`).
 const NOW: &str = "2026-11-22T20:00:04Z";
 /// Of a cluster, of a manifest and of an etcd cluster, in every case.
 const CLUSTER_ID: &str = "3f0c6a52-5d0e-4b8e-9a3f-6f2f7a1d9c10";
@@ -54,7 +54,7 @@ pub fn record(lab: &Lab, master: usize, case: &str, names: [usize; 3]) -> anyhow
 }
 
 fn place(case: &str) -> PathBuf {
-    super::checkout().join("tests/status/cases").join(case)
+    super::checkout().join("tests/cli/status/cases").join(case)
 }
 
 /// Returns the text with every master under its name and address in the case.

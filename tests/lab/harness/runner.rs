@@ -32,7 +32,7 @@ pub struct Audited {
 }
 
 /// Returns the whole test program: runs the scenarios whose name contains one of the arguments, or all, but for those
-/// with the text of a `--skip=`, and those that `PASSED_SCENARIOS` names (tests/release-check).
+/// with the text of a `--skip=`, and those that `PASSED_SCENARIOS` names (tests/suites/release-check).
 pub fn main<W: World>(scenarios: &[Named<W>]) -> anyhow::Result<ExitCode> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if arguments.iter().any(|argument| argument == "--list") {

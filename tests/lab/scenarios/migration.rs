@@ -56,7 +56,7 @@ fn install(masters: &[Master], etcd: &str) -> Result<()> {
     masters.iter().try_for_each(|master| shell(master, &format!("cd /packages; {commands}")).map(drop))
 }
 
-/// Runs `work` under the client of `tests/migration/client.py`.
+/// Runs `work` under the client of `tests/lab/migration/client.py`.
 pub fn under_writes(
     desk: &Workstation,
     client: [&str; 2],
@@ -65,7 +65,7 @@ pub fn under_writes(
 ) -> Result<()> {
     let mut python = Command::new("python3");
     python
-        .arg(checkout().join("tests/migration/client.py"))
+        .arg(checkout().join("tests/lab/migration/client.py"))
         .args(client)
         .arg(desk.folder.join("client.pem"))
         .arg(BRIDGE);

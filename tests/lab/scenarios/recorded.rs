@@ -1,4 +1,4 @@
-//! The cases of `tests/status` whose names begin with `lab-`: one cluster from well to worst, and each state as a host
+//! The cases of `tests/cli/status` whose names begin with `lab-`: one cluster from well to worst, and each state as a host
 //! of it shows it.
 
 use crate::harness::desk::Signer;

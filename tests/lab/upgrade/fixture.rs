@@ -1,4 +1,4 @@
-//! Records what a release wrote, for `tests/verbs/releases.rs` (see tests/releases/README.md).
+//! Records what a release wrote, for `tests/cli/verbs/releases.rs` (see tests/releases/README.md).
 
 use crate::harness::releases::Version;
 use crate::harness::{Lab, must};

@@ -1,5 +1,5 @@
 //! The output of `quorate reconcile`, from the first line to the last. `UPDATE=1 cargo test --lib narrate` rewrites the
-//! files in `tests/verbs/expected`.
+//! files in `tests/cli/verbs/expected`.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -36,7 +36,7 @@ async fn each_run_reads_as_its_file() {
         ("step-fails", told(&mut failing, short).await),
     ];
     for (name, text) in runs {
-        let file = format!("tests/verbs/expected/reconcile-run-{name}.txt");
+        let file = format!("tests/cli/verbs/expected/reconcile-run-{name}.txt");
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
         if std::env::var_os("UPDATE").is_some() {
             std::fs::write(&file, &text).unwrap();

@@ -1,4 +1,4 @@
-//! Every form of a plan, case by case: `tests/plan/CASE.txt` and `CASE.json`. `UPDATE=1 cargo test --lib story`
+//! Every form of a plan, case by case: `tests/cli/verbs/plan/CASE.txt` and `CASE.json`. `UPDATE=1 cargo test --lib story`
 //! rewrites them; the difference is then read in review.
 
 #![allow(clippy::disallowed_methods)]
@@ -105,7 +105,7 @@ async fn each_case_reads_as_its_files() {
     for (name, verdict, story) in cases().await {
         let json = format!("{:#}\n", in_json(&story, verdict));
         for (form, text) in [("txt", render(&story, Paint::Plain)), ("json", json)] {
-            let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../tests/plan/{name}.{form}"));
+            let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../tests/cli/verbs/plan/{name}.{form}"));
             if std::env::var_os("UPDATE").is_some() {
                 std::fs::write(&file, &text).unwrap();
             }

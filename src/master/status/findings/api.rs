@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn what_clients_of_the_vip_run_into_is_named_and_silence_is_left_to_the_probes() {
-        let document = include_str!("../../../../tests/status/cases/converged/status.json");
+        let document = include_str!("../../../../tests/cli/status/cases/converged/status.json");
         let mut status: Status = serde_json::from_str(document).unwrap();
         let now: Timestamp = "2026-11-22T20:00:00Z".parse().unwrap();
         let mut told = |not_after: &str, lacks: &[&str], foreign| {
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn an_api_server_that_advertises_the_vip_is_worth_a_remark() {
-        let document = include_str!("../../../../tests/status/cases/converged/status.json");
+        let document = include_str!("../../../../tests/cli/status/cases/converged/status.json");
         let mut status: Status = serde_json::from_str(document).unwrap();
         let (advertised, shown) = (vec!["10.20.0.100".parse().unwrap()], Seen::Unknown { why: "x".into() });
         status.api = Some(ApiServerStatus { port: 6443, signed_here: true, shown, advertised });

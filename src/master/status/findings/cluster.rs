@@ -284,7 +284,7 @@ mod tests {
 
     #[test]
     fn a_sealed_cluster_that_no_master_runs_is_down() {
-        let document = include_str!("../../../../tests/status/cases/probe-failing/status.json");
+        let document = include_str!("../../../../tests/cli/status/cases/probe-failing/status.json");
         let mut status = Status { etcd: EtcdStatus::Unformed, ..serde_json::from_str(document).unwrap() };
         assert!(etcd(&status).is_none());
         let blocked = serde_json::json!([
@@ -296,7 +296,7 @@ mod tests {
 
     #[test]
     fn an_unfit_server_names_itself_before_one_that_it_cannot_reach() {
-        let document = include_str!("../../../../tests/status/cases/arbiter-one-server/status.json");
+        let document = include_str!("../../../../tests/cli/status/cases/arbiter-one-server/status.json");
         let mut status: Status = serde_json::from_str(document).unwrap();
         status.masters.iter_mut().for_each(|master| master.health = Health::Unhealthy);
         for server in status.masters.clone().into_iter().filter(|master| master.role.is_server()) {
@@ -307,7 +307,7 @@ mod tests {
 
     #[test]
     fn only_the_api_probe_of_a_master_without_a_control_plane_suggests_kubernetes_up() {
-        let document = include_str!("../../../../tests/status/cases/probe-failing/status.json");
+        let document = include_str!("../../../../tests/cli/status/cases/probe-failing/status.json");
         let mut status: Status = serde_json::from_str(document).unwrap();
         for (port, has_control_plane, suggests) in [(6443, false, true), (6443, true, false), (443, false, false)] {
             let shown = Seen::Unknown { why: "connection refused".into() };

@@ -15,7 +15,7 @@ fn at(second: i64) -> Timestamp {
 
 /// Returns the whole cluster as m2 saw it: m1 is active.
 fn document() -> Status {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/status/cases/converged/status.json");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/cli/status/cases/converged/status.json");
     let status: Status = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
     let host = Some("m2".parse().unwrap());
     let mut status = Status { host, at: at(0), ..status };

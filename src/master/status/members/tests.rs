@@ -15,7 +15,7 @@ fn now() -> Timestamp {
 }
 
 fn case(name: &str) -> Status {
-    let path = format!("{}/../../tests/status/cases/{name}/status.json", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../../tests/cli/status/cases/{name}/status.json", env!("CARGO_MANIFEST_DIR"));
     serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
 }
 

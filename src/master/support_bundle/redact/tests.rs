@@ -292,7 +292,7 @@ fn what_this_house_writes_stays_readable() {
         .filter(|path| path.extension().is_some_and(|end| end == "yaml"))
         .collect();
     texts.extend(
-        all(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/status/cases"))
+        all(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/cli/status/cases"))
             .flat_map(|case| all(case.to_str().unwrap())),
     );
     assert!(texts.len() > 20, "{texts:?}");

@@ -3,7 +3,7 @@
 //! Whoever hands out the volume is not trusted yet. Mounting it would give its bytes to a filesystem driver in the
 //! kernel and would need CAP_SYS_ADMIN; here they are read by safe code in a process without capabilities. It knows no
 //! more than it needs: the root directory, regular files of bounded size, nothing is ever written. Every length
-//! comes with a limit, every chain with a count, so that each damaged volume ends in an error (`tests/fuzz`).
+//! comes with a limit, every chain with a count, so that each damaged volume ends in an error (`tests/search/fuzz`).
 
 mod fat;
 mod iso9660;
