@@ -15,8 +15,9 @@ help:
 	@echo
 	@echo "make check           run the linters and the quick tests"
 	@echo "make test            run the main tests; CI adds the linters with LINT=1"
+	@echo "make test-main       prove the main job on a whole cluster with Kubernetes"
 	@echo "make test-SUITE      run a long suite, or test-all (CONTRIBUTING.md)"
-	@echo "make release-check   run each suite that has not passed for this version"
+	@echo "make release-check   run each suite whose inputs have changed since it passed"
 	@echo "make etcd ETCD=3.6   run the etcd faults with another etcd"
 	@echo "make dist-test       test the packages on Debian 12 and 13"
 	@echo "make image-test      boot, update and roll the image in QEMU"
@@ -144,7 +145,7 @@ download:
 	@dist/download
 
 release-check:
-	@tests/suites/release-check $(if $(filter-out 0,$(STALE)),--stale) $(SUITES)
+	@tests/suites/release-check $(SUITES)
 
 picture: prepare
 	@dist/picture spec/demo.svg '$$ make demo' $(MAKE) --silent demo

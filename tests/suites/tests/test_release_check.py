@@ -32,6 +32,14 @@ done
 echo "test result: ok. $passed passed; $failed failed; 0 ignored"
 [ $failed = 0 ] && [ ! -e target/crash ]
 """
+SUITES = """[drills]
+tier = "{}"
+inputs = ["src"]
+scenarios = {}
+
+[servers]
+tier = "gate"
+"""
 
 
 class ReleaseCheck(unittest.TestCase):
@@ -43,6 +51,10 @@ class ReleaseCheck(unittest.TestCase):
             shutil.copy(CLONE / name, self.root / name)
         for name, text in {"target/cargo": CARGO, "tests/lab/prepare": "#!/bin/sh\n", "src/code": ""}.items():
             self.write(name, text)
+        self.list_scenarios("gate", "one")
+
+    def list_scenarios(self, tier, names):
+        self.write("tests/suites/suites.toml", SUITES.format(tier, names.split()))
         self.commit()
 
     def write(self, name, text):
@@ -91,17 +103,28 @@ class ReleaseCheck(unittest.TestCase):
         (self.root / "target/crash").unlink()
         self.check(True, "one two three")
 
-    def test_passes_that_predate_src_are_named_and_repeated_on_request(self):
-        self.write("target/two", "fails")
-        self.check(False, "one two three")
-        self.write("target/two", "")
-        self.write("src/code", "fixed")
-        self.assertIn("commit or stash", self.check(False, ""))
+    def test_the_gate_is_repeated_after_any_change(self):
+        self.check(True, "one two three")
+        self.write("units/a.service", "")
+        self.assertIn("commit or stash", self.check(False, "", "SUITES=servers"))
         self.commit()
-        said = self.check(True, "two")
-        self.assertIn("| one | passed, predates the code |", said)
-        self.assertIn("change to the code: drills", said)
-        self.assertIn("change to the code: none", self.check(True, "one three", "STALE=1"))
+        self.check(True, "one two three")
+
+    def test_an_extended_suite_is_repeated_only_after_a_change_to_its_inputs(self):
+        self.list_scenarios("extended", "one")
+        self.check(True, "one two three")
+        for name, ran in (("units/a.service", ""), ("src/code", "one two three")):
+            self.write(name, "changed")
+            self.commit()
+            self.check(True, ran)
+
+    def test_a_suite_passes_only_with_a_result_of_each_listed_scenario(self):
+        self.list_scenarios("extended", "one")
+        self.check(True, "one two three")
+        self.list_scenarios("extended", "one four")
+        self.assertIn("| drills | four | not run |", self.check(False, ""))
+        self.write("target/names", "one two three four")
+        self.check(True, "four")
 
     def test_no_result_is_recorded_once_the_tree_has_changed(self):
         # The check ends the suite at once, so a later scenario might or might not start.
@@ -114,11 +137,10 @@ class ReleaseCheck(unittest.TestCase):
         self.check(True, "one two three")
         self.write("units/a.service", "")
         self.commit()
-        self.check(True, "", "STALE=0")
         self.write("target/one", "fails")
         self.write("target/two", "interrupts")
-        self.check(False, "one two", "STALE=1")
-        self.check(False, "one")
+        self.check(False, "one two")
+        self.check(False, "one two")
 
     def test_a_running_check_locks_out_a_second_one_and_ends_its_suite_when_terminated(self):
         self.write("target/one", "waits")
@@ -161,12 +183,6 @@ class ReleaseCheck(unittest.TestCase):
         self.check(True, "one two three", "--ignore-errors")
         self.check(False, "one")
 
-    def test_a_removed_scenario_leaves_the_table(self):
-        self.write("target/two", "fails")
-        self.check(False, "one two three")
-        self.write("target/names", "one three")
-        self.assertNotIn("| two |", self.check(True, ""))
-
     def test_a_name_that_runs_twice_is_repeated_if_either_run_failed(self):
         self.write("target/names", "one one")
         self.check(True, "one one")
@@ -181,6 +197,6 @@ class ReleaseCheck(unittest.TestCase):
         self.write("src/code", "broken")
         self.commit()
         self.write("target/two", "fails")
-        self.check(False, "one two three", "STALE=1")
+        self.check(False, "one two three")
         record.write_text(record.read_text() + older)
         self.check(False, "two")
