@@ -47,6 +47,7 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         _ if harness::releases::built().is_some() => UPGRADES,
         "servers" => scenarios::SERVERS,
         "drills" => scenarios::DRILLS,
+        "main" => scenarios::MAIN,
         "lifecycle" => scenarios::LIFECYCLE,
         "hosts" => scenarios::HOSTS,
         "workers" => scenarios::WORKERS,
@@ -56,7 +57,7 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         "" => &both,
         other => {
             anyhow::bail!(
-                "no LAB_SUITE '{other}'; there are: core operations servers drills lifecycle hosts workers chaos migration"
+                "no LAB_SUITE '{other}'; there are: core operations servers drills main lifecycle hosts workers chaos migration"
             )
         }
     })

@@ -11,6 +11,8 @@ export HOME=${DESK:?} PATH=$PATH:$NEW
 unset KUBECONFIG
 # The last digit of w1's address.
 worker=9
+# shellcheck disable=SC2034
+listed_worker=w1,10.20.0.1$worker,52:54:00:00:00:0$worker
 
 # block PAGE HEADING NUMBER: prints a code block of the manual.
 block() {
@@ -98,6 +100,13 @@ form() {
 }
 
 start_kubernetes() { bash -ec "$(block getting-started 5. 1 | sed 's/kubernetes up/& --config kubeadm.yaml/')"; }
+
+# The same where the manifest lists the worker.
+start_with_worker() {
+    import $worker
+    start_kubernetes
+    await are_nodes_ready
+}
 
 join_worker() {
     import $worker

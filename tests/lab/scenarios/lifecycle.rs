@@ -71,7 +71,7 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
         site.boot(lab, desk, OLD)?;
         steps(desk, &["form", "up_interrupted", "join_worker", "deploy"])?;
         let _writer = writer(desk, "10.20.0.10")?;
-        steps(desk, &["check", "await_renewal", "check", "begin_upgrade"])?;
+        steps(desk, &["check", "await_renewal", "renew_under_writes", "check", "begin_upgrade"])?;
         let upgrading: usize = desk.run("cat upgrading")?.trim().parse()?;
         lab.masters[upgrading - 1].cut_power()?;
         site.boot(lab, desk, OLD)?;
@@ -99,39 +99,27 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
     })
 }
 
-pub fn the_previous_release_is_upgraded_under_a_writing_client(lab: &mut Lab) -> anyhow::Result<()> {
-    seeded(lab, |lab, desk| {
-        let site = Whole::new(lab, desk, OLD)?;
-        steps(desk, &["write_seeds"])?;
-        site.boot(lab, desk, OLD)?;
-        steps(desk, &["form", "start_kubernetes", "join_worker", "deploy", "export_credentials"])?;
-        let _writer = writer(desk, "10.20.0.100")?;
-        steps(desk, &["upgrade_under_writes", "check"])
-    })
-}
-
-pub fn a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restored(
+/// The main job, on one cluster and under a writer. It begins with the previous release of Kubernetes.
+pub fn a_cluster_is_set_up_survives_a_power_cut_and_is_changed_upgraded_and_restored(
     lab: &mut Lab,
 ) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
-        let site = Whole::new(lab, desk, NEW)?;
-        steps(desk, &["write_seeds_with_backups"])?;
-        site.boot(lab, desk, NEW)?;
-        steps(
-            desk,
-            &[
-                "mount_stores",
-                "form",
-                "start_kubernetes",
-                "leave_witnesses",
-                "join_worker",
-                "deploy_without_probes",
-                "export_credentials",
-            ],
-        )?;
+        let site = Whole::new(lab, desk, OLD)?;
+        steps(desk, &["write_seeds_with_backups_and_worker"])?;
+        site.fit_image(&mut lab.workers[0], desk, "seeds/workers.iso", OLD)?;
+        site.boot(lab, desk, OLD)?;
+        steps(desk, &["mount_stores", "form", "start_with_worker", "leave_witnesses", "deploy_without_probes"])?;
+        steps(desk, &["export_credentials"])?;
         let writing = writer(desk, "10.20.0.10")?;
-        steps(desk, &["configure_from_cluster", "renew_under_writes", "lock_pods_out"])?;
-        steps(desk, &["drop_kubelet_binding", "start_stateful"])?;
+
+        steps(desk, &["find_holder"])?;
+        let holder: usize = desk.run("cat holder")?.trim().parse()?;
+        lab.masters[holder - 1].cut_power()?;
+        steps(desk, &["write_without_holder"])?;
+        site.boot(lab, desk, OLD)?;
+        steps(desk, &["welcome_holder", "configure_from_cluster", "lock_pods_out", "upgrade_under_writes"])?;
+
+        steps(desk, &["start_stateful"])?;
         let count = "while sleep 0.3; do pgrep -cf 'httpd -f -p 777[7]'; done >copies";
         let counting = Daemon::start(Command::new("sh").args(["-c", count]).current_dir(&desk.folder))?;
         // m3 keeps running.
@@ -142,7 +130,7 @@ pub fn a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restor
         steps(desk, &["join_m4", "check_stateful"])?;
         drop((writing, counting));
         lab.workers.drain(1..).try_for_each(|mut former| former.wipe())?;
-        steps(desk, &["check", "drop_kubelet_binding", "fetch_backup"])?;
+        steps(desk, &["check", "fetch_backup"])?;
         lab.wipe_all()?;
         steps(desk, &["order_recovery"])?;
         site.boot(lab, desk, NEW)?;
@@ -193,7 +181,7 @@ pub fn kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry(lab: &mu
         let site = Whole::new(lab, desk, NEW)?;
         steps(desk, &["write_seeds_with_backups"])?;
         site.boot(lab, desk, NEW)?;
-        steps(desk, &["form", "up_encrypted", "join_worker", "deploy", "back_up"])?;
+        steps(desk, &["form", "up_encrypted", "join_worker", "deploy", "drop_kubelet_binding", "back_up"])?;
         lab.wipe_all()?;
         steps(desk, &["order_recovery"])?;
         site.boot(lab, desk, NEW)?;

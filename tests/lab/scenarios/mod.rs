@@ -119,13 +119,15 @@ pub const MIGRATION: &[Named<Lab>] = scenarios![
     mishaps::mistakes_are_refused_and_two_masters_go_on_without_a_lost_one,
 ];
 
+/// `make test-main`
+pub const MAIN: &[Named<Lab>] =
+    scenarios![lifecycle::a_cluster_is_set_up_survives_a_power_cut_and_is_changed_upgraded_and_restored,];
+
 /// `quorate kubernetes`: `make test-lifecycle`.
 pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     lifecycle::pods_reach_a_service_across_a_vip_move_a_network_change_and_a_reboot,
     lifecycle::kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut,
     lifecycle::a_running_control_plane_follows_its_settings_and_the_manifest,
-    lifecycle::the_previous_release_is_upgraded_under_a_writing_client,
-    lifecycle::a_whole_cluster_is_configured_and_renewed_replaces_a_master_and_is_restored,
     lifecycle::a_deleted_namespace_returns_with_a_backup,
     lifecycle::a_whole_site_is_repaired_recovered_powered_down_and_renumbered,
     arbiter::both_servers_are_lost_and_the_arbiter_has_every_write,
