@@ -8,9 +8,10 @@ pub fn exact(bytes: &[u8]) -> Option<Cow<'_, str>> {
     (!has_errors).then_some(text)
 }
 
-/// Does the same, but replaces what it cannot decode. This suits files whose comments may be in any encoding.
-pub fn lossy(bytes: &[u8]) -> Cow<'_, str> {
-    encoding_rs::UTF_8.decode(bytes).0
+/// Does the same, but replaces what it cannot decode. This suits keys and lists, whose comments may be in any encoding.
+/// They are often joined from several files, so every byte order mark goes.
+pub fn lossy(bytes: &[u8]) -> String {
+    encoding_rs::UTF_8.decode(bytes).0.replace('\u{feff}', "")
 }
 
 #[cfg(test)]
@@ -25,6 +26,7 @@ mod tests {
         for bytes in ["Zürich\n".as_bytes(), "\u{feff}Zürich\n".as_bytes(), &little, &big] {
             assert_eq!(exact(bytes).as_deref(), Some("Zürich\n"));
         }
+        assert_eq!(lossy("\u{feff}a\n\u{feff}b".as_bytes()), "a\nb");
         assert_eq!((exact(b"Z\xfcrich"), lossy(b"Z\xfcrich")), (None, "Z\u{fffd}rich".into()));
     }
 }

@@ -13,6 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use serde_json::Value;
 use std::fmt::Display;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
@@ -86,59 +87,74 @@ impl Answer {
     }
 }
 
-fn admin_conf(paths: &Paths) -> Result<Zeroizing<String>> {
-    let file = paths.kubernetes().join("admin.conf");
-    let unreadable = |error| Error::Failed(format!("cannot read '{}': {error}", file.display()));
-    std::fs::read_to_string(&file).map(Zeroizing::new).map_err(unreadable)
+/// kubeadm's admin.conf.
+struct AdminConf<'a> {
+    paths: &'a Paths,
+    text: Zeroizing<String>,
+}
+
+impl<'a> AdminConf<'a> {
+    fn read(paths: &'a Paths) -> Result<Self> {
+        let file = paths.kubernetes().join("admin.conf");
+        let unreadable = |error| Error::Failed(format!("cannot read '{}': {error}", file.display()));
+        Ok(Self { paths, text: std::fs::read_to_string(&file).map_err(unreadable)?.into() })
+    }
+
+    fn pem(&self, kind: &str, field: &str) -> Option<Zeroizing<String>> {
+        let read = |file: &str| std::fs::read_to_string(self.paths.at(&Path::new("/etc/kubernetes").join(file))).ok();
+        kubeconfig::pem(&self.text, kind, field, read).map(Zeroizing::new)
+    }
+
+    fn trust(&self) -> Result<trust::Trust> {
+        let ca = self.pem("cluster", "certificate-authority");
+        ca.and_then(|ca| trust::certificates(ca.as_bytes(), quorate_base::clock::now())).ok_or_else(|| unusable("CA"))
+    }
+
+    fn as_admin(&self) -> Result<ClientConfig> {
+        let trust = self.trust()?;
+        let with_credentials = || {
+            let (certificate, key) = (self.pem("user", "client-certificate")?, self.pem("user", "client-key")?);
+            let chain = CertificateDer::pem_slice_iter(certificate.as_bytes()).flatten().collect();
+            trust.with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(key.as_bytes()).ok()?).ok()
+        };
+        with_credentials().ok_or_else(|| unusable("client certificate"))
+    }
 }
 
 fn unusable(part: &str) -> Error {
-    Error::Failed(format!("admin.conf has no usable {part}; write it again with 'kubeadm certs renew admin.conf'"))
-}
-
-fn trusted(conf: &str) -> Result<trust::Trust> {
-    let ca = kubeconfig::authority(conf).and_then(|ca| trust::certificates(ca.as_bytes(), quorate_base::clock::now()));
-    ca.ok_or_else(|| unusable("CA"))
-}
-
-fn as_admin(conf: &str) -> Result<ClientConfig> {
-    let trust = trusted(conf)?;
-    let with_credentials = || {
-        let (certificate, key) = (kubeconfig::certificate(conf)?, Zeroizing::new(kubeconfig::key(conf)?));
-        let chain = CertificateDer::pem_slice_iter(certificate.as_bytes()).flatten().collect();
-        trust.with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(key.as_bytes()).ok()?).ok()
-    };
-    with_credentials().ok_or_else(|| unusable("client certificate"))
+    Error::Failed(format!(
+        "the current context of /etc/kubernetes/admin.conf has no usable {part}; copy that file from another master"
+    ))
 }
 
 /// Checks that `server` shows a certificate of the cluster's CA for `name`, which may be an address.
 pub(crate) fn check_name(paths: &Paths, server: SocketAddr, name: &str) -> Result {
     let lacks = |why: &dyn Display| Error::Failed(format!("the API server does not serve the name {name}: {why}"));
     let wanted = ServerName::try_from(name.to_owned()).map_err(|why| lacks(&why))?;
-    let tls = trusted(&admin_conf(paths)?)?.with_no_client_auth();
+    let tls = AdminConf::read(paths)?.trust()?.with_no_client_auth();
     handshake::shake(server, tls, wanted).map(drop).map_err(|why| lacks(&why))
 }
 
 impl Api {
     /// Returns the client of the endpoint in admin.conf.
     pub(crate) fn new(paths: &Paths) -> Result<Self> {
-        Self::at(paths, &kubeconfig::server(&admin_conf(paths)?).ok_or_else(|| unusable("server"))?)
+        Self::at(paths, &kubeconfig::server(&AdminConf::read(paths)?.text).ok_or_else(|| unusable("server"))?)
     }
 
     /// Returns the client of the server at `url`.
     pub(crate) fn at(paths: &Paths, url: &str) -> Result<Self> {
-        Self::build(reqwest::Client::builder(), as_admin(&admin_conf(paths)?)?, url)
+        Self::build(reqwest::Client::builder(), AdminConf::read(paths)?.as_admin()?, url)
     }
 
     /// Returns the client of a `server` whose certificate has this DNS `name`, and may lack the address.
     pub(crate) fn named(paths: &Paths, server: SocketAddr, name: &str) -> Result<Self> {
         let url = format!("https://{name}:{}", server.port());
-        Self::build(reqwest::Client::builder().resolve(name, server), as_admin(&admin_conf(paths)?)?, &url)
+        Self::build(reqwest::Client::builder().resolve(name, server), AdminConf::read(paths)?.as_admin()?, &url)
     }
 
     /// Returns a client that shows `token` in place of the administrator's certificate.
     pub(crate) fn with_token(paths: &Paths, url: &str, token: &str) -> Result<Self> {
-        let tls = trusted(&admin_conf(paths)?)?.with_no_client_auth();
+        let tls = AdminConf::read(paths)?.trust()?.with_no_client_auth();
         Ok(Self { token: Some(token.to_owned().into()), ..Self::build(reqwest::Client::builder(), tls, url)? })
     }
 
@@ -148,7 +164,8 @@ impl Api {
         Ok(Self { client, url: url.trim_end_matches('/').to_owned(), token: None })
     }
 
-    /// Sends `request`, and again while the server puts it off. Fails only if no answer comes within its limit.
+    /// Sends `request`, and again while the server puts it off, unless it is an eviction: a disruption budget can put
+    /// that off for good, and the other pods must not wait. Fails only if no answer comes within its limit.
     pub(crate) async fn send(&self, request: &Request<'_>) -> Result<Answer> {
         let Request { method, path, media_type, body, limit } = request;
         let (end, shown) = (tokio::time::Instant::now() + *limit, path.split('?').next().unwrap_or_default());
@@ -166,7 +183,8 @@ impl Api {
                 sent = sent.bearer_auth(token.as_str());
             }
             let answer = sent.send().await.map_err(silent)?;
-            let (status, is_put_off) = (answer.status(), answer.headers().contains_key(header::RETRY_AFTER));
+            let (status, is_put_off) =
+                (answer.status(), answer.headers().contains_key(header::RETRY_AFTER) && !shown.ends_with("/eviction"));
             let body = Zeroizing::new(answer.bytes().await.map_err(silent)?.into());
             if status.is_success() || !is_put_off || tokio::time::Instant::now() + 2 * PUT_OFF_FOR > end {
                 return Ok(Answer { status, body, path: shown.to_owned() });

@@ -164,7 +164,7 @@ impl Key {
     pub fn read(path: &Path, mut ask: impl FnMut() -> io::Result<String>) -> Result<Self, SealError> {
         let unusable = |why: String| SealError::Key { path: path.to_owned(), why };
         let bytes = quorate_base::limited::read(path, MOST_KEY_BYTES).map_err(|error| unusable(error.to_string()))?;
-        let text = Zeroizing::new(quorate_base::text::lossy(&Zeroizing::new(bytes)).into_owned());
+        let text = Zeroizing::new(quorate_base::text::lossy(&Zeroizing::new(bytes)));
         let mut keys: Vec<Box<dyn Identity>> = Vec::new();
         let mut why = "it holds none in UTF-8; give the private key, not the '.pub' beside it".to_owned();
         for line in text.split(['\n', '\r']).map(str::trim).filter(|line| line.starts_with("AGE-SECRET-KEY-1")) {

@@ -23,7 +23,7 @@ fn text(file: &Path) -> Result<String, String> {
     if text.contains('\0') {
         return Err(format!("'{}' is not text; save it as UTF-8", file.display()));
     }
-    Ok(text.into_owned())
+    Ok(text)
 }
 
 fn included(from: &Path, pattern: &str) -> Result<Vec<(PathBuf, String)>, String> {

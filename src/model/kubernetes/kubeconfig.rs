@@ -127,33 +127,55 @@ pub fn current_context(text: &str) -> Option<String> {
     document(text).ok()?["current-context"].as_str().filter(|name| !name.is_empty()).map(str::to_owned)
 }
 
-/// Returns the server in a kubeconfig of kubeadm's.
+/// Returns the `cluster` or `user` of a kubeconfig's current context, or without one, the first.
+fn current(text: &str, kind: &str) -> Option<Value> {
+    let (config, list) = (document(text).ok()?, format!("{kind}s"));
+    let context = config["current-context"].as_str().and_then(|name| named(&config, "contexts", name));
+    let chosen = context.and_then(|it| named(&config, &list, it["context"][kind].as_str()?));
+    Some(chosen.unwrap_or(&config[&list][0])[kind].clone())
+}
+
+/// Returns the server of a kubeconfig.
 pub fn server(text: &str) -> Option<String> {
-    document(text).ok()?["clusters"][0]["cluster"]["server"].as_str().map(quorate_base::sanitize::line)
+    current(text, "cluster")?["server"].as_str().map(quorate_base::sanitize::line)
 }
 
-/// Returns the PEM certificate that a kubeconfig of kubeadm's contains.
+/// Returns the PEM client certificate that a kubeconfig contains.
 pub fn certificate(text: &str) -> Option<String> {
-    decoded(text, "/users/0/user/client-certificate-data")
-}
-
-/// Returns that certificate's PEM key.
-pub fn key(text: &str) -> Option<String> {
-    decoded(text, "/users/0/user/client-key-data")
+    pem(text, "user", "client-certificate", |_| None)
 }
 
 /// Returns its CA's certificate.
 pub fn authority(text: &str) -> Option<String> {
-    decoded(text, "/clusters/0/cluster/certificate-authority-data")
+    pem(text, "cluster", "certificate-authority", |_| None)
 }
 
-fn decoded(text: &str, field: &str) -> Option<String> {
-    String::from_utf8(Base64::decode_vec(document(text).ok()?.pointer(field)?.as_str()?).ok()?).ok()
+/// Returns a PEM `field` of the current `cluster` or `user`: its data, or what `read` gives for its file.
+pub fn pem(text: &str, kind: &str, field: &str, read: impl FnOnce(&str) -> Option<String>) -> Option<String> {
+    let entry = current(text, kind)?;
+    match entry[format!("{field}-data")].as_str() {
+        Some(data) => String::from_utf8(Base64::decode_vec(data).ok()?).ok(),
+        None => read(entry[field].as_str()?),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn credentials_are_those_of_the_current_context_and_may_be_files() {
+        let entry = |kind: &str, name: &str, fields| json!({ "name": name, kind: fields });
+        let config = json!({
+            "current-context": "own",
+            "contexts": [entry("context", "own", json!({ "cluster": "prod", "user": "admin" }))],
+            "clusters": [entry("cluster", "other", json!({ "server": "a" })), entry("cluster", "prod", json!({ "server": "b" }))],
+            "users": [entry("user", "alice", json!({})), entry("user", "admin", json!({ "client-key": "admin.key" }))],
+        })
+        .to_string();
+        assert_eq!(server(&config).unwrap(), "b");
+        assert_eq!(pem(&config, "user", "client-key", |file| Some(format!("in {file}"))).unwrap(), "in admin.key");
+    }
 
     #[test]
     fn a_renamed_cluster_leaves_its_name_to_the_next() {

@@ -392,7 +392,7 @@ impl CaDirectory {
 
     pub(super) fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, CaDirectoryError> {
         match quorate_base::limited::read(path, MOST_BYTES as u64).map(Zeroizing::new) {
-            Ok(bytes) => Ok(Some(Zeroizing::new(quorate_base::text::lossy(&bytes).into_owned()))),
+            Ok(bytes) => Ok(Some(Zeroizing::new(quorate_base::text::lossy(&bytes)))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(source) => Err(CaDirectoryError::Read { path: path.to_owned(), source }),
         }

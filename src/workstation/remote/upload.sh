@@ -4,7 +4,7 @@ umask 022
 mkdir -p "${0%/*}"
 umask 077
 # The part of an interrupted upload must not fill the disk.
-rm -f "$0".part-*
+for part in "$0".part-*; do kill -0 "${part##*-}" 2>/dev/null || rm -f "$part"; done
 part=$0.part-$$
 # It syncs each block, so that etcd's log does not wait behind the whole file.
 dd of="$part" bs=2M iflag=fullblock oflag=dsync status=none && [ "$(sha256sum <"$part")" = "$1  -" ] &&

@@ -35,8 +35,8 @@ def answer(method, path, token):
             return 200, pods.read_text()
         case "GET", [*_, "pods"]:
             return 200, Path("mirrors.json").read_text()
-        case "POST", [*_, "eviction"]:
-            if take("refuses-once"):
+        case "POST", [*_, name, "eviction"]:
+            if name == "stuck" and pods.read_text().count('"uid":"x') == 0:
                 return 429, "{}"
             # An evicted pod returns with a new uid.
             pods.write_text(pods.read_text().replace('"uid":"', '"uid":"x'))
@@ -52,7 +52,7 @@ class Handler(BaseHTTPRequestHandler):
             with open("calls", "a") as calls:
                 print(self.command, path, body, file=calls)
         self.send_response(status)
-        if is_put_off:
+        if status == 429:
             self.send_header("Retry-After", "1")
         self.send_header("Content-Length", str(len(text)))
         self.end_headers()

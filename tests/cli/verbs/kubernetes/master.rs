@@ -100,12 +100,13 @@ fn a_drain_waits_for_the_pods_that_it_found_and_not_for_their_replacements() {
     let master = Master::new();
     master.add_node("127.0.0.13");
     let owners = json!([{ "controller": true, "kind": "ReplicaSet" }]);
-    let pod = json!({ "metadata": { "name": "operator", "namespace": "cni", "uid": "1", "ownerReferences": owners } });
-    master.site.write("pods.json", json!({ "items": [pod] }));
-    master.site.write("refuses-once", "");
+    let pod =
+        |name| json!({ "metadata": { "name": name, "namespace": "cni", "uid": name, "ownerReferences": owners } });
+    // The first one's budget refuses until another pod has gone.
+    master.site.write("pods.json", json!({ "items": [pod("stuck"), pod("worker")] }));
     let said = master.step("", &json!({ "Drain": "m3" }));
     assert!(said.ends_with("exit 0"), "{said}");
-    assert_eq!(master.site.run("grep -c /eviction calls"), "2\n");
+    assert_eq!(master.site.run("grep -o '[a-z]*/eviction' calls | xargs"), "stuck/eviction worker/eviction\n");
 }
 
 #[test]
