@@ -23,17 +23,12 @@ const UPGRADES: &[Named<Lab>] = scenarios![
 ];
 
 /// The same suite's part on Debian.
-const PACKAGE_UPGRADES: &[Named<Lab>] = scenarios![
-    packages::the_packages_of_the_previous_release_are_upgraded_and_downgraded,
-    packages::a_migration_that_the_third_release_began_is_undone,
-    packages::a_migration_that_the_third_release_began_is_finished,
-];
+const PACKAGE_UPGRADES: &[Named<Lab>] =
+    scenarios![packages::the_packages_of_the_previous_release_are_upgraded_and_downgraded,];
 
 /// Its part on the whole cluster, which runs alone.
-const CLUSTER_UPGRADES: &[Named<Lab>] = scenarios![
-    kubernetes::a_whole_cluster_of_the_previous_release_is_upgraded_and_rolled_back,
-    kubernetes::a_renewal_that_the_fourth_release_left_stuck_is_finished,
-];
+const CLUSTER_UPGRADES: &[Named<Lab>] =
+    scenarios![kubernetes::a_whole_cluster_of_the_previous_release_is_upgraded_and_rolled_back,];
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
     let both = [scenarios::CORE, scenarios::OPERATIONS].concat();

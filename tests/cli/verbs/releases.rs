@@ -1,6 +1,7 @@
 //! Each release's stored files still open, and the previous release's interfaces are still there (tests/releases/README.md).
 
 mod surface;
+mod unfinished;
 
 use quorate_base::paths::Paths;
 use quorate_etcd::client::record::{GENESIS_KEY, GenesisRecord};
@@ -32,9 +33,13 @@ fn releases() -> Vec<PathBuf> {
 }
 
 fn unpack(release: &Path) -> TempDir {
-    println!("release {}", release.display());
+    extract(&release.join("state.tar.gz"))
+}
+
+fn extract(archive: &Path) -> TempDir {
+    println!("{}", archive.display());
     let place = tempfile::tempdir().unwrap();
-    let tar = Command::new("tar").arg("-xzf").arg(release.join("state.tar.gz")).current_dir(&place).status();
+    let tar = Command::new("tar").arg("-xzf").arg(archive).current_dir(&place).status();
     assert!(tar.unwrap().success());
     place
 }

@@ -12,9 +12,6 @@ use anyhow::{Context as _, Result, ensure};
 use std::process::Command;
 use std::time::Duration;
 
-/// Release 0.4.0, which keeps the reboot lock after a failed renewal.
-const FOURTH: &str = "5205c58d";
-
 fn steps(desk: &Workstation, steps: &[&str]) -> Result<()> {
     whole::steps(desk, "upgrade", steps)
 }
@@ -79,27 +76,4 @@ fn there_and_back(lab: &mut Lab, desk: &mut Workstation) -> Result<()> {
     }
     desk.use_program(&old);
     steps(desk, &["change_etcd 13000", "check afterwards", "check_holders"])
-}
-
-pub fn a_renewal_that_the_fourth_release_left_stuck_is_finished(lab: &mut Lab) -> Result<()> {
-    seeded(lab, |lab, desk| {
-        let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(FOURTH).join("quorate");
-        let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
-        site.install(lab, desk, &old)?;
-        desk.use_program(&old);
-        steps(desk, &["write_old_seeds"])?;
-        site.boot(lab, desk, NEW)?;
-        steps(desk, &["set_up_old", "join_worker", "deploy", "back_up_old", "jam_renewal"])?;
-        let _clients = clients(desk)?;
-
-        site.install(lab, desk, &new)?;
-        desk.use_program(&new);
-        reboot(lab, desk, &site, "force_reboot", 1)?;
-        steps(desk, &["finish_renewal"])?;
-        for number in [2, 3] {
-            reboot(lab, desk, &site, "begin_reboot", number)?;
-            steps(desk, &["finish_reboot"])?;
-        }
-        steps(desk, &["open_old_files", "check upgrade"])
-    })
 }
