@@ -99,7 +99,7 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
     })
 }
 
-/// The main job, on one cluster and under a writer. It begins with the previous release of Kubernetes.
+/// Runs the main job on one cluster and under a writer. It begins with the previous release of Kubernetes.
 pub fn a_cluster_is_set_up_survives_a_power_cut_and_is_changed_upgraded_and_restored(
     lab: &mut Lab,
 ) -> anyhow::Result<()> {
