@@ -1,6 +1,8 @@
 //! The workstation's requests to the masters, and their progress lines.
 
 use crate::files::input;
+use crate::remote::cluster::refuse_old_release;
+use crate::remote::plan::listing::Listing;
 use crate::remote::ssh::{Connection, Login};
 use crate::{exit, masters};
 use anyhow::{Context, Result};
@@ -50,7 +52,10 @@ impl Masters {
 
     /// Returns the masters that the cluster has now, whatever the age of the file.
     pub fn open(file: &Path, login: &Login, wait: Duration, is_dry_run: bool) -> Result<Self> {
-        let manifest = masters::listing(&input::valid_manifest(file)?.1, login, &[])?.manifest;
+        let Listing { manifest, silent, .. } = masters::listing(&input::valid_manifest(file)?.1, login, &[])?;
+        for master in manifest.voters.iter().filter(|master| !silent.contains_key(&master.address)) {
+            refuse_old_release(&master.name, &login.to(master).keys()?.version)?;
+        }
         generated::settings(&manifest)?;
         Ok(Self { is_dry_run, ..Self::of(&manifest, login, wait, &[]) })
     }

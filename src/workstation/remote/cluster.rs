@@ -64,6 +64,15 @@ fn ask(master: &Connection, manifest: &Manifest) -> Result<MasterState> {
     Ok(MasterState { in_force, status, keys: master.keys()? })
 }
 
+/// Refuses a master whose `quorate --version` names a release that this one does not work beside.
+pub fn refuse_old_release(master: &NodeName, printed: &str) -> anyhow::Result<()> {
+    let Some(version) = release::too_old(printed) else { return Ok(()) };
+    let why = anyhow!(
+        "{master} runs quorate {version}; upgrade the cluster to {PREVIOUS} first, with that release's quorate and manual"
+    );
+    Err(why).context(Exit::Refused)
+}
+
 impl Cluster {
     /// Asks the masters one after the other, because ssh may ask questions.
     ///
@@ -87,7 +96,9 @@ impl Cluster {
                 *silent = host(&master, login.to(was), Some(moved));
             }
         }
-        cluster.hosts.iter().try_for_each(Host::refuse_old_release)?;
+        for Host { master, answer, .. } in &cluster.hosts {
+            answer.iter().try_for_each(|state| refuse_old_release(&master.name, &state.keys.version))?;
+        }
         Ok(cluster)
     }
 
@@ -204,17 +215,6 @@ impl Cluster {
 }
 
 impl Host {
-    fn refuse_old_release(&self) -> anyhow::Result<()> {
-        let Some(version) = self.answer.as_ref().ok().and_then(|it| release::too_old(&it.keys.version)) else {
-            return Ok(());
-        };
-        let why = anyhow!(
-            "{} runs quorate {version}; upgrade the cluster to {PREVIOUS} first, with that release's quorate and manual",
-            self.master.name
-        );
-        Err(why).context(Exit::Refused)
-    }
-
     /// Returns whether it has made its installed key. Up to 0.5.0, any certificate without a key sets the mark.
     pub fn is_enrolled(&self, history: &History) -> bool {
         self.answer.as_ref().is_ok_and(|answer| answer.keys.is_marked_enrolled)

@@ -73,7 +73,9 @@ fn a_change_takes_one_command_with_the_previous_release_and_an_older_one_is_refu
     site.run(
         "sed -i 's/renew: true/renew: false/' manifest.yaml; cp manifest.yaml edited; echo quorate 0.6.0 >version",
     );
-    for command in [APPLY, "quorate apply --dry-run --unsigned", "quorate next", "quorate recover"] {
+    for command in
+        [APPLY, "quorate apply --dry-run --unsigned", "quorate next", "quorate recover", "quorate kubernetes renew"]
+    {
         site.fails(3, command, "m1 runs quorate 0.6.0; upgrade the cluster to 0.7.0 first");
     }
     site.runs("colleague/manifest.yaml", 2);
