@@ -91,14 +91,12 @@ pub fn another_tpm_gets_one_remedy_and_the_old_board_still_works(site: &mut Site
     voter(&desk).map(drop)
 }
 
-pub fn a_released_disk_without_a_uuid_keeps_its_id_and_key_across_update_and_fallback(
-    site: &mut Site,
-) -> anyhow::Result<()> {
-    update_and_fall_back(site, Server { uuid: NO_UUID, ..without_tpm() }).map(drop)
+pub fn a_released_disk_without_a_uuid_keeps_its_id_and_key_across_an_update(site: &mut Site) -> anyhow::Result<()> {
+    update_released_disk(site, Server { uuid: NO_UUID, ..without_tpm() }).map(drop)
 }
 
-pub fn a_released_disk_keeps_its_sealed_key_across_update_and_fallback(site: &mut Site) -> anyhow::Result<()> {
-    update_and_fall_back(site, Server { nvme: true, ..Server::default() }).map(drop)
+pub fn a_released_disk_keeps_its_sealed_key_across_an_update(site: &mut Site) -> anyhow::Result<()> {
+    update_released_disk(site, Server { nvme: true, ..Server::default() }).map(drop)
 }
 
 /// Adds a disk with the files of version 1.
@@ -112,7 +110,7 @@ pub fn with_update(site: &Site, server: Server) -> anyhow::Result<Server> {
     Ok(with_disk(server, &volume, "raw"))
 }
 
-pub fn update_and_fall_back(site: &mut Site, server: Server) -> anyhow::Result<Workstation> {
+pub fn update_released_disk(site: &mut Site, server: Server) -> anyhow::Result<Workstation> {
     let server = with_update(site, server)?;
     let desk = install(site, &site.released_disk()?, server.clone())?;
     let id = voter(&desk)?;
@@ -124,15 +122,9 @@ pub fn update_and_fall_back(site: &mut Site, server: Server) -> anyhow::Result<W
         };
         wait::until("a sealed key", Duration::from_secs(BOOT), |_, _| {}, sealed)?;
     }
-    for (command, version) in [(UPDATE, 1), ("bootctl set-oneshot bareos_0.efi", 0)] {
-        desk.run(&format!("{SSH} '{command} && sync'"))?;
-        site.start(server.clone())?;
-        ensure!(voter(&desk)? == id, "version {version} has another id");
-        desk.expect(
-            &format!("{SSH} '. /etc/os-release; echo version $IMAGE_VERSION'"),
-            0,
-            &format!("version {version}"),
-        )?;
-    }
+    desk.run(&format!("{SSH} '{UPDATE} && sync'"))?;
+    site.start(server)?;
+    ensure!(voter(&desk)? == id, "the update has changed its id");
+    desk.expect(&format!("{SSH} '. /etc/os-release; echo version $IMAGE_VERSION'"), 0, "version 1")?;
     Ok(desk)
 }

@@ -1,6 +1,6 @@
 //! An encrypted disk from its installation to its wipe, with nothing but the console and SSH. Each start follows a power cut.
 
-use crate::boards::{self, OTHER_UUID, UPDATE, update_and_fall_back, voter, with_update};
+use crate::boards::{self, OTHER_UUID, UPDATE, update_released_disk, voter, with_update};
 use crate::harness::master::Master;
 use crate::harness::workstation::{KUBERNETES, Workstation, blocks};
 use crate::harness::{must, wait};
@@ -48,7 +48,7 @@ fn count_value() -> String {
 }
 
 pub fn a_plain_disk_of_the_fifth_release_updates_and_shows_its_data(site: &mut Site) -> Result<()> {
-    let desk = update_and_fall_back(site, Server { nvme: true, ..Server::default() })?;
+    let desk = update_released_disk(site, Server { nvme: true, ..Server::default() })?;
     write_value(&desk)?;
     take_out(site, &desk)?;
     desk.run(&format!("{}; rm disk.raw", count_value())).map(drop)
@@ -65,13 +65,10 @@ pub fn an_encrypted_disk_of_the_last_release_opens_by_its_tpm_and_by_its_recover
     serves(&desk, 1)?;
     desk.await_output(&format!("{SSH} ls /boot/EFI/Linux"), "bareos_1.efi", BOOT)?;
 
-    site.start(Server { without_tpm: true, ..server.clone() })?;
+    site.start(Server { without_tpm: true, ..server })?;
     site.machine.await_on_console(PROMPT, 1)?;
     site.machine.type_line(desk.run("cat recovery-keys/m1-*.txt")?.trim())?;
-    desk.await_output(&format!("sleep 5; {SSH} ls /var/lib/quorate"), "manifests", BOOT)?;
-    desk.run(&format!("{SSH} 'bootctl set-oneshot bareos_0.efi && sync'"))?;
-    site.start(server)?;
-    serves(&desk, 0)
+    desk.await_output(&format!("sleep 5; {SSH} ls /var/lib/quorate"), "manifests", BOOT)
 }
 
 type Step = fn(&mut Site, &Workstation, &Server) -> Result<()>;

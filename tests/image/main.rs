@@ -70,8 +70,8 @@ const METAL: &[Named<Site>] = scenarios![
 const BOARDS: &[Named<Site>] = scenarios![
     boards::a_disk_keeps_its_key_with_another_uuid_with_none_and_beside_an_old_disk,
     boards::another_tpm_gets_one_remedy_and_the_old_board_still_works,
-    boards::a_released_disk_without_a_uuid_keeps_its_id_and_key_across_update_and_fallback,
-    boards::a_released_disk_keeps_its_sealed_key_across_update_and_fallback,
+    boards::a_released_disk_without_a_uuid_keeps_its_id_and_key_across_an_update,
+    boards::a_released_disk_keeps_its_sealed_key_across_an_update,
 ];
 
 const ENCRYPTED: &[Named<Site>] = scenarios![
