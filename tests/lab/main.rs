@@ -26,16 +26,16 @@ const UPGRADES: &[Named<Lab>] = scenarios![
 const PACKAGE_UPGRADES: &[Named<Lab>] =
     scenarios![packages::the_packages_of_the_previous_release_are_upgraded_and_downgraded,];
 
-/// Its part on the whole cluster, which runs alone.
-const CLUSTER_UPGRADES: &[Named<Lab>] =
-    scenarios![kubernetes::a_whole_cluster_of_the_previous_release_is_upgraded_and_rolled_back,];
+/// The same on the whole cluster, with random faults during planned work: `make test-chaos`.
+const CHAOS: &[Named<Lab>] =
+    scenarios![kubernetes::a_whole_cluster_of_the_previous_release_is_upgraded_works_under_faults_and_is_rolled_back,];
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
     let both = [scenarios::CORE, scenarios::OPERATIONS].concat();
     harness::runner::main(match std::env::var("LAB_SUITE").unwrap_or_default().as_str() {
         "migration" => scenarios::MIGRATION,
         "upgrade-packages" => PACKAGE_UPGRADES,
-        "upgrade-kubernetes" => CLUSTER_UPGRADES,
+        "chaos" => CHAOS,
         "arbiter-packages" => scenarios::ARBITER_WITH_PACKAGES,
         "lifecycle-packages" => scenarios::LIFECYCLE_WITH_PACKAGES,
         _ if harness::packages::Packaged::asked().is_some() => scenarios::PACKAGES,
@@ -46,7 +46,6 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         "lifecycle" => scenarios::LIFECYCLE,
         "hosts" => scenarios::HOSTS,
         "workers" => scenarios::WORKERS,
-        "chaos" => scenarios::CHAOS,
         "core" => scenarios::CORE,
         "operations" => scenarios::OPERATIONS,
         "" => &both,

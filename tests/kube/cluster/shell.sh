@@ -42,7 +42,7 @@ await() {
     local limit=$((SECONDS + 900))
     until "$@" >awaited 2>&1; do
         [ $SECONDS -lt $limit ] || { cat awaited >&2 && return 1; }
-        sleep 4
+        sleep 2
     done
 }
 

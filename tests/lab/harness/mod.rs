@@ -28,6 +28,7 @@ pub mod figures;
 pub mod haproxy;
 pub mod isolation;
 pub mod kube;
+mod lanes;
 pub mod master;
 pub mod network;
 pub mod observer;

@@ -1,7 +1,7 @@
 //! Runs scenarios in order in one world, and reports in the form of cargo's own test runner.
 
-use super::Programs;
 use super::isolation::{self, Inside, Side};
+use super::{Programs, lanes};
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -32,7 +32,8 @@ pub struct Audited {
 }
 
 /// Returns the whole test program: runs the scenarios whose name contains one of the arguments, or all, but for those
-/// with the text of a `--skip=`, and those that `PASSED_SCENARIOS` names (tests/suites/release-check).
+/// with the text of a `--skip=`, and those that `PASSED_SCENARIOS` names (tests/suites/release-check). With `--exact`,
+/// an argument is a whole name.
 pub fn main<W: World>(scenarios: &[Named<W>]) -> anyhow::Result<ExitCode> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if arguments.iter().any(|argument| argument == "--list") {
@@ -45,10 +46,12 @@ pub fn main<W: World>(scenarios: &[Named<W>]) -> anyhow::Result<ExitCode> {
     }
     let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
     let skipped: Vec<&str> = arguments.iter().filter_map(|argument| argument.strip_prefix("--skip=")).collect();
+    let is_exact = arguments.iter().any(|argument| argument == "--exact");
+    let fits = |name: &str, part: &str| if is_exact { name == part } else { name.contains(part) };
     let passed = std::env::var("PASSED_SCENARIOS").unwrap_or_default();
     let (earlier, chosen): (Vec<Named<W>>, Vec<Named<W>>) = scenarios
         .iter()
-        .filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|part| name.contains(*part)))
+        .filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|part| fits(name, part)))
         .filter(|(name, _)| !skipped.iter().any(|part| name.contains(part)))
         .partition(|(name, _)| passed.split(' ').any(|it| it == *name));
     if !isolation::is_inside() {
@@ -69,7 +72,10 @@ pub fn main<W: World>(scenarios: &[Named<W>]) -> anyhow::Result<ExitCode> {
         }
         Side::Outside(outside) => {
             W::prepare(&programs)?;
-            outside.run_inside()
+            let Some(lanes) = lanes::asked()? else { return outside.run_inside() };
+            let names: Vec<_> = chosen.iter().map(|(name, _)| *name).collect();
+            println!("\nrunning {} tests, {lanes} at a time", names.len());
+            Ok(report(names.len(), lanes::run(&names, lanes)?, filtered))
         }
         Side::Inside(inside) => run(&chosen, filtered, W::furnish(inside, &programs)?),
     }
@@ -98,10 +104,14 @@ fn run<W: World>(chosen: &[Named<W>], filtered: usize, mut world: W) -> anyhow::
         let Audited { deeds, decisions } = audited;
         println!("{deeds} deeds of the masters broke no law; {decisions} decisions came out the same again");
     }
-    let passed = chosen.len() - failed;
+    Ok(report(chosen.len(), failed, filtered))
+}
+
+fn report(ran: usize, failed: usize, filtered: usize) -> ExitCode {
+    let passed = ran - failed;
     let word = if failed == 0 { "ok" } else { "FAILED" };
     println!("\ntest result: {word}. {passed} passed; {failed} failed; 0 ignored; 0 measured; {filtered} filtered out");
-    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Lists scenarios under their own names.

@@ -52,7 +52,7 @@ pub fn lay(tree: &Path, work: &Path, name: &str) -> anyhow::Result<PathBuf> {
 }
 
 /// Lays a writable layer over the tree and installs quorate into it, as an image build does. Returns the new tree
-/// and what the installation printed.
+/// and what the installation printed. `LAB_TIMER` sets the time between two reconcile runs.
 pub fn install(tree: &Path, work: &Path, quorate: &Path, trust: &Path) -> anyhow::Result<(PathBuf, String)> {
     let image = lay(tree, work, "image")?;
     // The demo and the standing lab run the etcd of the disk image.
@@ -62,6 +62,14 @@ pub fn install(tree: &Path, work: &Path, quorate: &Path, trust: &Path) -> anyhow
     // An image names its links before quorate is installed; each master's own addresses are laid over this file.
     fs::write(image.join("etc/systemd/network/10-lab.network"), "[Match]\nName=eth0\n")?;
     let installed = must(Command::new(quorate).arg("install").arg("--root").arg(&image).arg("--trust").arg(trust))?;
+    if let Ok(period) = std::env::var("LAB_TIMER") {
+        let folder = image.join("etc/systemd/system/quorate-reconcile.timer.d");
+        fs::create_dir_all(&folder)?;
+        // The empty value resets all of the timer's times.
+        let times =
+            format!("[Timer]\nOnBootSec=\nOnBootSec={period}\nOnUnitInactiveSec={period}\nRandomizedDelaySec=0\n");
+        fs::write(folder.join("lab.conf"), times)?;
+    }
     Ok((image, String::from_utf8_lossy(&installed.stdout).into_owned()))
 }
 

@@ -71,7 +71,8 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
         site.boot(lab, desk, OLD)?;
         steps(desk, &["form", "up_interrupted", "join_worker", "deploy"])?;
         let _writer = writer(desk, "10.20.0.10")?;
-        steps(desk, &["check", "await_renewal", "renew_under_writes", "check", "begin_upgrade"])?;
+        steps(desk, &["check", "await_renewal", "renew_under_writes", "check"])?;
+        steps(desk, &["leave_witnesses", "configure_from_cluster", "lock_pods_out", "begin_upgrade"])?;
         let upgrading: usize = desk.run("cat upgrading")?.trim().parse()?;
         lab.masters[upgrading - 1].cut_power()?;
         site.boot(lab, desk, OLD)?;
@@ -117,7 +118,7 @@ pub fn a_cluster_is_set_up_survives_a_power_cut_and_is_changed_upgraded_and_rest
         lab.masters[holder - 1].cut_power()?;
         steps(desk, &["write_without_holder"])?;
         site.boot(lab, desk, OLD)?;
-        steps(desk, &["welcome_holder", "configure_from_cluster", "lock_pods_out", "upgrade_under_writes"])?;
+        steps(desk, &["welcome_holder", "configure_from_cluster", "upgrade_under_writes"])?;
 
         steps(desk, &["start_stateful"])?;
         let count = "while sleep 0.3; do pgrep -cf 'httpd -f -p 777[7]'; done >copies";

@@ -25,7 +25,7 @@ mod misconfigured;
 mod moment;
 mod oncall;
 mod packages;
-mod planned_chaos;
+pub mod planned_chaos;
 mod poweroff;
 mod progress;
 mod recorded;
@@ -134,9 +134,6 @@ pub const LIFECYCLE: &[Named<Lab>] = scenarios![
     arbiter::two_servers_and_an_arbiter_lose_no_write_to_power_cuts_and_planned_work,
     lifecycle::kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry,
 ];
-
-/// Random faults during planned work: `make test-chaos`.
-pub const CHAOS: &[Named<Lab>] = scenarios![planned_chaos::planned_work_ends_under_random_faults_on_a_whole_cluster,];
 
 /// The lifecycle suite's part on Debian.
 pub const LIFECYCLE_WITH_PACKAGES: &[Named<Lab>] =

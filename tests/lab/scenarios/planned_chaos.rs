@@ -2,10 +2,9 @@
 //! tests/kube/chaos has the work and the checks. Both append to one timeline, the file `events`.
 
 use super::chaos::{Fault, come_back, strike, unless_down};
-use super::servers::seeded;
 use crate::harness::master::Master;
-use crate::harness::network::{self, VIP};
-use crate::harness::whole::{self, NEW, Whole};
+use crate::harness::network;
+use crate::harness::whole;
 use crate::harness::workstation::Workstation;
 use crate::harness::{Lab, checkout, must};
 use anyhow::{Result, ensure};
@@ -49,31 +48,27 @@ const TROUBLES: [Trouble; 19] = [
 
 /// The time that the last command has after the last fault.
 const ENDS_WITHIN: Duration = Duration::from_secs(900);
-const DRAINS_WITHIN: Duration = Duration::from_secs(60);
+const ALL_HIT_WITHIN: Duration = Duration::from_secs(2400);
+const DRAINS_WITHIN: Duration = Duration::from_secs(30);
 
-pub fn planned_work_ends_under_random_faults_on_a_whole_cluster(lab: &mut Lab) -> Result<()> {
-    seeded(lab, |lab, desk| {
-        let asked = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-        let (seed, minutes) = (asked("CHAOS_SEED").unwrap_or(3), asked("CHAOS_MINUTES").unwrap_or(30));
-        let site = Whole::new(lab, desk, NEW)?;
-        whole::steps(desk, "chaos", &["write_seeds_with_worker"])?;
-        site.fit_image(&mut lab.workers[0], desk, "seeds/workers.iso", NEW)?;
-        site.boot(lab, desk, NEW)?;
-        whole::steps(desk, "chaos", &["form", "start_with_worker", "deploy", "export_credentials"])?;
-        let _writer = whole::writer(desk, &VIP.to_string())?;
-        whole::steps(desk, "chaos", &["begin_work"])?;
-        println!("  seed {seed}, {minutes} min");
-        let survived = trouble(lab, desk, Chance::of(seed, 0), Duration::from_secs(60 * minutes))
-            .and_then(|()| whole::steps(desk, "chaos", &["check"]));
-        let told = whole::steps(desk, "chaos", &["tell"]);
-        survived.and(keep_logs(lab, desk, seed)).and(told)
-    })
+/// Runs planned work under each trouble at least once, and for at least `CHAOS_MINUTES`. The caller has a writer.
+pub fn work_under_faults(lab: &mut Lab, desk: &Workstation) -> Result<()> {
+    let asked = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let (seed, minutes) = (asked("CHAOS_SEED").unwrap_or(3), asked("CHAOS_MINUTES").unwrap_or(0));
+    whole::steps(desk, "chaos", &["begin_work"])?;
+    println!("  seed {seed}");
+    let survived = trouble(lab, desk, Chance::of(seed, 0), Duration::from_secs(60 * minutes))
+        .and_then(|()| whole::steps(desk, "chaos", &["check"]));
+    let told = whole::steps(desk, "chaos", &["tell"]);
+    survived.and(keep_logs(lab, desk, seed)).and(told)
 }
 
 fn trouble(lab: &mut Lab, desk: &Workstation, mut chance: Chance, lasts: Duration) -> Result<()> {
     let start = Instant::now();
-    let mut deck = Vec::new();
-    while start.elapsed() < lasts {
+    let (mut deck, mut hits) = (Vec::new(), 0);
+    let has_killed_each = || desk.run("~/quorate/tests/kube/chaos has_killed_each").is_ok();
+    while hits < TROUBLES.len() || start.elapsed() < lasts || !has_killed_each() {
+        ensure!(start.elapsed() < lasts + ALL_HIT_WITHIN, "{deck:?} found no process, or a command was never killed");
         // Each kind comes once before any comes again.
         if deck.is_empty() {
             deck.extend(TROUBLES);
@@ -90,12 +85,16 @@ fn trouble(lab: &mut Lab, desk: &Workstation, mut chance: Chance, lasts: Duratio
             [Some(at), lab.holder().ok(), working(lab)].map(|at| at.map_or("none", |at| &lab.masters[at].name));
         note(desk, &format!("fault {trouble:?} at {hit}, {} s; VIP: {holder}, drained: {drained}", pause.as_secs()))?;
         desk.run("~/quorate/tests/kube/chaos interrupt")?;
-        if !cause(lab, trouble, at, pause)? {
+        let calm = if cause(lab, trouble, at, pause)? {
+            hits += 1;
+            chance.within(10, 30)
+        } else {
             note(desk, "no such process ran")?;
             deck.push(trouble);
-        }
+            2
+        };
         come_back(lab)?;
-        let calm = Instant::now() + Duration::from_secs(chance.within(20, 80));
+        let calm = Instant::now() + Duration::from_secs(calm);
         boot_until(lab, desk, |_| Instant::now() > calm)?;
     }
     desk.run("touch stop")?;

@@ -1,5 +1,5 @@
-//! A whole cluster that a release has set up changes to this tree and back. This file switches the machines;
-//! tests/kube/upgrade has the administrator's commands and the checks.
+//! A whole cluster that a release has set up changes to this tree, goes through chaos, and changes back. This file
+//! switches the machines; tests/kube/upgrade has the administrator's commands and the checks.
 
 use super::{PREVIOUS, until};
 use crate::harness::daemon::Daemon;
@@ -7,27 +7,43 @@ use crate::harness::network::{BRIDGE, Cable, VIP};
 use crate::harness::whole::{self, NEW, Whole};
 use crate::harness::workstation::Workstation;
 use crate::harness::{Lab, checkout, releases};
+use crate::scenarios::planned_chaos::work_under_faults;
 use crate::scenarios::servers::seeded;
 use anyhow::{Context as _, Result, ensure};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
+
+/// The last digit of the worker's address.
+const WORKER: usize = 9;
+const OFF_WITHIN: Duration = Duration::from_secs(600);
 
 fn steps(desk: &Workstation, steps: &[&str]) -> Result<()> {
     whole::steps(desk, "upgrade", steps)
 }
 
-/// Runs a step that begins a master's reboot, and boots that master with the site's image.
-fn reboot(lab: &mut Lab, desk: &mut Workstation, site: &Whole, step: &str, number: usize) -> Result<()> {
-    steps(desk, &[&format!("{step} {number}")])?;
-    lab.masters[number - 1].await_off(Duration::from_secs(600))?;
-    site.boot(lab, desk, NEW)
-}
-
-/// Starts a writing client, and one that records which masters answer for the VIP.
-fn clients(desk: &Workstation) -> Result<[Daemon; 2]> {
+/// Reboots each master into the site's image, with the step `begin`, and then the worker.
+fn roll(lab: &mut Lab, desk: &mut Workstation, site: &Whole, begin: &str, program: &Path) -> Result<()> {
+    let runs = |number: usize| format!("runs {number} '{}'", program.display());
     let mut holders = Command::new("python3");
     holders.arg(checkout().join("tests/kube/holders.py")).arg(BRIDGE).arg(VIP.to_string());
-    Ok([whole::writer(desk, &VIP.to_string())?, Daemon::start(holders.current_dir(&desk.folder))?])
+    let _holders = Daemon::start(holders.current_dir(&desk.folder))?;
+    steps(desk, &["mark"])?;
+    for number in [1, 2, 3] {
+        steps(desk, &[&format!("{begin} m{number}")])?;
+        lab.masters[number - 1].await_off(OFF_WITHIN)?;
+        site.boot(lab, desk, NEW)?;
+        steps(desk, &["finish_reboot", &runs(number)])?;
+        if number == 1 {
+            steps(desk, &["await_servers"])?;
+            fail_over_between_releases(lab, desk)?;
+        }
+    }
+    steps(desk, &["begin_reboot w1"])?;
+    lab.workers[0].await_off(OFF_WITHIN)?;
+    site.fit_image(&mut lab.workers[0], desk, "seeds/workers.iso", NEW)?;
+    site.boot(lab, desk, NEW)?;
+    steps(desk, &["finish_reboot", &runs(WORKER), "check_holders"])
 }
 
 /// Cuts the cable of the VIP's holder twice, just after m1 has rebooted into another release than its peers. m1 has the
@@ -48,32 +64,34 @@ fn fail_over_between_releases(lab: &Lab, desk: &Workstation) -> Result<()> {
     Ok(())
 }
 
-pub fn a_whole_cluster_of_the_previous_release_is_upgraded_and_rolled_back(lab: &mut Lab) -> Result<()> {
+pub fn a_whole_cluster_of_the_previous_release_is_upgraded_works_under_faults_and_is_rolled_back(
+    lab: &mut Lab,
+) -> Result<()> {
     seeded(lab, there_and_back)
 }
 
 fn there_and_back(lab: &mut Lab, desk: &mut Workstation) -> Result<()> {
-    let old = releases::built().context("run 'make test-upgrade-kubernetes'")?.join(PREVIOUS).join("quorate");
+    let old = releases::built().context("run 'make test-chaos'")?.join(PREVIOUS).join("quorate");
     let (new, mut site) = (lab.current().program, Whole::new(lab, desk, NEW)?);
     site.install(lab, desk, &old)?;
     desk.use_program(&old);
-    site.set_up(lab, desk)?;
-    steps(desk, &["export_credentials", "back_up_old", &format!("copy_earlier '{}'", old.display()), "mark"])?;
-    steps(desk, &["copy_history"])?;
-    let _clients = clients(desk)?;
+    steps(desk, &["write_seeds_with_worker"])?;
+    site.fit_image(&mut lab.workers[0], desk, "seeds/workers.iso", NEW)?;
+    site.boot(lab, desk, NEW)?;
+    steps(desk, &["form", "start_with_worker", "deploy", "export_credentials", "back_up_old"])?;
+    steps(desk, &[&format!("copy_earlier '{}'", old.display()), "copy_history"])?;
+    let _writer = whole::writer(desk, &VIP.to_string())?;
+
     desk.use_program(&new);
-    for (program, begin, end) in [(&new, "begin_reboot", "finish_upgrade"), (&old, "roll_back", "check rollback")] {
-        site.install(lab, desk, program)?;
-        for number in [1, 2, 3] {
-            reboot(lab, desk, &site, begin, number)?;
-            steps(desk, &["finish_reboot", &format!("runs {number} '{}'", program.display())])?;
-            if number == 1 {
-                steps(desk, &["await_servers"])?;
-                fail_over_between_releases(lab, desk)?;
-            }
-        }
-        steps(desk, &[end, "check_history"])?;
-    }
+    site.install(lab, desk, &new)?;
+    roll(lab, desk, &site, "begin_reboot", &new)?;
+    steps(desk, &["open_old_files", "check upgrade", "check_history"])?;
+    // The way back then reads what this release has stored.
+    work_under_faults(lab, desk)?;
+
+    site.install(lab, desk, &old)?;
+    roll(lab, desk, &site, "roll_back", &old)?;
+    steps(desk, &["check rollback", "check_history"])?;
     desk.use_program(&old);
-    steps(desk, &["change_etcd 13000", "check afterwards", "check_holders"])
+    steps(desk, &["change_etcd 13000", "check afterwards"])
 }

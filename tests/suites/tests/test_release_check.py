@@ -12,7 +12,7 @@ from pathlib import Path
 CLONE = Path(__file__).resolve().parents[3]
 # Each scenario ends as the file 'target/NAME' says, by default well.
 CARGO = """#!/bin/bash
-[[ $* != *--no-run* ]] || exit 0
+[[ $* != *--no-run* && $1 != build ]] || exit 0
 passed=0 failed=0
 for name in $(cat target/names 2>/dev/null || echo one two three); do
     if [[ " $PASSED_SCENARIOS " = *" $name "* ]]; then echo "test $name ... passed before" && continue; fi
@@ -109,6 +109,11 @@ class ReleaseCheck(unittest.TestCase):
         self.assertIn("commit or stash", self.check(False, "", "SUITES=servers"))
         self.commit()
         self.check(True, "one two three")
+
+    def test_the_word_gate_selects_its_suites_and_their_minutes_are_added_up(self):
+        self.write("tests/suites/suites.toml", '[drills]\ntier = "gate"\n[servers]\ntier = "extended"\ninputs = ["src"]\n')
+        self.commit()
+        self.assertIn("drills 0, together 0\n1 of 2 suites have passed. Left: servers", self.check(True, "one two three", "SUITES=gate"))
 
     def test_an_extended_suite_is_repeated_only_after_a_change_to_its_inputs(self):
         self.list_scenarios("extended", "one")
