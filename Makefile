@@ -67,8 +67,8 @@ check: prepare
 	@tests/run check
 
 # Incremental state and debug information lengthen a first build.
-test: export CARGO_INCREMENTAL ?= 0
-test: export CARGO_PROFILE_DEV_DEBUG ?= false
+test test-%: export CARGO_INCREMENTAL ?= 0
+test test-%: export CARGO_PROFILE_DEV_DEBUG ?= false
 test: prepare
 	@tests/run test
 
