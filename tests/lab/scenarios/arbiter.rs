@@ -97,6 +97,13 @@ pub fn an_arbiter_votes_hands_leadership_back_and_is_a_source_for_recovery(lab: 
 
         let before = holders(lab)?;
         ensure!(before.len() == 1 && before != ["m1"], "{before:?}");
+        // A holder that is cut from etcd's leader rightly gives the VIP up.
+        let members = desk.run("quorate etcd members --on m1")?;
+        let own = members.lines().find(|line| line.contains("2380") && line.contains(&format!(" {} ", before[0])));
+        if let Some(follower) = own.filter(|line| !line.contains(" leader ")) {
+            let leader = &lab.masters[if before == ["m2"] { 2 } else { 1 }];
+            leader.etcdctl(&["move-leader", follower.split_whitespace().next().unwrap_or_default()])?;
+        }
         let cut = "table netdev cut {
             chain i { type filter hook ingress device eth0 priority 0; ip saddr { 10.20.0.12, 10.20.0.13 } drop; }; }";
         let on_servers = |rules| lab.masters[1..].iter().try_for_each(|server| server.must("nft", &[rules]).map(drop));
