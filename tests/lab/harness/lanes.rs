@@ -1,34 +1,40 @@
-//! Runs several scenarios at a time, each in a lab of its own. They mostly wait.
+//! Runs several scenarios at a time, in separate labs. They mostly wait.
 
 use std::io::{Read as _, Write as _};
+use std::num::NonZeroUsize;
 use std::process::Command;
 use std::sync::Mutex;
 
 /// The variable with the number of labs that run at a time.
 const LANES: &str = "LAB_LANES";
+/// The variable with the number of scenarios that share a lab, and so a cluster that the one before has formed.
+const BATCH: &str = "LAB_BATCH";
 
 /// Returns the number of lanes, if there is more than one.
 pub fn asked() -> anyhow::Result<Option<usize>> {
     Ok(std::env::var(LANES).ok().map(|count| count.parse()).transpose()?.filter(|count| *count > 1))
 }
 
-/// Starts this program once for each scenario, in order, and prints each output in one piece. Returns how many failed.
+/// Starts this program once for each batch of scenarios, in order, and prints each output in one piece. Returns how many
+/// failed.
 pub fn run(names: &[&str], lanes: usize) -> anyhow::Result<usize> {
-    let queue = Mutex::new(names.iter());
+    let batch: NonZeroUsize = std::env::var(BATCH).map_or(Ok(NonZeroUsize::MIN), |size| size.parse())?;
+    let queue = Mutex::new(names.chunks(batch.get()));
     let next = || queue.lock().ok()?.next();
-    let lane = || std::iter::from_fn(next).map(|name| Ok(usize::from(!passes(name)?))).sum::<anyhow::Result<usize>>();
+    let lane = || std::iter::from_fn(next).map(failures).sum::<anyhow::Result<usize>>();
     std::thread::scope(|scope| {
         let running: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
         running.into_iter().map(|lane| lane.join().map_err(|_| anyhow::anyhow!("a lane has panicked"))?).sum()
     })
 }
 
-fn passes(name: &str) -> anyhow::Result<bool> {
+fn failures(names: &[&str]) -> anyhow::Result<usize> {
     let (mut reader, writer) = std::io::pipe()?;
     let mut lab = Command::new("setpriv")
         .args(["--pdeathsig", "TERM", "--"])
         .arg(std::env::current_exe()?)
-        .args(["--exact", name])
+        .arg("--exact")
+        .args(names)
         .env_remove(LANES)
         .stdout(writer.try_clone()?)
         .stderr(writer)
@@ -36,12 +42,15 @@ fn passes(name: &str) -> anyhow::Result<bool> {
     let mut printed = Vec::new();
     reader.read_to_end(&mut printed)?;
     let (status, printed) = (lab.wait()?, String::from_utf8_lossy(&printed));
-    let is_frame = |line: &str| line.is_empty() || line == "running 1 tests" || line.starts_with("test result: ");
+    let is_frame = |line: &str| line.is_empty() || line.starts_with("running ") || line.starts_with("test result: ");
     let mut output = std::io::stdout().lock();
     printed.lines().filter(|line| !is_frame(line)).try_for_each(|line| writeln!(output, "{line}"))?;
-    let has_passed = status.success() && printed.contains(&format!("test {name} ... ok"));
-    if !has_passed && !printed.contains(&format!("test {name} ... FAILED")) {
+    let ended = |name: &str, word: &str| printed.contains(&format!("test {name} ... {word}"));
+    // A lab that fails although no scenario has, casts doubt on each.
+    let is_unexplained = !status.success() && !names.iter().any(|name| ended(name, "FAILED"));
+    let failed: Vec<_> = names.iter().filter(|name| is_unexplained || !ended(name, "ok")).collect();
+    for name in failed.iter().filter(|name| !ended(name, "FAILED")) {
         writeln!(output, "test {name} ... FAILED (0.0 s)\nits lab ended with {status}")?;
     }
-    Ok(has_passed)
+    Ok(failed.len())
 }
