@@ -55,11 +55,11 @@ pub const MUTANTS: &[Mutant] = &[
         (MASTER, "progress::plain_reboots"),
     ),
     mutant(
-        "progress: a stopped daemon keeps its last role",
+        "status: a stopped daemon keeps its last role",
         "src/master/status/compose.rs",
         "answers && !here",
         "answers",
-        (MASTER, "progress::a_renewal_keeps"),
+        (MASTER, "status::compose"),
     ),
     mutant(
         "progress: a dead master prevents renewal",
@@ -173,7 +173,7 @@ pub const MUTANTS: &[Mutant] = &[
         "src/etcd/upkeep/restart.rs",
         "own.id == view.leader && successor",
         "own.id == 0 && successor",
-        (MASTER, "simulation::tests::what_the_worlds"),
+        (ETCD, "upkeep::tests"),
     ),
     // Found by looking at every order of events among few masters
     mutant(

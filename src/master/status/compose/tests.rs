@@ -125,6 +125,14 @@ fn present(state: State) -> ObservedState {
 }
 
 #[test]
+fn a_masters_own_notice_does_not_keep_the_role_of_its_stopped_daemon() {
+    let notice = Notice::of(&composed(Phase::Converged, &present(active()), &voters())).unwrap();
+    let notices = [("m1".parse().unwrap(), serde_json::to_vec(&notice).unwrap())].into();
+    let stopped = composed(Phase::Converged, &ObservedState::Absent, &Summary { notices, ..voters() });
+    assert_eq!((notice.vrrp, stopped.masters[0].vrrp), (VrrpRole::Active, VrrpRole::Unknown));
+}
+
+#[test]
 fn the_origin_is_told_and_a_source_that_is_away_is_a_note() {
     let awaited = ["kernel command line, https://host/m.yaml: it is away".to_owned()];
     let status = composed_with(Phase::Converged, &present(active()), &voters(), &awaited);
