@@ -9,7 +9,7 @@ mod plan;
 use crate::intake::store;
 use crate::reconcile::dry_run;
 use crate::{intake, runtime};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use plan::refused_drops;
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
@@ -32,6 +32,13 @@ pub fn check(root: &Path, program: &Path) -> Result<Exit> {
             "do not roll back to '{shown}': it is quorate {version}.\nRoll back to {PREVIOUS} first, and run its check."
         );
         return Ok(Exit::Refused);
+    }
+    if !version.stdout.starts_with(b"quorate ") {
+        return Err(anyhow!("'{shown}' is not quorate; give the earlier release's /usr/bin/quorate"))
+            .context(Exit::Usage);
+    }
+    if !paths.state().exists() {
+        return Err(anyhow!("quorate has stored nothing on this host; run this on each master")).context(Exit::Usage);
     }
     let mut command = earlier();
     command.args(["plan", "--json"]).stderr(Stdio::inherit());

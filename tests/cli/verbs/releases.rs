@@ -147,13 +147,18 @@ fn the_surface_of_the_previous_release_is_still_there() {
 }
 
 #[test]
-fn a_rollback_past_the_previous_release_is_refused() {
+fn a_rollback_past_the_previous_release_to_another_program_or_off_a_master_is_refused() {
     let place = tempfile::tempdir().unwrap();
-    let script =
-        "printf '#!/bin/sh\\necho quorate 0.6.0' >earlier; chmod +x earlier; \"$0\" image check-rollback earlier";
-    let output = Command::new("sh").args(["-c", script, CURRENT]).current_dir(&place).output().unwrap();
-    assert_eq!(output.status.code(), Some(3), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stdout).contains("Roll back to 0.7.0 first"), "{output:?}");
+    let script = r#"printf '#!/bin/sh\necho %s' "$1" >earlier; chmod +x earlier; "$0" image check-rollback --root . earlier 2>&1"#;
+    for (version, code, words) in [
+        ("quorate 0.6.0", 3, "Roll back to 0.7.0 first"),
+        ("true 9.1", 2, "is not quorate"),
+        ("quorate 0.7.0", 2, "run this on each master"),
+    ] {
+        let output = Command::new("sh").args(["-c", script, CURRENT, version]).current_dir(&place).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stdout).contains(words), "{output:?}");
+    }
 }
 
 fn nothing_is_gone(recorded: &BTreeSet<String>, now: &BTreeSet<String>) {
