@@ -49,8 +49,7 @@ pub fn review(file: &Path, text: &str) -> Result<()> {
 /// Returns the text of the signature file beside `file`; empty if there is none.
 pub fn signature_of(file: &Path) -> Result<String> {
     let beside = signature_file(file);
-    let signature = if beside.exists() { input::read(&beside)? } else { Vec::new() };
-    Ok(String::from_utf8_lossy(&signature).into_owned())
+    if beside.exists() { input::text(&beside) } else { Ok(String::new()) }
 }
 
 /// Returns whether one of the signatures is over `text`. Only a master knows whether the signer is trusted.
@@ -90,9 +89,9 @@ impl Signed {
         if !path.try_exists().with_context(|| format!("cannot open '{}'", sanitize::path(&path)))? {
             return Ok(None);
         }
-        let bytes = input::read(&path)?;
+        let text = input::text(&path)?;
         let now = quorate_base::clock::now();
-        if let Err(unfit) = fit::judge(&bytes, &self.manifest, master, now) {
+        if let Err(unfit) = fit::judge(text.as_bytes(), &self.manifest, master, now) {
             let (path, name) = (sanitize::path(&path), &master.name);
             let remedy = match CaDirectory::at(directory).fingerprint(self.manifest.ca)? == self.manifest.ca {
                 false if self.manifest.ca.is_some() => "name the directory of the pinned CA with --dir",
@@ -104,6 +103,6 @@ impl Signed {
                 _ => return Err(error).context(Exit::Refused),
             }
         }
-        Ok(Some(String::from_utf8(bytes)?))
+        Ok(Some(text))
     }
 }

@@ -240,7 +240,7 @@ impl Run<'_, '_> {
             .iter()
             .filter(|(_, supply)| matches!(supply, CertificateSource::Bundle | CertificateSource::Spare))
         {
-            bundles.insert(name.clone(), String::from_utf8(input::read(&directory.bundle(name))?)?);
+            bundles.insert(name.clone(), input::text(&directory.bundle(name))?);
         }
         for (name, bundle) in &bundles {
             plan.history.add(CertificateSet::read(bundle, name).map(|set| set.issued()).unwrap_or_default());

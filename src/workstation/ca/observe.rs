@@ -32,10 +32,10 @@ pub fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cluster) 
     for master in &manifest.voters {
         let file = directory.bundle(&master.name);
         pki.orders.insert(master.name.clone(), directory.orders(&master.name)?);
-        let bytes = if file.try_exists()? { input::read(&file)? } else { continue };
-        let Some(set) = CertificateSet::read(&String::from_utf8_lossy(&bytes), &master.name) else { continue };
-        let is_acceptable = !matches!(fit::judge(&bytes, manifest, master, now()), Err(Unfit::Refused(_)));
-        let is_enrolled = Certificates::are_in(&bytes);
+        let text = if file.try_exists()? { input::text(&file)? } else { continue };
+        let Some(set) = CertificateSet::read(&text, &master.name) else { continue };
+        let is_acceptable = !matches!(fit::judge(text.as_bytes(), manifest, master, now()), Err(Unfit::Refused(_)));
+        let is_enrolled = Certificates::are_in(text.as_bytes());
         let is_of_other_machine = !is_enrolled && directory.is_of_other_machine(master)?;
         pki.bundles.insert(master.name.clone(), Offer { set, is_acceptable, is_enrolled, is_of_other_machine });
     }

@@ -40,7 +40,7 @@ pub fn supply(
                 CertificateSource::NewKeys => bundle::issue(&desk, manifest, master, Force::Keys)?,
                 _ => desk.issue(manifest, master, Force::Certificates)?,
             };
-            String::from_utf8(input::read(&directory.bundle(name))?)?
+            input::text(&directory.bundle(name))?
         };
         sayln!(
             "issued  {name}  ({})",

@@ -19,6 +19,11 @@ pub fn read(path: &Path) -> Result<Vec<u8>> {
     read_at_most(path, MOST_BYTES as u64)
 }
 
+/// Reads a file of keys, certificates or signatures, however an editor has saved it.
+pub fn text(path: &Path) -> Result<String> {
+    read(path).map(|bytes| quorate_base::text::lossy(&bytes))
+}
+
 /// Reads a whole file of at most `most` bytes.
 ///
 /// # Errors

@@ -59,9 +59,9 @@ impl<'a> Signer<'a> {
 }
 
 pub fn key(path: &Path) -> Result<Key> {
-    let bytes = input::read(path)?;
-    let text = quorate_base::text::lossy(&bytes);
-    Key::open(path, &text).with_context(|| format!("cannot use '{}'", path.display())).context(Exit::Usage)
+    Key::open(path, &input::text(path)?)
+        .with_context(|| format!("cannot use '{}'", path.display()))
+        .context(Exit::Usage)
 }
 
 /// Returns where the signature of a manifest lies.
@@ -78,7 +78,7 @@ pub fn beside(path: &Path, bytes: &[u8], ours: &Envelope, append: bool) -> Resul
         return Ok(String::new());
     }
     let shown = sanitize::path(path);
-    let text = String::from_utf8(input::read(path)?).unwrap_or_default();
+    let text = input::text(path)?;
     let envelopes = match Envelope::read_all(&text) {
         Ok(envelopes) => envelopes,
         Err(error) if append => return Err(error).with_context(|| format!("cannot add to '{shown}'")),

@@ -92,6 +92,14 @@ fn a_placeholder_of_import_is_not_signed() {
 }
 
 #[test]
+fn a_bundle_and_a_signature_that_windows_has_saved_give_the_same_seed() {
+    let (desk, seed) = (Workstation::new(), "quorate seed --cloud-init");
+    desk.expect(&format!("{INIT}; quorate pki init; quorate pki issue; {SIGN}; {seed}; mv seeds clean"), 0, "m2");
+    let save = "for file in pki/nodes/m2/node.pem *.sig; do iconv -t UTF-16 $file >saved; mv saved $file; done";
+    desk.expect(&format!("{save}; {seed}; diff -r clean seeds"), 0, "m2.user-data");
+}
+
+#[test]
 fn seed_refuses_a_damaged_or_stale_bundle_and_its_remedy_works() {
     for (change, text) in [
         ("truncate -s 400 pki/nodes/m2/node.pem", "does not fit m2"),
