@@ -489,7 +489,7 @@ pub const MUTANTS: &[Mutant] = &[
          Ok(durable::switch(&paths.manifests().join(\"current\"), Path::new(&name))?)",
         "    durable::switch(&paths.manifests().join(\"current\"), Path::new(&name))?;\n    \
          Ok(durable::replace(&paths.ratchet(), serde_json::json!(file).to_string().as_bytes(), 0o644, None)?)",
-        (MODEL, "manifest::intake"),
+        (MASTER, "intake::"),
     ),
     mutant(
         "a trust file is in place before its signature",
@@ -498,7 +498,7 @@ pub const MUTANTS: &[Mutant] = &[
          durable::replace(&file, content, 0o644, None)",
         "    durable::replace(&file, content, 0o644, None)?;\n    \
          durable::replace(&beside(&file), signature.as_bytes(), 0o644, None)",
-        (MODEL, "manifest::intake"),
+        (MASTER, "intake::"),
     ),
     mutant(
         "a manifest goes back to the genesis of a cluster that exists",
