@@ -1,6 +1,7 @@
 """Runs tests/suites/release-check and tests/run in a repository whose cargo is a stand-in with three scenarios."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -122,6 +123,23 @@ class ReleaseCheck(unittest.TestCase):
             self.write(name, "changed")
             self.commit()
             self.check(True, ran)
+
+    def test_its_scenarios_are_inputs_and_a_new_version_is_none(self):
+        lock = 'name = "quorate-base"\nversion = "{}"\nname = "age"\nversion = "{}"\n'
+        self.write("tests/lab/scenarios/first.rs", "fn one(")
+        self.write("Cargo.lock", lock.format("0.7.0", "1"))
+        self.list_scenarios("extended", "one")
+        self.check(True, "one two three")
+        self.write("Cargo.toml", re.sub('(?m)^version = ".*"', 'version = "99.0.0"', (CLONE / "Cargo.toml").read_text()))
+        for name, text, ran in (
+            ("Cargo.lock", lock.format("99.0.0", "1"), ""),
+            ("Cargo.lock", lock.format("99.0.0", "2"), "one two three"),
+            ("tests/lab/scenarios/first.rs", "fn one() {}", "one two three"),
+        ):
+            self.write(name, text)
+            self.commit()
+            self.check(True, ran)
+        self.assertIn("CARGO_TARGET_DIR changes", self.check(False, "", "CARGO_TARGET_DIR=elsewhere"))
 
     def test_a_suite_passes_only_with_a_result_of_each_listed_scenario(self):
         self.list_scenarios("extended", "one")
