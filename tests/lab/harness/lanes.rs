@@ -46,9 +46,8 @@ fn failures(names: &[&str]) -> anyhow::Result<usize> {
     let mut output = std::io::stdout().lock();
     printed.lines().filter(|line| !is_frame(line)).try_for_each(|line| writeln!(output, "{line}"))?;
     let ended = |name: &str, word: &str| printed.contains(&format!("test {name} ... {word}"));
-    // A lab that fails although no scenario has, casts doubt on each.
-    let is_unexplained = !status.success() && !names.iter().any(|name| ended(name, "FAILED"));
-    let failed: Vec<_> = names.iter().filter(|name| is_unexplained || !ended(name, "ok")).collect();
+    let failed: Vec<_> = names.iter().filter(|name| !ended(name, "ok")).collect();
+    anyhow::ensure!(status.success() || !failed.is_empty(), "the lab of {names:?} ended with {status}");
     for name in failed.iter().filter(|name| !ended(name, "FAILED")) {
         writeln!(output, "test {name} ... FAILED (0.0 s)\nits lab ended with {status}")?;
     }

@@ -156,7 +156,8 @@ pub fn a_whole_site_is_repaired_recovered_powered_down_and_renumbered(lab: &mut 
         steps(desk, &["write_seeds"])?;
         site.boot(lab, desk, NEW)?;
         steps(desk, &["form", "start_kubernetes", "join_worker", "deploy_without_probes"])?;
-        drill(desk, &["read_bundle", "reset_master", "check_pods"])?;
+        steps(desk, &["drop_kubelet_binding"])?;
+        drill(desk, &["read_bundle", "reset_master", "reach_kubelets", "check_pods"])?;
 
         [0, 2].into_iter().try_for_each(|at| lab.masters[at].cut_power())?;
         drill(desk, &["recover_alone"])?;

@@ -85,7 +85,7 @@ fn there_and_back(lab: &mut Lab, desk: &mut Workstation) -> Result<()> {
     desk.use_program(&new);
     site.install(lab, desk, &new)?;
     roll(lab, desk, &site, "begin_reboot", &new)?;
-    steps(desk, &["open_old_files", "check upgrade", "check_history"])?;
+    steps(desk, &["open_old_files", "change_etcd 12000", "check upgrade", "check_history"])?;
     // The way back then reads what this release has stored.
     work_under_faults(lab, desk)?;
 
