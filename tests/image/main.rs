@@ -105,7 +105,6 @@ const UPDATE: &[Named<Image>] = scenarios![
     update::an_update_boots_and_is_blessed,
     update::a_rollback_boots_the_version_before,
     update::a_version_that_never_proves_itself_gives_way_to_the_one_before,
-    update::a_master_that_hangs_is_reset_by_its_watchdog_and_comes_back,
 ];
 
 const BOOT: &[Named<Image>] = scenarios![
@@ -117,6 +116,7 @@ const BOOT: &[Named<Image>] = scenarios![
     scenarios::after_a_power_cut_of_the_site_it_converges_without_any_drop,
     tpm::the_key_lies_sealed_on_the_disk_and_another_machine_does_not_open_it,
     scenarios::a_reinstalled_master_takes_the_manifest_from_its_firmware_and_rejoins,
+    update::a_master_that_hangs_is_reset_by_its_watchdog_and_comes_back,
     damage::a_flipped_byte_of_the_root_stops_the_kernel_and_starts_the_machine_again,
     damage::a_root_that_cannot_be_opened_starts_the_machine_again,
     damage::a_kernel_that_is_not_as_signed_is_refused_by_the_firmware,
