@@ -100,7 +100,7 @@ const FAULTS: &[Fault] = &[
             "nft 'table inet fault { chain i { type filter hook input priority -300; tcp dport 2380 drop; tcp sport 2380 drop; }; }'",
         ),
         VICTIM,
-        "[no-quorum]",
+        "[etcd-stranded]",
         "TCP port 2380",
         &[OPEN],
     ),
