@@ -13,5 +13,7 @@ pub fn a_pod_resolves_a_name_and_etcd_outlives_a_full_disk_and_a_power_cut(site:
     desk.accept_host_key(M1, BOOT)?;
     steps(&desk, "disk", &["check_host", "change_network", "load_images", "start", "resolve", "fill_disk"])?;
     site.start(Server::default())?;
-    steps(&desk, "disk", &["check_boot"])
+    steps(&desk, "disk", &["check_boot", "lose_partition_entry", "import_fresh_image"])?;
+    site.start(Server::default())?;
+    steps(&desk, "disk", &["check_fresh_image"])
 }
