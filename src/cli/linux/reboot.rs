@@ -7,7 +7,7 @@ use quorate_base::exit::Exit;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::{sayln, warnln};
-use quorate_master::downtime::{LockOutcome, force};
+use quorate_master::downtime::{DowntimeError, LockOutcome, force};
 use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
 use quorate_master::runtime;
@@ -16,6 +16,10 @@ use quorate_system::systemd::bus::Bus;
 use quorate_workstation::workers::Workers;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The time for which the lock is free for others after a disruption budget has stopped the reboot.
+const EVICT_AGAIN: Duration = Duration::from_secs(30);
 
 /// Arguments of `quorate reboot`.
 #[derive(Debug, clap::Args)]
@@ -71,14 +75,26 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
         // Before the turn is taken: a host that cannot be rebooted does not keep the others.
         let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
         let mut tell = |what: &str| sayln!("{what}");
-        match absence.ask(Operation::Reboot, &args.reason, args.wait, &mut tell).await.map_err(with_exit_code)? {
-            LockOutcome::Ruled(ruling) => {
-                sayln!("{}", in_words(&ruling));
-                Ok(exit_of(&ruling))
-            }
-            LockOutcome::Taken(turn, _lock) => {
-                sayln!("{turn}; rebooting");
-                absence.reboot(&turn, &bus).await.map(|()| Exit::Fine).map_err(with_exit_code)
+        let until = Instant::now() + args.wait;
+        loop {
+            let left = until.saturating_duration_since(Instant::now());
+            let asked = absence.ask(Operation::Reboot, &args.reason, left, &mut tell).await;
+            let rebooted = match asked.map_err(with_exit_code)? {
+                LockOutcome::Ruled(ruling) => {
+                    sayln!("{}", in_words(&ruling));
+                    return Ok(exit_of(&ruling));
+                }
+                LockOutcome::Taken(turn, _lock) => {
+                    sayln!("{turn}; rebooting");
+                    absence.reboot(&turn, &bus).await
+                }
+            };
+            match rebooted {
+                Err(stays @ DowntimeError::PodStays { .. }) if Instant::now() + EVICT_AGAIN < until => {
+                    sayln!("the reboot is put off: {stays}");
+                    sleep(EVICT_AGAIN).await;
+                }
+                ended => return ended.map(|()| Exit::Fine).map_err(with_exit_code),
             }
         }
     })

@@ -178,7 +178,7 @@ impl<H: Host> PlannedDowntime<H> {
     pub(super) async fn leave_for(&self, turn: &RebootLock, reboots: bool) -> Result {
         let owner = turn.owner();
         if reboots || owner == Operation::Maintenance {
-            self.host.leave_node(reboots).await;
+            self.host.leave_node(reboots).await?;
             // The evicted pods may have overloaded the other server.
             self.spare_api(owner).await?;
         }

@@ -56,9 +56,9 @@ pub trait Host: Node {
     fn begin_work(&self) -> impl Future<Output = Result<Self::Lock, LockError>>;
     /// Returns whether a process is so marked.
     fn is_working(&self) -> bool;
-    /// Records that its Kubernetes node has to be Ready again, and `evicts` its pods for a limited time. A failure is only
-    /// logged too.
-    fn leave_node(&self, evicts: bool) -> impl Future<Output = ()>;
+    /// Records that its Kubernetes node has to be Ready again, and `evicts` its pods for a limited time. It fails if
+    /// Kubernetes forbids an eviction, and only logs any other fault.
+    fn leave_node(&self, evicts: bool) -> impl Future<Output = Result<(), DowntimeError>>;
     /// Returns whether its Kubernetes node has yet to return to service.
     fn has_left_node(&self) -> bool;
     /// Does that; with `boot`, only once the node is Ready in it.
@@ -138,10 +138,12 @@ impl Host for Paths {
         super::api_server::stop(self).await
     }
 
-    async fn leave_node(&self, evicts: bool) {
-        if let Err(error) = roll::prepare(self, evicts) {
-            quorate_base::warnln!("going on although pods may still run on this master: {error}");
+    async fn leave_node(&self, evicts: bool) -> Result<(), DowntimeError> {
+        match roll::prepare(self, evicts) {
+            Ok(evicted) => return evicted.map_err(|why| DowntimeError::PodStays { why }),
+            Err(error) => quorate_base::warnln!("going on although pods may still run on this master: {error}"),
         }
+        Ok(())
     }
 
     fn end_maintenance(&self) -> Result<(), DowntimeError> {

@@ -80,6 +80,12 @@ pub enum DowntimeError {
         /// The event that removes it.
         until: String,
     },
+    /// Kubernetes forbids an eviction.
+    #[error("{why}; wait for its other replicas, or relax its budget ('kubectl get poddisruptionbudgets -A')")]
+    PodStays {
+        /// The pod, and the API's answer.
+        why: String,
+    },
     /// The VRRP daemon did not stop.
     #[error("the VIP has not left this master: {why}")]
     VipStays {
@@ -109,7 +115,8 @@ pub enum DowntimeError {
 impl DowntimeError {
     /// Returns whether waiting may be enough.
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::NotAsked { .. } | Self::NotNow { .. } | Self::Locked(run_lock::LockError::Held { .. }))
+        matches!(self, Self::NotAsked { .. } | Self::NotNow { .. } | Self::PodStays { .. })
+            || matches!(self, Self::Locked(run_lock::LockError::Held { .. }))
     }
 }
 

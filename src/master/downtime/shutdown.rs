@@ -3,7 +3,7 @@
 use super::cycle::{ASK_AGAIN, Result};
 use super::host::Host;
 use super::system::System;
-use super::{Grant, PlannedDowntime};
+use super::{DowntimeError, Grant, PlannedDowntime};
 use quorate_model::quorum::membership::Safety;
 use quorate_model::reboot_lock::shutdown::{Leaving, is_forced};
 use quorate_model::reboot_lock::{Operation, RebootLock};
@@ -44,7 +44,9 @@ impl<H: Host> PlannedDowntime<H> {
         let mut granted = self.take_leave(system, tell).await;
         if granted.is_ok() && !system.powers_off().await {
             let began = Instant::now();
-            self.host.leave_node(true).await;
+            if let Err(DowntimeError::PodStays { why }) = self.host.leave_node(true).await {
+                tell(&format!("the shutdown cannot be called off, although {why}"));
+            }
             // Another master may have failed meanwhile.
             if began.elapsed() > ASK_AGAIN {
                 granted = self.take_leave(system, tell).await;

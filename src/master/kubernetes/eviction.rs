@@ -44,7 +44,7 @@ pub(super) fn evict(api: &Api, node: &str) -> Result {
             let elsewhere = replicas(&elsewhere, quorate_base::clock::now());
             for pod in pods.iter().filter(|pod| start.elapsed() < LIMIT && !is_leaving(pod)) {
                 let asked = match may_go(pod, &here, &elsewhere) {
-                    true => request(api, pod),
+                    true => request(api, pod, false),
                     false => Err(Error::Waiting("it stays until a replica on another node is ready".into())),
                 };
                 match asked {
@@ -55,6 +55,23 @@ pub(super) fn evict(api: &Api, node: &str) -> Result {
         }
         std::thread::sleep(PAUSE);
     }
+}
+
+/// Evicts the pods that [`evict`] has left, because the reboot would end them anyway. A dry run comes first, so that
+/// none goes in vain.
+///
+/// # Errors
+/// A disruption budget forbids it, or the API does not answer.
+pub(super) fn evict_rest(api: &Api, node: &str) -> Result {
+    let all = on_node(api, node)?;
+    for is_dry_run in [true, false] {
+        for pod in movable(&all).into_iter().filter(|pod| !is_leaving(pod)) {
+            let (namespace, name) = id(pod);
+            let stays = |why| Error::Refused(format!("the pod {namespace}/{name} cannot be evicted: {why}"));
+            request(api, pod, is_dry_run).map_err(stays)?;
+        }
+    }
+    Ok(())
 }
 
 /// Keeps new pods off `node`, or ends that.
@@ -82,9 +99,10 @@ fn path(pod: &Value) -> String {
     format!("/api/v1/namespaces/{namespace}/pods/{name}/eviction")
 }
 
-fn request(api: &Api, pod: &Value) -> Result {
+fn request(api: &Api, pod: &Value, is_dry_run: bool) -> Result {
     // A StatefulSet's replacement has the same name.
-    let options = json!({ "preconditions": { "uid": pod["metadata"]["uid"] } });
+    let options =
+        json!({ "preconditions": { "uid": pod["metadata"]["uid"] }, "dryRun": is_dry_run.then_some(["All"]) });
     let metadata = json!({ "name": id(pod).1 });
     let eviction =
         json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata, "deleteOptions": options });

@@ -47,15 +47,26 @@ fn departure(paths: &Paths, node: &Value, cordons: bool) -> Result<Departure> {
     Ok(departure)
 }
 
-/// Records that a Ready node has to be Ready again. Before a reboot, it also `evicts` the node's pods.
+/// Records that a Ready node has to be Ready again. Before a reboot, it also `evicts` the node's pods. The inner error
+/// names a pod that Kubernetes does not let go.
 ///
 /// # Errors
-/// The API does not answer, or pods are left at the time limit.
-pub fn prepare(paths: &Paths, evicts: bool) -> Result {
-    let Some((name, node)) = own_node(paths)?.filter(|(_, node)| Node::read(node).is_ready) else { return Ok(()) };
+/// The API does not answer.
+pub fn prepare(paths: &Paths, evicts: bool) -> Result<std::result::Result<(), String>> {
+    let Some((name, node)) = own_node(paths)?.filter(|(_, node)| Node::read(node).is_ready) else { return Ok(Ok(())) };
     let before = departure(paths, &node, evicts)?;
-    files::save(&paths.kubernetes_roll(), &Departure { has_evicted: before.has_evicted || evicts, ..before })?;
-    if evicts && !before.has_evicted { eviction::evict(&Api::new(paths)?, &name) } else { Ok(()) }
+    files::save(&paths.kubernetes_roll(), &before)?;
+    if !evicts || before.has_evicted {
+        return Ok(Ok(()));
+    }
+    let api = Api::new(paths)?;
+    if let Err(left) = eviction::evict(&api, &name) {
+        if let Err(error) = eviction::evict_rest(&api, &name) {
+            return Ok(Err(error.to_string()));
+        }
+        quorate_base::warnln!("going on although pods may still run on this master: {left}");
+    }
+    files::save(&paths.kubernetes_roll(), &Departure { has_evicted: true, ..before }).map(Ok)
 }
 
 /// Returns this master's node and its name; none without kubeadm's files, or if the node was deleted.

@@ -232,6 +232,19 @@ fn a_network_is_judged_by_its_checks_alone_whatever_interrupts_its_trial() {
 }
 
 #[test]
+fn a_reboot_stops_at_a_disruption_budget_and_frees_the_lock() {
+    in_cluster(0, async |seat| {
+        let absence = seat.absence();
+        let asked = absence.ask(Operation::Reboot, "", FAULT_LASTS, &mut |_| {}).await;
+        let Ok(LockOutcome::Taken(turn, _runs)) = asked else { panic!("{asked:?}") };
+        seat.with(|machine| machine.plane.is_at_budget = true);
+        assert!(matches!(absence.reboot(&turn, &seat.clone()).await, Err(DowntimeError::PodStays { .. })));
+        assert!(!absence.holds(Operation::Reboot).await.unwrap() && !seat.has_left_node());
+        seat.with(|machine| machine.plane.is_at_budget = false);
+    });
+}
+
+#[test]
 fn maintenance_fails_while_the_vip_stays_and_its_reason_lets_no_other_work_in() {
     for reason in [NETWORK, MIGRATION] {
         in_cluster(0, async |seat| {

@@ -29,6 +29,8 @@ pub(super) struct Plane {
     pub(super) presence: Option<Presence>,
     /// The node has pods, whose eviction takes time.
     pub(super) has_pods: bool,
+    /// True while a disruption budget forbids the eviction of one.
+    pub(super) is_at_budget: bool,
     /// The node never becomes Ready again.
     pub(super) kubelet_fails: bool,
     pub(super) restarting: bool,

@@ -185,11 +185,13 @@ impl Host for Seat {
         Ok(())
     }
 
-    async fn leave_node(&self, evicts: bool) {
+    async fn leave_node(&self, evicts: bool) -> Result<(), DowntimeError> {
         let had_left = self.with(|machine| std::mem::replace(&mut machine.plane.cordoned, true));
         if evicts && !had_left && self.with(|machine| machine.plane.has_pods) {
             self.world.pause(self.me, 500, 60_000).await;
         }
+        let stays = evicts && self.with(|machine| machine.plane.is_at_budget);
+        if stays { Err(DowntimeError::PodStays { why: "a budget forbids the eviction".into() }) } else { Ok(()) }
     }
 
     fn end_maintenance(&self) -> Result<(), DowntimeError> {
