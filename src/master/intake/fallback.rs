@@ -54,7 +54,7 @@ pub(super) fn stand_in(
     }
     let newest = mark.highest.generation;
     let earlier = store::accepted(paths)?.into_iter().filter(|one| one.generation < newest);
-    let readable = earlier.filter_map(|one| opened(paths, roots, &one.stored?).ok());
+    let readable = earlier.filter_map(|one| opened(paths, roots, &one.read()?).ok());
     let ours = readable.filter(|kept| kept.in_force.manifest.get().cluster_id == mark.highest.cluster_id);
     let Some(mut kept) = ours.max_by_key(Kept::rank) else { return Ok(None) };
     fault.why = format!(

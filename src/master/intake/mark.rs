@@ -34,7 +34,7 @@ pub(super) fn highest(paths: &Paths, roots: &Roots, kept: Option<&Kept>) -> Resu
 fn vouched(paths: &Paths, roots: &Roots, restart: Restart, mark: &HighWater) -> Result<Vec<HighWater>, StoreError> {
     let accepted = store::accepted(paths)?;
     let still = |one: &Accepted| {
-        one.stored.as_ref().is_none_or(|stored| {
+        one.read().is_none_or(|stored| {
             roots.since(restart.version).any(|root| {
                 trust::verify(stored.bytes.clone(), &stored.signature, &root.keyring, Purpose::InForce).is_ok()
             })

@@ -46,19 +46,19 @@ pub fn named_before(paths: &Paths, manifest: &Manifest, facts: &HostFacts) -> Op
     same.find_map(|before| identity::which(&before, facts).ok().cloned())
 }
 
-/// Returns everything but `manifest` that this host accepted, oldest generation first, verified again.
+/// Returns everything but `manifest` that this host accepted, oldest generation first, verified again and without workers.
 fn accepted_before(paths: &Paths, manifest: &Manifest) -> Result<Vec<Result<Manifest, String>>, String> {
     let roots = trust_files::roots(paths).map_err(|error| chain(&error))?;
     let accepted = store::accepted(paths).map_err(|error| chain(&error))?;
     let read = |one: &Accepted| {
         let named = |why: &str| format!("generation {} that was accepted here: {why}", one.generation);
-        let stored = one.stored.as_ref().ok_or_else(|| named("its content has changed"))?;
+        let stored = one.read().ok_or_else(|| named("its content has changed"))?;
         let signed = roots.earlier.iter().chain([&roots.current]).rev().find_map(|root| {
             trust::verify(stored.bytes.clone(), &stored.signature, &root.keyring, Purpose::InForce).ok()
         });
         let bytes = signed.ok_or_else(|| named("no key that was ever trusted signed it"))?.bytes;
         let parsed = parse_in_force(&format!("generation {}", one.generation), bytes.get());
-        parsed.map(|parsed| parsed.manifest).map_err(|_| named("it is not a manifest"))
+        parsed.map(|parsed| parsed.manifest.without_workers()).map_err(|_| named("it is not a manifest"))
     };
     let mut others: Vec<&Accepted> = accepted.iter().filter(|one| one.digest != manifest.digest).collect();
     others.sort_by_key(|one| one.generation);

@@ -67,13 +67,16 @@ pub struct Accepted {
     pub generation: Generation,
     /// Of the bytes that were accepted.
     pub digest: Digest,
-    /// The bytes that lie there now; none when it cannot be read or is not what was accepted.
-    pub stored: Option<Stored>,
     /// Its directory in the store.
     pub directory: PathBuf,
 }
 
 impl Accepted {
+    /// Reads it; none when it cannot be read or is not what was accepted.
+    pub fn read(&self) -> Option<Stored> {
+        stored(&self.directory).ok().flatten().filter(|one| Digest::of(&one.bytes) == self.digest)
+    }
+
     /// Returns the path of the manifest.
     pub fn file(&self) -> PathBuf {
         self.directory.join(MANIFEST)
@@ -179,9 +182,7 @@ pub fn accepted(paths: &Paths) -> Result<Vec<Accepted>, StoreError> {
         let (Ok(generation), Ok(digest)) = (generation.parse().map(Generation), digest.parse::<Digest>()) else {
             continue;
         };
-        let directory = directory.join(&name);
-        let stored = stored(&directory).ok().flatten().filter(|one| Digest::of(&one.bytes) == digest);
-        list.push(Accepted { generation, digest, stored, directory });
+        list.push(Accepted { generation, digest, directory: directory.join(&name) });
     }
     Ok(list)
 }
@@ -253,7 +254,7 @@ mod tests {
         fs::write(two.join(MANIFEST), "other").unwrap();
         fs::create_dir(paths.manifests().join("lost+found")).unwrap();
         let mut listed: Vec<(u64, bool)> =
-            accepted(&paths).unwrap().iter().map(|one| (one.generation.0, one.stored.is_some())).collect();
+            accepted(&paths).unwrap().iter().map(|one| (one.generation.0, one.read().is_some())).collect();
         listed.sort_unstable();
         assert_eq!(listed, [(1, true), (2, false), (30, true)]);
     }

@@ -22,7 +22,7 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(4);
 /// The same for a regular run, which a dead master must not hold up for long.
 const SYNC_PATIENCE: Duration = Duration::from_secs(2);
-/// More trust files than this are not taken from one master in one boot.
+/// More new trust files than this are not taken from one master in one run.
 const MOST_TRUST_FILES: usize = 64;
 
 /// The manifest that a master accepted, with its signatures.
@@ -118,11 +118,13 @@ async fn first(paths: &Paths, clock: Clock) -> Option<(super::Desired, TlsCreden
 
 fn keep(paths: &Paths, answers: BTreeMap<NodeName, Vec<u8>>) -> Result<(), quorate_base::durable::DurableError> {
     let collection = Collection::begin(paths)?;
+    let known = trust_files::accepted_trust(paths).unwrap_or_default();
     for (name, text) in answers {
         // Another version may write other words; then this master is as good as silent.
         let Ok(papers) = serde_json::from_slice::<Papers>(&text) else { continue };
         let manifest = (DROPPED_MANIFEST, papers.manifest);
-        let trust = papers.trust.into_iter().take(MOST_TRUST_FILES).map(|paper| (DROPPED_TRUST, paper));
+        let trust = papers.trust.into_iter().filter(|paper| !known.contains(paper));
+        let trust = trust.take(MOST_TRUST_FILES).map(|paper| (DROPPED_TRUST, paper));
         for (number, (file, paper)) in [manifest].into_iter().chain(trust).enumerate() {
             let signature = format!("{file}.sig");
             let files = [(file, paper.content.into_bytes()), (&signature, paper.signature.into_bytes())];

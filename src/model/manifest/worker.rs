@@ -11,6 +11,8 @@ use std::ops::Deref;
 
 /// The most workers that a manifest may list.
 pub const MOST_WORKERS: usize = 1000;
+/// The largest number of labels, and of taints, in `workerDefaults`. Each worker gets a copy of them.
+pub const MOST_DEFAULT_MARKS: usize = 100;
 
 /// One worker host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,6 +57,11 @@ impl Worker {
 }
 
 impl Manifest {
+    /// Drops the workers, which take most of the memory in a long list of generations.
+    pub fn without_workers(self) -> Self {
+        Self { workers: Vec::new(), ..self }
+    }
+
     /// Returns the worker of that name.
     pub fn worker(&self, name: &NodeName) -> Option<&Worker> {
         self.workers.iter().find(|worker| worker.name == *name)

@@ -5,10 +5,22 @@ use super::{Found, links};
 use crate::manifest::document::Spec;
 use crate::manifest::document::worker::Worker;
 use crate::manifest::host::{Host, Network, hostname};
-use crate::manifest::worker::MOST_WORKERS;
+use crate::manifest::worker::{MOST_DEFAULT_MARKS, MOST_WORKERS};
 use std::collections::BTreeSet;
 
+fn defaults(spec: &Spec, found: &mut Found<'_>) {
+    let Some(defaults) = spec.worker_defaults.as_ref().map(|it| &it.value) else { return };
+    let labels = defaults.labels.as_ref().map(|it| ("labels", it.value.0.len(), &it.place));
+    let taints = defaults.taints.as_ref().map(|it| ("taints", it.value.len(), &it.place));
+    for (kind, count, place) in labels.into_iter().chain(taints).filter(|it| it.1 > MOST_DEFAULT_MARKS) {
+        let (field, what) = (format!("spec.workerDefaults.{kind}"), format!("there are {count} default {kind}"));
+        let why = format!("each worker gets a copy, so there may be at most {MOST_DEFAULT_MARKS}");
+        found.invalid("worker-count", &field, place, what, &why, "move some to the workers that need them");
+    }
+}
+
 pub(super) fn workers(spec: &Spec, found: &mut Found<'_>) {
+    defaults(spec, found);
     let Some(workers) = spec.workers.as_ref().filter(|it| !it.value.is_empty()) else { return };
     let (count, place) = (workers.value.len(), &workers.place);
     if count > MOST_WORKERS {

@@ -275,6 +275,16 @@ fn a_manifest_takes_a_thousand_workers_and_no_more() {
 }
 
 #[test]
+fn the_workers_share_at_most_a_hundred_labels() {
+    let with = |count: usize| {
+        let labels: Vec<_> = (0..count).map(|number| format!("key{number}: a")).collect();
+        let example = include_str!("../../../../spec/examples/workers.yaml");
+        parse("", example.replace("topology.kubernetes.io/zone: east", &labels.join(", ")).as_bytes())
+    };
+    assert!(with(100).is_ok() && with(101).unwrap_err().to_string().contains("at most 100"));
+}
+
+#[test]
 fn no_masters_seed_replaces_that_of_the_workers() {
     let text = include_str!("../../../../spec/examples/workers.yaml").replace("name: m1", "name: workers");
     assert!(parse("", text.as_bytes()).unwrap_err().to_string().contains("the workers' seed"));
