@@ -83,6 +83,11 @@ pub(crate) fn judge_arbiter(
     })
 }
 
+/// Returns the largest copy of the database that leaves etcd and the host room to go on.
+pub fn largest_copy(size_bytes: u64, available_bytes: u64) -> u64 {
+    available_bytes.saturating_sub((ROOM_MIB * MIB).min(size_bytes / 10))
+}
+
 /// The free space on a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Room {

@@ -57,6 +57,9 @@ pub enum EtcdError {
         #[source]
         source: io::Error,
     },
+    /// A copy of the database would fill the disk.
+    #[error(transparent)]
+    NoRoom(#[from] crate::local::free_space::NoRoom),
     /// A file could not be written.
     #[error(transparent)]
     Durable(#[from] DurableError),
@@ -91,6 +94,7 @@ impl EtcdError {
             EtcdError::Waiting { .. }
             | EtcdError::Refused { .. }
             | EtcdError::Material { .. }
+            | EtcdError::NoRoom(_)
             | EtcdError::Client { .. } => false,
             EtcdError::Listen { source, .. } => source.kind() != io::ErrorKind::AddrNotAvailable,
             EtcdError::File { .. }

@@ -54,6 +54,7 @@ pub async fn observe(desired: &Desired, paths: &Paths, unit: UnitState) -> Obser
         largest_database: None,
         free_mib: storage::free_mib(paths).filter(|_| !storage::directory(paths).join("member").exists()),
         is_last_server: false,
+        room_for_copy: crate::upkeep::cramped::room(paths),
         defragmented_ago: rest::ago(paths),
         disk_bytes,
         running_quota: super::service::settings::recorded_quota(&record, disk_bytes),

@@ -61,6 +61,9 @@ pub struct Observed {
     /// True if the API would stop with this member; asked only beside an arbiter, while care is due.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_last_server: bool,
+    /// The size of the largest copy that fits beside the database, while that is less than the database's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub room_for_copy: Option<u64>,
     /// For how long this host's member has not been defragmented, in this boot; none when it was not at all.
     pub defragmented_ago: Option<Duration>,
     /// The damage at which the log becomes unreadable; looked for only when etcd does not start from it.

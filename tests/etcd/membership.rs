@@ -2,9 +2,11 @@
 
 use crate::genesis::{assert_one_cluster, converge, hosts};
 use crate::host::{Ended, Host, PATIENCE};
-use crate::world::{NEWEST, World, address, name, with_etcd};
+use crate::world::{NEWEST, World, address, name, private_mounts, with_etcd};
 use crate::writer::while_writing;
+use nix::mount::{MsFlags, mount, umount};
 use quorate_etcd::client::Endpoint;
+use quorate_etcd::recovery::snapshot;
 use quorate_etcd::{Role, observe};
 use std::cell::RefCell;
 use std::time::Duration;
@@ -68,7 +70,7 @@ fn fault_02_a_reinstalled_master_removes_its_stale_entry_and_rejoins() {
             view.members.iter().find(|listed| listed.name == "m3").map(|listed| listed.id)
         };
         assert_ne!(id(&before), id(&after), "a new member, not the old one without its log");
-        let snapshots = quorate_etcd::recovery::snapshot::directory(&hosts[2].paths.markers());
+        let snapshots = snapshot::directory(&hosts[2].paths.markers());
         assert_eq!(std::fs::read_dir(snapshots).unwrap().count(), 1, "a snapshot before the removal");
     });
 }
@@ -119,6 +121,29 @@ fn fault_11_a_dead_master_is_replaced_by_the_manifest_that_names_another() {
         assert_one_cluster(&mut hosts).await;
         let removals = hosts.iter().flat_map(|host| &host.log).filter(|line| line.starts_with("remove member"));
         assert_eq!(removals.count(), 1);
+    });
+}
+
+#[test]
+fn a_replacement_goes_on_without_a_snapshot_that_does_not_fit() {
+    with_etcd(NEWEST, |world| async move {
+        private_mounts();
+        let mut hosts = hosts(&world, &[1, 2, 3]);
+        converge(&mut hosts).await;
+        hosts.pop();
+        accept(&world, &mut hosts, &[1, 2, 4], 2);
+        let places: Vec<_> = hosts.iter().map(|host| snapshot::directory(&host.paths.markers())).collect();
+        for place in &places {
+            std::fs::create_dir_all(place).unwrap();
+            mount(Some("tmpfs"), place, Some("tmpfs"), MsFlags::empty(), Some("size=8k")).unwrap();
+        }
+        converge(&mut hosts).await;
+        assert_one_cluster(&mut hosts).await;
+        assert!(hosts.iter().flat_map(|host| &host.log).any(|line| line.contains("without a snapshot")));
+        for place in &places {
+            assert_eq!(std::fs::read_dir(place).unwrap().count(), 0, "a partial file is left");
+            umount(place).unwrap();
+        }
     });
 }
 

@@ -61,11 +61,14 @@ impl Task<'_> {
                 Next::Done => return Ok(Attempt::Done),
                 Next::Await(blocked) => return Ok(blocked.into()),
                 Next::Snapshot => {
-                    let taken = self.node.save_snapshot(endpoint, view.cluster).await;
-                    let path =
-                        taken.map_err(|error| Attempt::Wait(format!("a snapshot before the change: {error}")))?;
-                    (self.patience.progress)(&format!("{}: snapshot in '{}'", self.what, path.display()));
-                    snapshot.get_or_init(|| path);
+                    let said = match self.node.save_snapshot(endpoint, view.cluster).await {
+                        Ok(path) => format!("snapshot in '{}'", path.display()),
+                        // A dead voter in the list is the greater risk.
+                        Err(EtcdError::NoRoom(why)) => format!("going on without a snapshot: {why}"),
+                        Err(error) => return Err(Attempt::Wait(format!("a snapshot before the change: {error}"))),
+                    };
+                    (self.patience.progress)(&format!("{}: {said}", self.what));
+                    snapshot.get_or_init(|| ());
                     return Ok(Attempt::Wait("a new check after the snapshot".into()));
                 }
                 Next::HandOn { leader, to } => {

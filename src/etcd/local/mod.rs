@@ -3,6 +3,7 @@
 //! It may use no other folder.
 
 pub(super) mod boot;
+pub mod free_space;
 pub mod highwater;
 pub mod location;
 pub mod programs;

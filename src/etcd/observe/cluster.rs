@@ -13,7 +13,7 @@ use crate::cluster::{MemberList, PeerSeen};
 use crate::plan::needs;
 use crate::recovery::current;
 use crate::task::node::Node;
-use crate::upkeep::{daily, defragment, quota, space};
+use crate::upkeep::{cramped, daily, defragment, quota, space};
 use crate::{Desired, Local, Observed, RecoverySeen, Role, arbiter};
 use futures_util::future::join_all;
 use quorate_base::ident::NodeName;
@@ -68,6 +68,9 @@ pub async fn look(
         seen.serving = asked.serving;
         let fragmented = asked.answers.iter().filter(|(_, it)| defragment::is_worth(it, desired.settings.defragment));
         seen.fragmented = fragmented.map(|(member, _)| *member).collect();
+        if !seen.fragmented.is_empty() {
+            seen.fragmented = &seen.fragmented - &cramped::members(desired, view, network).await;
+        }
         seen.watched.applied = asked.answers.iter().map(|(member, answer)| (*member, answer.applied)).collect();
         seen.watched.answering = answering(desired, view, network).await;
     }

@@ -165,6 +165,7 @@ pub(crate) fn fresh() -> Observed {
         free_mib: None,
         is_last_server: false,
         parted: Default::default(),
+        room_for_copy: None,
         defragmented_ago: None,
         running_quota: None,
         vanished: None,

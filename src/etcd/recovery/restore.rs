@@ -4,7 +4,7 @@
 //! moved in by one rename, so that what lies there is always whole.
 
 use super::{dropped, snapshot};
-use crate::local::{highwater, programs, storage};
+use crate::local::{free_space, highwater, programs, storage};
 use crate::marker::Begun;
 use crate::task::Task;
 use crate::{Desired, EtcdError, RecoveryStep, peer_url};
@@ -60,7 +60,14 @@ impl Restore<'_> {
         if !self.etcdutl(|tool| tool.args(["restore", "--help"]))?.contains("--bump-revision") {
             return Err(self.task.refused("etcdutl knows no '--bump-revision'; etcd 3.5.16 or later has it".into()));
         }
-        snapshot.map_or(Ok(()), |digest| self.revision(&self.find(digest)?).map(drop))
+        let Some(source) = snapshot.map(|digest| self.find(digest)).transpose()? else { return Ok(()) };
+        self.check_room(&source).and_then(|()| self.revision(&source).map(drop))
+    }
+
+    /// Refuses a restore that would fill etcd's disk.
+    fn check_room(&self, source: &Path) -> Result<(), EtcdError> {
+        let bytes = fs::metadata(source).map_err(failed("read", source))?.len();
+        free_space::check(&storage::directory(self.task.paths), bytes).map_err(|why| self.task.refused(why.to_string()))
     }
 
     /// Runs `etcdutl snapshot`, and returns its output.
@@ -109,6 +116,7 @@ impl Restore<'_> {
         };
         // The tool of a killed run may still be writing: this one gets a place of its own.
         self.sweep()?;
+        self.check_room(&source)?;
         let name = format!("{UNFINISHED}{}-{}", begun.nonce, std::process::id());
         let place = data.make(&name, 0o700)?;
         let Desired { me, address, cluster, issued_at, .. } = self.task.desired;

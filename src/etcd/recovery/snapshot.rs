@@ -2,6 +2,7 @@
 
 use crate::EtcdError;
 use crate::client::{ClientError, Endpoint};
+use crate::local::free_space;
 use quorate_base::durable;
 use quorate_base::hashing::Hasher;
 use quorate_base::ident::Digest;
@@ -14,6 +15,8 @@ use tokio::time::timeout;
 
 /// Snapshots kept: the one of this change, and two to fall back on.
 const KEPT: usize = 3;
+/// The extension of a snapshot that is being written.
+const UNFINISHED: &str = "new";
 /// For each part of a snapshot: a member that stops in the middle is not waited for. The whole may take as long as a
 /// database of any size needs.
 const PART_DEADLINE: Duration = Duration::from_secs(20);
@@ -33,8 +36,11 @@ pub async fn take(endpoint: &Endpoint, markers: &Path, cluster: u64) -> Result<P
     let place = directory(markers);
     durable::directory(&place, 0o700)?;
     let path = place.join(format!("{:x}-{}.db", cluster, unix_s()));
+    let clean_up =
+        || forget(&place).map_err(|source| EtcdError::File { attempt: "clean up", path: place.clone(), source });
+    clean_up()?;
     to_file(endpoint, &path).await?;
-    forget(&place).map_err(|source| EtcdError::File { attempt: "clean up", path: place.clone(), source })?;
+    clean_up()?;
     Ok(path)
 }
 
@@ -51,7 +57,8 @@ pub struct Written {
 /// behind it before the file has its name.
 ///
 /// # Errors
-/// It could not be read or written, there is such a file, or the hash is another one.
+/// It could not be read or written, would fill the disk, there is such a file, or the hash is another one. No part of it
+/// stays.
 pub async fn to_file(endpoint: &Endpoint, path: &Path) -> Result<Written, EtcdError> {
     let failed = |attempt: &'static str, path: &Path| {
         let path = path.to_owned();
@@ -60,24 +67,32 @@ pub async fn to_file(endpoint: &Endpoint, path: &Path) -> Result<Written, EtcdEr
     if path.exists() {
         return Err(failed("write over", path)(std::io::ErrorKind::AlreadyExists.into()));
     }
-    let new = path.with_extension("new");
+    let place = path.parent().filter(|place| !place.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let status = endpoint.status().await.map_err(unread)?;
+    free_space::check(place, status.database_bytes)?;
+    let new = Unfinished(path.with_added_extension(UNFINISHED));
     // All secrets of the cluster are in it.
     let mut options = File::options();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(&new).map_err(failed("create", &new))?;
-    let written = match stream(endpoint, &mut file, &new).await {
-        Err(error @ EtcdError::Client { source: ClientError::Incomplete { .. }, .. }) => {
-            let _ignored = fs::remove_file(&new);
-            return Err(error);
-        }
-        written => written?,
-    };
-    file.sync_all().map_err(failed("sync", &new))?;
-    fs::rename(&new, path).map_err(failed("rename into place", path))?;
-    if let Some(place) = path.parent().filter(|place| !place.as_os_str().is_empty()) {
-        durable::sync_directory(place)?;
-    }
+    let mut file = options.open(&new.0).map_err(failed("create", &new.0))?;
+    let written = stream(endpoint, &mut file, &new.0).await?;
+    file.sync_all().map_err(failed("sync", &new.0))?;
+    fs::rename(&new.0, path).map_err(failed("rename into place", path))?;
+    durable::sync_directory(place)?;
     Ok(written)
+}
+
+/// A file that is removed after an error, and when a deadline cancels its writer.
+struct Unfinished(PathBuf);
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        let _or_it_is_renamed = fs::remove_file(&self.0);
+    }
+}
+
+fn unread(source: ClientError) -> EtcdError {
+    EtcdError::Client { what: "reading a snapshot".into(), source }
 }
 
 /// Streams a snapshot from `endpoint` into `to`, called `name`, in parts of bounded size. What arrived is compared with
@@ -86,7 +101,6 @@ pub async fn to_file(endpoint: &Endpoint, path: &Path) -> Result<Written, EtcdEr
 /// # Errors
 /// It could not be read or written, or the hash is another one: what was written is nothing then.
 pub async fn stream(endpoint: &Endpoint, to: &mut impl Write, name: &Path) -> Result<Written, EtcdError> {
-    let unread = |source| EtcdError::Client { what: "reading a snapshot".into(), source };
     let late = || unread(ClientError::TimedOut { call: "snapshot", address: endpoint.address() });
     let mut stream = endpoint.snapshot().await.map_err(unread)?;
     let mut check = Check::default();
@@ -156,12 +170,13 @@ impl Check {
     }
 }
 
-/// Leaves the newest; their names end in the time they were taken.
+/// Leaves the newest snapshots, and none that a killed run has not finished.
 fn forget(place: &Path) -> std::io::Result<()> {
     let dated = |file: fs::DirEntry| Ok((file.metadata()?.modified()?, file.path()));
     let mut found = fs::read_dir(place)?.map(|file| dated(file?)).collect::<std::io::Result<Vec<_>>>()?;
+    let unfinished: Vec<_> = found.extract_if(.., |(_, path)| path.extension() == Some(UNFINISHED.as_ref())).collect();
     found.sort();
-    for (_, old) in found.iter().rev().skip(KEPT) {
+    for (_, old) in found.iter().rev().skip(KEPT).chain(&unfinished) {
         fs::remove_file(old)?;
     }
     Ok(())

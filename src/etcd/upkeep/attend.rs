@@ -30,7 +30,7 @@ impl Task<'_> {
                 Some(whom) => Err(EtcdError::Waiting { what: self.what.to_owned(), whom }),
             },
             CareStep::Give { claim } => briefly.retry(async |own| own.give_claim(claim).await).await,
-            CareStep::Defragment => self.retry(async |own| self.defragment(own).await).await,
+            CareStep::Defragment => self.defragment().await,
             CareStep::ClearCorrupt { member } => self.retry(async |own| own.disarm_corrupt(*member).await).await,
             CareStep::MoveLeader { to } | CareStep::HandBack { to } => {
                 self.once(&self.desired.me, async |own| own.move_leader(*to).await).await
@@ -53,10 +53,10 @@ impl Task<'_> {
         called.await.map_err(|source| EtcdError::Client { what: self.what.to_owned(), source })
     }
 
-    /// Defragments, and remembers it whatever it came to: what fails is not tried every few seconds.
-    async fn defragment(&self, endpoint: &Endpoint) -> Result<(), ClientError> {
+    /// Makes one attempt, and notes it first. Whatever its result, the next plan then releases the claim.
+    async fn defragment(&self) -> Result<(), EtcdError> {
         rest::note(self.paths);
-        endpoint.defragment().await
+        self.once(&self.desired.me, async |own| own.defragment().await).await
     }
 
     /// Returns what stands in the way, if anything.

@@ -35,7 +35,8 @@ pub fn is_worth(status: &LocalStatus, bounds: Defragment) -> bool {
 pub fn is_due(desired: &Desired, seen: &Observed) -> bool {
     let crate::Local::Answers(status) = &seen.local else { return false };
     let rested = seen.defragmented_ago.is_none_or(|ago| ago >= NOT_AGAIN_WITHIN);
-    !desired.is_leaving() && rested && is_worth(status, desired.settings.defragment)
+    let fits = seen.room_for_copy.is_none_or(|room| room >= status.in_use_bytes);
+    !desired.is_leaving() && rested && fits && is_worth(status, desired.settings.defragment)
 }
 
 /// Returns what is next for a member that runs and votes. Nothing when there is little to gain and it holds no claim.

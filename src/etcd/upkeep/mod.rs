@@ -7,6 +7,7 @@
 //! It may use the folders `change`, `client`, `cluster`, `local`, `service` and `task`.
 
 pub mod attend;
+pub mod cramped;
 pub mod daily;
 pub mod defragment;
 pub mod quota;

@@ -1,11 +1,12 @@
 //! Making room in a full database: compact, write every database anew, end the alarm; or say what fills it.
 
+use super::cramped;
 use super::space::{self, behind, compacted_up_to, has_room, largest, order, prefix_of};
 use crate::EtcdError;
 use crate::capacity::{self, quota_bytes};
 use crate::client::{ClientError, Endpoint, poll};
 use crate::cluster::MemberList;
-use crate::local::storage;
+use crate::local::{free_space, storage};
 use crate::task::{PAUSE, Task};
 use quorate_base::sanitize;
 use std::time::Duration;
@@ -34,6 +35,7 @@ impl Task<'_> {
             let instead = "delete what is not needed, or raise 'spec.etcd.quota' and run 'quorate apply --key KEY'";
             return Err(EtcdError::Refused { what: self.what.to_owned(), why: format!("{why}; {fills}: {instead}") });
         }
+        let cramped = cramped::members(self.desired, &view, self.network).await;
         for (name, id, endpoint) in &members {
             let before = endpoint.status().await.map_err(failed)?;
             // After a raised quota there is nothing to gain.
@@ -41,6 +43,15 @@ impl Task<'_> {
                 && capacity::is_nearly_full(before.in_use_bytes, before.database_bytes)
             {
                 continue;
+            }
+            if name == self.desired.me.as_str() {
+                let fits = free_space::check(&storage::directory(self.paths), before.in_use_bytes);
+                fits.map_err(|why| self.refused(why.to_string()))?;
+            } else if cramped.contains(id) {
+                let mib = before.in_use_bytes.div_ceil(1 << 20) + capacity::ROOM_MIB;
+                return Err(
+                    self.refused(format!("{name} has no room to defragment; give etcd's disk {mib} MiB free there"))
+                );
             }
             // It leads, so it is the last: all others are done.
             if before.leader == Some(*id)

@@ -256,6 +256,11 @@ fn members_are_defragmented_with_the_claim_one_at_a_time_and_the_leader_last() {
         seen.defragmented_ago = Some(Duration::from_secs(1));
     };
     assert_eq!(told(&done), "give");
+    let room = |bytes| move |seen: &mut Observed| seen.room_for_copy = Some(bytes);
+    assert_eq!(told(&room(1)), "", "the copy would fill the disk");
+    assert_eq!(told(&room(u64::MAX)), go);
+    let filled = |seen: &mut Observed| (seen.view, seen.room_for_copy) = (claimed_for(3, Work::Defragment), Some(1));
+    assert_eq!(told(&filled), "give", "the disk has filled since it took the claim");
     assert_eq!(outline(&changed(), &fragmented(&[])), "env take stop settings start", "one after the other");
 }
 

@@ -100,7 +100,8 @@ impl LinuxHost {
         let image = asked.map(|asked| here::told(&self.paths, &asked.version));
         let kubernetes_keys = crate::kubernetes::keys::digests(&self.paths);
         let paths = etcd::observe::paths::probe(&desired.etcd(), &material).await;
-        let notice = serde_json::to_vec(&Notice { image, certificates, kubernetes_keys, paths, ..notice })?;
+        let is_cramped = etcd::upkeep::cramped::is_here(&desired.etcd(), &self.paths, &material).await;
+        let notice = serde_json::to_vec(&Notice { image, certificates, kubernetes_keys, paths, is_cramped, ..notice })?;
         let member = etcd::survey::publish(&desired.etcd(), &material, &secret, notice).await?;
         if let Some(papers) = peer_sync::papers(&self.paths) {
             etcd::survey::publish_signed(&desired.etcd(), &material, papers).await?;

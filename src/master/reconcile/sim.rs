@@ -258,6 +258,7 @@ impl SimHost {
             version: None,
         };
         let notice = |role: &VrrpRole| Notice {
+            is_cramped: false,
             certificates: Vec::new(),
             kubernetes_keys: [].into(),
             paths: None,
@@ -404,6 +405,7 @@ impl Host for SimHost {
                 free_mib: None,
                 is_last_server: false,
                 parted: Default::default(),
+                room_for_copy: None,
                 defragmented_ago: None,
                 running_quota: None,
                 vanished: None,

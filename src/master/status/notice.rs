@@ -43,6 +43,9 @@ pub struct Notice {
     /// Beside an arbiter, its probes of the other servers' peer ports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paths: Option<quorate_etcd::arbiter::Paths>,
+    /// True if its disk has no room to defragment its member.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cramped: bool,
 }
 
 impl Notice {
@@ -66,6 +69,7 @@ impl Notice {
             certificates: Vec::new(),
             kubernetes_keys: KeyDigests::new(),
             paths: None,
+            is_cramped: false,
         })
     }
 }

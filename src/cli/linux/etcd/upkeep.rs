@@ -5,6 +5,7 @@ use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln};
+use quorate_etcd::local::{free_space, storage};
 use quorate_etcd::recovery::snapshot;
 use quorate_etcd::survey::inspect::Inspector;
 use quorate_etcd::upkeep::defragment;
@@ -76,6 +77,8 @@ pub(super) async fn raise_quota(paths: &Paths, accepts_pause: bool, json: bool) 
 }
 
 pub(super) async fn defrag(paths: &Paths, inspector: &Inspector, json: bool) -> Result<Exit> {
+    let in_use = inspector.own.status().await.context(Exit::Failed)?.in_use_bytes;
+    free_space::check(&storage::directory(paths), in_use).context(Exit::Refused)?;
     let mut ruling = may_defragment(inspector).await?;
     let runs = match observe::absence(paths).await {
         Ok(absence) if ruling.is_ok() => absence.send_clients_away().await.map_err(with_exit_code)?,
