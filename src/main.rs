@@ -19,6 +19,7 @@ fn main() -> ExitCode {
     match (trouble, exit) {
         // What was asked for is not there: a verb that went well otherwise did not.
         (Some(()), Exit::Fine) => Exit::Unexpected.into(),
+        (None, Exit::Fine) if out::has_left_work() => Exit::Waiting.into(),
         _ => exit.into(),
     }
 }

@@ -30,7 +30,7 @@ pub enum Exit {
     Degraded,
     /// 10: `status` found no quorum, or no master that holds the VIP.
     Down,
-    /// 75: waiting for something named; the next run looks again (EX_TEMPFAIL).
+    /// 75: waiting for something named, or work is left undone; the next run looks again (EX_TEMPFAIL).
     Waiting,
 }
 

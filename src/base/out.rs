@@ -17,6 +17,10 @@ use std::sync::{Mutex, PoisonError};
 /// The first error of standard output.
 static TROUBLE: Mutex<Option<io::Error>> = Mutex::new(None);
 static IS_RESERVED: AtomicBool = AtomicBool::new(false);
+static HAS_LEFT_WORK: AtomicBool = AtomicBool::new(false);
+
+/// The start of each line that names work which a command has left undone.
+pub const NOT_DONE: &str = "not done: ";
 
 /// Prints to standard output, as `print!` does.
 #[macro_export]
@@ -35,6 +39,24 @@ macro_rules! sayln {
 #[macro_export]
 macro_rules! warnln {
     ($($text:tt)*) => { $crate::out::warn(format_args!("{}\n", format_args!($($text)*))) };
+}
+
+/// Names work that the command leaves undone, and that the operator has not skipped. The command goes on, but can no
+/// longer exit 0.
+#[macro_export]
+macro_rules! not_done {
+    ($($text:tt)*) => { $crate::out::not_done(format_args!($($text)*)) };
+}
+
+/// Does the work of [`not_done!`].
+pub fn not_done(text: Arguments<'_>) {
+    HAS_LEFT_WORK.store(true, Ordering::Relaxed);
+    warn(format_args!("{NOT_DONE}{text}\n"));
+}
+
+/// Returns whether [`not_done!`] has named any work.
+pub fn has_left_work() -> bool {
+    HAS_LEFT_WORK.load(Ordering::Relaxed)
 }
 
 /// Prints to standard output. After an error nothing more is written.

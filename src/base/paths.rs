@@ -167,6 +167,10 @@ paths! {
     /// This master's own key for backups: it opens those that it took itself. Not among the node's keys: each renewal
     /// puts another directory in the place of theirs.
     backup_key: "var/lib/quorate/backup.key",
+    /// The store of a server's backups if the manifest names no other.
+    local_backups: "var/lib/quorate/backups",
+    /// The newest copy of a backup that a workstation has taken; it writes this file.
+    backup_copy: "var/lib/quorate/backup.copy.json",
     /// The place in which a backup is restored to be proven.
     backup_scratch: "var/lib/quorate/backup",
     /// The record of the backup under way, until the store has it.

@@ -54,6 +54,12 @@ pub struct ApplyArgs {
     /// The decrypted backup.db that the manifest restores, if it is not beside the manifest
     #[arg(long, value_name = "FILE")]
     backup: Option<PathBuf>,
+    /// In a restore, leave the hosts their own signers, because the keys of the backup's signers are lost
+    #[arg(long)]
+    forget_signers: bool,
+    /// Copy no backup into the folder 'backups'
+    #[arg(long)]
+    skip_backup: bool,
     /// Deliver this signed trust file first
     #[arg(long, value_name = "FILE")]
     trust: Option<PathBuf>,
@@ -85,7 +91,7 @@ pub struct ApplyArgs {
 const AFTER_HELP: &str = "After an interruption, run the same command again.\n\n\
     Exit codes: 0 all converged; nothing delivered: 1 a master is unreachable, 3 refused, 4 drift, 5 not trusted, \
     6 invalid, 75 new masters have yet to boot from their seeds; delivered: \
-    7 a network change was reverted, 8 a step failed, 75 --wait is over, or a worker does not answer.";
+    7 a network change was reverted, 8 a step failed, 75 --wait is over, a worker does not answer, or a line says 'not done'.";
 
 /// Runs the verb.
 ///
@@ -103,9 +109,16 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
         trust: args.trust.as_deref().map(TrustFile::read).transpose()?,
         base: args.base.clone(),
         backup: args.backup.clone(),
+        skips_backup: args.skip_backup,
         packages: args.packages.clone().map(|folder| Packages { folder, opens_firewall: args.open_firewall }),
         workers: args.roll.options(&[]),
-        accepts: Accepts { risks: args.yes, overwriting: args.overwrite, ca_outage: args.accept_ca_outage, intent },
+        accepts: Accepts {
+            risks: args.yes,
+            overwriting: args.overwrite,
+            ca_outage: args.accept_ca_outage,
+            forgetting_signers: args.forget_signers,
+            intent,
+        },
         ..Change::confirmed(args.manifest.clone(), args.login.login(), args.skip.clone(), args.wait)
     }
     .sort_skipped()?;

@@ -14,7 +14,7 @@ A new cluster ('quorate help genesis'):
   quorate kubernetes up
 ";
 /// The order of the verbs in help, manual pages and completions. Some exist only on Linux.
-const ORDER: &str = "init apply fetch recover poweroff wipe destroy import migrate preflight check diff seed next receive \
+const ORDER: &str = "init apply fetch signers recover poweroff wipe destroy import migrate preflight check diff seed next receive \
     configure schema install pki enrol kubeadm kubernetes plan collect reconcile status turn reboot maintenance etcd \
     backup image report sign verify tolerance help completions man varlink";
 

@@ -4,7 +4,7 @@
 //! because two clusters with one id would accept each other's manifests.
 
 mod advice;
-mod keys;
+pub(super) mod keys;
 mod site;
 
 use anyhow::{Context, Result, bail};

@@ -26,6 +26,7 @@ mod recover;
 pub mod schema;
 mod seed;
 pub mod sign;
+mod signers;
 pub mod tolerance;
 pub mod verify;
 mod wipe;
@@ -60,6 +61,8 @@ pub enum Verb {
     Apply(apply::ApplyArgs),
     /// Replace the manifest file by the one in force
     Fetch(fetch::FetchArgs),
+    /// List the administrators' keys, or add or remove one
+    Signers(signers::SignersArgs),
     /// After a lost quorum, draft the recovery from a survivor, a snapshot or a backup
     Recover(recover::RecoverArgs),
     /// Shut the whole site down in order, as for a power failure
@@ -152,6 +155,7 @@ impl Cli {
             Verb::Next(args) => next::run(&args),
             Verb::Apply(args) => apply::run(&args),
             Verb::Fetch(args) => fetch::run(&args),
+            Verb::Signers(args) => signers::run(&args),
             Verb::Recover(args) => recover::run(&args),
             Verb::Poweroff(args) => poweroff::run(&args),
             Verb::Wipe(args) => wipe::run(&args),

@@ -17,9 +17,10 @@ pub mod kubernetes {
 }
 
 pub mod backup {
+    use crate::cli::cluster::LoginArgs;
     use std::path::{Path, PathBuf};
 
-    pub fn unpack(_source: &Path, _identity: &Path, _parent: &Path) -> anyhow::Result<PathBuf> {
+    pub fn unpack(_source: &Path, _identity: &Path, _manifest: &Path, _login: &LoginArgs) -> anyhow::Result<PathBuf> {
         super::refuse("decrypting a backup needs Linux")
     }
 }

@@ -21,10 +21,11 @@ pub struct RecoverArgs {
     /// Restore the snapshot with this SHA-256, from that master's /var/lib/quorate/etcd/snapshots
     #[arg(long, value_name = "SHA256", requires = "from", conflicts_with = "backup")]
     snapshot: Option<Digest>,
-    /// Restore a backup: with --identity, a .age file or the newest in a store; otherwise a decrypted backup.db
+    /// Restore a backup: with --identity, a name from 'backup list', a .age file, or the newest in a folder such as
+    /// 'backups' or in a manifest's store; otherwise a decrypted backup.db
     #[arg(long, value_name = "FILE")]
     backup: Option<PathBuf>,
-    /// The private key of one of the backup's recipients
+    /// The private key of a signer, or of one of the backup's recipients
     #[arg(long, value_name = "KEY", requires = "backup")]
     identity: Option<PathBuf>,
     /// Go back on purpose, even while the masters are healthy; they archive their data
@@ -36,7 +37,7 @@ pub struct RecoverArgs {
 
 pub fn run(args: &RecoverArgs) -> Result<Exit> {
     let backup = match (&args.backup, &args.identity) {
-        (Some(source), Some(key)) => Some(linux::backup::unpack(source, key, &args.manifest.with_file_name(""))?),
+        (Some(source), Some(key)) => Some(linux::backup::unpack(source, key, &args.manifest, &args.login)?),
         (source, _) => source.clone(),
     };
     recover::run(&Options {

@@ -50,6 +50,10 @@ pub fn run(args: &SeedArgs) -> Result<Exit> {
         let bundle = || signed.bundle(&args.dir, master, Stale::Refuse)?.ok_or_else(missing).context(Exit::Usage);
         seeds.push((name, if args.no_bundle { None } else { Some(bundle()?) }));
     }
+    let directory = quorate_workstation::ca::directory::CaDirectory::at(&args.dir);
+    for (name, bundle) in &seeds {
+        bundle.iter().try_for_each(|bundle| directory.keep_as_seeded(name, bundle))?;
+    }
     if args.master.is_empty() && !signed.manifest.workers.is_empty() {
         write_for_workers(&signed, &args.output, args.cloud_init)?;
     }

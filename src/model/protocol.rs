@@ -151,3 +151,17 @@ pub const FINISH_OR_CANCEL: &str = "'quorate apply --key KEY --discard-newer-dat
                                     'quorate apply --key KEY --cancel-recovery' keeps the present data";
 /// A return to a backup takes no further step once the operator's command has been silent for so long.
 pub const ATTENDED_FOR: std::time::Duration = std::time::Duration::from_secs(10);
+
+/// The note that a workstation leaves on each master when it has copied a backup into the site's folder.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BackupCopy {
+    /// The time of the backup.
+    pub taken_at: Timestamp,
+    /// The workstation and its folder.
+    pub place: String,
+}
+
+/// The remedy if no operator's key can open the backups.
+pub const ADD_RECIPIENT: &str = "run 'ssh-keygen -t ed25519 -f ~/.ssh/quorate-backup', list the line of its .pub file in \
+                                 'spec.backup.recipients', and run 'quorate apply --key KEY'";

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
-use quorate_base::{sanitize, sayln, warnln};
+use quorate_base::{sanitize, sayln};
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::{Manifest, signature_file};
 use std::path::Path;
@@ -56,13 +56,13 @@ pub fn run(options: &Options<'_>) -> Result<()> {
     let mut masters = hosts.iter().filter(|(_, removal)| *removal == Removal::Cluster);
     if let Some(ca) = masters.find_map(|(host, _)| host.kubernetes_ca().ok()?) {
         let renamed = kubeconfigs::rename(name.as_str(), &ca, &format!("{name}.{suffix}"));
-        renamed.unwrap_or_else(|error| warnln!("warning: your kubeconfig keeps '{name}': {error:#}"));
+        renamed.unwrap_or_else(|error| quorate_base::not_done!("your kubeconfig keeps '{name}': {error:#}"));
     }
     // On all hosts first, so that none reacts to the loss of another.
     on_all(&hosts, |host, _| Ok(host.stop_reconciling_patiently()?))?;
     on_all(&hosts, |host, removal| {
         if removal == Removal::Cluster {
-            host.stop_pods().unwrap_or_else(|error| warnln!("warning: pods may run until a reboot of {error}"));
+            host.stop_pods().unwrap_or_else(|error| quorate_base::not_done!("pods may run until a reboot of {error}"));
         }
         let archived = host.remove_cluster(removal == Removal::Cluster, &suffix)?;
         let places = joined(archived.iter().map(|place| place.replace(&suffix, "*")), " ");

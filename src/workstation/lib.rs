@@ -6,6 +6,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 pub mod apply;
+pub mod backups;
 pub mod ca;
 pub mod consent;
 pub mod destroy;

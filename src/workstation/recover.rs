@@ -8,9 +8,9 @@ use crate::remote::plan::recovery::draft::{inheriting_keys, next_steps, write};
 use crate::remote::plan::recovery::remains::Disk;
 use crate::remote::plan::recovery::{Choice, Evidence, Request, Source, Stored, choose, lacks_keys};
 use crate::remote::poll::{Poll, poll};
-use crate::remote::recovery::UNREAD_DISK;
+use crate::remote::recovery::{Label, UNREAD_DISK};
 use crate::remote::ssh::Login;
-use crate::{masters, remote, signed};
+use crate::{backups, masters, remote, signed};
 use anyhow::{Context, Result, anyhow, ensure};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
@@ -119,30 +119,25 @@ fn open_backup(args: &Options, source: &Path) -> Result<Decrypted> {
     Ok(backup)
 }
 
-/// Prints and returns the newest backup that a master sees in the store, or that lies decrypted in this folder.
+/// Prints and returns the newest backup that a master sees in the store, or that lies in this folder.
 fn newest_backup(draft: &Draft, cluster: &Cluster) -> Option<Stored> {
     let local = Decrypted::near(&draft.path, &draft.manifest).into_iter();
     let mut found: Vec<_> = local
         .map(|it| Stored { age: it.label.age(), options: format!("--backup {}", word(&sanitize::path(&it.path))) })
         .collect();
-    let listed = cluster.newest_backups();
-    if let Some(backup) = &draft.manifest.backup {
-        let store = match &backup.to {
-            Store::Directory(directory) if directory.is_dir() => word(&sanitize::path(directory)),
-            Store::Directory(_) => "STORE".into(),
-            Store::Bucket(_) => word(&sanitize::path(&draft.path)),
-        };
-        if listed.is_empty() {
-            sayln!(
-                "backups: unknown in the store, as no master can list it; compare with 'quorate backup list {store}'"
-            );
-        }
-        if !listed.is_empty() && listed.iter().all(Option::is_none) {
-            sayln!("backups: the masters that answer see no proven one in their store");
-        }
-        let options = format!("--backup {store} --identity KEY");
-        found.extend(listed.iter().flatten().map(|age| Stored { age: *age, options: options.clone() }));
+    let (listed, file) = (cluster.newest_backups(), word(&sanitize::path(&draft.path)));
+    if listed.is_empty() && draft.manifest.backup.to != Store::Local {
+        let store = if matches!(draft.manifest.backup.to, Store::Bucket(_)) { &file } else { "STORE" };
+        sayln!("backups: unknown in the store, as no master can list it; compare with 'quorate backup list {store}'");
     }
+    if !listed.is_empty() && listed.iter().all(Option::is_none) {
+        sayln!("backups: the masters that answer see no proven one in their store");
+    }
+    let copies = backups::site_records(&draft.path, &draft.manifest);
+    let copies = copies.iter().filter_map(|(text, _)| serde_json::from_slice(text).ok()).map(|it: Label| it.age());
+    let stored = |age, place: &str| Stored { age, options: format!("--backup {place} --identity KEY") };
+    found.extend(copies.map(|age| stored(age, &word(&sanitize::path(&backups::site_store(&draft.path))))));
+    found.extend(listed.into_iter().flatten().map(|age| stored(age, &file)));
     let newest = found.into_iter().reduce(|best, other| if other.age.time > best.age.time { other } else { best });
     newest.inspect(|it| sayln!("the newest known backup: {}", it.age))
 }

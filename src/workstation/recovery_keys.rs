@@ -36,7 +36,7 @@ pub(crate) fn save_all(manifest: &Path, cluster: &Cluster, names: &[NodeName]) -
     let mut failed = Vec::new();
     for host in cluster.hosts.iter().filter(|host| names.contains(&host.master.name)) {
         if let Err(error) = save(manifest, &host.connection) {
-            warnln!("not done: save the disk recovery key of {}: {error:#}", host.master.name);
+            quorate_base::not_done!("save the disk recovery key of {}: {error:#}", host.master.name);
             failed.push(&host.master.name);
         }
     }

@@ -33,6 +33,7 @@ pub fn write(
     }
     if masters.iter().any(|(_, bundle)| bundle.is_some()) {
         sayln!("each seed holds its master's private key: give it to that master only");
+        sayln!("once they run, 'quorate apply --key KEY' replaces and revokes these keys");
     }
     Ok(())
 }

@@ -115,7 +115,7 @@ impl Drop for Store {
 }
 
 pub async fn look(host: &Host, manifest: &Manifest, at_once: bool) -> Looked {
-    let backup = manifest.backup.as_ref().unwrap();
+    let backup = &manifest.backup;
     let looked = Taker { paths: &host.paths, manifest, backup, at_once }.look().await.unwrap();
     println!("{}: {:?}", host.desired.me, looked.state);
     assert!(!host.paths.backup_scratch().exists(), "nothing decrypted stays");

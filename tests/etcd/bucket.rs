@@ -45,7 +45,7 @@ impl Drop for Server {
 }
 
 fn place_of(manifest: &Manifest) -> manifest::Bucket {
-    match &manifest.backup.as_ref().unwrap().to {
+    match &manifest.backup.to {
         manifest::Store::Bucket(bucket) => bucket.clone(),
         other => panic!("{other}"),
     }

@@ -7,7 +7,14 @@ use std::path::Path;
 use std::process::Command;
 
 /// Commands of that page for a master, and those that sign: scenarios of the lab run them.
-const ELSEWHERE: [&str; 3] = ["quorate apply --key KEY", "quorate backup take", "quorate status"];
+const ELSEWHERE: [&str; 6] = [
+    "quorate apply --key",
+    "quorate apply --key KEY",
+    "quorate backup decrypt FILE",
+    "quorate backup take",
+    "quorate kubernetes up",
+    "quorate status",
+];
 
 /// The things that the words in capital letters stand for.
 pub struct Named<'a> {
@@ -36,11 +43,13 @@ pub fn typed(world: &World, named: &Named<'_>) -> HashMap<String, String> {
     let mut printed = HashMap::new();
     for command in commands().iter().filter(|command| !ELSEWHERE.contains(&command.as_str())) {
         let words = command.split(' ').skip(1).map(|word| match word {
-            "STORE" => named.store.to_owned(),
             "KEY" => named.key.to_owned(),
             word => word.replace("DIR", directory).replace("BACKUP.age", named.backup),
         });
-        let words: Vec<String> = words.collect();
+        let mut words: Vec<String> = words.collect();
+        if ["list", "fetch"].contains(&words[1].as_str()) {
+            words.push(named.store.to_owned());
+        }
         let ran = Command::new(env!("CARGO_BIN_EXE_quorate")).args(&words).env("PATH", &path).output().unwrap();
         let text = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
         println!("$ {command}\n{text}");

@@ -20,7 +20,8 @@ const PROMPT: &str = "Recovery key of disk";
 
 fn etcd(verb: &str, more: &str) -> String {
     format!(
-        r#"curl -sSf --noproxy '*' --cacert pki/ca.crt --cert pki/nodes/m1/node.pem -d '{{"key":"aw=="{more}}}' \
+        r#"{SSH} cat /run/quorate/etcd/node.crt /run/quorate/etcd/node.key >m1.pem
+           curl -sSf --noproxy '*' --cacert pki/ca.crt --cert m1.pem -d '{{"key":"aw=="{more}}}' \
            https://10.20.0.11:2379/v3/kv/{verb}"#
     )
 }

@@ -415,8 +415,16 @@ codes! {
             "Read 'journalctl -u quorate-backup -n 50' on each master, then run 'quorate backup take'."
         BackupFailing "backup-failing" "This master cannot take backups."
             "Repair the store or its credentials, then run 'quorate backup take'."
-        KubernetesKeysNotBackedUp "kubernetes-keys-not-backed-up" "The newest backup, if any, lacks Kubernetes' keys."
-            "Set 'spec.backup', then run 'quorate backup take'."
+        KubernetesKeysNotBackedUp "kubernetes-keys-not-backed-up" "The newest backup lacks Kubernetes' keys."
+            "Run 'quorate backup take', which names any file that it cannot read."
+        BackupUnreadable "backup-unreadable" "Only each master's own key opens its backups."
+            "Run 'ssh-keygen -t ed25519 -f ~/.ssh/quorate-backup', list its public key in 'spec.backup.recipients', and apply."
+        BackupStoreNotShared "backup-store-not-shared" "The masters have different file systems at 'spec.backup.to'."
+            "Mount the same share on each server, or remove 'spec.backup.to'."
+        BackupHistoryShort "backup-history-short" "The backups' share of this master's disk holds only one."
+            "Enlarge /var, or name a store in 'spec.backup.to'."
+        BackupNotCopied "backup-not-copied" "All backups are on the masters' own disks."
+            "Run 'quorate backup take' in the site's folder, or name a store in 'spec.backup.to'."
         BackupKeyReplaced "backup-key-replaced" "This master's own backup key could not be opened, and was replaced."
             "Open earlier backups with a recipient's key from the manifest."
         BackupCleanupFailed "backup-cleanup-failed" "Old backups could not be removed."
@@ -525,7 +533,7 @@ pub const RULES: &[(&str, &str)] = &[
     ("vip-outside", "The VIP seems to be outside the masters' network."),
     ("vip-shares-group", "An IPv6 VIP ends in the same 24 bits as a master's address."),
     ("vrrp-version", "VRRPv2 needs IPv4 and an interval in whole seconds."),
-    ("worker-count", "The manifest lists more than 1,000 workers."),
+    ("worker-count", "The manifest lists more than 1,000 workers, or more than 100 default labels or taints."),
     ("workers-without-api", "Workers need 'spec.api'."),
     ("wrong-type", "A value has the wrong type."),
     ("wrong-value", "A value is not one that the field allows."),

@@ -10,7 +10,7 @@ use quorate_workstation::files::input;
 use std::path::Path;
 
 /// Returns the keys in `file` as lines of an authorized_keys file.
-pub(super) fn read(file: &Path) -> Result<Vec<String>> {
+pub(in crate::cli) fn read(file: &Path) -> Result<Vec<String>> {
     let (bytes, shown) = (input::read(file)?, sanitize::path(file));
     let text = &quorate_base::text::lossy(&bytes).replace("\r\n", "\n").replace('\r', "\n");
     if let Some(key) = rfc4716(text) {
@@ -20,14 +20,13 @@ pub(super) fn read(file: &Path) -> Result<Vec<String>> {
     let lines = (1..).zip(text.lines().map(str::trim));
     for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
         // The line is not shown: it may be part of a private key.
-        let wrong =
-            |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; correct the file of --ssh-key");
+        let wrong = |why| anyhow!("line {number} of '{shown}' is not a public key: {why}; give a .pub file");
         let usable = |key: SshKey| key.objection().map_or(Ok(()), |(why, _)| Err(why.into()));
         SshKey::from_text(line).and_then(usable).map_err(wrong).context(Exit::Usage)?;
         keys.push(line.replace('\t', " "));
     }
     if keys.is_empty() {
-        return Err(anyhow!("'{shown}' holds no public key; give --ssh-key a .pub file")).context(Exit::Usage);
+        return Err(anyhow!("'{shown}' holds no public key; give a .pub file")).context(Exit::Usage);
     }
     Ok(keys)
 }

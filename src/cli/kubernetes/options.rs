@@ -18,9 +18,9 @@ pub(super) struct CommonArgs {
     wait: Duration,
     /// The manifest that lists the masters
     #[arg(long, value_name = "FILE", default_value = "manifest.yaml")]
-    manifest: PathBuf,
+    pub(super) manifest: PathBuf,
     #[command(flatten)]
-    login: LoginArgs,
+    pub(super) login: LoginArgs,
 }
 
 impl CommonArgs {

@@ -2,8 +2,10 @@
 
 use super::options::{CommonArgs, FileArgs};
 use anyhow::Result;
+use quorate_workstation::backups;
 use quorate_workstation::kubernetes::masters::Masters;
 use quorate_workstation::kubernetes::up::{Options, set_up};
+use quorate_workstation::remote::cluster::Cluster;
 use quorate_workstation::workers::{self, Folder, Scope, Workers};
 use std::path::PathBuf;
 
@@ -36,5 +38,13 @@ pub(super) fn run(args: &UpArgs) -> Result<()> {
     };
     let options =
         Options { config, files: &files.file, cni, schedulable: *schedulable, keys, join_workers: Some(&join) };
-    set_up(common.masters()?, &options)
+    let masters = common.masters()?;
+    let manifest = masters.manifest.clone();
+    set_up(masters, &options)?;
+    if !common.dry_run {
+        // Until now, no backup had Kubernetes' keys.
+        let cluster = Cluster::observe(&common.login.login(), &manifest, &[])?;
+        backups::secure(&common.manifest, &cluster);
+    }
+    Ok(())
 }

@@ -79,7 +79,7 @@ pub(super) fn run(args: &UpgradeArgs) -> Result<()> {
 }
 
 fn back_up(masters: &Masters, name: &NodeName) -> Result<()> {
-    if masters.manifest.backup.is_none() {
+    if masters.to(name)?.status().is_ok_and(|it| !it.summary.takes_backups()) {
         return masters.save_snapshot(name);
     }
     masters.change(name, "take a backup", || {

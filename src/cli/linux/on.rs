@@ -7,7 +7,8 @@ use quorate_base::ident::NodeName;
 use quorate_base::{out, warnln};
 use quorate_workstation::files::input;
 use quorate_workstation::masters;
-use std::path::PathBuf;
+use quorate_workstation::remote::ssh::Login;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The options that stay on the workstation. Each takes a value.
@@ -28,6 +29,11 @@ pub(super) struct On {
 }
 
 impl On {
+    /// Returns the manifest, the login, and the named master.
+    pub(super) fn site(&self) -> (&Path, Login, Option<&NodeName>) {
+        (&self.manifest, self.login.login(), self.on.as_ref())
+    }
+
     /// Runs this command line on the named master, with `input`. Returns none if it is to run here.
     pub(super) fn forward(&self, input: impl FnOnce() -> Result<Vec<u8>>) -> Result<Option<Exit>> {
         let Some(name) = &self.on else { return Ok(None) };

@@ -1,10 +1,11 @@
-//! The manifest in force and the cluster's history, which a restore needs beside etcd's data. They can be larger than a
-//! record, so they are a third file in the store, encrypted like the snapshot.
+//! The manifest in force, the signers and the cluster's history, which a restore needs beside etcd's data. They can be
+//! larger than a record, so they are a third file in the store, encrypted like the snapshot.
 
 use super::sealed::{self, Key};
-use crate::intake::store;
+use crate::intake::{store, trust_files};
 use age::x25519::Identity;
 use quorate_base::paths::Paths;
+use quorate_model::trust::chain::TrustChain;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 
@@ -22,6 +23,9 @@ pub struct Context {
     pub signature: String,
     /// The text of history.jsonl.
     pub history: String,
+    /// The signers; none from releases up to 0.7.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trust: Option<TrustChain>,
 }
 
 /// Returns this master's context as an age file; none before it has stored a manifest.
@@ -35,7 +39,9 @@ pub fn seal(paths: &Paths, recipients: &[String], own: &Identity) -> io::Result<
         read => read?,
     };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let context = Context { manifest: text(&stored.bytes), signature: stored.signature, history: text(&history) };
+    let trust = Some(trust_files::trust_chain(paths).map_err(io::Error::other)?);
+    let context =
+        Context { manifest: text(&stored.bytes), signature: stored.signature, history: text(&history), trust };
     let mut writer = sealed::writer(recipients, own, Vec::new()).map_err(io::Error::other)??;
     writer.write_all(&serde_json::to_vec(&context)?)?;
     writer.finish().map(Some)

@@ -1,4 +1,4 @@
-//! Takes backups of etcd and stores them outside the masters (spec/etcd.md, "Backup").
+//! Takes backups of etcd, and keeps them on each server or in the manifest's store (spec/etcd.md, "Backup").
 //!
 //! `turn` decides who takes one, `proof` whether it is good, and `keep` which ones stay. `take` streams a snapshot through
 //! the encryption (`sealed`) into the `store`, reads it back, and restores it (`scratch`). Only a restored backup counts.
@@ -9,16 +9,20 @@
 pub mod context;
 pub mod keep;
 pub mod kubernetes;
+pub mod local;
 mod paced;
 pub mod proof;
 pub mod scratch;
 pub mod sealed;
+pub mod sharing;
 pub mod store;
 pub mod take;
 pub mod turn;
 
 use jiff::{SignedDuration, Timestamp};
 use quorate_base::ident::{ClusterId, ClusterName, Digest, Generation, NodeName};
+use quorate_model::manifest::{Backup, Store};
+use quorate_model::protocol::BackupCopy;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -120,6 +124,21 @@ pub struct State {
     /// The reason why this master could not remove old backups or unfinished uploads. Backups go on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_error: Option<String>,
+    /// True if the store is this master's own disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_local: bool,
+    /// True if its share of that disk holds only one backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_history_short: bool,
+    /// True if no operator's key can open the backups.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_recipient: bool,
+    /// A master that has a newer backup in what should be the same store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_shared_with: Option<NodeName>,
+    /// The newest copy that a workstation has taken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<BackupCopy>,
 }
 
 /// A proven backup, as status shows it.
@@ -143,6 +162,9 @@ pub struct Newest {
     /// True when it has Kubernetes' keys.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub kubernetes_keys: bool,
+    /// The time at which its proof ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proven_at: Option<Timestamp>,
 }
 
 /// Something that keeps a backup from being taken.
@@ -156,6 +178,24 @@ pub struct Trouble {
 }
 
 impl State {
+    /// Returns the state before the first look.
+    pub fn new(backup: &Backup, now: Timestamp) -> Self {
+        Self {
+            at: now,
+            since: now,
+            store: backup.to.to_string(),
+            every_s: backup.every.as_secs(),
+            newest: None,
+            trouble: None,
+            cleanup_error: None,
+            is_local: backup.to == Store::Local,
+            is_history_short: false,
+            lacks_recipient: false,
+            not_shared_with: None,
+            copy: None,
+        }
+    }
+
     /// Since when there is no newer proven backup, or none at all.
     pub fn stands_since(&self) -> Timestamp {
         self.newest.as_ref().map_or(self.since, |newest| newest.taken_at)
@@ -232,16 +272,9 @@ pub(crate) mod tests {
             revision: 1,
             keys: 1,
             kubernetes_keys: false,
+            proven_at: None,
         };
-        let state = |newest| State {
-            at: at("2026-11-22T20:00:00Z"),
-            since: at("2026-11-22T18:00:00Z"),
-            store: "/mnt/backup".into(),
-            every_s: 3600,
-            newest,
-            trouble: None,
-            cleanup_error: None,
-        };
+        let state = |newest| State { newest, ..State::new(&Backup::default(), at("2026-11-22T18:00:00Z")) };
         for (newest, now, late) in [
             (Some(newest.clone()), "2026-11-22T22:00:00Z", false),
             (Some(newest.clone()), "2026-11-22T22:00:01Z", true),

@@ -95,6 +95,11 @@ impl Store {
     /// It is absent, or this host has no key to it.
     pub fn on_host(paths: &Paths, place: &Place, cluster: &ClusterId) -> Result<Self, StoreError> {
         match place {
+            Place::Local => {
+                let store = paths.local_backups().join(folder(cluster));
+                std::fs::create_dir_all(&store).map_err(|source| failed("create", &store, source))?;
+                Ok(Self::in_directory(&paths.local_backups(), cluster))
+            }
             Place::Directory(directory) => {
                 let files = Files::Directory(Directory::on_host(paths, directory, &folder(cluster))?);
                 Ok(Self { cluster: cluster.clone(), files })

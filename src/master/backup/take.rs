@@ -1,12 +1,14 @@
 //! One look at the backups by one master: whether one is due here, and if so taken, proven, and the old ones removed.
 
+use super::local::{self, Disk};
 use super::paced::{self, Paced};
 use super::proof::{self, Taken};
 use super::scratch::{self, Scratch, ScratchError, Tools};
 use super::sealed::{self, Hashing, Key, SealError};
 use super::store::{Store, StoreError};
 use super::turn::{Due, Seat, Turn, turn};
-use super::{Newest, Proven, Record, SCHEMA, State, Trouble, keep};
+use super::{Newest, Proven, Record, SCHEMA, State, Trouble, keep, sharing};
+use crate::intake::trust_files::{self, ImageError};
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::statvfs::statvfs;
@@ -23,7 +25,7 @@ use quorate_etcd::recovery::snapshot;
 use quorate_etcd::recovery::snapshot::Checked;
 use quorate_etcd::survey::inspect::{InspectError, Inspector, Look};
 use quorate_etcd::{EtcdError, Role};
-use quorate_model::manifest::{Backup, Manifest};
+use quorate_model::manifest::{Backup, Manifest, Store as Place};
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -34,8 +36,6 @@ use tokio::time::sleep;
 const STATE_MODE: u32 = 0o644;
 /// After it a backup has another name.
 const NEXT_SECOND: Duration = Duration::from_secs(1);
-/// Left to etcd's neighbour on the disk while a backup is restored there.
-const SPARE_BYTES: u64 = 256 << 20;
 /// A few locked backups do not stop the clean-up, and a store that refuses every removal does not delay the backup.
 const MOST_FAILED_REMOVALS: usize = 10;
 
@@ -63,11 +63,14 @@ pub enum TakeError {
     /// A file of this host.
     #[error(transparent)]
     Durable(#[from] DurableError),
+    /// The signers, who are the default recipients.
+    #[error("cannot read the signers' keys")]
+    Signers(#[from] ImageError),
     /// Proofs keep failing.
     #[error("this master's last backups failed their test; the next attempt is at {0}")]
     Paused(Timestamp),
     /// No room to restore it.
-    #[error("'{}' has {available_mib} MiB left, and restoring a backup there takes {needed_mib} MiB", path.display())]
+    #[error("'{}' has {available_mib} MiB left, and a backup with its test restore needs {needed_mib} MiB there", path.display())]
     Room {
         /// The place.
         path: PathBuf,
@@ -108,7 +111,7 @@ impl TakeError {
                     "run 'quorate backup take'; if that fails too, run 'quorate etcd hash' and save a copy of '{object}'"
                 )
             }
-            TakeError::Seal(_) | TakeError::Durable(_) | TakeError::Scratch(_) => {
+            TakeError::Seal(_) | TakeError::Durable(_) | TakeError::Scratch(_) | TakeError::Signers(_) => {
                 "'journalctl -u quorate-backup -n 50' has the details; 'quorate backup take' tries again".into()
             }
             TakeError::Etcd(_) | TakeError::Inspect(_) | TakeError::Silent(_) => {
@@ -157,13 +160,10 @@ impl Taker<'_> {
         let same = before.filter(|before| before.store == store && before.since <= now);
         let mut looked = Looked {
             state: State {
-                at: now,
                 since: same.as_ref().map_or(now, |before| before.since),
-                store,
-                every_s: self.backup.every.as_secs(),
                 newest: same.as_ref().and_then(|before| before.newest.clone()),
-                trouble: None,
                 cleanup_error: same.as_ref().and_then(|before| before.cleanup_error.clone()),
+                ..State::new(self.backup, now)
             },
             taken: None,
             removed: Vec::new(),
@@ -189,14 +189,28 @@ impl Taker<'_> {
             // Another master took it, and reports on its own clean-up.
             (looked.state.newest, looked.state.cleanup_error) = (latest, None);
         }
+        let recipients = self.recipients()?;
+        looked.state.lacks_recipient = recipients.is_empty();
+        if let Some(disk) = self.own_disk() {
+            // Other files may have grown since the last backup.
+            let (mut records, _) = store.records().await?;
+            self.forget(&store, &mut records, looked).await;
+            let two = looked.state.newest.as_ref().map_or(0, |it| it.bytes.saturating_mul(2));
+            looked.state.is_history_short = disk.budget(&records) < two;
+        }
         let inspector = Inspector::open(self.paths).await?;
         let found = inspector.look().await?;
+        looked.state.not_shared_with =
+            sharing::stranger(&looked.state, inspector.own.notices().await.unwrap_or_default());
         let due = Due {
             newest: looked.state.newest.as_ref().map(|newest| newest.taken_at),
             since: looked.state.since,
             every: self.backup.every,
         };
-        match turn(&inspector.me, &seats(&found, self.manifest), due, now()) {
+        let mut seats = seats(&found, self.manifest);
+        // Each server keeps its own. Only the first ones wait for each other, which also keeps the later ones apart.
+        seats.retain(|it| !looked.state.is_local || due.newest.is_none() || it.name == inspector.me.as_str());
+        match turn(&inspector.me, &seats, due, now()) {
             Turn::Take => {}
             _ if self.at_once && found.leader.is_ok() => {}
             Turn::NotBefore(moment) => {
@@ -217,7 +231,7 @@ impl Taker<'_> {
         {
             return Err(TakeError::Paused(until));
         }
-        let (mut record, proof) = self.take(&store, &inspector, &found).await?;
+        let (mut record, proof) = self.take(&store, &inspector, &found, &recipients, &mut looked.state).await?;
         record.proven = proof.as_ref().ok().cloned();
         // Written only once, because an append-only store refuses to replace it.
         store.record(&record).await?;
@@ -230,10 +244,27 @@ impl Taker<'_> {
         Ok(())
     }
 
+    /// Returns the keys that can open the next backup, beside this master's own.
+    fn recipients(&self) -> Result<Vec<String>, ImageError> {
+        if !self.backup.recipients.is_empty() {
+            return Ok(self.backup.recipients.clone());
+        }
+        Ok(trust_files::roots(self.paths)?.current.keyring.recipients(&trust_files::clock(self.paths)))
+    }
+
+    /// Returns the disk that holds the backups, if that is this master's own.
+    fn own_disk(&self) -> Option<Disk> {
+        disk(&self.paths.local_backups()).filter(|_| self.backup.to == Place::Local)
+    }
+
     /// Removes the expired backups from the store and from `records`. A failure is only noted.
     async fn forget(&self, store: &Store, records: &mut Vec<Record>, looked: &mut Looked) {
         let mut failures = 0;
-        for stem in keep::expired(records, self.backup.keep, now()) {
+        let budget = self.own_disk().map_or(u64::MAX, |disk| disk.budget(records));
+        let mut expired = keep::expired(records, self.backup.keep, now());
+        let kept: Vec<_> = records.iter().filter(|it| !expired.contains(&it.stem())).cloned().collect();
+        expired.extend(local::beyond(budget, &kept, now()));
+        for stem in expired {
             records.retain(|record| record.stem() != stem);
             match store.remove(&stem).await {
                 Ok(()) => looked.removed.push(stem),
@@ -254,6 +285,8 @@ impl Taker<'_> {
         store: &Store,
         inspector: &Inspector,
         found: &Look,
+        recipients: &[String],
+        state: &mut State,
     ) -> Result<(Record, Result<Proven, TakeError>), TakeError> {
         let own = sealed::own_key(self.paths)?;
         let status = inspector.own.status().await?;
@@ -272,16 +305,20 @@ impl Taker<'_> {
                 }
             }
         };
-        match super::kubernetes::seal(self.paths, &record.cluster, &self.backup.recipients, &own) {
+        let mut lacks = |part: &str, error: std::io::Error| {
+            let what = sanitize::line(&format!("the backup lacks {part}: {error}"));
+            state.trouble = Some(Trouble { what, remedy: "fix that, and run 'quorate backup take'".into() });
+        };
+        match super::kubernetes::seal(self.paths, &record.cluster, recipients, &own) {
             Ok(keys) => record.kubernetes_keys = keys,
-            Err(error) => quorate_base::warnln!("warning: this backup lacks Kubernetes' keys: {error}"),
+            Err(error) => lacks("Kubernetes' keys", error),
         }
-        let written = self.stream(store, inspector, &own, &part, file, &mut record).await;
+        let written = Self::stream(store, inspector, (recipients, &own), &part, file, &mut record).await;
         let file = written.inspect_err(|_| {
             let _removed = fs::remove_file(&part);
         })?;
-        let context = super::context::seal(self.paths, &self.backup.recipients, &own).unwrap_or_else(|error| {
-            quorate_base::warnln!("warning: this backup lacks the manifest and the history: {error}");
+        let context = super::context::seal(self.paths, recipients, &own).unwrap_or_else(|error| {
+            lacks("the manifest, the signers and the history", error);
             None
         });
         record.context = context.as_deref().map(quorate_base::ident::Digest::of);
@@ -299,17 +336,16 @@ impl Taker<'_> {
     }
 
     async fn stream(
-        &self,
         store: &Store,
         inspector: &Inspector,
-        own: &age::x25519::Identity,
+        (recipients, own): (&[String], &age::x25519::Identity),
         part: &Path,
         file: File,
         record: &mut Record,
     ) -> Result<File, TakeError> {
         let store = |error| store.broken("write", part, error);
         let hashing = Hashing::new(BufWriter::new(Paced::new(file)));
-        let mut writer = sealed::writer(&self.backup.recipients, own, hashing)?.map_err(store)?;
+        let mut writer = sealed::writer(recipients, own, hashing)?.map_err(store)?;
         let sent = snapshot::stream(&inspector.own, &mut writer, part).await.map_err(|error| match error {
             EtcdError::File { source, .. } => TakeError::Store(store(source)),
             error => TakeError::Etcd(error),
@@ -378,17 +414,22 @@ impl Taker<'_> {
         }
     }
 
-    /// Makes sure that there is room for the snapshot and the restored database, which lie beside each other.
+    /// Makes sure that the backup and its proof do not fill this master's disk.
     fn room(&self, database_bytes: u64) -> Result<(), TakeError> {
         let path = self.paths.backup_scratch();
-        let Ok(stat) = statvfs(&path) else { return Ok(()) };
-        let available = stat.blocks_available().saturating_mul(stat.fragment_size());
-        let needed = database_bytes.saturating_mul(2).saturating_add(SPARE_BYTES);
+        let Some(disk) = disk(&path) else { return Ok(()) };
+        let (available, needed) = (disk.available_bytes, disk.needed(database_bytes, self.backup.to == Place::Local));
         if available >= needed {
             return Ok(());
         }
         Err(TakeError::Room { path, available_mib: available >> 20, needed_mib: needed >> 20 })
     }
+}
+
+fn disk(path: &Path) -> Option<Disk> {
+    let stat = statvfs(path).ok()?;
+    let bytes = |blocks: u64| blocks.saturating_mul(stat.fragment_size());
+    Some(Disk { size_bytes: bytes(stat.blocks()), available_bytes: bytes(stat.blocks_available()) })
 }
 
 /// Waits until no other run of this master takes a backup: both would restore in the same place.
@@ -400,7 +441,8 @@ fn alone(path: &Path) -> Result<Flock<File>, DurableError> {
 
 /// Returns how the backups stood when this master last looked; none where it never did, or no program of this version.
 pub fn state(paths: &Paths) -> Option<State> {
-    read_json(&paths.backup_state())
+    let copy = fs::read(paths.backup_copy()).ok().and_then(|text| sanitize::json(&text).ok());
+    Some(State { copy, ..read_json(&paths.backup_state())? })
 }
 
 fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
@@ -432,5 +474,6 @@ fn newest(record: &Record) -> Option<Newest> {
         revision: proven.revision,
         keys: proven.keys,
         kubernetes_keys: record.kubernetes_keys.is_some(),
+        proven_at: Some(proven.at),
     })
 }

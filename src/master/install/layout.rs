@@ -76,6 +76,9 @@ const TARGET: (&str, &str) = ("quorate.target", include_str!("../../../units/quo
 /// Takes the place of the preset there: a first boot enables whatever no preset names (systemd.preset(5)).
 const PACKAGED_PRESET: &str = "# 'systemctl enable quorate.target' turns quorate on.\ndisable quorate*\n";
 
+const PACKAGED_TMPFILES: &str =
+    concat!(include_str!("../../../units/tmpfiles.conf"), include_str!("../../../units/tmpfiles-packaged.conf"));
+
 /// The place of a packaged host's own trust. No package could bring it: it is what the site decides.
 const OWN_TRUST: &str = "/etc/quorate/trust";
 
@@ -143,6 +146,9 @@ pub fn in_package<'a>(table: impl Iterator<Item = Entry<'a>>) -> impl Iterator<I
         }
         if entry.path.starts_with("usr/lib/systemd/system-preset") {
             entry.content = Content::File { bytes: PACKAGED_PRESET.as_bytes(), mode: TEXT_MODE };
+        }
+        if entry.path.starts_with("usr/lib/tmpfiles.d") {
+            entry.content = Content::File { bytes: PACKAGED_TMPFILES.as_bytes(), mode: TEXT_MODE };
         }
         entry.path.starts_with("usr").then_some(entry)
     });

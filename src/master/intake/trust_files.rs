@@ -7,6 +7,7 @@ use quorate_base::ident::{Digest, Generation};
 use quorate_base::paths::Paths;
 use quorate_base::version::ImageVersion;
 use quorate_base::{durable, untrusted};
+use quorate_model::trust::chain::{self, TrustChain};
 use quorate_model::trust::clock::Clock;
 use quorate_model::trust::keyring::Keyring;
 use quorate_model::trust::policy::Policy;
@@ -130,6 +131,22 @@ pub fn accepted_trust(paths: &Paths) -> Result<Vec<SignedManifest>, ImageError> 
         papers.push(SignedManifest { content, signature: text(&beside(&file))?.unwrap_or_default() });
     }
     Ok(papers)
+}
+
+/// Returns the image's list, its policy and every accepted trust file.
+///
+/// # Errors
+/// When one is there and cannot be read.
+pub fn trust_chain(paths: &Paths) -> Result<TrustChain, ImageError> {
+    let mut chain = TrustChain::default();
+    for (name, path) in [(chain::LIST, paths.allowed_signers()), (chain::POLICY, paths.trust_policy())] {
+        let found = bytes(&path, keyring::MOST_BYTES)?;
+        chain.0.extend(found.map(|bytes| (name.into(), String::from_utf8_lossy(&bytes).into_owned())));
+    }
+    for (file, version) in accepted_trust(paths)?.iter().zip(image_root(paths)?.version + 1..) {
+        chain.add(version, &file.content, &file.signature);
+    }
+    Ok(chain)
 }
 
 /// Keeps an accepted trust file.

@@ -2,6 +2,7 @@
 
 use super::{Local, SYSTEM, logs, programs};
 use crate::api_client::Api;
+use quorate_base::out::NOT_DONE;
 use quorate_model::kubernetes::proof::{Answers, Fitness, judge};
 use quorate_model::kubernetes::{Error, Result};
 use quorate_model::manifest::Master;
@@ -53,6 +54,13 @@ impl Local<'_> {
         })
     }
 
+    /// Returns whether an existing account gets no token. A new cluster has no account yet.
+    fn refuses_tokens(&self) -> bool {
+        let path = "/api/v1/namespaces/default/serviceaccounts/default";
+        self.own_api().and_then(|api| api.find(path)).is_ok_and(|account| !account.is_null())
+            && self.token(&self.site.me).is_none()
+    }
+
     /// Waits until this master's server is fit for clients, and calls `withdraw` if it is ready and unfit. Without a
     /// `witness`, as after a restore, it has to read the stored Secrets and accept any token that it issues.
     pub(super) fn prove(&self, witness: Option<&Witness>, withdraw: impl FnOnce() -> Result) -> Result {
@@ -66,6 +74,12 @@ impl Local<'_> {
         };
         let unfit = || if let Fitness::Unfit(why) = judge(&rounds.borrow()) { Some(Error::Failed(why)) } else { None };
         let proven = programs::wait_unless(check, unfit).map_err(|error| logs::explain(self.paths, error));
+        if proven.is_ok() && rounds.borrow().last().is_some_and(|it| it.token.is_none()) && self.refuses_tokens() {
+            // The workstation reads this line. An exit code would make it repeat the step.
+            quorate_base::warnln!(
+                "{NOT_DONE}check that the API server accepts pods' tokens; 'kubectl create token default' shows why none is issued"
+            );
+        }
         if let Some(cause) = unfit() {
             withdraw().map_err(|error| Error::Failed(format!("{cause}; then, while stopping it: {error}")))?;
         }

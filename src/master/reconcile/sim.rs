@@ -259,6 +259,7 @@ impl SimHost {
         };
         let notice = |role: &VrrpRole| Notice {
             is_cramped: false,
+            backup: None,
             certificates: Vec::new(),
             kubernetes_keys: [].into(),
             paths: None,

@@ -164,7 +164,10 @@ pub fn compose(known: Known<'_>) -> Status {
         host_settings: None,
         worker: None,
         kubernetes: None,
-        backup: known.backup.filter(|_| manifest.is_some_and(|manifest| manifest.backup.is_some())),
+        backup: manifest.zip(me).and_then(|(manifest, me)| manifest.backup_of(me)).map(|backup| {
+            let own = known.backup.filter(|state| state.store == backup.to.to_string());
+            own.unwrap_or_else(|| crate::backup::State::new(backup, known.at))
+        }),
         warnings: {
             let seen = seen
                 .into_iter()

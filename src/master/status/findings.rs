@@ -18,7 +18,7 @@ mod turn;
 mod units;
 mod vote;
 
-pub use backup::line as backup_line;
+pub use backup::{copy_line as backup_copy_line, line as backup_line};
 pub use causes::Cause;
 pub use host::{is_stale, speaks_until};
 pub use units::fallen;

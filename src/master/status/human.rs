@@ -138,6 +138,7 @@ fn screen(out: &mut String, status: &Status, now: Timestamp, paint: Paint) -> fm
     }
     if let Some(state) = &status.backup {
         row(out, "backup", &backup_line(state, now))?;
+        super::findings::backup_copy_line(state, now).map_or(Ok(()), |line| row(out, "", &line))?;
     }
     if !is_brief {
         units(out, status, paint)?;

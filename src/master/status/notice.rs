@@ -46,6 +46,9 @@ pub struct Notice {
     /// True if its disk has no room to defragment its member.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_cramped: bool,
+    /// The newest backup that it sees in a store that all masters should share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<crate::backup::sharing::Sighting>,
 }
 
 impl Notice {
@@ -70,6 +73,7 @@ impl Notice {
             kubernetes_keys: KeyDigests::new(),
             paths: None,
             is_cramped: false,
+            backup: status.backup.as_ref().and_then(crate::backup::sharing::Sighting::of),
         })
     }
 }

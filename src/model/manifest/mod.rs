@@ -39,6 +39,7 @@ use authority::CaCertificate;
 use quorate_base::ident::{
     ClusterId, ClusterName, Digest, Generation, LinkLabel, Mac, MachineId, NodeName, Password, Vrid,
 };
+use quorate_base::paths::Paths;
 use quorate_base::version::ImageVersion;
 use scalar::Cidr;
 use serde::{Deserialize, Serialize};
@@ -119,7 +120,7 @@ pub struct Manifest {
     /// `spec.image`: the image that masters run; without it, each keeps its own.
     pub image: Option<image::Image>,
     /// `spec.backup`.
-    pub backup: Option<Backup>,
+    pub backup: Backup,
     /// `spec.acknowledge`: risks the signer took knowingly.
     pub acknowledged: Acknowledgements,
     /// `spec.pki.ca`: SHA-256 of the cluster CA certificate (DER) that node bundles must chain to.
@@ -273,7 +274,7 @@ pub enum Transport {
     Unicast,
 }
 
-/// `spec.backup`: backups of etcd outside the masters.
+/// `spec.backup`: backups of etcd.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Backup {
     /// `every`: how old the newest proven one may become.
@@ -282,13 +283,22 @@ pub struct Backup {
     pub keep: Keep,
     /// `to`.
     pub to: Store,
-    /// `recipients`: public keys as text, at least one.
+    /// `recipients`: public keys as text. Without any, the signers' keys are used.
     pub recipients: Vec<String>,
+}
+
+impl Default for Backup {
+    fn default() -> Self {
+        let keep = Keep { hourly: 24, daily: 14, monthly: 6 };
+        Self { every: Duration::from_hours(1), keep, to: Store::Local, recipients: Vec::new() }
+    }
 }
 
 /// `spec.backup.to`: the store of the backups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Store {
+    /// Each server's own disk, without `to`.
+    Local,
     /// `directory`.
     Directory(PathBuf),
     /// `s3`.
@@ -315,6 +325,7 @@ pub struct Bucket {
 impl fmt::Display for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Store::Local => Paths::default().local_backups().display().fmt(f),
             Store::Directory(path) => path.display().fmt(f),
             Store::Bucket(bucket) => bucket.fmt(f),
         }

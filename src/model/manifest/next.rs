@@ -1,5 +1,7 @@
 //! Rewrites a manifest's text as the next generation, and keeps its comments and layout.
 
+pub mod keys;
+
 use super::authority::CaCertificate;
 use super::parse::parse;
 use super::serial::CertificateSerial;

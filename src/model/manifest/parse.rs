@@ -82,12 +82,14 @@ fn read(file: &str, bytes: &[u8], rules: Rules) -> Result<Parsed, Findings> {
         }));
     }
     let digest = Digest::of(bytes);
-    match document.and_then(|document| manifest(document, digest)) {
-        Some(manifest) if findings.iter().all(|finding| finding.weight == Weight::Warning) => {
+    // The limits have to hold before the workers get their copies of the defaults.
+    let valid = document.filter(|_| findings.iter().all(|finding| finding.weight == Weight::Warning));
+    match valid.and_then(|document| manifest(document, digest)) {
+        Some(manifest) => {
             let advice = Findings::new(file, text, advice);
             Ok(Parsed { manifest, warnings: Findings::new(file, text, findings), advice })
         }
-        _ => Err(Findings::new(file, text, findings)),
+        None => Err(Findings::new(file, text, findings)),
     }
 }
 
@@ -172,10 +174,7 @@ fn manifest(document: Document, digest: Digest) -> Option<Manifest> {
         Some(written) => Some(self::api(written.value, spec.networks.as_ref().map(|written| &written.value))?),
         None => None,
     };
-    let backup = match spec.backup {
-        Some(written) => Some(backup(written.value)?),
-        None => None,
-    };
+    let backup = spec.backup.map_or_else(|| Some(Backup::default()), |written| backup(written.value))?;
     let probes: Option<Vec<Probe>> = match spec.health {
         Some(health) => health.value.into_iter().map(|written| probe(written.value)).collect(),
         None => Some(api.iter().map(livez).collect()),
@@ -360,7 +359,7 @@ fn probe(written: document::Probe) -> Option<Probe> {
 
 fn backup(written: document::Backup) -> Option<Backup> {
     let keep = written.keep.map(|written| written.value);
-    let keep = keep.as_ref();
+    let (keep, default) = (keep.as_ref(), Backup::default());
     let kept = |written: Option<&Option<Written<Bounded<KeepBounds>>>>, default: usize| match written
         .and_then(Option::as_ref)
     {
@@ -368,14 +367,14 @@ fn backup(written: document::Backup) -> Option<Backup> {
         None => Some(default),
     };
     Some(Backup {
-        every: written.every.map_or(BACKUP_EVERY, |written| written.value.0),
+        every: written.every.map_or(default.every, |written| written.value.0),
         keep: Keep {
-            hourly: kept(keep.map(|keep| &keep.hourly), 24)?,
-            daily: kept(keep.map(|keep| &keep.daily), 14)?,
-            monthly: kept(keep.map(|keep| &keep.monthly), 6)?,
+            hourly: kept(keep.map(|keep| &keep.hourly), default.keep.hourly)?,
+            daily: kept(keep.map(|keep| &keep.daily), default.keep.daily)?,
+            monthly: kept(keep.map(|keep| &keep.monthly), default.keep.monthly)?,
         },
-        to: store(written.to?.value)?,
-        recipients: written.recipients?.value.into_iter().map(|written| written.value.0).collect(),
+        to: written.to.map_or(Some(default.to), |written| store(written.value))?,
+        recipients: super::host::values(&written.recipients).into_iter().map(|it| it.0).collect(),
     })
 }
 
@@ -491,8 +490,6 @@ pub(super) fn acknowledgements(written: &document::Acknowledge) -> Acknowledgeme
 const ADVERTISE_INTERVAL_CS: u16 = 100;
 /// The port that kubeadm and most others use.
 pub const API_PORT: u16 = 6443;
-/// A loss that a site can usually afford, and often enough that a full or absent store is noticed within the day.
-const BACKUP_EVERY: Duration = Duration::from_secs(3600);
 /// Servers other than Amazon's take it unless they were set to another one.
 const REGION: &str = "us-east-1";
 /// Short against the time clients wait, long against one slow answer.

@@ -64,9 +64,11 @@ impl Manifest {
         master.server().and(self.api.as_ref())
     }
 
-    /// Returns `spec.backup`, if `master` takes backups. The arbiter's would lack Kubernetes' keys.
+    /// Returns `spec.backup`, if `master` takes backups. The arbiter's would lack Kubernetes' keys. The default ones
+    /// begin when a migration has ended.
     pub fn backup_of(&self, master: &Master) -> Option<&Backup> {
-        master.server().and(self.backup.as_ref())
+        let is_early = self.migration.is_some() && self.backup.to == super::Store::Local;
+        master.server().filter(|_| !is_early).map(|_| &self.backup)
     }
 }
 

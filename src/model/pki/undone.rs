@@ -42,6 +42,17 @@ impl PendingWork {
         all
     }
 
+    /// Returns whether it is left only because the operator has chosen to `skip` these masters.
+    pub fn follows_from(&self, skip: &[NodeName]) -> bool {
+        match self {
+            Self::Skipped(_) | Self::Restart | Self::Step(_) | Self::Revocation(_) => !skip.is_empty(),
+            Self::Replacement(name) | Self::Node(name) | Self::Certificates(name) | Self::Enrolment(name) => {
+                skip.contains(name)
+            }
+            Self::CopiedClient(_) | Self::Unrecorded(_) => false,
+        }
+    }
+
     /// Returns the present state.
     pub fn what(&self) -> String {
         match self {

@@ -36,7 +36,7 @@ pub(super) fn signer(line: &str) -> Result<(Signer, Option<String>), String> {
         .map_err(|error| format!("its key cannot be read ({})", quorate_base::sanitize::line(&error.to_string())))?
         .key_data()
         .clone();
-    let mut signer = Signer { name, key, namespaces: None, valid_after: None, valid_before: None };
+    let mut signer = Signer { line: String::new(), name, key, namespaces: None, valid_after: None, valid_before: None };
     if let Some(options) = options {
         read_options(options, &mut signer, &mut objections)?;
     }

@@ -12,7 +12,7 @@ use crate::yaml::Rules;
 use jiff::Timestamp;
 use ssh_key::HashAlg;
 use ssh_key::public::KeyData;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The largest list of signers that is read (1 MiB).
 pub const MOST_BYTES: u64 = 1 << 20;
@@ -26,6 +26,8 @@ pub fn has_second_key(text: &str) -> bool {
 /// One usable line of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signer {
+    /// The whole line.
+    pub line: String,
     /// The principals of the line: a name for people.
     pub name: String,
     pub(super) key: KeyData,
@@ -160,7 +162,7 @@ impl Keyring {
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
-            match signer(line) {
+            match signer(line).map(|(signer, why)| (Signer { line: line.into(), ..signer }, why)) {
                 Ok((signer, Some(why))) if rules == Rules::New => {
                     keyring.objected.push(signer);
                     keyring.spoiled.push(format!("line {} is not used: {why}", at + 1));
@@ -196,6 +198,23 @@ impl Keyring {
     /// Returns how many different keys have to sign.
     pub fn threshold(&self) -> usize {
         self.policy.threshold
+    }
+
+    /// Returns whether FIDO2 keys have to have verified their user.
+    pub fn verifies_users(&self) -> bool {
+        self.policy.user_verification
+    }
+
+    /// Returns the lines whose keys `other` lacks.
+    pub fn beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a Signer> {
+        self.signers.iter().filter(|signer| other.signers.iter().all(|it| it.key != signer.key))
+    }
+
+    /// Returns the keys that may sign a manifest now and can also decrypt a backup, in OpenSSH's form.
+    pub fn recipients(&self, clock: &super::clock::Clock) -> Vec<String> {
+        let may_sign = |it: &&Signer| it.may_sign("", super::MANIFEST_NAMESPACE, Purpose::NewInput(clock)).is_ok();
+        let keys = self.signers.iter().filter(may_sign).filter(|it| it.key.is_ed25519()).map(Signer::public_key);
+        keys.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Returns why the keys with these `fingerprints` could not sign a manifest together.
@@ -278,6 +297,11 @@ impl Signer {
     /// Returns its fingerprint, as `ssh-keygen -l` prints it.
     pub fn fingerprint(&self) -> String {
         self.key.fingerprint(HashAlg::Sha256).to_string()
+    }
+
+    /// Returns its key's type and Base64 text.
+    pub fn public_key(&self) -> String {
+        ssh_key::PublicKey::from(self.key.clone()).to_openssh().unwrap_or_default()
     }
 
     fn may_sign(&self, fingerprint: &str, wanted: &'static str, purpose: Purpose<'_>) -> Result<(), Rejection> {

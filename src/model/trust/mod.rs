@@ -8,6 +8,7 @@
 
 mod allowed_signers;
 pub mod armour;
+pub mod chain;
 pub mod clock;
 pub mod envelope;
 pub mod keyring;

@@ -19,6 +19,7 @@ use quorate_base::exit::Exit;
 use quorate_base::{durable, sanitize, sayln, warnln};
 use quorate_model::manifest::Manifest;
 use quorate_model::manifest::host::joined;
+use quorate_model::trust::chain::{POLICY, TrustChain};
 use quorate_model::trust::clock::Clock;
 use quorate_model::trust::envelope::Envelope;
 
@@ -108,16 +109,28 @@ impl<'a> Hosts<'a> {
     }
 
     /// Opens the firewalls if asked to, and installs the new hosts once all of them have passed every check.
-    pub fn install(&self, signed: &Signed) -> Result<()> {
+    pub fn install(&self, signed: &Signed, restored: Option<&TrustChain>) -> Result<()> {
         let jobs = &self.plan.installs;
         if jobs.is_empty() {
             return self.open_firewalls(&signed.manifest);
         }
-        let trust = self.trust(signed)?;
+        let trust = restored.map_or_else(|| self.trust(signed), |chain| self.restored_trust(chain, signed))?;
         self.stage(jobs)?;
         self.open_firewalls(&signed.manifest)?;
         self.check_traffic(signed)?;
         self.on_all(jobs, "install the packages", |job, host| install::set_up(job, host, &trust))
+    }
+
+    /// Returns the first list of a lost cluster. Its trust files follow with the plan's steps.
+    fn restored_trust(&self, chain: &TrustChain, signed: &Signed) -> Result<TrustFiles> {
+        let keys: Vec<_> = Envelope::read_all(&signed.signature)?.iter().map(Envelope::fingerprint).collect();
+        let objection = chain.current().and_then(|root| root.keyring.objection(&keys, &super::trust::clock()));
+        let remedy = "If their keys are lost, add --forget-signers";
+        refuse(objection.map(|why| format!("the backup's signers are restored, and {why}. {remedy}")).as_slice())?;
+        let mut files: TrustFiles = chain.first().0.into_iter().map(|(name, text)| (name, text.into_bytes())).collect();
+        let ca = self.change.file.with_file_name("https-ca.pem");
+        files.extend(ca.exists().then(|| input::read(&ca)).transpose()?.map(|pem| ("https-ca.pem".into(), pem)));
+        Ok(files)
     }
 
     /// Returns the files that new hosts get: the cluster's, the folder's, or a new list with the signing key.
@@ -132,7 +145,7 @@ impl<'a> Hosts<'a> {
                 signers::of_key(&ssh_key::PublicKey::from(own.key().clone()).to_openssh()?)
             }
             None => {
-                let present = [LIST, "policy.yaml", "https-ca.pem"].into_iter().filter(|name| place(name).exists());
+                let present = [LIST, POLICY, "https-ca.pem"].into_iter().filter(|name| place(name).exists());
                 present.map(|name| Ok((name.into(), input::read(&place(name))?))).collect::<Result<_>>()?
             }
         };

@@ -1,7 +1,8 @@
 //! `apply`: observes the folder and the masters, and takes the steps that [`crate::remote::plan`] decides.
 //!
-//! It may use the folders `ca`, `files`, `kubernetes`, `remote`, `sign` and `workers`.
+//! It may use the folders `backups`, `ca`, `files`, `kubernetes`, `remote`, `sign` and `workers`.
 
+mod conclude;
 pub mod delivery;
 pub mod dry_run;
 mod fence;
@@ -9,6 +10,7 @@ pub mod hosts;
 pub mod prepare;
 pub mod recovery;
 pub mod revoke;
+pub mod signers;
 pub mod steps;
 pub mod trust;
 mod upgrade;
@@ -32,6 +34,9 @@ pub struct Change {
     pub trust: Option<TrustFile>,
     pub base: Option<PathBuf>,
     pub backup: Option<PathBuf>,
+    pub keys: Option<signers::KeyEdit>,
+    /// True if the run leaves no backup in the site's folder.
+    pub skips_backup: bool,
     pub packages: Option<crate::install::Packages>,
     pub workers: crate::workers::Options,
     pub accepts: Accepts,
@@ -54,6 +59,8 @@ pub struct Accepts {
     pub risks: bool,
     pub overwriting: bool,
     pub ca_outage: bool,
+    /// True if restored hosts keep their own signers.
+    pub forgetting_signers: bool,
     pub intent: crate::remote::plan::recovery::discard::Intent,
 }
 
@@ -71,6 +78,8 @@ impl Change {
             trust: None,
             base: None,
             backup: None,
+            keys: None,
+            skips_backup: false,
             packages: None,
             workers: crate::workers::Options::default(),
             accepts,

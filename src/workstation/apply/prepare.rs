@@ -1,6 +1,7 @@
 //! Observes the folder and the masters, and plans a run. It writes nothing, so the dry run and the real one share it.
 
 use super::delivery::guard_ca;
+use super::trust::Signers;
 use crate::apply::{Change, Mode};
 use crate::ca::directory::CaDirectory;
 use crate::ca::observe;
@@ -34,6 +35,7 @@ pub(super) struct Prepared {
     pub new_ca: Option<Authority>,
     /// The backup that the manifest restores, if it is at hand.
     pub backup: Option<Decrypted>,
+    pub signers: Signers,
     pub plan: Plan,
 }
 
@@ -45,12 +47,15 @@ impl Change {
         let directory = observe::directory(&self.pki, &draft.manifest, &cluster)?;
         if mode != Mode::Deliver {
             draft.follow(&cluster, self.base.as_deref(), self.accepts.overwriting)?;
+            self.keys.iter().try_for_each(|edit| edit.make(&mut draft))?;
         } else if !self.accepts.overwriting {
             refuse_outdated(&self.file, &draft.manifest, &cluster)?;
         }
         let backup = self.guard_data(mode, &mut draft, &cluster)?;
         guard_ca(self, &draft.manifest, &cluster)?;
+        let signers = self.signers(&draft.manifest, &cluster, backup.as_ref())?;
         let mut folder = self.folder(mode, &draft, &directory, &cluster)?;
+        folder.has_new_trust = signers.is_new;
         folder.backup = backup.as_ref().map(|it| Backup {
             history: History::read(it.label.history.as_deref().unwrap_or_default()),
             has_keys: it.kubernetes_keys().is_some(),
@@ -66,15 +71,19 @@ impl Change {
             );
             return Err(why).context(Exit::Refused);
         }
-        let plan = plan(&folder, &cluster, now()).map_err(|obstacle| match obstacle {
+        let mut plan = plan(&folder, &cluster, now()).map_err(|obstacle| match obstacle {
             Obstacle::Down(..) => anyhow!(obstacle),
             _ => anyhow!(obstacle).context(Exit::Refused),
         })?;
+        if signers.lags {
+            plan.catch_up_trust();
+        }
         if let Some(newest) = cluster.in_force().map(|(_, it)| &it.manifest).max_by_key(|it| it.generation) {
             check_roles(newest, &draft.manifest).context(Exit::Refused)?;
             quorate_model::manifest::succession::keeps_roles(newest, &draft.manifest).context(Exit::Refused)?;
         }
         self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
+        self.explain_silent_hosts(&signers, &cluster);
         explain_retirements(&plan.history, &cluster);
         let new_ca = plan.steps.contains(&Step::CreateCa).then(|| ca::create_for(&mut draft)).transpose()?;
         if mode != Mode::Deliver {
@@ -88,7 +97,7 @@ impl Change {
         } else if signed.is_none() {
             crate::sign::refuse_dates(&draft.path, &draft.manifest)?;
         }
-        Ok(Prepared { draft, signed, cluster, directory, new_ca, backup, plan })
+        Ok(Prepared { draft, signed, cluster, directory, new_ca, backup, signers, plan })
     }
 
     fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
@@ -122,10 +131,19 @@ impl Change {
         if mode == Mode::Unsigned && pki.ca.is_none() {
             (pki.ca, pki.serving_ca) = (cluster.ca(&draft.manifest), cluster.serving_ca());
         }
-        let lacking = self.trust.as_ref().map(|trust| trust.lacking(cluster)).transpose()?;
-        let has_new_trust = lacking.is_some_and(|masters| !masters.is_empty());
-        let has_key = mode != Mode::Deliver;
+        let (has_key, has_new_trust) = (mode != Mode::Deliver, false);
         Ok(Folder { manifest: &draft.manifest, signature, pki, has_key, days: self.days, has_new_trust, backup: None })
+    }
+
+    fn explain_silent_hosts(&self, signers: &Signers, cluster: &Cluster) {
+        if (self.trust.is_some() || signers.chain.roots().len() > 1)
+            && cluster.hosts.iter().all(|it| it.answer.is_err())
+        {
+            warnln!(
+                "warning: no master answers, so the trust file is not delivered. New servers accept only the keys in \
+                 their allowed_signers: sign with one of those, and repeat this command once the masters run"
+            );
+        }
     }
 
     /// Names the files that the plan does not use, and refuses a needed bundle that does not fit.
@@ -148,17 +166,14 @@ impl Change {
                 "warning: '{place}' lacks the cluster's CA, so nothing is issued; if it is lost, see 'quorate help trust'"
             );
         }
-        if self.trust.is_some() && cluster.hosts.iter().all(|host| host.answer.is_err()) {
-            warnln!(
-                "warning: no master answers, so the trust file is not delivered. New servers accept only the keys in \
-                 their allowed_signers: sign with one of those, and use --trust once the masters run"
-            );
-        }
         for host in &cluster.hosts {
             let name = &host.master.name;
+            // The ledger lacks a key that was only a by-product of a request for another master.
             let offered = folder.pki.bundles.get(name).map(|offer| &offer.set.node);
+            let offered = offered.filter(|new| folder.pki.ledger.iter().any(|it| it.key == new.key));
             let both = offered.zip(host.installed().map(|set| &set.node));
             match (plan.supplies[name], signed) {
+                _ if matches!(plan.steps.last(), Some(Step::Seed(_))) => {}
                 (CertificateSource::Nothing, _)
                     if both.is_some_and(|(new, own)| new.key != own.key && new.not_before > own.not_before) =>
                 {
@@ -211,16 +226,19 @@ impl Prepared {
     }
 
     pub fn effects(&self) -> Vec<Effect> {
-        self.before().map(|before| change::effects(before, self.manifest())).unwrap_or_default()
+        let own = self.before().map(|before| change::effects(before, self.manifest())).unwrap_or_default();
+        [self.signers.effects.clone(), own].concat()
     }
 
     /// Returns whether the operator has to accept a risk. Whoever signed a manifest has done so, and whoever has
     /// `accepted_loss` has accepted the recovery.
     pub fn needs_consent(&self, accepted_loss: bool) -> bool {
-        let Some(before) = self.before().filter(|_| self.signed.is_none()) else { return false };
+        let Some(before) = self.before().filter(|_| self.signed.is_none()) else {
+            return self.signed.is_none() && self.signers.needs_consent;
+        };
         let etcd = if accepted_loss { &before.etcd } else { &self.manifest().etcd };
         let rest = Manifest { etcd: etcd.clone(), ..self.manifest().clone() };
-        change::effects(before, &rest).iter().any(|effect| effect.risk.is_some())
+        self.signers.needs_consent || change::effects(before, &rest).iter().any(|effect| effect.risk.is_some())
     }
 
     /// Returns whether the run opens a CA key that is already stored.
@@ -232,7 +250,10 @@ impl Prepared {
         let manifest = self.manifest();
         match self.before() {
             Some(before) => effects::print(before, manifest, &self.effects()),
-            None => sayln!("cluster '{}', generation {}", manifest.name, manifest.generation),
+            None => {
+                sayln!("cluster '{}', generation {}", manifest.name, manifest.generation);
+                Some(self.effects()).filter(|it| !it.is_empty()).iter().for_each(|it| effects::print_effects(it));
+            }
         }
         sayln!("\nsteps:");
         self.plan.steps.iter().for_each(|step| sayln!("  - {step}"));

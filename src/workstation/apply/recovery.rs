@@ -81,5 +81,5 @@ pub(super) fn copy_backup(manifest: &Manifest, cluster: &Cluster, backup: Option
     let shown = sanitize::path(path);
     sayln!("{}  copy '{shown}'", order.from);
     let file = std::fs::File::open(path).with_context(|| format!("cannot read '{shown}'"))?;
-    host.connection.copy_backup(digest, file).context(Exit::Failed)
+    host.connection.copy_backup(digest, file.metadata()?.len(), file).context(Exit::Failed)
 }

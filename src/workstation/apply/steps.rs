@@ -1,14 +1,16 @@
 //! Carries out a plan. The folder changes only once the masters would accept the manifest.
 
+use super::conclude::Conclusion;
 use super::delivery::{self, Bundles, Claim};
 use super::fence::Fence;
 use super::hosts::Hosts;
 use super::prepare::Prepared;
 use super::recovery;
+use super::trust::Signers;
 use crate::apply::{Accepts, Change, Mode, revoke};
 use crate::ca::issuer;
 use crate::files::draft::{Draft, refuse_outdated};
-use crate::files::input;
+use crate::files::{gitignore, input};
 use crate::kubernetes::masters::Masters;
 use crate::kubernetes::{follow, retire, up};
 use crate::remote::cluster::Cluster;
@@ -23,7 +25,8 @@ use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
-use quorate_base::{durable, sanitize, sayln, warnln};
+use quorate_base::out::NOT_DONE;
+use quorate_base::{durable, not_done, sanitize, sayln, warnln};
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::{EtcdPhase, Manifest, Master, signature_file};
 use quorate_model::pki::history::Record;
@@ -42,7 +45,7 @@ impl Change {
         self.run(mode, &mut Signer::new(key))
     }
 
-    fn run(&self, mode: Mode, signer: &mut Signer<'_>) -> Result<()> {
+    pub(super) fn run(&self, mode: Mode, signer: &mut Signer<'_>) -> Result<()> {
         // The source of an interrupted return goes on for some seconds.
         let patience =
             if self.accepts.intent == Intent::Cancel { self.wait.min(PAUSES_WITHIN) } else { Duration::ZERO };
@@ -69,7 +72,8 @@ impl Change {
         let signed = state.signed.take().map_or_else(|| signer.sign(&state.draft), Ok)?;
         let mut upgrades_later = None;
         if let Some(packages) = &packages {
-            packages.install(&signed)?;
+            let Signers { chain, is_restored, .. } = &state.signers;
+            packages.install(&signed, Some(chain).filter(|it| *is_restored && it.current().is_some()))?;
             match packages.plan.upgrades_first {
                 true => packages.upgrade(&signed.manifest)?,
                 false => upgrades_later = (!packages.plan.upgrades.is_empty()).then(|| signed.manifest.clone()),
@@ -83,7 +87,7 @@ impl Change {
         let stale = state.plan.steps.iter().flat_map(restarts).collect();
         let has_workers = state.plan.steps.contains(&Step::Workers);
         let listed_before = state.cluster.oldest().map(|before| before.workers.clone()).unwrap_or_default();
-        let login_after = login.clone();
+        let (after, conclusion) = (Self { login: login.clone(), ..self.clone() }, Conclusion::of(&state));
         let last = Run {
             change: self,
             login,
@@ -101,10 +105,9 @@ impl Change {
             let cluster = Cluster::observe(&self.login, &manifest, &self.skip)?;
             Hosts::plan(self, &manifest, &cluster)?.map_or(Ok(()), |packages| packages.upgrade(&manifest))?;
         }
-        if has_workers {
-            Self { login: login_after, ..self.clone() }.converge_workers(&last, mode, &listed_before)?;
-        }
-        Ok(())
+        let workers = if has_workers { after.converge_workers(&last, mode, &listed_before) } else { Ok(()) };
+        // A worker that is off must not keep keys in the folder, or a backup out of it.
+        workers.and(after.conclude(&conclusion, &last, mode, signer))
     }
 
     fn confirm_loss(&self, loss: &str) -> Result<()> {
@@ -163,13 +166,18 @@ impl Run<'_, '_> {
                 result = self.take(step);
                 may_revoke = step.is_kubernetes();
             } else if may_revoke && matches!(step, Step::Revoke(_)) {
-                self.revoke().unwrap_or_else(|error| warnln!("not done: {step}: {error:#}"));
+                self.revoke().unwrap_or_else(|error| not_done!("{step}: {error:#}"));
             } else {
-                warnln!("not done: {step}");
+                not_done!("{step}");
             }
         }
         self.state.plan.undone.extend(self.awaits_restart.then_some(PendingWork::Restart));
-        self.state.plan.undone.iter().for_each(|undone| warnln!("not done: {undone}"));
+        for undone in &self.state.plan.undone {
+            match undone.follows_from(&self.change.skip) {
+                true => warnln!("{NOT_DONE}{undone}"),
+                false => not_done!("{undone}"),
+            }
+        }
         result.and(keys)?;
         let Draft { path, text, .. } = Draft::read(&self.change.file)?;
         if !covers(&signature_of(&path)?, &text) {
@@ -194,9 +202,8 @@ impl Run<'_, '_> {
             // It follows all other work on the masters.
             Step::Workers => {}
             Step::Trust => {
-                let Prepared { cluster, draft, .. } = &mut self.state;
-                let mut accepted = || save(draft, &self.signed);
-                change.trust.iter().try_for_each(|trust| trust.deliver(cluster, change.wait, &mut accepted))?;
+                let Prepared { cluster, draft, signers, .. } = &mut self.state;
+                change.deliver_trust(&signers.chain, cluster, || save(draft, &self.signed))?;
             }
             Step::RecoveryKeys(names) => recovery_keys::save_all(&change.file, &self.state.cluster, names)?,
             Step::Seed(names) => self.seed(names)?,
@@ -234,6 +241,10 @@ impl Run<'_, '_> {
         let manifest = &self.signed.manifest;
         draft.is_unedited()?;
         new_ca.take().iter().try_for_each(|ca| ca::keep_instead(directory, ca))?;
+        if plan.supplies.values().any(|supply| supply.issues()) {
+            // A repeated command takes certificates without an owner for another cluster's.
+            directory.keep_owner(manifest)?;
+        }
         let mut bundles = ca::supply::supply(directory, manifest, cluster, plan, self.change.days)?;
         for (name, _) in plan
             .supplies
@@ -252,6 +263,7 @@ impl Run<'_, '_> {
         let ca = cluster.ca(manifest);
         let is_own = !bundles.is_empty() || (ca.is_some() && directory.fingerprint(ca)? == ca);
         let _may_be_read_only = if is_own { directory.keep_owner(manifest) } else { directory.hide_from_git() };
+        let _may_be_read_only = gitignore::add(&draft.path.with_file_name(""), &gitignore::SITE);
         plan.history.0.extend(draft.source.clone().map(|it| Record::Source(manifest.generation, manifest.digest, it)));
         save(draft, &self.signed).map(|()| bundles)
     }
@@ -298,25 +310,20 @@ impl Run<'_, '_> {
 
     fn seed(&mut self, names: &[NodeName]) -> Result<()> {
         delivery::check(&self.state.cluster, &self.signed)?;
-        self.state.plan.supplies.retain(|name, _| names.contains(name));
         let earlier = signature_of(&self.change.file)?;
         let is_corrected = !earlier.is_empty() && !covers(&earlier, &self.signed.text);
-        let mut bundles = self.commit()?;
+        self.commit()?;
         let Prepared { cluster, draft, .. } = &self.state;
-        // The change may never be delivered, so the cluster learns only of its commit and of the keys that leave this folder.
+        // The change may never be delivered, so the cluster learns only of its commit.
         let mut history = cluster.history(now());
         history.0.extend(self.state.plan.history.0.iter().filter(|it| matches!(it, Record::Source(..))).cloned());
-        for set in bundles.iter().filter_map(|(name, bundle)| CertificateSet::read(bundle, name)) {
-            history.0.extend(set.issued().iter().map(|it| Record::Seeded(it.key)));
-            history.add(set.issued());
-        }
         delivery::record(cluster, &history)?;
         cluster
             .hosts
             .iter()
             .filter_map(|host| host.answer.as_ref().err())
             .for_each(|why| warnln!("no answer yet from {why}"));
-        let seeds: Vec<_> = names.iter().map(|name| (name, bundles.remove(name))).collect();
+        let seeds: Vec<_> = names.iter().map(|name| (name, None)).collect();
         crate::seed::write(&self.signed, &seeds, "seeds".as_ref(), false)?;
         if !self.signed.manifest.workers.is_empty() && cluster.newest().is_none() {
             crate::seed::write_for_workers(&self.signed, "seeds".as_ref(), false)?;

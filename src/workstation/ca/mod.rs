@@ -4,6 +4,7 @@
 //! It may use the folders `files` and `remote`.
 
 pub mod bundle;
+mod copies;
 pub mod directory;
 pub mod enrolled;
 pub mod issuer;

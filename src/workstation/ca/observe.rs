@@ -39,6 +39,7 @@ pub fn observe(directory: &CaDirectory, manifest: &Manifest, cluster: &Cluster) 
         let is_of_other_machine = !is_enrolled && directory.is_of_other_machine(master)?;
         pki.bundles.insert(master.name.clone(), Offer { set, is_acceptable, is_enrolled, is_of_other_machine });
     }
+    pki.seeded = directory.seeded(&pki.ledger, manifest, "seeds".as_ref());
     pki.forget_unused(|it| directory.is_by_product(it));
     Ok(pki)
 }

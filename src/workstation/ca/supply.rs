@@ -34,10 +34,11 @@ pub fn supply(
         let Some(supply) = plan.supplies.get(name).filter(|supply| supply.issues()) else { continue };
         let text = if *supply == CertificateSource::Certify {
             let keys = cluster.installed(name).map(CertificateSet::keys).unwrap_or_default();
+            bundle::renew_own_client(&desk, manifest, master)?;
             enrolled::certify(&desk, manifest, master, &keys)?.to_pem()
         } else {
             match supply {
-                CertificateSource::NewKeys => bundle::issue(&desk, manifest, master, Force::Keys)?,
+                CertificateSource::NewKeys => bundle::issue(&desk, manifest, master, Force::BundleKeys)?,
                 _ => desk.issue(manifest, master, Force::Certificates)?,
             };
             input::text(&directory.bundle(name))?

@@ -5,6 +5,9 @@ use quorate_base::durable::DurableError;
 use std::io::ErrorKind;
 use std::path::Path;
 
+/// The secrets that the manual's steps put into the site's folder. Folders with secrets have their own lists.
+pub const SITE: [&str; 6] = ["*.credentials", "*.db", "*.key", "encryption.yaml", "kubernetes-keys.json", "node.pem"];
+
 /// Adds the `patterns` that the `.gitignore` in `folder` lacks. They go first, so the user's own lines override them.
 pub fn add(folder: &Path, patterns: &[&str]) -> Result<(), DurableError> {
     let file = folder.join(".gitignore");

@@ -135,7 +135,7 @@ pub fn stop(masters: &Masters, host: &Master) -> Result<()> {
     }
     // Containers outlive a deleted Node, and kubelet would register it again at its next start.
     if let Err(error) = nodes.stop_containers(host) {
-        warnln!("warning: cannot stop the containers on {error}; switch {} off", host.name);
+        quorate_base::not_done!("cannot stop the containers on {error}; switch {} off", host.name);
     }
     Ok(())
 }

@@ -141,7 +141,7 @@ fn check_ranges(masters: &Masters, plan: &plan::Up<'_>, file: &Path, objects: &s
             Error::Refused(format!("{why}, or set 'spec.networks.pods' and run 'quorate apply --key KEY'")).into()
         );
     }
-    warnln!("warning: {why}");
+    quorate_base::not_done!("{why}");
     Ok(())
 }
 

@@ -54,7 +54,8 @@ fn ask(master: &Connection, manifest: &Manifest) -> Result<MasterState> {
         return Ok(MasterState::default());
     }
     if in_force.is_none() {
-        let keys = Keys { recovery_key: master.keys()?.recovery_key, ..Keys::default() };
+        let Keys { recovery_key, trust, .. } = master.keys()?;
+        let keys = Keys { recovery_key, trust, ..Keys::default() };
         return Ok(MasterState { keys, ..MasterState::default() });
     }
     let status = match master.status() {

@@ -73,6 +73,7 @@ fi
 systemctl unmask --runtime --quiet quorate-reconcile.service quorate-kubernetes.service quorate-fallback.service
 systemctl disable --quiet quorate.target 2>/dev/null || true
 uninstall remove
+[ "$(readlink /root/.ssh/authorized_keys2)" != /var/lib/quorate/ssh/root ] || rm /root/.ssh/authorized_keys2
 archive /etc/quorate
 archive /var/lib/quorate
 # Purging deletes those two folders, and with them an archive on a mount point.

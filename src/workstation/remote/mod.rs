@@ -4,6 +4,8 @@
 //!
 //! It may use no other folder.
 
+pub mod access;
+pub mod backups;
 pub mod cluster;
 pub mod disk;
 pub mod facts;

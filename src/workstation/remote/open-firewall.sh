@@ -10,6 +10,9 @@ if [ "$firewall" = ufw ]; then
     [ "$port" = none ] || ufw prepend allow "$port/tcp" comment quorate
 else
     for source; do
+        # firewalld's rules have no comments, so close-firewall.sh reads this record.
+        install -d -m 700 /var/lib/quorate
+        grep -qsxF "$source" /var/lib/quorate/admitted || echo "$source" >>/var/lib/quorate/admitted
         # A source has one zone, so one that the operator has placed gets a rule there.
         zone=$(firewall-cmd --get-zone-of-source="$source" 2>/dev/null) || zone=trusted
         case $zone,$source in

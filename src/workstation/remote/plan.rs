@@ -17,6 +17,7 @@ pub mod retire;
 pub mod revoke;
 pub mod signers;
 pub mod site;
+pub mod trust;
 pub mod wipe;
 pub mod workers;
 
@@ -91,7 +92,7 @@ pub enum Step {
     Install(Vec<NodeName>),
     /// Sign the file.
     Sign,
-    /// Deliver the trust file.
+    /// Deliver the trust files that a master lacks.
     Trust,
     /// Copy the recovery keys of these masters' disks into the folder, and enrol those that are missing.
     RecoveryKeys(Vec<NodeName>),
@@ -249,6 +250,16 @@ pub struct Plan {
     pub undone: Vec<PendingWork>,
 }
 
+impl Plan {
+    /// Adds the step that gives a master the trust files which the others have.
+    pub fn catch_up_trust(&mut self) {
+        let is_early = |step: &Step| matches!(step, Step::CreateCa | Step::Raise | Step::Keep | Step::Sign);
+        if !self.steps.contains(&Step::Trust) {
+            self.steps.insert(self.steps.iter().take_while(|step| is_early(step)).count(), Step::Trust);
+        }
+    }
+}
+
 /// Plans a run.
 pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Plan, Obstacle> {
     let (file, mut unseeded) = (folder.manifest, Vec::new());
@@ -280,6 +291,10 @@ pub fn plan(folder: &Folder<'_>, cluster: &Cluster, now: Timestamp) -> Result<Pl
             return Err(Obstacle::NoCa(lacking));
         }
         supplies.values_mut().for_each(|supply| *supply = CertificateSource::NewKeys);
+    }
+    if !unseeded.is_empty() {
+        // Seeds hold no keys. The masters get theirs over SSH, once all of them answer.
+        supplies.values_mut().for_each(|supply| *supply = CertificateSource::Nothing);
     }
     let ca = ca.filter(|_| !creates_ca);
     let mut steps = Vec::from_iter(creates_ca.then_some(Step::CreateCa));

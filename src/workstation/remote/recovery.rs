@@ -9,12 +9,18 @@ use super::{Error, Result};
 use jiff::Timestamp;
 use quorate_base::ident::{ClusterId, Digest, Generation};
 use quorate_model::protocol::{Delivery, Receipt};
+use quorate_model::trust::chain::TrustChain;
 use serde::{Deserialize, Serialize};
 use std::io::Read;
 use std::net::IpAddr;
 
 /// The advice for an error of [`Cluster::disks`]. That master may have the newest data, so it is not left out.
 pub const UNREAD_DISK: &str = "cannot read a master's data; if that master stays broken, switch it off and try again";
+/// Fails unless a backup of $0 MiB leaves etcd 128 MiB, also after its restore to the same disk.
+const HAS_ROOM: &str = r#"needed=$0 place=/var/lib/quorate
+    [ "$(stat -Lc %d $place)" != "$(stat -Lc %d /var/lib/quorate-etcd 2>/dev/null)" ] || needed=$((2 * needed))
+    missing=$((needed + 128 - $(df -B1M --output=avail $place | tail -n 1)))
+    [ $missing -le 0 ] || { echo "the backup and its restore do not fit; free $missing MiB in $place" >&2; exit 1; }"#;
 const BACKUP: &str = "/var/lib/quorate/drop/backup.db";
 const VOTERS: &str = "/var/lib/quorate/etcd/voters.json";
 /// Prints the time of the member's last quorum, and whether it is still joining.
@@ -51,6 +57,8 @@ pub struct Label {
     pub signature: Option<String>,
     /// The cluster's history.
     pub history: Option<String>,
+    /// The signers; not from releases up to 0.7.0.
+    pub trust: Option<TrustChain>,
     etcd: String,
     taken_at: Timestamp,
     proven: Option<Proven>,
@@ -137,8 +145,9 @@ impl Connection {
         self.has_file(BACKUP, digest)
     }
 
-    /// Puts a backup there, if it arrives with this digest.
-    pub fn copy_backup(&self, digest: Digest, file: impl Read + Send) -> Result {
+    /// Puts a backup of so many `bytes` there, if it fits and arrives with this digest.
+    pub fn copy_backup(&self, digest: Digest, bytes: u64, file: impl Read + Send) -> Result {
+        self.output(&["sh", "-c", HAS_ROOM, &bytes.div_ceil(1 << 20).to_string()], &[])?;
         self.upload(BACKUP, digest, "600", file)
     }
 

@@ -3,10 +3,12 @@
 use super::ssh::{Connection, LONG, Limit, ORDINARY, Reply, SLOW};
 use super::status::Report;
 use super::{Error, Result};
+use base64ct::{Base64, Encoding as _};
 use jiff::Timestamp;
 use quorate_base::ident::Digest;
+use quorate_base::out::NOT_DONE;
 use quorate_base::paths::Paths;
-use quorate_base::sanitize;
+use quorate_base::{not_done, sanitize};
 use quorate_model::kubernetes::workers::Call;
 use quorate_model::kubernetes::{Request, Step, UPLOADED_KUBEADM};
 use quorate_model::manifest::Manifest;
@@ -15,9 +17,11 @@ use quorate_model::pki::history::History;
 use quorate_model::pki::ledger::Issued;
 use quorate_model::pki::set::CertificateSet;
 use quorate_model::protocol::{Delivery, Receipt};
+use quorate_model::trust::chain::TrustChain;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::io::Read;
+use std::net::IpAddr;
 use std::time::Duration;
 
 const IN_FORCE: &str = "/var/lib/quorate/manifests/current/manifest.yaml";
@@ -25,7 +29,7 @@ const DROP: &str = "/run/quorate/drop";
 const CLAIM_FILE: &str = "/run/quorate-delivery";
 
 const READ: &str = r#"[ ! -e "$0" ] || cat "$0""#;
-const WRITE: &str = r#"umask 077 && cat >"$0.new" && mv "$0.new" "$0" && date -u '+"%FT%T.%NZ"'"#;
+pub(super) const WRITE: &str = r#"umask 077 && cat >"$0.new" && mv "$0.new" "$0" && date -u '+"%FT%T.%NZ"'"#;
 const HAS_FILE: &str = r#"[ -e "$0" ] && [ "$(sha256sum <"$0")" = "$1  -" ] && echo true || echo false"#;
 const HISTORY: &str = "/var/lib/quorate/history.jsonl";
 const APPEND: &str = r#"mkdir -p "${0%/*}" && cat >>"$0" && sync "$0""#;
@@ -35,9 +39,17 @@ const KEYS: &str = r#"part() { for file; do [ ! -e "$file" ] || cat "$file"; ech
     part /run/quorate/etcd/node.crt /run/quorate/apiserver/*.crt /etc/kubernetes/pki/apiserver-etcd-client.crt
     [ ! -e /var/lib/quorate/pki/enrolled ] || echo enrolled; part
     if [ -e /run/bareos/encrypted ]; then echo encrypted; part /var/lib/bareos/recovery-key.saved; else part; fi
-    part "$1.date"; quorate --version 2>/dev/null || true; part; part "$0""#;
-/// Prints the stored manifests, each ended by a null byte.
-const EARLIER: &str = r#"for file in /var/lib/quorate/manifests/*/manifest.yaml; do cat "$file"; printf '\0'; done"#;
+    part "$1.date"; quorate --version 2>/dev/null || true; part
+    for file in /usr/lib/quorate/trust/allowed_signers /usr/lib/quorate/trust/policy.yaml /var/lib/quorate/trust/*.yaml*; do
+        [ ! -f "$file" ] || echo "${file##*/} $(base64 --wrap=0 "$file")"
+    done; part
+    sed -n 's/^### tuple ### allow any any [^ ]* any \([^ /]*\) in comment=71756f72617465$/\1/p' /etc/ufw/user*.rules 2>/dev/null || true
+    part /var/lib/quorate/admitted; part "$0""#;
+/// Prints some of the stored manifests, each ended by a null byte. It takes the number to leave out, and that to print.
+const EARLIER: &str = r#"ls /var/lib/quorate/manifests/*/manifest.yaml 2>/dev/null | tail -n "+$(($0 + 1))" | head -n "$1" |
+    while read -r file; do cat "$file"; printf '\0'; done"#;
+/// So many of the largest manifests fit into one answer.
+const EARLIER_AT_ONCE: usize = 100;
 const HAS_DATA: &str = r#"member=/var/lib/etcd/member; [ -e $member ] || member=/var/lib/quorate-etcd/member
     set -- $member/wal/*.wal; [ -s "$1" ] && [ -s $member/snap/db ] && echo true || echo false"#;
 const NEWEST_SNAPSHOT: &str = r#"file=$(ls -dt /var/lib/quorate/etcd/snapshots/*.db 2>/dev/null | head -n 1)
@@ -74,6 +86,10 @@ pub struct Keys {
     pub claimed: Option<(Digest, Timestamp)>,
     /// The output of its `quorate --version`.
     pub version: String,
+    /// The files that decide whom it trusts.
+    pub trust: TrustChain,
+    /// The hosts that `--open-firewall` has admitted.
+    pub admitted: Vec<IpAddr>,
     /// Its copy of the cluster's history.
     pub history: History,
 }
@@ -128,10 +144,16 @@ impl Connection {
     pub fn keys(&self) -> Result<Keys> {
         let output = self.output(&["sh", "-ec", KEYS, HISTORY, CLAIM_FILE], &[])?;
         let text = String::from_utf8_lossy(&output);
-        let mut parts = text.splitn(7, '\0');
-        let [installed, copies, marker, disk, claim, version, history] =
-            [(); 7].map(|()| parts.next().unwrap_or_default());
+        let mut parts = text.splitn(9, '\0');
+        let [installed, copies, marker, disk, claim, version, trust, admitted, history] =
+            [(); 9].map(|()| parts.next().unwrap_or_default());
+        let file = |line: &str| {
+            let (name, encoded) = line.split_once(' ')?;
+            Some((name.to_owned(), String::from_utf8_lossy(&Base64::decode_vec(encoded).ok()?).into_owned()))
+        };
         Ok(Keys {
+            trust: TrustChain(trust.lines().filter_map(file).collect()),
+            admitted: admitted.lines().filter_map(|line| line.parse().ok()).collect(),
             installed: CertificateSet::read(installed, &self.name),
             copies: copies
                 .split_inclusive("-----END CERTIFICATE-----")
@@ -150,10 +172,18 @@ impl Connection {
         self.output(&["sh", "-c", APPEND, HISTORY], lines.as_bytes()).map(drop)
     }
 
-    /// Returns the manifests that the master has accepted.
+    /// Returns the manifests that the master has accepted, without their workers.
     pub fn earlier(&self) -> Result<Vec<Manifest>> {
-        let output = self.output(&["sh", "-c", EARLIER], &[])?;
-        Ok(output.split(|byte| *byte == 0).filter_map(|text| Some(parse_in_force("", text).ok()?.manifest)).collect())
+        let mut all = Vec::new();
+        for seen in (0_usize..).step_by(EARLIER_AT_ONCE) {
+            let output = self.output(&["sh", "-c", EARLIER, &seen.to_string(), &EARLIER_AT_ONCE.to_string()], &[])?;
+            let texts: Vec<_> = output.split(|byte| *byte == 0).collect();
+            all.extend(texts.iter().filter_map(|text| Some(parse_in_force("", text).ok()?.manifest.without_workers())));
+            if texts.len() <= EARLIER_AT_ONCE {
+                break;
+            }
+        }
+        Ok(all)
     }
 
     /// Returns the position of the etcd member. That record outlives the data.
@@ -292,12 +322,6 @@ impl Connection {
         self.output_within(Limit::of(LONG), &["quorate", "etcd", "snapshot", file], &[]).map(drop)
     }
 
-    /// Takes a backup. Returns false if the master took none, as where the manifest in force asks for none.
-    pub fn take_backup(&self) -> Result<bool> {
-        let answer = self.output_within(Limit::of(LONG), &["quorate", "backup", "take", "--json"], &[])?;
-        Ok(serde_json::from_slice(&answer).is_ok_and(|it: serde_json::Value| it["taken"].is_object()))
-    }
-
     /// Tests the traffic to the other masters of the manifest `text`. `program` is the path of quorate there.
     pub fn preflight(
         &self,
@@ -374,7 +398,10 @@ impl Connection {
 
     pub(super) fn succeeded(&self, Reply { code, output, errors }: Reply) -> Result<Vec<u8>> {
         match errors.trim_start_matches("quorate: ") {
-            _ if code == 0 => Ok(output),
+            said if code == 0 => {
+                said.split(NOT_DONE).skip(1).for_each(|work| not_done!("{}: {work}", self.name));
+                Ok(output)
+            }
             cause if cause.contains("unrecognized subcommand") => Err(Error::TooOld(self.name.clone())),
             "" => Err(self.failed(code, format!("exit code {code} {}", sanitize::bytes(&output)))),
             cause => Err(self.failed(code, cause.into())),
@@ -385,7 +412,7 @@ impl Connection {
         serde_json::to_vec(request).map_err(|why| self.failed(1, format!("cannot write the request: {why}")))
     }
 
-    fn failed(&self, code: i32, cause: String) -> Error {
+    pub(super) fn failed(&self, code: i32, cause: String) -> Error {
         Error::Failed { master: format!("{} ({})", self.name, self.address), code, cause }
     }
 

@@ -11,10 +11,6 @@ pub const HURRIED_LOGIN: Duration = Duration::from_secs(25);
 const HURRIED_ANSWER: Duration = Duration::from_secs(10);
 
 const STOP_CONTAINERS: &str = include_str!("stop-containers.sh");
-/// Without these files, kubelet starts no pod and registers no Node after a boot.
-const ARCHIVE: &str = r#"cd /etc/kubernetes; folder=retired-$(date -u +%Y%m%dT%H%M%SZ); mkdir -p "$folder" manifests
-    for file in kubelet.conf admin.conf manifests/kube-apiserver.yaml manifests/kube-controller-manager.yaml \
-        manifests/kube-scheduler.yaml; do [ ! -e "$file" ] || mv "$file" "$folder"; done; sync . manifests "$folder""#;
 /// Unlike `systemctl poweroff`, this passes inhibitors.
 const POWER_OFF: [&str; 5] = ["systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "poweroff.target"];
 /// Keeps quorate from restarting anything until the next boot, and the shutdown from taking the reboot lock.
@@ -41,10 +37,10 @@ impl Connection {
         self.limited(Some(HURRIED_LOGIN), 10, &["sh", "-c", script, &format!("{cluster} {}", self.name)])
     }
 
-    /// Stops kubelet and the pods' containers for good.
+    /// Stops kubelet and the pods' containers for good, and deletes the host's keys to Kubernetes.
     pub fn retire_node(&self) -> Result {
         self.limited(None, 120, &["sh", "-c", STOP_CONTAINERS])?;
-        self.limited(None, 30, &["sh", "-ec", ARCHIVE])
+        self.limited(None, 30, &["sh", "-c", include_str!("retire-node.sh")])
     }
 
     /// Stops them until the next boot, if kubelet runs.

@@ -41,6 +41,7 @@ pub struct Summary {
     pub(super) blocked: Vec<Blocked>,
     pub(super) refused_drops: Vec<RefusedDrop>,
     pub(super) kubernetes: Option<ControlPlane>,
+    pub(super) backup: Value,
     pub(super) worker: Value,
     pub(super) image: Value,
     pub(super) turn: Value,
@@ -118,6 +119,11 @@ pub(super) struct ControlPlane {
 }
 
 impl Summary {
+    /// Returns whether the master takes backups. An arbiter does not, nor does 0.7.0 without `spec.backup`.
+    pub fn takes_backups(&self) -> bool {
+        self.backup.is_object()
+    }
+
     /// Returns the id of the etcd cluster, while it has a quorum.
     pub fn etcd_id(&self) -> Option<u64> {
         u64::from_str_radix(self.etcd.cluster_id.as_ref()?, 16).ok()

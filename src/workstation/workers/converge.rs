@@ -70,6 +70,7 @@ impl<'a> Workers<'a> {
         }
         if scope == Scope::Deliver {
             if self.describe(&site, &seen, Folder::default(), "is left to 'quorate apply --key KEY':")? {
+                quorate_base::not_done!("the work on the workers above; run 'quorate apply --key KEY'");
                 return self.finish("got what needs no key");
             }
             return self.finish("are up to date");
@@ -295,7 +296,7 @@ impl<'a> Workers<'a> {
         if !names.is_empty() {
             match self.signed().and_then(|signed| seed::write_for_workers(&signed, "seeds".as_ref(), false)) {
                 Ok(()) => sayln!("boot {} with that seed", some_of(names)),
-                Err(error) => warnln!("warning: cannot write the workers' seed: {error:#}"),
+                Err(error) => quorate_base::not_done!("cannot write the workers' seed: {error:#}"),
             }
         }
     }

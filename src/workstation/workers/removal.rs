@@ -8,7 +8,7 @@ use crate::remote::plan::workers::removal::{self as plan, Host};
 use crate::remote::ssh::{Connection, at_most};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
-use quorate_base::{sayln, warnln};
+use quorate_base::sayln;
 use quorate_model::kubernetes::workers::claims::Claim;
 use quorate_model::kubernetes::workers::node::WorkerNode;
 use quorate_model::kubernetes::workers::{Call, Task};
@@ -101,7 +101,7 @@ impl Workers<'_> {
                 Host::Other => continue,
             }
             if is_ours && let Err(error) = self.send(&host, None) {
-                warnln!("warning: {} keeps its old manifest and SSH keys: {error:#}", node.name);
+                quorate_base::not_done!("{} keeps its old manifest and SSH keys: {error:#}", node.name);
             }
             return Ok(true);
         }

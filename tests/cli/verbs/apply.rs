@@ -33,7 +33,7 @@ sed "s/\(\"at\": *\"\)[^\"]*/\1$(date -u +%FT%T.%NZ)/; s/\(\"digest\": *\"\)[^\"
     s/\(\"host\": *\"\)m1/\1${PWD##*/}/" ../status.json
 "#;
 
-const APPLY: &str = "quorate apply --key $SITE/key";
+const APPLY: &str = "quorate apply --skip-backup --key $SITE/key";
 
 /// Returns a sealed cluster at generation 2, and a colleague's copy of the folder.
 fn sealed() -> Site {
@@ -129,7 +129,7 @@ fn a_file_that_breaks_a_newer_rule_is_not_applied_but_still_finds_the_masters() 
 #[test]
 fn nothing_is_signed_without_a_change_or_without_consent_to_its_risk() {
     let site = sealed();
-    site.run("echo '# a comment' >>manifest.yaml; quorate apply --key missing");
+    site.run("echo '# a comment' >>manifest.yaml; quorate apply --skip-backup --key missing");
     site.run("sed -i 's/10.20.0.100/10.20.0.101/' manifest.yaml; cp manifest.yaml edited");
     site.fails(3, APPLY, "add --yes");
     site.run(&format!("{APPLY} --dry-run; cmp manifest.yaml edited; diff -r pki colleague/pki"));

@@ -258,7 +258,7 @@ fn commands_that_reach_no_host_or_file_say_so_and_fail() {
     fs::write(place.path().join("ssh"), ssh).unwrap();
     run("chmod +x ssh && ssh-keygen -q -t ed25519 -N '' -f key && $quorate init --masters 3 >manifest.yaml", 0, "");
 
-    run("$quorate backup --root . take", 8, "add '--on NAME'");
+    run("$quorate backup --root . take", 8, "no backup was taken");
     run("$quorate backup --root . take --due", 0, "");
     run("$quorate backup verify missing.age --identity key", 8, "No such file");
     run("mkdir store && $quorate backup verify store --identity key", 8, "Is a directory");

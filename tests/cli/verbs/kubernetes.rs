@@ -35,7 +35,7 @@ fn only_an_upgrade_that_kept_its_lock_and_its_target_goes_without_a_new_backup()
         survey(&site, "m1", &["Upgrade"], &json!(patch.map(|patch| json!({ "minor": 34, "patch": patch }))));
         let said = site.run("quorate kubernetes upgrade v1.34.3");
         let (before, _) = said.split_once("upgrade the control plane").unwrap();
-        assert_eq!((before.matches("check the upgrade").count(), before.contains("snapshot")), expected, "{said}");
+        assert_eq!((before.matches("check the upgrade").count(), before.contains("take a backup")), expected, "{said}");
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! `TEAM_SEEDS=FIRST-LAST` chooses the random histories. `TEAM_PROGRAM` gives the workstations another quorate.
 
+mod access;
 mod etcd;
 mod kubernetes;
 mod masters;

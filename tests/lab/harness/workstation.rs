@@ -100,6 +100,12 @@ impl Workstation {
         wait::until(text, Duration::from_secs(seconds), |_, _| {}, look).map(drop)
     }
 
+    /// Copies a master's certificate and key for etcd from that master into `file`.
+    pub fn copy_bundle(&self, address: impl Display, file: &str) -> anyhow::Result<()> {
+        self.run(&format!("ssh root@{address} cat /run/quorate/etcd/node.key /run/quorate/etcd/node.crt >{file}"))
+            .map(drop)
+    }
+
     /// Replaces text in the manifest.
     pub fn edit(&self, from: &str, to: &str) -> anyhow::Result<()> {
         let path = self.folder.join("manifest.yaml");

@@ -56,17 +56,13 @@ fn replace_by_server(lab: &mut Lab, desk: &mut Workstation) -> Result<()> {
 }
 
 fn only_servers_take_backups(lab: &Lab, desk: &Workstation) -> Result<()> {
-    for master in &lab.masters {
-        master.must("sh", &["-c", "mount -t tmpfs tmpfs /mnt && mkdir /mnt/backup"])?;
-    }
-    let backup =
-        format!("  backup: {{ to: {{ directory: /mnt/backup }}, recipients: [\"{}\"] }}", lab.desk.public_key()?);
-    desk.edit("\n  etcd:", &format!("\n{backup}\n  etcd:"))?;
-    desk.run(APPLY)?;
     desk.expect("ssh root@10.20.0.11 quorate backup take", 3, "run this on a server")?;
-    desk.await_output("for n in 2 3; do ssh root@10.20.0.1$n find /mnt/backup; done", ".age", 300)?;
-    ensure!(lab.masters[0].must("ls", &["/mnt/backup"])?.trim().is_empty(), "the arbiter has taken a backup");
-    desk.run(&format!("sed -i '/^  backup:/d' manifest.yaml; {APPLY}")).map(drop)
+    desk.expect("quorate backup take", 0, "copied the backup")?;
+    ensure!(
+        lab.masters[0].must("find", &["/var/lib/quorate", "-name", "*.age"])?.is_empty(),
+        "the arbiter has a backup"
+    );
+    Ok(())
 }
 
 pub fn an_arbiter_from_packages_keeps_the_quorum_beside_one_server(lab: &mut Lab) -> Result<()> {

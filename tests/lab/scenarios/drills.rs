@@ -152,7 +152,11 @@ pub fn a_full_disk_expired_certificates_and_a_held_lock_are_repaired_also_beside
 
             let running = || lab.masters.iter().filter(|master| master.is_on());
             for master in running() {
+                let own = format!("pki/nodes/{}/node.pem", master.name);
+                desk.copy_bundle(master.address, &own)?;
+                desk.run(&format!("cat pki/ca.crt >>{own}"))?;
                 let bundle = desk::bundle_valid_for(&desk.folder, master, Duration::from_secs(40))?;
+                desk.run(&format!("rm {own}"))?;
                 master.put_drop(DropPlace::Run, &[("node.pem", &bundle)])?;
             }
             for master in running() {

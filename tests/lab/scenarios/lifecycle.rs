@@ -100,16 +100,21 @@ pub fn kubernetes_comes_up_renews_itself_and_is_upgraded_through_a_power_cut(lab
     })
 }
 
-/// Runs the main job on one cluster and under a writer. It begins with the previous release of Kubernetes.
+/// Runs the main job on one cluster and under a writer. It begins with the previous release of Kubernetes, and with the
+/// manifest of Getting started.
 pub fn a_cluster_is_set_up_survives_a_power_cut_and_is_changed_upgraded_and_restored(
     lab: &mut Lab,
 ) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
+        let signers = lab.desk.trust().display().to_string();
+        desk.run(&format!(
+            "ssh-keygen -q -t ed25519 -N '' -f colleague; echo colleague@site $(<colleague.pub) >>{signers}"
+        ))?;
         let site = Whole::new(lab, desk, OLD)?;
-        steps(desk, &["write_seeds_with_backups_and_worker"])?;
+        steps(desk, &["write_seeds_with_worker"])?;
         site.fit_image(&mut lab.workers[0], desk, "seeds/workers.iso", OLD)?;
         site.boot(lab, desk, OLD)?;
-        steps(desk, &["mount_stores", "form", "start_with_worker", "leave_witnesses", "deploy_without_probes"])?;
+        steps(desk, &["form", "start_with_worker", "leave_witnesses", "deploy_without_probes"])?;
         steps(desk, &["export_credentials"])?;
         let writing = writer(desk, "10.20.0.10")?;
 
@@ -131,21 +136,13 @@ pub fn a_cluster_is_set_up_survives_a_power_cut_and_is_changed_upgraded_and_rest
         steps(desk, &["join_m4", "check_stateful"])?;
         drop((writing, counting));
         lab.workers.drain(1..).try_for_each(|mut former| former.wipe())?;
-        steps(desk, &["check", "fetch_backup"])?;
+        steps(desk, &["check"])?;
+        whole::steps(desk, "emergencies", &["go_back"])?;
+        steps(desk, &["remove_signer"])?;
         lab.wipe_all()?;
         steps(desk, &["order_recovery"])?;
         site.boot(lab, desk, NEW)?;
-        steps(desk, &["restore", "check_writes"])
-    })
-}
-
-pub fn a_deleted_namespace_returns_with_a_backup(lab: &mut Lab) -> anyhow::Result<()> {
-    seeded(lab, |lab, desk| {
-        let site = Whole::new(lab, desk, NEW)?;
-        steps(desk, &["write_seeds_with_backups"])?;
-        site.boot(lab, desk, NEW)?;
-        steps(desk, &["mount_stores", "form", "start_kubernetes", "join_worker", "deploy_without_probes"])?;
-        whole::steps(desk, "emergencies", &["go_back", "check_pods"])
+        steps(desk, &["restore", "check_writes", "check_signers"])
     })
 }
 
@@ -181,7 +178,7 @@ pub fn a_whole_site_is_repaired_recovered_powered_down_and_renumbered(lab: &mut 
 pub fn kubernetes_is_restored_on_blank_masters_and_renewed_after_expiry(lab: &mut Lab) -> anyhow::Result<()> {
     seeded(lab, |lab, desk| {
         let site = Whole::new(lab, desk, NEW)?;
-        steps(desk, &["write_seeds_with_backups"])?;
+        steps(desk, &["write_seeds_without_renewal"])?;
         site.boot(lab, desk, NEW)?;
         steps(desk, &["form", "up_encrypted", "join_worker", "deploy", "drop_kubelet_binding", "back_up"])?;
         lab.wipe_all()?;

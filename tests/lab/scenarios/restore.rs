@@ -13,25 +13,20 @@ use anyhow::{Context as _, Result, ensure};
 const GO_BACK: &str = "quorate apply --key ~/.ssh/id_ed25519 --discard-newer-data";
 const GIT: &str = "git -c user.name=ops -c user.email=ops@example.net";
 
-fn mount_stores(lab: &Lab) -> Result<()> {
-    let mount = "[ -d /mnt/backup ] || { mount -t tmpfs tmpfs /mnt && mkdir /mnt/backup; }";
-    lab.masters.iter().try_for_each(|master| master.must("sh", &["-c", mount]).map(drop))
-}
-
-fn set_up_with_backups(lab: &mut Lab) -> Result<Workstation> {
-    let desk = set_up(lab)?;
-    mount_stores(lab)?;
-    let key = desk.run("cut -d' ' -f1,2 ~/.ssh/id_ed25519.pub")?;
-    let backup = format!("\nspec:\n  backup: {{ to: {{ directory: /mnt/backup }}, recipients: [\"{}\"] }}", key.trim());
-    desk.edit("\nspec:", &backup)?;
-    desk.run(APPLY)?;
-    Ok(desk)
-}
-
-/// Takes a backup, and copies m1's store to the workstation.
+/// Takes a backup, and copies the site's backups out of the folder.
 fn back_up(desk: &Workstation) -> Result<()> {
-    desk.expect("quorate backup take --on m1", 0, "taken and proven")?;
-    desk.run("rm -rf ~/store; scp -qr root@10.20.0.11:/mnt/backup ~/store").map(drop)
+    desk.expect("quorate backup take", 0, "copied the backup")?;
+    desk.run("rm -rf ~/store; cp -r backups ~/store").map(drop)
+}
+
+/// Runs a command that retires client certificates which only the operator can revoke, and does what it then says.
+fn apply_and_revoke_clients(desk: &Workstation, command: &str) -> Result<()> {
+    let printed = desk.run(&format!("({command}) 2>&1 || echo exit code $?"))?;
+    let serials = printed.lines().filter_map(|line| line.strip_prefix("not done: an old")?.split('"').nth(1));
+    let serials: String = serials.flat_map(|serial| ["\"", serial, "\", "]).collect();
+    ensure!(printed.ends_with("exit code 75\n") && !serials.is_empty(), "{printed}");
+    desk.edit("revoked: [", &format!("revoked: [{serials}"))?;
+    desk.expect(&format!("{APPLY} --yes"), 0, "is in force on 3 of 3 masters")
 }
 
 fn opens_etcd(desk: &Workstation, bundle: &str) -> Result<bool> {
@@ -41,25 +36,28 @@ fn opens_etcd(desk: &Workstation, bundle: &str) -> Result<bool> {
 
 pub fn a_fresh_clone_or_an_empty_folder_restores_a_backup_and_its_revocations(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, _| {
-        let (mut desk, page) = (set_up_with_backups(lab)?, recovery("Restore a backup")?);
+        let (mut desk, page) = (set_up(lab)?, recovery("Restore a backup")?);
         // As in a pipeline, git never learns of the revocation.
         desk.run(&format!(
             "git init -q; git add manifest.yaml pki; {GIT} commit -qm site; git clone -q --bare . ~/git"
         ))?;
-        desk.run("cp pki/ca.key ~/ca.key; cp pki/nodes/m3/node.pem ~/stolen.pem")?;
+        desk.run("cp pki/ca.key ~/ca.key")?;
+        desk.copy_bundle("10.20.0.13", "~/stolen.pem")?;
         ensure!(opens_etcd(&desk, "~/stolen.pem")?, "the check cannot see a valid key");
-        desk.run(&format!("quorate pki issue --anew m3; {APPLY} --yes; cp pki/nodes/m1/node.pem ~/lost.pem"))?;
+        apply_and_revoke_clients(&desk, &format!("quorate pki issue --anew m3; {APPLY} --yes"))?;
+        desk.copy_bundle("10.20.0.11", "~/lost.pem")?;
         back_up(&desk)?;
         for folder in ["git clone -q ~/git .; cp ~/ca.key pki", "true"] {
             lab.wipe_all()?;
             desk.run(&format!("find . -mindepth 1 -delete; rm ~/.ssh/known_hosts; {folder}"))?;
-            desk.expect(&page[0].replace("STORE", "~/store"), 0, "now recovers etcd from the backup")?;
+            desk.expect(&page[0].replace("backups", "~/store"), 0, "now recovers etcd from the backup")?;
             desk.expect(&format!("{} --yes", page[1]), 75, "boot m1, m2, m3")?;
             install(lab, &mut desk, &[0, 1, 2])?;
-            mount_stores(lab)?;
-            desk.expect(&page[2], 0, "is in force on 3 of 3 masters")?;
+            apply_and_revoke_clients(&desk, &page[2])?;
             await_health(lab, &desk)?;
-            ensure!(opens_etcd(&desk, "pki/nodes/m1/node.pem")?, "the new key does not open etcd");
+            desk.run("[ ! -e restore ]")?;
+            desk.copy_bundle("10.20.0.11", "~/new.pem")?;
+            ensure!(opens_etcd(&desk, "~/new.pem")?, "the new key does not open etcd");
             for bundle in ["~/stolen.pem", "~/lost.pem"] {
                 ensure!(!opens_etcd(&desk, bundle)?, "{bundle} opens the restored etcd");
             }
@@ -80,8 +78,8 @@ fn revision(master: &Master) -> Result<i64> {
 
 pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, _| {
-        let desk = set_up_with_backups(lab)?;
-        let page = recovery("Go back to a backup")?[0].replace("STORE", "~/store");
+        let desk = set_up(lab)?;
+        let page = recovery("Go back to a backup")?[0].replace("NAME", "~/store");
         back_up(&desk)?;
         for (round, skip) in [(1, ""), (2, "--skip m3")] {
             lab.masters[0].etcdctl(&["del", "witness"])?;
@@ -102,7 +100,6 @@ pub fn a_healthy_cluster_goes_back_to_a_backup_also_beside_a_dead_master(lab: &m
             if !skip.is_empty() {
                 lab.boot_all()?;
                 desk.accept_host_key(lab.masters[2].address, 90)?;
-                lab.masters[2].must("sh", &["-c", "mount -t tmpfs tmpfs /mnt && mkdir /mnt/backup"])?;
                 desk.run(&recovery("If lost masters return")?[0])?;
             }
             await_health(lab, &desk)?;
@@ -153,7 +150,7 @@ pub fn a_healthy_cluster_goes_back_to_a_snapshot_only_if_the_master_has_it(lab: 
 
 pub fn a_return_to_a_backup_that_cannot_begin_stops_nothing(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, _| {
-        let desk = set_up_with_backups(lab)?;
+        let desk = set_up(lab)?;
         let draft = "quorate recover --backup ~/store --identity ~/.ssh/id_ed25519 --discard-newer-data";
         back_up(&desk)?;
         lab.masters[0].etcdctl(&["put", "later", "after-the-backup"])?;
@@ -193,7 +190,7 @@ pub fn a_return_to_a_backup_that_cannot_begin_stops_nothing(lab: &mut Lab) -> Re
 
 pub fn an_interrupted_return_takes_no_write_until_it_is_cancelled_or_finished(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, _| {
-        let (desk, page) = (set_up_with_backups(lab)?, recovery("Go back to a backup")?);
+        let (desk, page) = (set_up(lab)?, recovery("Go back to a backup")?);
         let draft = "quorate recover --backup ~/store --identity ~/.ssh/id_ed25519 --discard-newer-data";
         let is_fenced = |lab: &Lab| -> Result<bool> {
             let refusal = lab.masters[1].etcdctl(&["put", "other", "x"]).err().context("m2 takes a write")?;
@@ -218,7 +215,6 @@ pub fn an_interrupted_return_takes_no_write_until_it_is_cancelled_or_finished(la
         lab.masters[1].etcdctl(&["put", "other", "x"])?;
         lab.boot_all()?;
         desk.accept_host_key(lab.masters[0].address, 90)?;
-        mount_stores(lab)?;
         desk.run(APPLY)?;
         await_health(lab, &desk)?;
         ensure!(reads(&lab.masters[0], "later")? == "after-the-backup", "a cancelled return has lost a write");

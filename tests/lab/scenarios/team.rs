@@ -4,7 +4,7 @@ use super::servers::{HEALTHY, form, seeded};
 use super::workstation::install;
 use crate::harness::Lab;
 use crate::harness::master::Master;
-use crate::harness::workstation::Workstation;
+use crate::harness::workstation::{Workstation, blocks};
 use anyhow::{Result, ensure};
 
 const APPLY: &str = "quorate apply --key ~/.ssh/id_ed25519 --yes";
@@ -29,8 +29,10 @@ fn writes(desk: &Workstation, name: &str, masters: &[Master]) -> Result<usize> {
 }
 
 /// Copies a master's keys, which etcd accepts now.
-fn keep(lab: &Lab, desk: &Workstation, folder: &str, name: &str) -> Result<()> {
-    desk.run(&format!("mkdir -p kept; cp -a {folder}/pki/nodes/{name} kept"))?;
+fn keep(lab: &Lab, desk: &Workstation, name: &str) -> Result<()> {
+    let address = name.replace('m', "10.20.0.1");
+    desk.run(&format!("mkdir -p kept/{name}; scp -q root@{address}:/run/quorate/apiserver/*-client.* kept/{name}"))?;
+    desk.copy_bundle(address, &format!("kept/{name}/node.pem"))?;
     ensure!(writes(desk, name, &lab.masters)? == 6, "etcd refuses {name} before its retirement");
     Ok(())
 }
@@ -53,17 +55,17 @@ pub fn two_administrators_take_turns_and_etcd_refuses_every_retired_certificate(
         desk.run(
             "mkdir -p second/pki; cp manifest.yaml second; cp pki/ca.key second/pki; ln -s ../seeds second/seeds",
         )?;
-        ["m1", "m2", "m3"].iter().try_for_each(|name| keep(lab, desk, ".", name))?;
+        ["m1", "m2", "m3"].iter().try_for_each(|name| keep(lab, desk, name))?;
 
         // Only the masters' own records are left to name m3's certificates.
         lab.masters[..2].iter().try_for_each(|it| it.must("rm", &["/var/lib/quorate/history.jsonl"]).map(drop))?;
         desk.await_output("ssh root@10.20.0.11 cat /var/lib/quorate/history.jsonl", "\"m3\"", 90)?;
         lab.masters[2].wipe()?;
         replace(lab, desk, SECOND, 4)?;
-        desk.expect("cd second; quorate apply", 0, "not done: retired certificates of m3")?;
+        desk.expect("cd second; quorate pki issue; quorate apply", 75, "not done: retired certificates of m3")?;
         desk.await_output("quorate status --on m4", "retired certificates of m3 still open etcd", 60)?;
         desk.expect(&format!("cd second; {APPLY}"), 0, "it revokes a retired certificate of m3")?;
-        keep(lab, desk, "second", "m4")?;
+        keep(lab, desk, "m4")?;
 
         // The first folder has never had m4's key, and gives it a certificate for the new VIP.
         desk.expect(&format!(r"{FIRST}; sed -i 's/0\.100/0.101/' manifest.yaml; {APPLY}"), 0, "m4  (the same keys)")?;
@@ -86,12 +88,40 @@ pub fn two_administrators_take_turns_and_etcd_refuses_every_retired_certificate(
         desk.expect(&round(SECOND), 0, "step 2 of 3")?;
         desk.expect(&round(FIRST), 0, "step 3 of 3")?;
         ensure!(writes(desk, "m1", &lab.masters)? == 0, "etcd accepts the old CA");
-        keep(lab, desk, "second", "m5")?;
+        keep(lab, desk, "m5")?;
         for enter in [FIRST, SECOND] {
             desk.run(&format!("{enter}; {APPLY} --dry-run --exit-code"))?;
         }
         let status = desk.run("quorate status --all")?;
         ensure!(status.contains(HEALTHY) && !status.contains("retired"), "{status}");
         Ok(())
+    })
+}
+
+pub fn a_colleague_signs_logs_in_and_opens_backups_until_one_command_removes_them(lab: &mut Lab) -> Result<()> {
+    seeded(lab, |lab, desk| {
+        form(lab, desk)?;
+        let opens_etcd = "curl -fs --noproxy '*' --cacert pki/ca.crt --cert seeded.pem https://10.20.0.11:2379/version";
+        desk.run(&format!("cp pki/nodes/m2/node.pem seeded.pem; {opens_etcd}; {APPLY}; ! {opens_etcd}"))?;
+
+        let page = blocks("signing-keys.md", "Add or remove a colleague")?;
+        let [list, add, remove] = page[0].lines().collect::<Vec<_>>()[..] else { anyhow::bail!("{page:?}") };
+        let login = "ssh -F none -o BatchMode=yes -o IdentitiesOnly=yes -i colleague root@10.20.0.12 echo in";
+        let open = "quorate backup verify $(ls backups/*/*.age | tail -n 1) --identity colleague";
+        let sign = "cp manifest.yaml next.yaml; quorate next next.yaml; quorate apply next.yaml --key colleague";
+        desk.run("ssh-keygen -q -t ed25519 -N '' -C colleague@site -f colleague")?;
+        desk.expect(add, 3, "colleague@site (SHA256:")?;
+        desk.run(&format!("{add} --yes; {login}; {open}; {sign}; quorate fetch"))?;
+        desk.expect(list, 0, "colleague@site")?;
+
+        lab.masters[2].cut_power()?;
+        desk.expect(&format!("{remove} --yes --skip m3"), 0, "may no longer sign")?;
+        desk.expect(login, 255, "Permission denied")?;
+        ensure!(!desk.ask(open)?.status.success(), "a removed signer opens the new backup");
+        lab.boot_all()?;
+        desk.accept_host_key(lab.masters[2].address, 90)?;
+        desk.run(APPLY)?;
+        desk.expect(&login.replace(".12", ".13"), 255, "Permission denied")?;
+        desk.expect(sign, 5, "m1")
     })
 }

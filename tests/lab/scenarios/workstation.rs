@@ -31,7 +31,7 @@ pub(super) fn install(lab: &mut Lab, desk: &mut Workstation, places: &[usize]) -
 /// Returns how many of six writes with m3's certificates etcd accepts.
 fn writes_of_m3(lab: &Lab, desk: &Workstation) -> Result<usize> {
     let mut accepted = 0;
-    for [certificate, key] in [["node.pem"; 2], ["apiserver-etcd-client.crt", "apiserver-etcd-client.key"]] {
+    for [certificate, key] in [["stolen.pem"; 2], ["apiserver-etcd-client.crt", "apiserver-etcd-client.key"]] {
         for Master { address, .. } in &lab.masters {
             let answer = desk.run(&format!(
                 "tar -C pki/nodes/m3 -c . | ssh root@10.20.0.11 'cd /var/tmp; tar -x; etcdctl --cert {certificate} --key {key} \
@@ -50,6 +50,7 @@ pub fn the_manual_forms_a_cluster_and_replaces_a_dead_master(lab: &mut Lab) -> R
         install(lab, &mut desk, &[0, 1, 2])?;
         desk.expect(&blocks("getting-started.md", "4.")?[0], 0, "will seal the etcd cluster")?;
         lab.masters[0].etcdctl(&["put", "witness", "kept"])?;
+        desk.copy_bundle("10.20.0.13", "pki/nodes/m3/stolen.pem")?;
         ensure!(writes_of_m3(lab, &desk)? == 6, "m3's certificates do not work even before their revocation");
         lab.masters[2].wipe()?;
         let steps = blocks("masters.md", "Replace a master")?;

@@ -1,23 +1,19 @@
 //! `quorate backup list`, `fetch`, `verify`, `decrypt` and `rehearse`: the workstation's part, which needs no cluster.
 
+use super::source::{Source, StoreArgs};
+use crate::cli::cluster::LoginArgs;
 use anyhow::{Context, Result, anyhow, bail};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
-use quorate_base::ident::ClusterId;
 use quorate_base::paths::Paths;
-use quorate_base::{durable, out, sayln};
+use quorate_base::{durable, not_done, out, sayln};
 use quorate_etcd::recovery::dropped;
 use quorate_etcd::recovery::snapshot::{Checked, Written};
 use quorate_master::backup::context::Context as BackupContext;
 use quorate_master::backup::scratch::{Scratch, Tools};
 use quorate_master::backup::sealed::{Key, SealError};
-use quorate_master::backup::store::Store;
-use quorate_master::backup::store::bucket::Access;
 use quorate_master::backup::{Record, context, kubernetes, newest_proven, sealed};
 use quorate_master::runtime;
-use quorate_model::manifest;
-use quorate_model::manifest::Manifest;
-use quorate_workstation::files::input;
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -26,21 +22,10 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 use zeroize::Zeroizing;
 
+/// The name of backup.db until it is whole.
+const UNFINISHED: &str = "backup.unfinished.db";
 /// The record of a backup has some hundred bytes (1 MiB).
 const MOST_RECORD_BYTES: u64 = 1 << 20;
-
-/// Arguments of `quorate backup list`.
-#[derive(Debug, clap::Args)]
-pub struct StoreArgs {
-    /// The manifest, whose 'backup.to' names the store; or a directory that is the store, or a copy of it
-    store: PathBuf,
-    /// The cluster id of the manifest, where a directory serves several
-    #[arg(long, value_name = "ID")]
-    cluster: Option<String>,
-    /// The key to an object store, as the AWS command line keeps it [default: ~/.aws/credentials]
-    #[arg(long, value_name = "FILE")]
-    credentials: Option<PathBuf>,
-}
 
 /// Arguments of `quorate backup fetch`.
 #[derive(Debug, clap::Args)]
@@ -50,6 +35,9 @@ pub struct FetchArgs {
     /// The backup, as 'list' names it
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
+    /// The newest backup that has Kubernetes' keys
+    #[arg(long, conflicts_with = "name")]
+    with_keys: bool,
     /// The directory to write to
     #[arg(long, value_name = "DIR", default_value = ".")]
     into: PathBuf,
@@ -60,9 +48,9 @@ pub struct FetchArgs {
 pub struct FileArgs {
     /// The encrypted backup, with its .json record beside it
     file: PathBuf,
-    /// The private key of a recipient: an OpenSSH key, or one of age-keygen
+    /// The private key of a signer or recipient: an OpenSSH key, or one of age-keygen [default: on a master, its own]
     #[arg(long, value_name = "KEY")]
-    identity: PathBuf,
+    identity: Option<PathBuf>,
 }
 
 /// Arguments of `quorate backup decrypt`.
@@ -91,63 +79,27 @@ pub struct RehearseArgs {
     place: PathBuf,
 }
 
-/// Returns the store that is meant, to be read.
-fn open(args: &StoreArgs) -> Result<Store> {
-    if args.store.is_dir() {
-        return in_directory(&args.store, args.cluster.as_deref());
-    }
-    let parsed = input::in_force(&args.store)?;
-    let Ok(Manifest { cluster_id, backup, .. }) = parsed.map(|parsed| parsed.manifest) else {
-        let path = args.store.display();
-        bail!(anyhow!("'{path}' is not a valid manifest; 'quorate check {path}' says why").context(Exit::Usage));
-    };
-    match backup.map(|backup| backup.to) {
-        None => bail!(anyhow!("'{}' has no 'backup'", args.store.display()).context(Exit::Usage)),
-        Some(manifest::Store::Directory(directory)) => in_directory(&directory, Some(&cluster_id.to_string())),
-        Some(manifest::Store::Bucket(bucket)) => {
-            let home = || std::env::home_dir().unwrap_or_default().join(".aws/credentials");
-            let shared = || std::env::var_os("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
-            let key = args.credentials.clone().or_else(shared).unwrap_or_else(home);
-            let access = Access::of_file(&Paths::below(Path::new("/")), &bucket, &key).context(Exit::Usage)?;
-            Store::in_bucket(&bucket, &cluster_id, access).context(Exit::Failed)
-        }
-    }
-}
-
-fn in_directory(directory: &Path, cluster: Option<&str>) -> Result<Store> {
-    if let Some(text) = cluster {
-        return Ok(Store::in_directory(
-            directory,
-            &text.to_ascii_lowercase().parse::<ClusterId>().context(Exit::Usage)?,
-        ));
-    }
-    let found = Store::clusters(directory).context(Exit::Failed)?;
-    match found.as_slice() {
-        [only] => Ok(Store::in_directory(directory, only)),
-        [] => bail!(anyhow!("'{}' has no backups of quorate", directory.display()).context(Exit::Failed)),
-        several => {
-            let all = several.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            bail!(anyhow!("the store serves several clusters; name one by '--cluster': {all}").context(Exit::Usage))
-        }
-    }
-}
-
 pub(super) fn list(args: &StoreArgs, json: bool) -> Result<Exit> {
-    let store = open(args)?;
-    let (records, unreadable) = runtime::start()?.block_on(store.records()).context(Exit::Failed)?;
+    let source = Source::open(args)?;
+    let Source { records, unreadable, silent, .. } = &source;
+    silent.iter().for_each(|error| not_done!("list the backups on {error}"));
     unreadable.iter().for_each(|record| quorate_base::warnln!("quorate: {record}"));
     let exit = if unreadable.is_empty() { Exit::Fine } else { Exit::Failed };
     if json {
         out::json(&records);
         return Ok(exit);
     }
-    for record in &records {
+    if records.is_empty() {
+        quorate_base::warnln!("there is no backup yet; 'quorate backup take' takes one");
+    }
+    for record in records {
         let mib = record.bytes.div_ceil(1 << 20);
         let proven = match &record.proven {
             Some(proven) => format!("proven: revision {}, {} keys", proven.revision, proven.keys),
             None => "not proven".to_owned(),
         };
-        sayln!("{}  {}  {mib} MiB  {proven}", record.object_name(), record.taken_at);
+        let places = source.places(record).map(|it| format!("  ({it})")).unwrap_or_default();
+        sayln!("{}  {}  {mib} MiB  {proven}{places}", record.object_name(), record.taken_at);
     }
     Ok(exit)
 }
@@ -164,11 +116,13 @@ pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
 
 /// Copies the files of a backup out of the store, and returns the path of the encrypted snapshot.
 fn download(args: &FetchArgs) -> Result<(PathBuf, Record)> {
-    let (store, runtime) = (open(&args.from)?, runtime::start()?);
-    let (records, unreadable) = runtime.block_on(store.records()).context(Exit::Failed)?;
+    let source = Source::open(&args.from)?;
+    let Source { records, unreadable, silent, .. } = &source;
+    silent.iter().for_each(|error| quorate_base::warnln!("warning: there may be other backups on {error}"));
     let chosen = match &args.name {
         Some(name) => records.iter().find(|record| record.object_name() == *name || record.stem() == *name),
-        None => newest_proven(&records, now()),
+        None if args.with_keys => kubernetes::newest(records),
+        None => newest_proven(records, now()),
     };
     let may_be_meant = |stem: &String| match &args.name {
         Some(name) => name.trim_end_matches(".age") == stem,
@@ -178,7 +132,8 @@ fn download(args: &FetchArgs) -> Result<(PathBuf, Record)> {
         bail!(anyhow!("{record}; repair it, or choose another backup with '--name'").context(Exit::Failed));
     }
     let Some(record) = chosen else {
-        let wanted = args.name.as_ref().map_or("proven backup".to_owned(), |name| format!("backup '{name}'"));
+        let newest = if args.with_keys { "backup with Kubernetes' keys" } else { "proven backup" };
+        let wanted = args.name.as_ref().map_or(newest.to_owned(), |name| format!("backup '{name}'"));
         bail!(anyhow!("the store has no {wanted}; 'quorate backup list' shows what it has").context(Exit::Failed));
     };
     fs::create_dir_all(&args.into).map_err(durable::failed("create", &args.into)).context(Exit::Failed)?;
@@ -189,18 +144,15 @@ fn download(args: &FetchArgs) -> Result<(PathBuf, Record)> {
     } else {
         let part = to.with_extension("part");
         let _former = fs::remove_file(&part);
-        runtime.block_on(store.fetch(record, &part)).context(Exit::Failed)?;
+        source.fetch(record, &part).context(Exit::Failed)?;
         whole(&part, record)?;
         fs::rename(&part, &to).with_context(|| format!("cannot name '{}'", to.display())).context(Exit::Failed)?;
     }
-    if record.context.is_some() {
-        match runtime.block_on(store.context(record)).context(Exit::Failed)? {
-            Ok(sealed) => durable::replace(&to.with_extension(context::EXTENSION), &sealed, 0o600, None)?,
-            Err(why) => quorate_base::warnln!("warning: {why}"),
-        }
+    if let Err(why) = source.fetch_context(record, &to.with_extension(context::EXTENSION)) {
+        not_done!("fetch the backup's manifest and signers: {why:#}");
     }
     beside(&to, &format!("{}.json", record.stem()), record)?;
-    if let Some(other) = kubernetes::newest(&records).filter(|_| record.kubernetes_keys.is_none()) {
+    if let Some(other) = kubernetes::newest(records).filter(|_| record.kubernetes_keys.is_none()) {
         quorate_base::warnln!(
             "warning: this backup lacks Kubernetes' keys; for those, also fetch '--name {}' and decrypt it into another directory",
             other.object_name()
@@ -278,13 +230,21 @@ fn context_of(file: &Path, record: &Record, key: &Key) -> Option<BackupContext> 
     opened.inspect_err(warn).ok()
 }
 
+fn key(identity: Option<&Path>) -> Result<Key> {
+    let Some(file) = identity else {
+        let paths = Paths::default();
+        anyhow::ensure!(paths.backup_key().exists(), "name your private key with '--identity KEY'");
+        return Ok(sealed::own_key(&paths)?.into());
+    };
+    Ok(Key::read(file, || rpassword::prompt_password(format!("passphrase of '{}': ", file.display())))?)
+}
+
 /// Decrypts into `to`, and holds what came out against the record.
 fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(W, Written, Extras)> {
     if let Some(record) = record {
         whole(&args.file, record)?;
     }
-    let asked = format!("passphrase of '{}': ", args.identity.display());
-    let key = Key::read(&args.identity, || rpassword::prompt_password(&asked)).context(Exit::Usage)?;
+    let key = key(args.identity.as_deref()).context(Exit::Usage)?;
     let mut checked = Checked::new(to);
     if let Err(error) = sealed::open(&args.file, &key, &mut checked) {
         // A file that cannot be read or written may be a good backup.
@@ -357,49 +317,58 @@ pub(super) fn verify(args: &FileArgs, json: bool) -> Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// Writes backup.db, Kubernetes' keys and, last, backup.json. Returns whether the backup has those keys.
+/// Writes Kubernetes' keys, backup.json and, last, backup.db. Returns whether the backup has those keys.
 fn write_decrypted(args: &DecryptArgs, record: Option<&Record>) -> Result<(Written, bool)> {
     fs::create_dir_all(&args.into).map_err(durable::failed("create", &args.into)).context(Exit::Failed)?;
     let path = args.into.join(dropped::DATABASE);
-    let file = create(&path)?;
-    let opened = opened(&args.from, record, BufWriter::new(file));
-    let (file, written, Extras { keys, context }) = opened.inspect_err(|_| {
-        let _removed = fs::remove_file(&path);
-    })?;
-    let file = file.into_inner().map_err(io::IntoInnerError::into_error);
-    file.and_then(|file| file.sync_all())
-        .with_context(|| format!("cannot write '{}'", path.display()))
-        .context(Exit::Failed)?;
+    if path.exists() {
+        bail!(
+            anyhow!("'{}' exists; remove it, or name another folder with --into", path.display()).context(Exit::Failed)
+        );
+    }
     if args.into.canonicalize()?.ancestors().any(|folder| folder.join(".git").exists()) {
-        quorate_workstation::files::gitignore::add(&args.into, &[dropped::DATABASE, kubernetes::FILE])
+        quorate_workstation::files::gitignore::add(&args.into, &[dropped::DATABASE, UNFINISHED, kubernetes::FILE])
             .context(Exit::Failed)?;
     }
+    let part = tempfile::TempPath::try_from_path(args.into.join(UNFINISHED))?;
+    let _of_a_killed_run = fs::remove_file(&part);
+    let (file, written, Extras { keys, context }) = opened(&args.from, record, BufWriter::new(create(&part)?))?;
+    let unwritten = || format!("cannot write '{}'", path.display());
+    let file = file.into_inner().map_err(io::IntoInnerError::into_error);
+    file.and_then(|file| file.sync_all()).with_context(unwritten).context(Exit::Failed)?;
     if let Some(keys) = &keys {
         durable::replace(&args.into.join(kubernetes::FILE), keys, 0o600, None).context(Exit::Failed)?;
     }
     if let Some(record) = record {
         beside(&path, dropped::LABEL, &Label { record, context: context.as_ref() })?;
     }
+    part.persist(&path).with_context(unwritten).context(Exit::Failed)?;
     Ok((written, keys.is_some()))
 }
 
-/// Decrypts an encrypted backup, or the newest of a store, into its own folder below `parent`. Returns its backup.db.
-pub(in crate::cli) fn unpack(source: &Path, identity: &Path, parent: &Path) -> Result<PathBuf> {
-    let folder = parent.join("restore");
+/// Decrypts a backup into its own folder beside the `manifest`, and returns its backup.db. `source` is an encrypted
+/// file, a name that `list` shows, or a store.
+pub(in crate::cli) fn unpack(source: &Path, identity: &Path, manifest: &Path, login: &LoginArgs) -> Result<PathBuf> {
+    let folder = manifest.with_file_name("restore");
     fs::create_dir_all(&folder).map_err(durable::failed("create", &folder)).context(Exit::Failed)?;
     quorate_workstation::files::gitignore::add(&folder, &["*"]).context(Exit::Failed)?;
-    let (file, record) = if source.extension().is_some_and(|it| it == "age") {
+    let is_name = !source.exists() && source.to_string_lossy().starts_with(|it: char| it.is_ascii_digit());
+    let fetched = tempfile::tempdir_in(&folder).context(Exit::Failed)?;
+    let (file, record) = if !is_name && source.extension().is_some_and(|it| it == "age") {
         let missing = || format!("'{}' is missing; copy it from the store", source.with_extension("json").display());
         (source.to_owned(), record_of(source)?.with_context(missing).context(Exit::Usage)?)
     } else {
-        let from = StoreArgs { store: source.to_owned(), cluster: None, credentials: None };
-        download(&FetchArgs { from, name: None, into: folder.clone() })?
+        let store = if is_name { manifest } else { source }.to_owned();
+        let from = StoreArgs { store, cluster: None, credentials: None, login: login.clone() };
+        let name = is_name.then(|| source.to_string_lossy().into_owned());
+        download(&FetchArgs { from, name, with_keys: false, into: fetched.path().to_owned() })?
     };
     let into = folder.join(record.stem());
     let path = into.join(dropped::DATABASE);
     let _of_an_earlier_run = fs::remove_file(&path);
-    write_decrypted(&DecryptArgs { from: FileArgs { file, identity: identity.to_owned() }, into }, Some(&record))?;
-    sayln!("'{}' holds every secret of the cluster: remove it when the cluster is back", folder.display());
+    let from = FileArgs { file, identity: Some(identity.to_owned()) };
+    write_decrypted(&DecryptArgs { from, into }, Some(&record))?;
+    sayln!("'{}' holds every secret of the cluster; 'quorate apply' removes it at its end", folder.display());
     Ok(path)
 }
 

@@ -2,6 +2,7 @@
 
 mod desk;
 mod host;
+mod source;
 mod tools;
 
 pub(in crate::cli) use desk::unpack;
@@ -26,19 +27,19 @@ pub struct BackupArgs {
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 done, or nothing to do; 3 the backup fails verification; 8 it could not be taken, \
-                          read or restored.";
+                          read or restored; 75 a line says 'not done'.";
 
 /// The things that can be done with backups.
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// On a master, or with --on: take a backup and test it by a restore
+    /// Take a backup and test it by a restore; on the workstation, also copy it into the folder 'backups'
     Take(host::TakeArgs),
     /// Print the record of the newest proven backup in this master's store, for 'quorate recover'
     #[command(hide = true)]
     Newest,
-    /// List the backups in a store
-    List(desk::StoreArgs),
-    /// Copy a backup from a store, the newest proven one unless another is named
+    /// List the backups on the masters, in the site's folder or in a store
+    List(source::StoreArgs),
+    /// Copy one of those backups, the newest proven one unless another is named
     Fetch(desk::FetchArgs),
     /// Verify a backup, and print the manifest lines that restore it
     Verify(desk::FileArgs),

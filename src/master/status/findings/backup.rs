@@ -39,12 +39,32 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
         // Another master may have taken it; this one could not have.
         (Some(trouble), false) => found.push(finding(
             Code::BackupFailing,
-            Verdict::Degraded,
+            // The other servers have their own, and this one's becomes late in time.
+            if state.is_local { Verdict::Fine } else { Verdict::Degraded },
             "this master cannot take backups".into(),
             trouble.what.clone(),
             trouble.remedy.clone(),
         )),
         (None, false) => {}
+    }
+    let mut add = |code: Code, verdict, what: &str, why: &str| {
+        found.push(finding(code, verdict, what.into(), why.into(), code.explanation().1.into()));
+    };
+    if state.lacks_recipient {
+        let why = "only Ed25519 keys can decrypt, and no signer has one";
+        add(Code::BackupUnreadable, Verdict::Degraded, "no operator can open the backups", why);
+    }
+    if let Some(other) = &state.not_shared_with {
+        let why = format!("{other} has a backup in '{}' that this master does not see there", state.store);
+        add(Code::BackupStoreNotShared, Verdict::Degraded, "the masters do not share the backup store", &why);
+    }
+    if state.is_history_short {
+        let why = "the next backup replaces it, so a mistake can be undone only until then";
+        add(Code::BackupHistoryShort, Verdict::Fine, "this master has room for one backup only", why);
+    }
+    if state.is_local && state.newest.is_some() && state.copy.is_none() {
+        let why = "if all masters are lost, so are their backups";
+        add(Code::BackupNotCopied, Verdict::Fine, "no backup is outside the masters", why);
     }
     if let Some(why) = &state.cleanup_error {
         found.push(finding(
@@ -55,6 +75,13 @@ pub(super) fn backup(status: &Status, now: Timestamp, found: &mut Vec<Finding>) 
             CLEANUP_REMEDY.into(),
         ));
     }
+}
+
+/// Returns the newest copy in a site's folder in one line.
+pub fn copy_line(state: &State, now: Timestamp) -> Option<String> {
+    let copy = state.copy.as_ref()?;
+    let age = elapsed::words(elapsed::seconds(copy.taken_at, now));
+    Some(format!("newest copy outside the masters: {age} old, in {}", copy.place))
 }
 
 /// Returns the backups in one line.
@@ -70,6 +97,8 @@ mod tests {
     use crate::backup::{Newest, Trouble};
     use crate::status::compose::{Known, compose};
     use quorate_base::ident::Digest;
+    use quorate_model::manifest::{Backup, Store};
+    use quorate_model::protocol::BackupCopy;
 
     fn at(minute: i64) -> Timestamp {
         Timestamp::from_second(1_700_000_000 + minute * 60).unwrap()
@@ -99,19 +128,32 @@ mod tests {
             revision: 7,
             keys: 5,
             kubernetes_keys: false,
+            proven_at: None,
         });
         let trouble =
             trouble.then(|| Trouble { what: "the store '/mnt/backup' is full".into(), remedy: "give it room".into() });
-        status.backup = Some(State {
-            at: at(0),
-            since: at(0),
-            store: "/mnt/backup".into(),
-            every_s: 3600,
-            newest,
-            trouble,
-            cleanup_error: None,
-        });
+        let backup = Backup { to: Store::Directory("/mnt/backup".into()), ..Backup::default() };
+        status.backup = Some(State { newest, trouble, ..State::new(&backup, at(0)) });
         status
+    }
+
+    #[test]
+    fn local_backups_are_degraded_only_when_late_or_unreadable() {
+        let found = |minute, change: fn(&mut State)| {
+            let (mut status, mut found) = (status(Some(0), false), Vec::new());
+            let state = status.backup.as_mut().unwrap();
+            (state.is_local, state.copy) = (true, Some(BackupCopy { taken_at: at(0), place: "desk:/site".into() }));
+            change(state);
+            backup(&status, at(minute), &mut found);
+            found.iter().map(|it| (it.code, it.verdict)).collect::<Vec<_>>()
+        };
+        let fails = |it: &mut State| it.trouble = Some(Trouble { what: "full".into(), remedy: "free it".into() });
+        assert_eq!(found(10, |_| ()), []);
+        assert_eq!(found(10, |it| it.copy = None), [(Code::BackupNotCopied, Verdict::Fine)]);
+        assert_eq!(found(10, |it| it.is_history_short = true), [(Code::BackupHistoryShort, Verdict::Fine)]);
+        assert_eq!(found(10, fails), [(Code::BackupFailing, Verdict::Fine)]);
+        assert_eq!(found(121, fails), [(Code::BackupLate, Verdict::Degraded)]);
+        assert_eq!(found(10, |it| it.lacks_recipient = true), [(Code::BackupUnreadable, Verdict::Degraded)]);
     }
 
     #[test]

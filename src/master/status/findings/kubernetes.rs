@@ -203,10 +203,7 @@ pub(super) fn control_plane(status: &Status, now: Timestamp, found: &mut Vec<Fin
             Verdict::Fine,
             "no current backup has Kubernetes' keys",
             "if all masters are lost, etcd's data alone does not bring Kubernetes back",
-            match status.backup {
-                Some(_) => "run 'quorate backup take' on this master; it names any file that it cannot read",
-                None => "add 'spec.backup' to the manifest, with a store in 'to' and a public key in 'recipients'",
-            },
+            "run 'quorate backup take'; it names any file that it cannot read",
         );
     }
 }

@@ -200,7 +200,7 @@ fn sample(masters: &[&str], transport: manifest::Transport) -> Manifest {
         follows: None,
         settings: manifest::settings::EtcdSettings::default(),
         firewall: None,
-        backup: None,
+        backup: manifest::Backup::default(),
         host: None,
         workers: Vec::new(),
         peer_sync: false,

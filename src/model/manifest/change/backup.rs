@@ -2,27 +2,12 @@
 
 use super::Effects;
 use crate::manifest::scalar::Period;
-use crate::manifest::{Backup, Manifest};
+use crate::manifest::{Backup, Manifest, Store};
 use quorate_base::plan::Part;
 
 pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects) {
     let mut add = |what: String, then: &str, risk| effects.add(Part::Etcd, what, then, risk);
-    let (was, is) = match (&before.backup, &after.backup) {
-        (was, is) if was == is => return,
-        (_, None) => {
-            return add(
-                "no backups are taken any more".into(),
-                "what was written stays in the store, and nothing is removed from it",
-                Some("when every master is gone, what was written since the last backup is lost"),
-            );
-        }
-        (None, Some(is)) => {
-            let what = format!("a backup is taken every {} to '{}'", Period(is.every), is.to);
-            let then = "one healthy follower takes it and verifies it with a test restore";
-            return add(what, then, None);
-        }
-        (Some(was), Some(is)) => (was, is),
-    };
+    let (was, is) = (&before.backup, &after.backup);
     if was.every != is.every {
         let what = format!("a backup is taken every {} instead of {}", Period(is.every), Period(was.every));
         add(what, "each master applies it at its next run", None);
@@ -30,7 +15,12 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
     if was.to != is.to {
         let what = format!("backups go to '{}' instead of '{}'", is.to, was.to);
         let then = "the first one there is taken at once; what was written before stays where it is";
-        add(what, then, Some("the old store is no longer pruned; remove its backups by hand"));
+        let risk = match (&was.to, &is.to) {
+            (Store::Local, _) => None,
+            (_, Store::Local) => Some("if all masters are lost, only the copies in the site's folder are left"),
+            _ => Some("the old store is no longer pruned; remove its backups by hand"),
+        };
+        add(what, then, risk);
     }
     if was.keep != is.keep {
         let kept = |backup: &Backup| {
@@ -46,8 +36,14 @@ pub(super) fn effects(before: &Manifest, after: &Manifest, effects: &mut Effects
         );
     }
     if was.recipients != is.recipients {
-        let what =
-            format!("backups are encrypted to {} recipients instead of {}", is.recipients.len(), was.recipients.len());
-        add(what, "from the next backup on", Some("existing backups stay readable by their old recipients only"));
+        let risk =
+            (!was.recipients.is_empty()).then_some("existing backups stay readable by their old recipients only");
+        let [was, is] = [was, is].map(|backup| match backup.recipients.len() {
+            0 => "the signers".into(),
+            1 => "1 recipient".into(),
+            count => format!("{count} recipients"),
+        });
+        let what = format!("backups are encrypted to {is} instead of {was}");
+        add(what, "from the next backup on", risk);
     }
 }

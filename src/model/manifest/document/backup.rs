@@ -6,18 +6,16 @@ use crate::yaml::object::object;
 use crate::yaml::read::{Bounded, Bounds, Written};
 
 object! {
-    /// Backups of etcd outside the masters: a healthy follower takes each, and restores it on a spare path before it
-    /// counts.
+    /// Backups of etcd. They are always on, and each is restored on a spare path before it counts.
     Backup, "'backup'" {
         /// The backup interval, 15min to 168h. A restore can lose that much data.
         "every" every: Period = default("1h"),
         /// The number of periods that keep their newest backup. Periods without a backup do not count.
         "keep" keep: KeepBackups = default("the defaults of its fields"),
         /// The backup store.
-        "to" to: BackupTarget = required("a backup on the masters' own disks is lost with them"),
-        /// The ssh-ed25519 or age public keys to encrypt to, besides the cluster's own.
-        "recipients" recipients: Vec<Written<Recipient>> =
-            required("when every master is gone, only the key of a recipient opens a backup"),
+        "to" to: BackupTarget = default("up to a tenth of each server's /var"),
+        /// The ssh-ed25519 or age public keys that can open a backup.
+        "recipients" recipients: Vec<Written<Recipient>> = default("the signers' Ed25519 keys"),
     }
 }
 

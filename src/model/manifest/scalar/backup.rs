@@ -28,7 +28,7 @@ impl Scalar for Period {
     fn from_text(text: &str) -> Result<Self, String> {
         match Keeping::from_text(text)? {
             Keeping::For(time) => Ok(Period(time)),
-            Keeping::Off => Err("'every' cannot be 'off'; remove 'backup' to take no backups".to_owned()),
+            Keeping::Off => Err("'every' cannot be 'off'; the longest interval is 168h".to_owned()),
         }
     }
 

@@ -21,6 +21,8 @@ pub struct Pki {
     pub bundles: BTreeMap<NodeName, Offer>,
     /// All certificates that it has issued.
     pub ledger: Vec<Issued>,
+    /// Those of them whose keys are in a seed.
+    pub seeded: Vec<Issued>,
     /// The operator's requests for new keys, the latest last.
     pub orders: BTreeMap<NodeName, Vec<Order>>,
 }
@@ -59,6 +61,8 @@ impl Pki {
             |it: &&Issued| cluster.installed(&it.master).is_none_or(|set| it.not_before <= set.node.not_before);
         let valid = self.ledger.iter().filter(|it| !before.settings.revoked.contains(&it.serial));
         history.add(valid.filter(may_be_used).cloned());
+        history.add(self.seeded.iter().cloned());
+        history.0.extend(self.seeded.iter().map(|it| Record::Seeded(it.key)));
         let revoked_by_hand = history.revoked_by_hand(before);
         let mut retire = |master: &NodeName, before, reason, successor, ca| {
             let master = master.clone();

@@ -6,9 +6,9 @@ use crate::remote::cluster::{Cluster, Host};
 use jiff::Timestamp;
 use quorate_base::ident::{Digest, NodeName};
 use quorate_model::manifest::authority::CaCertificate;
-use quorate_model::manifest::{Manifest, Master};
+use quorate_model::manifest::{EtcdPhase, Manifest, Master};
 use quorate_model::pki::fit::Defect;
-use quorate_model::pki::history::{History, Reason};
+use quorate_model::pki::history::{History, Reason, Record};
 use quorate_model::pki::profile::Lifetime;
 use quorate_model::pki::retired::Usage;
 use quorate_model::pki::set::CertificateSet;
@@ -108,6 +108,7 @@ impl Keys<'_> {
         };
         let is_kept = keeps_keys(defect, is_same) && (is_enrolled || !installed.is_some_and(|it| self.is_too_long(it)));
         let wanted = match defect {
+            _ if !is_enrolled && installed.is_some_and(|own| self.replaces_seeded(own)) => CertificateSource::NewKeys,
             _ if is_same && is_ready => CertificateSource::Bundle,
             None if is_same && offered.is_none() && offer.is_some_and(|it| it.is_acceptable) => {
                 CertificateSource::Spare
@@ -129,6 +130,14 @@ impl Keys<'_> {
         } else {
             CertificateSource::NoCa
         }
+    }
+
+    /// Returns whether this run replaces a key that a seed also has. Seeds lie on file shares, and outlast the set-up.
+    fn replaces_seeded(&self, own: &CertificateSet) -> bool {
+        let file = self.folder.manifest;
+        let is_settled = matches!(file.etcd, EtcdPhase::Formed { .. }) && file.migration.is_none();
+        let all_answer = self.cluster.in_force().count() == file.voters.len();
+        self.can_issue && is_settled && all_answer && self.history.0.contains(&Record::Seeded(own.node.key))
     }
 
     /// Returns a master that was revoked as stolen and answers again, unless the operator has just asked for its new keys.

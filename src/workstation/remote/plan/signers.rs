@@ -6,8 +6,7 @@ use quorate_model::trust::clock::Clock;
 use quorate_model::trust::keyring::Keyring;
 use quorate_model::trust::policy::{self, Policy};
 
-/// The name of the signer list, in a trust folder and in the operator's.
-pub const LIST: &str = "allowed_signers";
+pub use quorate_model::trust::chain::LIST;
 
 /// Returns the trust files of a running master. Trust files that it accepted later reach a new host from its peers.
 pub fn of_cluster(targets: &[Target]) -> Option<&TrustFiles> {

@@ -92,12 +92,8 @@ fn a_new_cluster_gets_seeds_and_then_its_seal() {
     let (file, all) = (manifest(&[]), names("m1 m2 m3"));
     let empty = Folder { signature: Signature::Missing, pki: Pki::default(), ..folder(&file) };
     let off = cluster(&file, [None; 3], &healthy());
-    assert_eq!(plan(&empty, &off), Ok(vec![CreateCa, Sign, NewKeys(all.clone()), Seed(all.clone())]));
-    assert_eq!(
-        plan(&folder(&file), &off),
-        Ok(vec![Sign, NewKeys(all.clone()), Seed(all)]),
-        "a correction keeps generation 1"
-    );
+    assert_eq!(plan(&empty, &off), Ok(vec![CreateCa, Sign, Seed(all.clone())]));
+    assert_eq!(plan(&folder(&file), &off), Ok(vec![Sign, Seed(all)]), "a correction keeps generation 1");
     let booted = cluster(&file, [Some(&file); 3], &healthy());
     assert_eq!(plan(&folder(&file), &booted), Ok(vec![Keep, Deliver, Seal]));
     assert_eq!(plan(&empty, &booted), Ok(vec![Keep, Deliver, Seal]), "a running cluster gets no second CA");
@@ -129,7 +125,7 @@ fn a_replacement_gets_a_seed_and_then_joins() {
     let mut status = healthy();
     status["kubernetes"] = json!({});
     let absent = cluster(&file, [Some(&before), Some(&before), None], &status);
-    assert_eq!(plan(&folder(&file), &absent), Ok(vec![Raise, Sign, NewKeys(m4.clone()), Seed(m4.clone())]));
+    assert_eq!(plan(&folder(&file), &absent), Ok(vec![Raise, Sign, Seed(m4.clone())]));
     let lost = Folder { pki: Pki::default(), ..folder(&file) };
     assert_eq!(plan(&lost, &absent), Err(Obstacle::NoCa(m4.clone())));
 

@@ -47,9 +47,13 @@ impl Masters {
             "Validate" => {}
             "Init" | "Join" => {
                 fs::create_dir_all(self.file(name, "etc/kubernetes/manifests")).unwrap();
-                for (file, text) in
-                    [(CONTROL_PLANE, ""), ("cache", &id), ("containers", "1"), ("pods", ""), ("node", "labelled")]
-                {
+                for (file, text) in [
+                    (CONTROL_PLANE, "client-key-data: a"),
+                    ("cache", &id),
+                    ("containers", "1"),
+                    ("pods", ""),
+                    ("node", "labelled"),
+                ] {
                     write(name, file, text);
                 }
             }
@@ -107,6 +111,8 @@ impl World {
                 assert_eq!(cache, Some(id.to_string()), "law: each control plane serves the present etcd: {name}");
                 assert!(has(&name, "node") && has(&name, "containers"), "law: a master keeps its Node: {name}");
             } else if manifest.master(&name.parse().unwrap()).is_none() {
+                let has_keys = self.masters.is_on(&name) && has(&name, CONTROL_PLANE);
+                assert!(!has_keys, "law: a former master that answers is no administrator: {name}");
                 let runs = self.masters.is_on(&name) && has(&name, "containers");
                 assert!(!runs && !has(&name, "node"), "law: a former master leaves no container and no Node: {name}");
             }

@@ -33,7 +33,7 @@ IFS=. read -r _ _ subnet last <<<"$address"
 if [ "$subnet" = 0 ]; then host=m$((last - 10)); else host=w$((subnet * 250 - 250 + last)); fi
 cd "$SITE/$host" 2>/dev/null && [ ! -e off ] && [ ! -e no-ssh ] ||
     { echo "ssh: connect to host $address port 22: No route to host" >&2; exit 255; }
-for place in /run/ /var/ /etc/; do command=${command//$place/.$place}; done
+for place in /run/ /var/ /etc/ /usr/lib/quorate/; do command=${command//$place/.$place}; done
 exec sh -c "$command"
 "#;
 
@@ -66,6 +66,8 @@ impl Masters {
         site.write("script", SSH);
         site.write("master", QUORATE.replace("PORT", &port).replace("PROGRAM", env!("CARGO_BIN_EXE_quorate")));
         site.run("install script ssh; install -D master bin/quorate; ln -s /bin/true bin/systemctl");
+        site.write("script", "#!/bin/sh\nshift; exec \"$@\"");
+        site.run("install script bin/sudo");
         site.write("script", CRICTL);
         site.run("install script bin/crictl; ssh-keygen -q -t ed25519 -N '' -f key");
         let masters = Self {

@@ -28,7 +28,7 @@ impl World {
 #[test]
 fn a_pipeline_that_commits_nothing_applies_change_after_change_and_undoes_none() {
     let world = World::new();
-    world.must("a", &format!("quorate seed --cloud-init; git init -q; {COMMIT}"));
+    world.must("a", &format!("quorate pki issue; quorate seed --cloud-init; git init -q; {COMMIT}"));
     assert_eq!(world.run("a", "git grep -e 'PRIVATE KEY' -e cloud-config").0, 1);
     world.masters.add_blank("m4");
     let key = world.masters.installed("m1").unwrap().node.key;
@@ -60,7 +60,7 @@ fn a_generated_json_manifest_stays_json_and_follows_its_base() {
         let master = |n| format!(r#"{{"name":"m{n}","address":"10.20.0.1{n}","identity":{{"hostname":"m{n}"}}}}"#);
         let text = format!(
             r#"{{"apiVersion":"quorate/v1","kind":"ClusterManifest","metadata":{{"name":"{name}","generation":1,
-            "clusterId":"1641f219-d35f-478b-aa03-90cc4af21d06","issuedAt":"{}"}},"spec":{{"environment":"production",
+            "clusterId":"1641f219-d35f-478b-aa03-90cc4af21d06","issuedAt":"{}"}},"spec":{{"environment":"production","api":{{}},
             "vip":{{"addresses":["10.20.0.100"],"interface":"eth0"}},"masters":[{}],"etcd":{{"phase":"genesis"}}}}}}"#,
             jiff::Timestamp::now(),
             [1, 2, 3].map(master).join(",")

@@ -42,7 +42,7 @@ impl World {
         Self { site, masters, machines: 3, dead: None, lost, ordered, ca_folder: "a", old_cas, interruption: None }
     }
 
-    /// Returns a sealed cluster. `b` is a copy of `a`; `c` has the CA and no master's key.
+    /// Returns a sealed cluster. `b` is a copy of `a`; `c` has the CA and no record of its certificates.
     pub fn new() -> Self {
         let world = Self::blank();
         world.must("a", &format!("{APPLY}; cp -a . ../b; cp -a . ../c; rm -r ../c/pki/nodes ../c/pki/issued"));
@@ -53,6 +53,7 @@ impl World {
         let said = self.site.run(&format!("cd {folder}; set +e; (set -e; {script}); printf '\\n%s' $?"));
         println!("{folder}$ {script}\n{said}");
         let (said, code) = said.rsplit_once('\n').unwrap();
+        crate::check_exit(script, code == "0", said);
         (code.parse().unwrap(), said.into())
     }
 
@@ -89,7 +90,7 @@ impl World {
         self.machines().filter_map(|name| Some((name.clone(), state(&name)?))).collect()
     }
 
-    fn run_timers(&self) {
+    pub fn run_timers(&self) {
         self.site.run("for m in m[0-9]*; do (cd $m; [ -e off ] || ../bin/quorate status </dev/null); done");
     }
 
