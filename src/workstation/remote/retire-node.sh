@@ -5,7 +5,7 @@ set -eu
 pods=/etc/kubernetes/manifests folder=/etc/kubernetes/retired-$(date -u +%Y%m%dT%H%M%SZ)
 mkdir -p "$folder" $pods
 for pod in $pods/kube-apiserver.yaml $pods/kube-controller-manager.yaml $pods/kube-scheduler.yaml; do
-    [ ! -e $pod ] || mv $pod "$folder"
+    [ ! -e "$pod" ] || mv "$pod" "$folder"
 done
 # Its backups hold the same keys, and its own key opens them.
 [ ! -d /run/systemd/system ] || systemctl stop 'quorate-backup.*'

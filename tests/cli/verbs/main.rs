@@ -43,17 +43,8 @@ fn quorate(place: &Path, arguments: &[&str]) -> Output {
         .output()
         .unwrap();
     let said = [&output.stdout[..], &output.stderr].concat();
-    check_exit(&arguments.join(" "), output.status.success(), &String::from_utf8_lossy(&said));
+    site::check_exit(&arguments.join(" "), output.status.success(), &String::from_utf8_lossy(&said));
     output
-}
-
-/// The rule for all verbs: one that names unfinished work succeeds only if the operator has skipped a host.
-fn check_exit(command: &str, has_succeeded: bool, said: &str) {
-    let has_left_work = said.lines().any(|line| line.starts_with(quorate_base::out::NOT_DONE));
-    assert!(
-        !(has_succeeded && has_left_work) || command.contains("--skip "),
-        "{command} hides unfinished work:\n{said}"
-    );
 }
 
 /// Starts the program as systemd does for an accepted connection: with that as its standard input.

@@ -50,3 +50,12 @@ impl Site {
         printed
     }
 }
+
+/// The rule for all verbs: one that names unfinished work succeeds only if the operator has skipped a host.
+pub(super) fn check_exit(command: &str, has_succeeded: bool, said: &str) {
+    let has_left_work = said.lines().any(|line| line.starts_with(quorate_base::out::NOT_DONE));
+    assert!(
+        !(has_succeeded && has_left_work) || command.contains("--skip "),
+        "{command} hides unfinished work:\n{said}"
+    );
+}

@@ -1,7 +1,7 @@
 //! The administrators' actions, and the laws that hold after each.
 
 use super::masters::Masters;
-use crate::site::Site;
+use crate::site::{Site, check_exit};
 use quorate_base::ident::Digest;
 use quorate_model::manifest::{EtcdPhase, Manifest};
 use quorate_model::pki::ledger::Issued;
@@ -53,7 +53,7 @@ impl World {
         let said = self.site.run(&format!("cd {folder}; set +e; (set -e; {script}); printf '\\n%s' $?"));
         println!("{folder}$ {script}\n{said}");
         let (said, code) = said.rsplit_once('\n').unwrap();
-        crate::check_exit(script, code == "0", said);
+        check_exit(script, code == "0", said);
         (code.parse().unwrap(), said.into())
     }
 
