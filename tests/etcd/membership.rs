@@ -139,9 +139,8 @@ fn a_replacement_goes_on_without_a_snapshot_that_does_not_fit() {
         }
         converge(&mut hosts).await;
         assert_one_cluster(&mut hosts).await;
-        assert!(hosts.iter().flat_map(|host| &host.log).any(|line| line.contains("without a snapshot")));
         for place in &places {
-            assert_eq!(std::fs::read_dir(place).unwrap().count(), 0, "a partial file is left");
+            assert_eq!(std::fs::read_dir(place).unwrap().count(), 0, "a snapshot or a part of one is there");
             umount(place).unwrap();
         }
     });
