@@ -7,7 +7,7 @@ use quorate_base::exit::Exit;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_base::{sayln, warnln};
-use quorate_master::downtime::{DowntimeError, LockOutcome, force};
+use quorate_master::downtime::{LockOutcome, force};
 use quorate_master::lock_service::with_exit_code;
 use quorate_master::reconcile::observe;
 use quorate_master::runtime;
@@ -90,7 +90,7 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
                 }
             };
             match rebooted {
-                Err(stays @ DowntimeError::PodStays { .. }) if Instant::now() + EVICT_AGAIN < until => {
+                Err(stays) if stays.keeps_pods() && Instant::now() + EVICT_AGAIN < until => {
                     sayln!("the reboot is put off: {stays}");
                     sleep(EVICT_AGAIN).await;
                 }

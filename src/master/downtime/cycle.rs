@@ -178,7 +178,15 @@ impl<H: Host> PlannedDowntime<H> {
     pub(super) async fn leave_for(&self, turn: &RebootLock, reboots: bool) -> Result {
         let owner = turn.owner();
         if reboots || owner == Operation::Maintenance {
-            self.host.leave_node(reboots).await?;
+            match self.host.leave_node(reboots).await {
+                // Without any API server, the reboot may be the repair.
+                Err(DowntimeError::EvictionFailed { why })
+                    if !reboots || !super::relief::is_api_ready(&self.host, &self.desired).await =>
+                {
+                    quorate_base::warnln!("going on although pods may still run on this master: {why}");
+                }
+                left => left?,
+            }
             // The evicted pods may have overloaded the other server.
             self.spare_api(owner).await?;
         }

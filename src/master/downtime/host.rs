@@ -57,7 +57,7 @@ pub trait Host: Node {
     /// Returns whether a process is so marked.
     fn is_working(&self) -> bool;
     /// Records that its Kubernetes node has to be Ready again, and `evicts` its pods for a limited time. It fails if
-    /// Kubernetes forbids an eviction, and only logs any other fault.
+    /// Kubernetes forbids an eviction, or cannot be asked.
     fn leave_node(&self, evicts: bool) -> impl Future<Output = Result<(), DowntimeError>>;
     /// Returns whether its Kubernetes node has yet to return to service.
     fn has_left_node(&self) -> bool;
@@ -139,11 +139,9 @@ impl Host for Paths {
     }
 
     async fn leave_node(&self, evicts: bool) -> Result<(), DowntimeError> {
-        match roll::prepare(self, evicts) {
-            Ok(evicted) => return evicted.map_err(|why| DowntimeError::PodStays { why }),
-            Err(error) => quorate_base::warnln!("going on although pods may still run on this master: {error}"),
-        }
-        Ok(())
+        let evicted =
+            roll::prepare(self, evicts).map_err(|error| DowntimeError::EvictionFailed { why: error.to_string() })?;
+        evicted.map_err(|why| DowntimeError::PodStays { why })
     }
 
     fn end_maintenance(&self) -> Result<(), DowntimeError> {

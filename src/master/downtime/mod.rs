@@ -86,6 +86,12 @@ pub enum DowntimeError {
         /// The pod, and the API's answer.
         why: String,
     },
+    /// Kubernetes cannot be asked for the evictions.
+    #[error("cannot evict this master's pods: {why}; repair that, or use 'quorate reboot --force'")]
+    EvictionFailed {
+        /// The error of the request.
+        why: String,
+    },
     /// The VRRP daemon did not stop.
     #[error("the VIP has not left this master: {why}")]
     VipStays {
@@ -115,8 +121,13 @@ pub enum DowntimeError {
 impl DowntimeError {
     /// Returns whether waiting may be enough.
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::NotAsked { .. } | Self::NotNow { .. } | Self::PodStays { .. })
-            || matches!(self, Self::Locked(run_lock::LockError::Held { .. }))
+        matches!(self, Self::NotAsked { .. } | Self::NotNow { .. } | Self::Locked(run_lock::LockError::Held { .. }))
+            || self.keeps_pods()
+    }
+
+    /// Returns whether a reboot was called off for the sake of this master's pods.
+    pub fn keeps_pods(&self) -> bool {
+        matches!(self, Self::PodStays { .. } | Self::EvictionFailed { .. })
     }
 }
 

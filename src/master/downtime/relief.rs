@@ -9,7 +9,7 @@ use quorate_etcd::cluster::ClusterHealth;
 use quorate_etcd::upkeep::{defragment, restart};
 use quorate_etcd::{Desired, Observed};
 use quorate_model::kubernetes::presence::Presence;
-use quorate_model::kubernetes::relief::{HandoverDecision, Stop, decide};
+use quorate_model::kubernetes::relief::{HandoverDecision, Server, Stop, decide};
 use quorate_model::kubernetes::{Error, Result};
 use quorate_model::reboot_lock::Operation;
 use quorate_model::reboot_lock::owner::Waiver;
@@ -52,6 +52,12 @@ impl From<DowntimeError> for Error {
 async fn observe(host: &impl Host, stop: Stop, own: IpAddr, peers: impl Iterator<Item = &IpAddr>) -> HandoverDecision {
     let (own, peers) = join(host.api_server(own), join_all(peers.map(|address| host.api_server(*address)))).await;
     decide(stop, own, &peers)
+}
+
+/// Returns whether any master's API server is ready.
+pub(super) async fn is_api_ready(host: &impl Host, desired: &Desired) -> bool {
+    let servers = desired.other_servers().map(|(_, address)| *address).chain([desired.address]);
+    join_all(servers.map(|address| host.api_server(address))).await.contains(&Server::Ready)
 }
 
 /// Returns whether another master can serve the clients while this one's member pauses.

@@ -44,8 +44,10 @@ impl<H: Host> PlannedDowntime<H> {
         let mut granted = self.take_leave(system, tell).await;
         if granted.is_ok() && !system.powers_off().await {
             let began = Instant::now();
-            if let Err(DowntimeError::PodStays { why }) = self.host.leave_node(true).await {
-                tell(&format!("the shutdown cannot be called off, although {why}"));
+            if let Err(DowntimeError::PodStays { why } | DowntimeError::EvictionFailed { why }) =
+                self.host.leave_node(true).await
+            {
+                tell(&format!("the shutdown cannot be called off, although pods still run here: {why}"));
             }
             // Another master may have failed meanwhile.
             if began.elapsed() > ASK_AGAIN {

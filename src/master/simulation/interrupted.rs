@@ -245,6 +245,25 @@ fn a_reboot_stops_at_a_disruption_budget_and_frees_the_lock() {
 }
 
 #[test]
+fn a_reboot_that_cannot_evict_goes_on_only_without_any_api_server() {
+    in_cluster(0, async |seat| {
+        let absence = seat.absence();
+        let asked = absence.ask(Operation::Reboot, "", FAULT_LASTS, &mut |_| {}).await;
+        let Ok(LockOutcome::Taken(turn, _runs)) = asked else { panic!("{asked:?}") };
+        let stop_servers = |are_down| {
+            seat.world.with(|state| state.machines.iter_mut().for_each(|it| it.plane.restarting = are_down));
+        };
+        seat.with(|machine| machine.plane.cannot_ask = true);
+        stop_servers(true);
+        absence.leave(&turn).await.unwrap();
+        stop_servers(false);
+        assert!(matches!(absence.reboot(&turn, &seat.clone()).await, Err(DowntimeError::EvictionFailed { .. })));
+        assert!(!absence.holds(Operation::Reboot).await.unwrap());
+        seat.with(|machine| machine.plane.cannot_ask = false);
+    });
+}
+
+#[test]
 fn maintenance_fails_while_the_vip_stays_and_its_reason_lets_no_other_work_in() {
     for reason in [NETWORK, MIGRATION] {
         in_cluster(0, async |seat| {

@@ -31,6 +31,8 @@ pub(super) struct Plane {
     pub(super) has_pods: bool,
     /// True while a disruption budget forbids the eviction of one.
     pub(super) is_at_budget: bool,
+    /// True while this master's requests to the API fail.
+    pub(super) cannot_ask: bool,
     /// The node never becomes Ready again.
     pub(super) kubelet_fails: bool,
     pub(super) restarting: bool,

@@ -186,6 +186,9 @@ impl Host for Seat {
     }
 
     async fn leave_node(&self, evicts: bool) -> Result<(), DowntimeError> {
+        if self.with(|machine| machine.plane.cannot_ask) {
+            return Err(DowntimeError::EvictionFailed { why: "the API does not answer".into() });
+        }
         let had_left = self.with(|machine| std::mem::replace(&mut machine.plane.cordoned, true));
         if evicts && !had_left && self.with(|machine| machine.plane.has_pods) {
             self.world.pause(self.me, 500, 60_000).await;

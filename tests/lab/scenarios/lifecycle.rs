@@ -125,7 +125,7 @@ pub fn a_cluster_is_set_up_survives_a_power_cut_and_is_changed_upgraded_and_rest
         site.boot(lab, desk, OLD)?;
         steps(desk, &["welcome_holder", "configure_from_cluster", "upgrade_under_writes"])?;
 
-        steps(desk, &["start_stateful"])?;
+        steps(desk, &["start_stateful", "stop_at_budget", "check_backups"])?;
         let count = "while sleep 0.3; do pgrep -cf 'httpd -f -p 777[7]'; done >copies";
         let counting = Daemon::start(Command::new("sh").args(["-c", count]).current_dir(&desk.folder))?;
         // m3 keeps running.
