@@ -54,8 +54,9 @@ pub fn run(args: &SeedArgs) -> Result<Exit> {
     for (name, bundle) in &seeds {
         bundle.iter().try_for_each(|bundle| directory.keep_as_seeded(name, bundle))?;
     }
+    let trust = quorate_workstation::apply::trust::known_signers(&args.dir)?.unwrap_or_default();
     if args.master.is_empty() && !signed.manifest.workers.is_empty() {
-        write_for_workers(&signed, &args.output, args.cloud_init)?;
+        write_for_workers(&signed, &trust, &args.output, args.cloud_init)?;
     }
-    write(&signed, &seeds, &args.output, args.cloud_init).map(|()| Exit::Fine)
+    write(&signed, &trust, &seeds, &args.output, args.cloud_init).map(|()| Exit::Fine)
 }

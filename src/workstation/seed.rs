@@ -7,13 +7,16 @@ use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::{durable, sanitize, sayln};
 use quorate_model::manifest::DROPPED_BUNDLE;
+use quorate_model::trust::chain::{self, TrustChain};
 use std::io::ErrorKind;
 use std::path::Path;
 use std::process::Command;
 
-/// Writes a seed into `output` for each of these masters, with its bundle if it has one.
+/// Writes a seed into `output` for each of these masters, with its bundle if it has one. With the files of `trust`,
+/// a host gets from its image's signers to the cluster's before it reads the manifest.
 pub fn write(
     signed: &Signed,
+    trust: &TrustChain,
     masters: &[(&NodeName, Option<String>)],
     output: &Path,
     is_cloud_init: bool,
@@ -21,6 +24,9 @@ pub fn write(
     let mut seeds = Vec::new();
     for (name, bundle) in masters {
         let mut files: Vec<_> = bundle.iter().map(|bundle| (DROPPED_BUNDLE, bundle.clone())).collect();
+        if trust.has_files() {
+            files.push((chain::FILE, serde_json::to_string(trust)?));
+        }
         files.extend([("manifest.yaml.sig", signed.signature.clone()), ("manifest.yaml", signed.text.clone())]);
         let (kind, bytes) = if is_cloud_init { ("user-data", user_data(&files).into()) } else { ("iso", iso(&files)?) };
         seeds.push((name, output.join(format!("{name}.{kind}")), bytes));
@@ -39,8 +45,8 @@ pub fn write(
 }
 
 /// Writes the one seed that all workers share. It holds no secret.
-pub fn write_for_workers(signed: &Signed, output: &Path, is_cloud_init: bool) -> Result<()> {
-    write(signed, &[(&"workers".parse()?, None)], output, is_cloud_init)
+pub fn write_for_workers(signed: &Signed, trust: &TrustChain, output: &Path, is_cloud_init: bool) -> Result<()> {
+    write(signed, trust, &[(&"workers".parse()?, None)], output, is_cloud_init)
 }
 
 fn user_data(files: &[(&str, String)]) -> String {

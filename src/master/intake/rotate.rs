@@ -19,6 +19,14 @@ pub(super) fn rotate(
     mode: Mode,
     on_trial: Option<&str>,
 ) -> Result<(Roots, Vec<Refused>), IntakeError> {
+    for seeded in source::trust_chains(paths).iter().filter(|_| on_trial.is_none()) {
+        while let Some(root) = seeded.after(&roots.current, Purpose::NewInput(&clock)) {
+            if let (Mode::Store, Some((text, signature))) = (mode, seeded.file(root.version)) {
+                trust_files::keep_root(paths, root.version, text.as_bytes(), signature)?;
+            }
+            roots.advance(root);
+        }
+    }
     let (mut candidates, broken) = source::discover_trust(paths);
     let mut refused: Vec<Refused> = broken
         .into_iter()

@@ -13,6 +13,9 @@ pub const LIST: &str = "allowed_signers";
 /// The name of its policy.
 pub const POLICY: &str = "policy.yaml";
 
+/// The name of a chain in the CA directory and in seeds.
+pub const FILE: &str = "trust.json";
+
 /// The text of [`LIST`], [`POLICY`], and each `VERSION.yaml` and `VERSION.yaml.sig`, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrustChain(pub BTreeMap<String, String>);
@@ -26,6 +29,11 @@ impl TrustChain {
     /// Returns the first list and its policy alone.
     pub fn first(&self) -> Self {
         Self([LIST, POLICY].into_iter().filter_map(|name| Some((name.into(), self.0.get(name)?.clone()))).collect())
+    }
+
+    /// Returns whether it has a trust file.
+    pub fn has_files(&self) -> bool {
+        *self != self.first()
     }
 
     /// Adds a trust file.

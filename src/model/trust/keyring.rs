@@ -70,7 +70,9 @@ pub enum Rejection {
         wanted: &'static str,
     },
     /// The key is not listed.
-    #[error("key {fingerprint} is not an allowed signer; sign with a listed key, or list this one in the image")]
+    #[error(
+        "key {fingerprint} is not an allowed signer; sign with a listed key, or have a signer run 'quorate signers add' (for blank hosts, list it in allowed_signers)"
+    )]
     UnknownKey {
         /// Of the key.
         fingerprint: String,

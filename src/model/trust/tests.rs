@@ -45,7 +45,7 @@ fn every_reason_not_to_trust_has_its_own_words() {
         (
             sign(&theirs, MANIFEST_NAMESPACE, BYTES),
             allowed.clone(),
-            format!("no trusted signature: key {} is not an allowed signer; sign with a listed key, or list this one in the image", theirs.fingerprint(HashAlg::Sha256)),
+            format!("no trusted signature: key {} is not an allowed signer; sign with a listed key, or have a signer run 'quorate signers add' (for blank hosts, list it in allowed_signers)", theirs.fingerprint(HashAlg::Sha256)),
         ),
         (
             sign(&ours, "git", BYTES),

@@ -18,11 +18,13 @@ use crate::{ca, masters};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::{sanitize, sayln, warnln};
 use quorate_model::manifest::change::Effect;
 use quorate_model::manifest::{Manifest, change};
 use quorate_model::pki::history::{History, Retirement};
 use quorate_model::pki::issue::Authority;
+use std::collections::BTreeMap;
 
 /// A run that has not begun.
 pub(super) struct Prepared {
@@ -36,6 +38,8 @@ pub(super) struct Prepared {
     /// The backup that the manifest restores, if it is at hand.
     pub backup: Option<Decrypted>,
     pub signers: Signers,
+    /// The masters' present host names, if this run brings the first `spec.host`.
+    hostnames: BTreeMap<NodeName, String>,
     pub plan: Plan,
 }
 
@@ -83,7 +87,6 @@ impl Change {
             quorate_model::manifest::succession::keeps_roles(newest, &draft.manifest).context(Exit::Refused)?;
         }
         self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
-        self.explain_silent_hosts(&signers, &cluster);
         explain_retirements(&plan.history, &cluster);
         let new_ca = plan.steps.contains(&Step::CreateCa).then(|| ca::create_for(&mut draft)).transpose()?;
         if mode != Mode::Deliver {
@@ -97,7 +100,9 @@ impl Change {
         } else if signed.is_none() {
             crate::sign::refuse_dates(&draft.path, &draft.manifest)?;
         }
-        Ok(Prepared { draft, signed, cluster, directory, new_ca, backup, signers, plan })
+        let is_first_host = draft.manifest.host.is_some() && cluster.oldest().is_some_and(|it| it.host.is_none());
+        let hostnames = if is_first_host { cluster.hostnames() } else { BTreeMap::new() };
+        Ok(Prepared { draft, signed, cluster, directory, new_ca, backup, signers, hostnames, plan })
     }
 
     fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
@@ -133,17 +138,6 @@ impl Change {
         }
         let (has_key, has_new_trust) = (mode != Mode::Deliver, false);
         Ok(Folder { manifest: &draft.manifest, signature, pki, has_key, days: self.days, has_new_trust, backup: None })
-    }
-
-    fn explain_silent_hosts(&self, signers: &Signers, cluster: &Cluster) {
-        if (self.trust.is_some() || signers.chain.roots().len() > 1)
-            && cluster.hosts.iter().all(|it| it.answer.is_err())
-        {
-            warnln!(
-                "warning: no master answers, so the trust file is not delivered. New servers accept only the keys in \
-                 their allowed_signers: sign with one of those, and repeat this command once the masters run"
-            );
-        }
     }
 
     /// Names the files that the plan does not use, and refuses a needed bundle that does not fit.
@@ -225,8 +219,17 @@ impl Prepared {
         self.cluster.oldest().filter(|before| before.digest != self.manifest().digest)
     }
 
+    /// Returns the effects of `after`, without the host names that the masters already have.
+    fn changes(&self, before: &Manifest, after: &Manifest) -> Vec<Effect> {
+        let mut before = before.clone();
+        if !self.hostnames.is_empty() {
+            before.host.get_or_insert_default().names.clone_from(&self.hostnames);
+        }
+        change::effects(&before, after)
+    }
+
     pub fn effects(&self) -> Vec<Effect> {
-        let own = self.before().map(|before| change::effects(before, self.manifest())).unwrap_or_default();
+        let own = self.before().map(|before| self.changes(before, self.manifest())).unwrap_or_default();
         [self.signers.effects.clone(), own].concat()
     }
 
@@ -238,7 +241,7 @@ impl Prepared {
         };
         let etcd = if accepted_loss { &before.etcd } else { &self.manifest().etcd };
         let rest = Manifest { etcd: etcd.clone(), ..self.manifest().clone() };
-        self.signers.needs_consent || change::effects(before, &rest).iter().any(|effect| effect.risk.is_some())
+        self.signers.needs_consent || self.changes(before, &rest).iter().any(|effect| effect.risk.is_some())
     }
 
     /// Returns whether the run opens a CA key that is already stored.

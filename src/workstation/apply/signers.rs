@@ -14,7 +14,6 @@ use quorate_base::exit::Exit;
 use quorate_base::shell::word;
 use quorate_base::{durable, not_done, sanitize, warnln};
 use quorate_model::manifest::host::joined;
-use quorate_model::manifest::identity::Fact;
 use quorate_model::manifest::next::keys::{with_key, without_key};
 use quorate_model::manifest::parse::parse;
 use quorate_model::trust::chain::{TrustChain, successor_text};
@@ -54,7 +53,7 @@ impl Change {
                 if signers.iter().all(|it| it.public_key() != *key) {
                     lines.push(format!("{name} namespaces=\"{MANIFEST_NAMESPACE},{TRUST_NAMESPACE}\" {key}"));
                 }
-                let logs_in = self.may_list_key(&draft, key, name, &cluster)?;
+                let logs_in = self.may_list_key(&draft, key, name, &cluster);
                 if !logs_in {
                     not_done!(
                         "let {name} log in; the manifest has no 'spec.host.sshKeys', so add the key to the hosts' authorized_keys"
@@ -82,22 +81,19 @@ impl Change {
 
     /// Returns whether the key can go into `spec.host.sshKeys`. A new list must neither turn root's logins on for a site
     /// that uses sudo, nor bring a `spec.host` that renames a master.
-    fn may_list_key(&self, draft: &Draft, key: &str, name: &str, cluster: &Cluster) -> Result<bool> {
+    fn may_list_key(&self, draft: &Draft, key: &str, name: &str, cluster: &Cluster) -> bool {
         let is_root = self.login.user == "root";
         if let Some(host) = &draft.manifest.host {
-            return Ok(is_root || !host.ssh_keys.is_empty());
+            return is_root || !host.ssh_keys.is_empty();
         }
         let edited = with_key(&draft.text, key, name, true).and_then(|it| parse("", it.as_bytes()).ok()?.manifest.host);
-        let Some(host) = edited.filter(|_| is_root) else { return Ok(false) };
-        for master in &cluster.hosts {
-            let wanted = host.names.get(&master.master.name);
-            if master.answer.is_err()
-                || !matches!(master.connection.facts()?.identity.hostname, Fact::Known(has) if Some(&has) == wanted)
-            {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let Some(host) = edited.filter(|_| is_root) else { return false };
+        let found = cluster.hostnames();
+        cluster
+            .hosts
+            .iter()
+            .map(|it| &it.master.name)
+            .all(|it| found.get(it).is_some_and(|has| host.names.get(it) == Some(has)))
     }
 }
 

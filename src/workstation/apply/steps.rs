@@ -324,9 +324,10 @@ impl Run<'_, '_> {
             .filter_map(|host| host.answer.as_ref().err())
             .for_each(|why| warnln!("no answer yet from {why}"));
         let seeds: Vec<_> = names.iter().map(|name| (name, None)).collect();
-        crate::seed::write(&self.signed, &seeds, "seeds".as_ref(), false)?;
+        let trust = self.change.with_new_trust(&self.state.signers.chain);
+        crate::seed::write(&self.signed, &trust, &seeds, "seeds".as_ref(), false)?;
         if !self.signed.manifest.workers.is_empty() && cluster.newest().is_none() {
-            crate::seed::write_for_workers(&self.signed, "seeds".as_ref(), false)?;
+            crate::seed::write_for_workers(&self.signed, &trust, "seeds".as_ref(), false)?;
         }
         if may_skip_first_generation(&self.signed.manifest, cluster) {
             warnln!(

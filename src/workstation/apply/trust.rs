@@ -18,7 +18,7 @@ use quorate_model::manifest::change::Effect;
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::next::keys::fields_with;
 use quorate_model::manifest::{EtcdPhase, Manifest};
-use quorate_model::trust::chain::TrustChain;
+use quorate_model::trust::chain::{self, TrustChain};
 use quorate_model::trust::clock::Clock;
 use quorate_model::trust::keyring::Signer;
 use quorate_model::trust::rotation::{self, Root};
@@ -26,8 +26,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-/// The file in the CA directory with the cluster's last known signers. It is newer than a backup from before a removal.
-const KNOWN: &str = "trust.json";
 const DROPPED: &str = "trust.yaml";
 
 /// A valid trust file with its signatures.
@@ -91,6 +89,14 @@ pub fn of_cluster(cluster: &Cluster) -> Option<&TrustChain> {
     plan::newest(running.map(|it| &it.keys.trust))
 }
 
+/// Returns the cluster's last known signers from the CA directory. They are newer than a backup from before a removal.
+pub fn known_signers(pki: &Path) -> Result<Option<TrustChain>> {
+    let path = pki.join(chain::FILE);
+    let read = || serde_json::from_slice(&input::read(&path)?).map_err(anyhow::Error::from);
+    let damaged = || format!("cannot read '{}'; restore it from git, or move it away", sanitize::path(&path));
+    path.exists().then(read).transpose().with_context(damaged).context(Exit::Usage)
+}
+
 impl Change {
     /// Plans the signers, and refuses a removal that `manifest` undoes.
     pub(super) fn signers(
@@ -101,7 +107,7 @@ impl Change {
     ) -> Result<Signers> {
         let is_restored = matches!(&manifest.etcd, EtcdPhase::Recovery(it) if it.backup.is_some() && it.discards.is_none())
             && !self.accepts.forgetting_signers;
-        let known = if is_restored { self.known_signers()? } else { None };
+        let known = if is_restored { known_signers(&self.pki)? } else { None };
         let kept = backup.and_then(|it| it.label.trust.as_ref()).filter(|_| is_restored);
         let all: Vec<_> = [known.as_ref(), kept, of_cluster(cluster)].into_iter().flatten().collect();
         let chain = plan::newest(all.into_iter()).cloned().unwrap_or_default();
@@ -130,19 +136,19 @@ impl Change {
         Ok(Signers { chain, ..signers })
     }
 
-    fn known_signers(&self) -> Result<Option<TrustChain>> {
-        let path = self.pki.join(KNOWN);
-        let read = || serde_json::from_slice(&input::read(&path)?).map_err(anyhow::Error::from);
-        let damaged = || format!("cannot read '{}'; restore it from git, or move it away", sanitize::path(&path));
-        path.exists().then(read).transpose().with_context(damaged).context(Exit::Usage)
+    /// Returns `chain` with the operator's trust file.
+    pub(super) fn with_new_trust(&self, chain: &TrustChain) -> TrustChain {
+        let mut chain = chain.clone();
+        self.trust.iter().for_each(|file| chain.add(file.root.version, &file.text, &file.signature));
+        chain
     }
 
     /// Stores the cluster's signers in the CA directory, once they differ from the first list. It fails if the
     /// masters have gone back to a list that allows more.
     pub(super) fn keep_signers(&self, cluster: &Cluster) -> Result<()> {
-        let path = self.pki.join(KNOWN);
+        let path = self.pki.join(chain::FILE);
         let chain = of_cluster(cluster).filter(|it| self.pki.is_dir() && (it.roots().len() > 1 || path.exists()));
-        let known = if self.accepts.forgetting_signers { None } else { self.known_signers()? };
+        let known = if self.accepts.forgetting_signers { None } else { known_signers(&self.pki)? };
         if let Some((found, known)) = chain.and_then(TrustChain::current).zip(known.and_then(|it| it.current())) {
             let excess = plan::excess(&found.keyring, &known.keyring);
             anyhow::ensure!(

@@ -1,7 +1,7 @@
 //! The state of the masters, as the workstation observes it.
 
 use super::requests::{InForce, Keys};
-use super::ssh::{Connection, Login};
+use super::ssh::{Connection, Login, in_parallel};
 use super::status::Summary;
 use super::{Error, Result};
 use anyhow::{Context as _, anyhow};
@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use quorate_base::exit::Exit;
 use quorate_base::ident::{Digest, NodeName};
 use quorate_base::release::{self, PREVIOUS};
+use quorate_model::manifest::identity::Fact;
 use quorate_model::manifest::{Manifest, Master};
 use quorate_model::pki::history::{History, Record};
 use quorate_model::pki::retired::Usage;
@@ -184,6 +185,17 @@ impl Cluster {
     /// Returns the number of masters that have `manifest` in force.
     pub fn holders(&self, manifest: &Manifest) -> usize {
         self.in_force().filter(|(_, found)| found.manifest.digest == manifest.digest).count()
+    }
+
+    /// Asks the masters that answer for their host names.
+    pub fn hostnames(&self) -> BTreeMap<NodeName, String> {
+        let ask =
+            |host: &Host| match host.answer.as_ref().ok().and_then(|_| host.connection.facts().ok())?.identity.hostname
+            {
+                Fact::Known(name) => Some((host.master.name.clone(), name)),
+                _ => None,
+            };
+        in_parallel(&self.hosts, ask).into_iter().flatten().collect()
     }
 
     /// Returns whether masters have different manifests of the highest generation.

@@ -17,7 +17,7 @@ use std::net::IpAddr;
 /// The advice for an error of [`Cluster::disks`]. That master may have the newest data, so it is not left out.
 pub const UNREAD_DISK: &str = "cannot read a master's data; if that master stays broken, switch it off and try again";
 /// Fails unless a backup of $0 MiB leaves etcd 128 MiB, also after its restore to the same disk.
-const HAS_ROOM: &str = r#"needed=$0 place=/var/lib/quorate
+const HAS_ROOM: &str = r#"needed=$0 place=$1
     [ "$(stat -Lc %d $place)" != "$(stat -Lc %d /var/lib/quorate-etcd 2>/dev/null)" ] || needed=$((2 * needed))
     missing=$((needed + 128 - $(df -B1M --output=avail $place | tail -n 1)))
     [ $missing -le 0 ] || { echo "the backup and its restore do not fit; free $missing MiB in $place" >&2; exit 1; }"#;
@@ -147,7 +147,7 @@ impl Connection {
 
     /// Puts a backup of so many `bytes` there, if it fits and arrives with this digest.
     pub fn copy_backup(&self, digest: Digest, bytes: u64, file: impl Read + Send) -> Result {
-        self.output(&["sh", "-c", HAS_ROOM, &bytes.div_ceil(1 << 20).to_string()], &[])?;
+        self.output(&["sh", "-c", HAS_ROOM, &bytes.div_ceil(1 << 20).to_string(), "/var/lib/quorate"], &[])?;
         self.upload(BACKUP, digest, "600", file)
     }
 
@@ -166,5 +166,20 @@ impl Connection {
     /// Removes the copy of the backup, which has all of the cluster's secrets.
     pub fn remove_backup(&self) -> Result {
         self.output(&["rm", "-f", BACKUP], &[]).map(drop)
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a real shell runs the check, as on a master")]
+    fn a_backup_that_does_not_fit_is_refused_with_the_missing_size() {
+        let run = |mebibytes| {
+            let words = ["-c", super::HAS_ROOM, mebibytes, env!("CARGO_MANIFEST_DIR")];
+            std::process::Command::new("sh").args(words).output().unwrap()
+        };
+        assert!(run("1").status.success());
+        let refused = run("900000000");
+        assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("do not fit; free "));
     }
 }

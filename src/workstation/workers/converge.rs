@@ -4,11 +4,11 @@ use super::roll::Rolled;
 use super::{Seen, Workers};
 use crate::exit::retry;
 use crate::install::{self, Packages};
+use crate::recovery_keys;
 use crate::remote::plan::workers::roll::{self as plan, Goal};
 use crate::remote::plan::workers::{Site, Step, needs_no_node};
 use crate::remote::ssh::at_most;
 use crate::remote::workers::LOGINS;
-use crate::{recovery_keys, seed};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
@@ -294,7 +294,7 @@ impl<'a> Workers<'a> {
         };
         let names: Vec<_> = seen.iter().filter(is_new).map(|it| &it.worker.name).collect();
         if !names.is_empty() {
-            match self.signed().and_then(|signed| seed::write_for_workers(&signed, "seeds".as_ref(), false)) {
+            match self.seed() {
                 Ok(()) => sayln!("boot {} with that seed", some_of(names)),
                 Err(error) => quorate_base::not_done!("cannot write the workers' seed: {error:#}"),
             }

@@ -12,6 +12,7 @@ use quorate_model::kubernetes::version::Version;
 use quorate_model::kubernetes::workers::{HostSettings, State, Task};
 use quorate_model::manifest::worker::Worker;
 use quorate_model::protocol::Delivery;
+use quorate_model::trust::chain::TrustChain;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -61,6 +62,13 @@ impl Workers<'_> {
 
     fn trust_files(&self) -> Result<Arc<Vec<AcceptedTrust>>> {
         Ok(self.cached(&self.cache.trust, |master| Ok(Some(master.accepted_trust()?)))?.unwrap_or_default())
+    }
+
+    /// Writes the seed that all workers share.
+    pub(super) fn seed(&self) -> Result<()> {
+        let mut trust = TrustChain::default();
+        self.trust_files()?.iter().for_each(|file| trust.add(file.version, &file.text, &file.signature));
+        crate::seed::write_for_workers(&*self.signed()?, &trust, "seeds".as_ref(), false)
     }
 
     /// Returns the version of the masters' newest trust file.

@@ -14,7 +14,7 @@ use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
 use quorate_model::manifest::{DROPPED_BUNDLE, MOST_BUNDLE_BYTES, parse};
 use quorate_model::trust::clock::Clock;
-use quorate_model::trust::envelope;
+use quorate_model::trust::{chain, envelope};
 use quorate_system::https;
 use quorate_system::https::FetchError;
 use quorate_system::https::trust::AuthorityError;
@@ -26,12 +26,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The names that a volume is looked through for.
-const WANTED: [Wanted; 5] = [
+const WANTED: [Wanted; 6] = [
     Wanted { name: DROPPED_MANIFEST, most: parse::MOST_BYTES },
     Wanted { name: SIGNATURE, most: envelope::MOST_BYTES },
     Wanted { name: DROPPED_TRUST, most: parse::MOST_BYTES },
     Wanted { name: "trust.yaml.sig", most: envelope::MOST_BYTES },
     Wanted { name: DROPPED_BUNDLE, most: MOST_BUNDLE_BYTES },
+    Wanted { name: chain::FILE, most: parse::MOST_BYTES },
 ];
 
 const SIGNATURE: &str = "manifest.yaml.sig";
@@ -315,7 +316,12 @@ mod tests {
     #[test]
     fn what_is_wanted_is_what_a_drop_directory_holds() {
         let names = [DROPPED_MANIFEST, DROPPED_TRUST].map(|name| [name.to_owned(), format!("{name}.sig")]).concat();
-        assert!(WANTED.iter().map(|wanted| wanted.name).eq(names.iter().map(String::as_str).chain([DROPPED_BUNDLE])));
+        assert!(
+            WANTED
+                .iter()
+                .map(|wanted| wanted.name)
+                .eq(names.iter().map(String::as_str).chain([DROPPED_BUNDLE, chain::FILE]))
+        );
     }
 
     #[test]

@@ -17,7 +17,8 @@ pub mod volume;
 
 use collected::{Lack, Slot};
 use quorate_base::paths::Paths;
-use quorate_model::manifest::DROPPED_BUNDLE;
+use quorate_model::manifest::{DROPPED_BUNDLE, parse};
+use quorate_model::trust::chain::{self, TrustChain};
 use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -190,6 +191,14 @@ pub fn discover(paths: &Paths) -> (Vec<Candidate>, Vec<Broken>) {
 pub fn discover_trust(paths: &Paths) -> (Vec<Candidate>, Vec<Broken>) {
     let (copies, _) = collected::look(paths);
     read_all(places(paths, &copies, DROPPED_TRUST, None))
+}
+
+/// Returns the chains of trust files that seeds have brought. One that cannot be read is left out, because `apply`
+/// delivers the same files.
+pub fn trust_chains(paths: &Paths) -> Vec<TrustChain> {
+    let read = |origin: Origin| pair::file(origin.path(), parse::MOST_BYTES as u64).ok().flatten();
+    let found = places(paths, &collected::look(paths).0, chain::FILE, None).into_iter().filter_map(read);
+    found.filter_map(|text| serde_json::from_slice(&text).ok()).collect()
 }
 
 /// Returns where a node bundle may lie, in the order of precedence.

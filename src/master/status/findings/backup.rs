@@ -86,7 +86,8 @@ pub fn copy_line(state: &State, now: Timestamp) -> Option<String> {
 
 /// Returns the backups in one line.
 pub fn line(state: &State, now: Timestamp) -> String {
-    let Some(newest) = &state.newest else { return format!("none proven yet, in {}", state.store) };
+    let whose = if state.is_local { " on this master" } else { "" };
+    let Some(newest) = &state.newest else { return format!("none proven yet{whose}, in {}", state.store) };
     let age = elapsed::words(elapsed::seconds(newest.taken_at, now));
     format!("{age} old, by {}, {} keys, in {}", newest.by, newest.keys, state.store)
 }
@@ -190,5 +191,7 @@ mod tests {
         let state = status(Some(0), false).backup.unwrap();
         let line = line(&state, at(30));
         assert!(line.contains("by m2, 5 keys, in /mnt/backup"), "{line}");
+        let own = State::new(&Backup::default(), at(0));
+        assert!(super::line(&own, at(30)).starts_with("none proven yet on this master"));
     }
 }

@@ -71,6 +71,23 @@ fn a_master_that_missed_a_removal_gets_it_with_the_next_apply() {
 }
 
 #[test]
+fn a_blank_host_has_the_present_signers_from_its_seed() {
+    let world = with_colleague();
+    world.must("a", "ssh-keygen -q -t ed25519 -N '' -C new -f ../new");
+    let said = world.must("a", "quorate signers add ../new.pub --key $SITE/key --yes || test $? = 75");
+    assert!(!said.contains("gets the host name"), "{said}");
+    world.must("a", &format!("{REMOVE}; {CHANGE} $SITE/new; quorate seed --no-bundle --cloud-init"));
+    world.masters.add_blank("m3");
+    let unpack = "awk '/path:/ { file = $3 } /content:/ { print file, $2 }' seeds/m3.user-data | while read -r file text; \
+                  do echo $text | base64 -d >../m3/run/quorate/drop/${file##*/}; done";
+    world.must("a", &format!("rm -rf ../m3/var/lib/quorate/trust ../m3/var/lib/quorate/manifests; {unpack}"));
+    world.run_timers();
+    world.must("a", "cmp manifest.yaml ../m3/var/lib/quorate/manifests/current/manifest.yaml");
+    world
+        .must("a", "! grep colleague ../m3/var/lib/quorate/trust/3.yaml && test -s ../m3/var/lib/quorate/trust/3.yaml");
+}
+
+#[test]
 fn a_declined_colleague_leaves_no_trace() {
     let world = World::blank();
     world.must("a", &format!("ssh-keygen -q -t ed25519 -N '' -C new -f ../new; {APPLY}"));
@@ -111,4 +128,14 @@ fn unfinished_work_fails_the_command_unless_it_was_skipped() {
     assert!(code == 75 && said.contains("not done: retired certificates of m3"), "{said}");
     assert!(!world.must("a", APPLY).contains("not done"));
     assert!(world.must("a", &format!("touch ../m2/off; {CHANGE} $SITE/key --skip m2")).contains("not done: m2"));
+}
+
+#[test]
+fn firewall_rules_of_a_former_host_stay_while_the_api_cannot_say_that_it_has_left() {
+    let world = World::with_kubernetes();
+    world.must("m1", "echo 10.20.0.77 >var/lib/quorate/admitted");
+    world.masters.workers.lock().unwrap().is_api_down = true;
+    let (code, said) = world.run("a", APPLY);
+    assert!(code == 75 && said.contains("not done: remove the firewall rules for 10.20.0.77"), "{said}");
+    world.must("m1", "grep 10.20.0.77 var/lib/quorate/admitted");
 }

@@ -61,6 +61,7 @@ impl Masters {
             _ if !has_control_plane => return json!("this master has no control plane"),
             "Workers" => return self.serve_call(name, serde_json::from_value(step[kind].clone()).unwrap()),
             "Drain" | "RemoveNode" | "RemoveNodeIfOff" if node.starts_with('w') => return self.on_node(kind, node),
+            "Nodes" if self.workers.lock().unwrap().is_api_down => return json!("the API does not answer"),
             "Nodes" => return json!(self.nodes()),
             "Keys" => return json!({ "cluster": request["cluster"], "files": {}, "settings": {} }),
             "Settings" => {
