@@ -74,8 +74,7 @@ fn a_master_that_missed_a_removal_gets_it_with_the_next_apply() {
 fn a_blank_host_has_the_present_signers_from_its_seed() {
     let world = with_colleague();
     world.must("a", "ssh-keygen -q -t ed25519 -N '' -C new -f ../new");
-    let said = world.must("a", "quorate signers add ../new.pub --key $SITE/key --yes || test $? = 75");
-    assert!(!said.contains("gets the host name"), "{said}");
+    assert_eq!(world.run("a", "quorate signers --user ops add ../new.pub --key $SITE/key --yes").0, 75);
     world.must("a", &format!("{REMOVE}; {CHANGE} $SITE/new; quorate seed --no-bundle --cloud-init"));
     world.masters.add_blank("m3");
     let unpack = "awk '/path:/ { file = $3 } /content:/ { print file, $2 }' seeds/m3.user-data | while read -r file text; \
@@ -85,6 +84,14 @@ fn a_blank_host_has_the_present_signers_from_its_seed() {
     world.must("a", "cmp manifest.yaml ../m3/var/lib/quorate/manifests/current/manifest.yaml");
     world
         .must("a", "! grep colleague ../m3/var/lib/quorate/trust/3.yaml && test -s ../m3/var/lib/quorate/trust/3.yaml");
+}
+
+#[test]
+fn the_first_ssh_key_is_no_risk_for_hosts_that_keep_their_names() {
+    let world = World::new();
+    let edit = r#"sed -i "s|^spec:|&\n  host: { sshKeys: ['$(cat ../key.pub)'] }|" manifest.yaml"#;
+    let said = world.must("a", &format!("{edit}; {APPLY} --dry-run"));
+    assert!(said.contains("may log in as root") && !said.contains("gets the host name"), "{said}");
 }
 
 #[test]
