@@ -3,11 +3,14 @@
 use crate::signed::Signed;
 use anyhow::{Context, Result, anyhow, ensure};
 use base64ct::{Base64, Encoding as _};
+use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::{durable, sanitize, sayln};
 use quorate_model::manifest::DROPPED_BUNDLE;
 use quorate_model::trust::chain::{self, TrustChain};
+use quorate_model::trust::clock::Clock;
+use quorate_model::trust::envelope::Envelope;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::process::Command;
@@ -21,6 +24,16 @@ pub fn write(
     output: &Path,
     is_cloud_init: bool,
 ) -> Result<()> {
+    let keys: Vec<_> = Envelope::read_all(&signed.signature)?.iter().map(Envelope::fingerprint).collect();
+    let (root, clock) = (trust.current().filter(|_| trust.has_files()), Clock { now: now(), trusted: true });
+    if let Some(why) = root.and_then(|root| root.keyring.objection(&keys, &clock)) {
+        let why = anyhow!(
+            "the seeds hold the cluster's signers, and {why}. If their keys are lost, move '{}' out of the CA directory, \
+             and in a restore add --forget-signers",
+            chain::FILE
+        );
+        return Err(why).context(Exit::NotTrusted);
+    }
     let mut seeds = Vec::new();
     for (name, bundle) in masters {
         let mut files: Vec<_> = bundle.iter().map(|bundle| (DROPPED_BUNDLE, bundle.clone())).collect();

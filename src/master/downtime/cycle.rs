@@ -181,7 +181,7 @@ impl<H: Host> PlannedDowntime<H> {
             match self.host.leave_node(reboots).await {
                 // Without any API server, the reboot may be the repair.
                 Err(DowntimeError::EvictionFailed { why })
-                    if !reboots || !super::relief::is_api_ready(&self.host, &self.desired).await =>
+                    if !reboots || !super::relief::has_api(&self.host, &self.desired).await =>
                 {
                     quorate_base::warnln!("going on although pods may still run on this master: {why}");
                 }

@@ -54,10 +54,13 @@ async fn observe(host: &impl Host, stop: Stop, own: IpAddr, peers: impl Iterator
     decide(stop, own, &peers)
 }
 
-/// Returns whether any master's API server is ready.
-pub(super) async fn is_api_ready(host: &impl Host, desired: &Desired) -> bool {
+/// Returns whether any master's API server is ready, or only slow.
+pub(super) async fn has_api(host: &impl Host, desired: &Desired) -> bool {
     let servers = desired.other_servers().map(|(_, address)| *address).chain([desired.address]);
-    join_all(servers.map(|address| host.api_server(address))).await.contains(&Server::Ready)
+    join_all(servers.map(|address| host.api_server(address)))
+        .await
+        .iter()
+        .any(|it| matches!(it, Server::Ready | Server::Slow))
 }
 
 /// Returns whether another master can serve the clients while this one's member pauses.

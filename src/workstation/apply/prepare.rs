@@ -87,6 +87,12 @@ impl Change {
             quorate_model::manifest::succession::keeps_roles(newest, &draft.manifest).context(Exit::Refused)?;
         }
         self.explain_folder(&folder, &cluster, &plan, signed.as_ref())?;
+        if self.trust.is_some() && cluster.hosts.iter().all(|it| it.answer.is_err()) {
+            warnln!(
+                "warning: no master answers, so the trust file is not delivered. Sign with a key that new servers trust \
+                 without it, and repeat this command once the masters run"
+            );
+        }
         explain_retirements(&plan.history, &cluster);
         let new_ca = plan.steps.contains(&Step::CreateCa).then(|| ca::create_for(&mut draft)).transpose()?;
         if mode != Mode::Deliver {

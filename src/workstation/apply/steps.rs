@@ -324,7 +324,7 @@ impl Run<'_, '_> {
             .filter_map(|host| host.answer.as_ref().err())
             .for_each(|why| warnln!("no answer yet from {why}"));
         let seeds: Vec<_> = names.iter().map(|name| (name, None)).collect();
-        let trust = self.change.with_new_trust(&self.state.signers.chain);
+        let trust = self.change.seeded_trust(&self.state.signers.chain, cluster)?;
         crate::seed::write(&self.signed, &trust, &seeds, "seeds".as_ref(), false)?;
         if !self.signed.manifest.workers.is_empty() && cluster.newest().is_none() {
             crate::seed::write_for_workers(&self.signed, &trust, "seeds".as_ref(), false)?;

@@ -136,11 +136,16 @@ impl Change {
         Ok(Signers { chain, ..signers })
     }
 
-    /// Returns `chain` with the operator's trust file.
-    pub(super) fn with_new_trust(&self, chain: &TrustChain) -> TrustChain {
+    /// Returns the trust files for seeds: only those that a master has accepted. That includes the operator's, if a
+    /// master answers.
+    pub(super) fn seeded_trust(&self, chain: &TrustChain, cluster: &Cluster) -> Result<TrustChain> {
+        if chain.0.is_empty() && !self.accepts.forgetting_signers {
+            return Ok(known_signers(&self.pki)?.unwrap_or_default());
+        }
         let mut chain = chain.clone();
-        self.trust.iter().for_each(|file| chain.add(file.root.version, &file.text, &file.signature));
-        chain
+        let delivered = self.trust.iter().filter(|_| cluster.newest().is_some());
+        delivered.for_each(|file| chain.add(file.root.version, &file.text, &file.signature));
+        Ok(chain)
     }
 
     /// Stores the cluster's signers in the CA directory, once they differ from the first list. It fails if the

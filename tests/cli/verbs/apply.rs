@@ -98,7 +98,7 @@ fn a_correction_keeps_generation_1_and_seeds_that_skip_it_get_a_warning() {
 }
 
 #[test]
-fn a_trust_file_that_reaches_no_master_goes_into_the_seeds() {
+fn a_trust_file_that_reaches_no_master_gets_a_warning_whose_remedy_works() {
     let site = Site::new();
     site.run(
         r#"rmdir m?; for key in key new; do ssh-keygen -q -t ed25519 -N '' -f $key; done
@@ -106,8 +106,8 @@ fn a_trust_file_that_reaches_no_master_goes_into_the_seeds() {
         printf 'kind: TrustRoot\nversion: 2\nsigners: |\n  ops %s\n' "$(cat new.pub)" >trust.yaml
         for key in key new; do quorate sign trust.yaml --trust-file --append --key $key; done"#,
     );
-    site.fails(75, "quorate apply --trust trust.yaml --key new", "with the seeds above");
-    site.run("grep -q TrustRoot seeds/m1.iso");
+    site.fails(75, "quorate apply --trust trust.yaml --key new", "the trust file is not delivered");
+    site.run("! grep -q TrustRoot seeds/m1.iso");
     let said = site.run(&format!("{APPLY} || test $? = 75; quorate verify --trust allowed_signers"));
     assert!(said.contains("seeds/m1.iso  generation 1") && !said.contains("trust file"), "{said}");
 }

@@ -87,6 +87,18 @@ fn a_blank_host_has_the_present_signers_from_its_seed() {
 }
 
 #[test]
+fn seeds_keep_the_signers_while_no_master_answers_and_never_refuse_their_own_manifest() {
+    let world = with_colleague();
+    world.must("a", &format!("{REMOVE}; touch ../m1/off ../m2/off ../m3/off"));
+    world.must("a", "mkdir -p ../new/pki; cp pki/trust.json ../new/pki; cd ../new; quorate init >manifest.yaml");
+    let (code, said) = world.run("new", "quorate apply --key ../colleague");
+    assert!(code == 5 && said.contains("move 'trust.json'") && !said.contains(".iso"), "{said}");
+    assert_eq!(world.run("new", "quorate apply --key ../key").0, 75);
+    world.must("new", "grep -q TrustRoot seeds/m1.iso");
+    assert_eq!(world.run("new", "mv pki/trust.json ..; quorate apply --key ../colleague").0, 75);
+}
+
+#[test]
 fn the_first_ssh_key_is_no_risk_for_hosts_that_keep_their_names() {
     let world = World::new();
     let edit = r#"sed -i "s|^spec:|&\n  host: { sshKeys: ['$(cat ../key.pub)'] }|" manifest.yaml"#;
