@@ -18,7 +18,7 @@ impl Connection {
     /// Reads sshd's settings, and searches all accounts' files for the `removed` public keys.
     pub fn root_keys(&self, removed: &[String]) -> Result<RootKeys> {
         let encoded = removed.iter().filter_map(|key| key.split(' ').nth(1));
-        let words: Vec<_> = ["sh", "-c", include_str!("root-keys.sh"), "sh"].into_iter().chain(encoded).collect();
+        let words: Vec<_> = ["sh", "-c", include_str!("scripts/root-keys.sh"), "sh"].into_iter().chain(encoded).collect();
         let output = self.output(&words, &[])?;
         let text = String::from_utf8_lossy(&output);
         let files = text.lines().filter_map(|line| line.strip_prefix("file ")).map(sanitize::line).collect();
@@ -28,7 +28,7 @@ impl Connection {
     /// Removes quorate's firewall rules for these addresses.
     pub fn close_firewall(&self, former: &[IpAddr]) -> Result {
         let former: Vec<_> = former.iter().map(IpAddr::to_string).collect();
-        let script = ["sh", "-c", include_str!("close-firewall.sh"), "sh"];
+        let script = ["sh", "-c", include_str!("scripts/close-firewall.sh"), "sh"];
         let words: Vec<_> = script.into_iter().chain(former.iter().map(String::as_str)).collect();
         self.output_within(Limit::of(SLOW), &words, &[]).map(drop)
     }

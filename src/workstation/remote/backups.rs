@@ -13,8 +13,7 @@ use serde::de::IgnoredAny;
 use std::path::PathBuf;
 
 /// Prints the record of each backup in a directory, each ended by a null byte.
-const RECORDS: &str =
-    r#"for file in "$0"/*.age; do [ ! -e "${file%.age}.json" ] || { cat "${file%.age}.json"; printf '\0'; }; done"#;
+const RECORDS: &str = include_str!("scripts/backup-records.sh");
 /// The size of one answer. A larger file takes several.
 pub const PART_BYTES: u64 = 64 << 20;
 

@@ -7,11 +7,8 @@ use std::net::IpAddr;
 
 const RECOVERY_KEY: &str = "/usr/lib/bareos/recovery-key";
 /// A volume of cloud-init counts only if quorate has found a manifest on it. An ejected CD can keep its link.
-const HAS_SEED: &str = r#"for link in /dev/disk/by-label/*; do
-        [ "${link##*/}" = QUORATE ] || [ -e "/run/quorate/collected/volume-${link##*/}/manifest.yaml" ] || continue
-        case $(LC_ALL=C head -c0 "$link" 2>&1) in *'No medium'*) ;; *) exec echo true ;; esac
-    done; echo false"#;
-const WIPE: &str = include_str!("wipe.sh");
+const HAS_SEED: &str = include_str!("scripts/has-seed.sh");
+const WIPE: &str = include_str!("scripts/wipe.sh");
 
 /// The answer to `quorate etcd members --json`.
 #[derive(Debug, Deserialize)]

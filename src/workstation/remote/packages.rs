@@ -17,25 +17,19 @@ pub const UPGRADE_REASON: &str = "package upgrade; if it was interrupted, repeat
 
 const FOLDER: &str = "/var/cache/quorate-packages";
 /// `ln` fails if the file exists.
-const ADD_TRUST: &str = r#"umask 022; mkdir -p /etc/quorate/trust; cd /etc/quorate/trust
-    cat >"$0.new"; sync "$0.new"; [ -e "$0" ] || ln "$0.new" "$0"; rm "$0.new"; sync ."#;
-const CHECK_RUNTIME: &str = r#"systemctl start containerd || { echo "containerd does not start; see 'journalctl -u containerd'" >&2; exit 1; }
-    grep -qx 1 /proc/sys/net/ipv4/ip_forward || { echo "net.ipv4.ip_forward is 0; remove that setting from /etc/sysctl.d, and run 'sysctl --system'" >&2; exit 1; }"#;
+const ADD_TRUST: &str = include_str!("scripts/add-trust.sh");
+const CHECK_RUNTIME: &str = include_str!("scripts/check-runtime.sh");
 /// Its arguments are the command that takes the lock. That runs again, to confirm that the other members are still healthy.
-const RESTART: &str = r#"exec 9>/run/quorate-upgrade; flock 9
-    for unit in $0; do systemctl try-restart "$unit"; done
-    "$@" >/dev/null; systemctl stop quorate-etcd; quorate maintenance end >/dev/null"#;
+const RESTART: &str = include_str!("scripts/finish-upgrade.sh");
 /// bash tries a connection, which makes the kernel ask the link for the address. A cached answer may be from a cluster
 /// that was just removed.
-const IS_TAKEN: &str = r#"ip neighbour flush to "$0"
-    timeout 3 bash -c ': </dev/tcp/$0/9' "$0" 2>/dev/null
-    ip neighbour show "$0" | grep -q REACHABLE && echo true || echo false"#;
+const IS_TAKEN: &str = include_str!("scripts/is-address-taken.sh");
 
 impl Connection {
     /// Returns the host's facts.
     pub fn facts(&self) -> Result<Facts> {
         let began = now().as_second();
-        let output = self.output(&["sh", "-c", include_str!("probe.sh")], &[])?;
+        let output = self.output(&["sh", "-c", include_str!("scripts/probe.sh")], &[])?;
         Ok(Facts::read(&String::from_utf8_lossy(&output), [began, now().as_second()]))
     }
 
@@ -65,7 +59,7 @@ impl Connection {
         let format = if first.format == Format::Deb { "deb" } else { "rpm" };
         let others = if replaces_etcd { "replace" } else { "keep" };
         let files: Vec<_> = packages.iter().map(|it| format!("./{}", it.file)).collect();
-        let words = ["sh", "-c", include_str!("packages.sh"), "sh", step, format, others];
+        let words = ["sh", "-c", include_str!("scripts/packages.sh"), "sh", step, format, others];
         let words: Vec<_> = words.into_iter().chain(files.iter().map(String::as_str)).collect();
         self.output_within(Limit::of(LONG), &words, &[]).map(drop)
     }
@@ -92,7 +86,7 @@ impl Connection {
     /// Lets `firewall` accept everything from `sources`, and the API's clients.
     pub fn open_firewall(&self, firewall: &str, api_port: Option<u16>, sources: &[String]) -> Result {
         let port = api_port.map_or("none".into(), |port| port.to_string());
-        let words = ["sh", "-c", include_str!("open-firewall.sh"), "sh", firewall, &port];
+        let words = ["sh", "-c", include_str!("scripts/open-firewall.sh"), "sh", firewall, &port];
         let words: Vec<_> = words.into_iter().chain(sources.iter().map(String::as_str)).collect();
         self.output_within(Limit::of(SLOW), &words, &[]).map(drop)
     }
@@ -125,7 +119,7 @@ impl Connection {
 
     /// Removes the packages, and moves the cluster's files to places with `suffix`, which it returns.
     pub fn remove_cluster(&self, is_master: bool, suffix: &str) -> Result<Vec<String>> {
-        let words = ["sh", "-c", include_str!("destroy.sh"), "sh", if is_master { "master" } else { "blank" }, suffix];
+        let words = ["sh", "-c", include_str!("scripts/destroy.sh"), "sh", if is_master { "master" } else { "blank" }, suffix];
         let output = self.output_within(Limit::of(LONG), &words, &[])?;
         let text = String::from_utf8_lossy(&output);
         Ok(text.lines().filter_map(|it| it.strip_prefix("archived ")).map(quorate_base::sanitize::line).collect())
@@ -138,9 +132,7 @@ impl Connection {
 }
 
 /// Someone may have begun a maintenance since the plan was made. The upgrade would end it, and so waits.
-const BEGIN: &str = r#"note=/var/lib/quorate/maintenance.json
-    [ ! -e $note ] || grep -qF "$0" $note || { echo "it is in maintenance; 'quorate turn' there says why" >&2; exit 75; }
-    exec quorate maintenance begin --wait=20s --reason "$0""#;
+const BEGIN: &str = include_str!("scripts/begin-upgrade.sh");
 const BEGIN_UPGRADE: [&str; 4] = ["sh", "-c", BEGIN, UPGRADE_REASON];
 
 #[cfg(all(test, unix))]
@@ -170,7 +162,7 @@ mod tests {
         for file in &files {
             std::fs::write(file, "").unwrap();
         }
-        let script = include_str!("packages.sh").replace("/var/cache/quorate-packages", ".").replace("apt-get", "true");
+        let script = include_str!("scripts/packages.sh").replace("/var/cache/quorate-packages", ".").replace("apt-get", "true");
         let arguments = ["-c", &script, "sh", "install", "deb", "keep", "./new.deb"];
         let output = std::process::Command::new("sh").args(arguments).current_dir(&place).output().unwrap();
         assert!(output.status.success(), "{output:?}");
@@ -187,7 +179,7 @@ mod tests {
             --get-active-zones) printf 'drop\n  sources: 192.0.2.9\ninternal\n  sources: 10.20.0.11\nwork\n  interfaces: eth0\n' ;;
             --permanent) shift; echo "$*" ;;
         esac; }"#;
-        let script = format!("{stub}\n{}", include_str!("open-firewall.sh").replace("firewall-cmd", "stub"));
+        let script = format!("{stub}\n{}", include_str!("scripts/open-firewall.sh").replace("firewall-cmd", "stub"));
         let arguments = ["-c", &script, "sh", "firewalld", "6443", "10.20.0.11", "10.20.0.12"];
         let output = std::process::Command::new("sh").args(arguments).output().unwrap();
         assert!(output.status.success(), "{output:?}");

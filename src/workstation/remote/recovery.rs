@@ -17,16 +17,11 @@ use std::net::IpAddr;
 /// The advice for an error of [`Cluster::disks`]. That master may have the newest data, so it is not left out.
 pub const UNREAD_DISK: &str = "cannot read a master's data; if that master stays broken, switch it off and try again";
 /// Fails unless a backup of $0 MiB leaves etcd 128 MiB, also after its restore to the same disk.
-const HAS_ROOM: &str = r#"needed=$0 place=$1
-    [ "$(stat -Lc %d $place)" != "$(stat -Lc %d /var/lib/quorate-etcd 2>/dev/null)" ] || needed=$((2 * needed))
-    missing=$((needed + 128 - $(df -B1M --output=avail $place | tail -n 1)))
-    [ $missing -le 0 ] || { echo "the backup and its restore do not fit; free $missing MiB in $place" >&2; exit 1; }"#;
+const HAS_ROOM: &str = include_str!("scripts/has-room.sh");
 const BACKUP: &str = "/var/lib/quorate/drop/backup.db";
 const VOTERS: &str = "/var/lib/quorate/etcd/voters.json";
 /// Prints the time of the member's last quorum, and whether it is still joining.
-const MARKS: &str = r#"cd /var/lib/quorate/etcd 2>/dev/null || exec echo '[null, false]'
-    time=null; [ ! -e reached.json ] || time=$(date -u -r reached.json '+"%FT%TZ"')
-    grep -qs '"joining"' member.json && echo "[$time, true]" || echo "[$time, false]""#;
+const MARKS: &str = include_str!("scripts/etcd-marks.sh");
 /// The time for listing a backup store, which may have died with the masters.
 const LISTED_WITHIN_S: u32 = 20;
 

@@ -28,39 +28,21 @@ const IN_FORCE: &str = "/var/lib/quorate/manifests/current/manifest.yaml";
 const DROP: &str = "/run/quorate/drop";
 const CLAIM_FILE: &str = "/run/quorate-delivery";
 
-const READ: &str = r#"[ ! -e "$0" ] || cat "$0""#;
-pub(super) const WRITE: &str = r#"umask 077 && cat >"$0.new" && mv "$0.new" "$0" && date -u '+"%FT%T.%NZ"'"#;
-const HAS_FILE: &str = r#"[ -e "$0" ] && [ "$(sha256sum <"$0")" = "$1  -" ] && echo true || echo false"#;
+const READ: &str = include_str!("scripts/read-file.sh");
+pub(super) const WRITE: &str = include_str!("scripts/write-file.sh");
+const HAS_FILE: &str = include_str!("scripts/has-file.sh");
 const HISTORY: &str = "/var/lib/quorate/history.jsonl";
-const APPEND: &str = r#"mkdir -p "${0%/*}" && cat >>"$0" && sync "$0""#;
+const APPEND: &str = include_str!("scripts/append.sh");
 /// Prints the parts of [`Keys`], each ended by a null byte.
-const KEYS: &str = r#"part() { for file; do [ ! -e "$file" ] || cat "$file"; echo; done; printf '\0'; }
-    part /var/lib/quorate/pki/*.crt
-    part /run/quorate/etcd/node.crt /run/quorate/apiserver/*.crt /etc/kubernetes/pki/apiserver-etcd-client.crt
-    [ ! -e /var/lib/quorate/pki/enrolled ] || echo enrolled; part
-    if [ -e /run/bareos/encrypted ]; then echo encrypted; part /var/lib/bareos/recovery-key.saved; else part; fi
-    part "$1.date"; quorate --version 2>/dev/null || true; part
-    for file in /usr/lib/quorate/trust/allowed_signers /usr/lib/quorate/trust/policy.yaml /var/lib/quorate/trust/*.yaml*; do
-        [ ! -f "$file" ] || echo "${file##*/} $(base64 --wrap=0 "$file")"
-    done; part
-    sed -n 's/^### tuple ### allow any any [^ ]* any \([^ /]*\) in comment=71756f72617465$/\1/p' /etc/ufw/user*.rules 2>/dev/null || true
-    part /var/lib/quorate/admitted; part "$0""#;
+const KEYS: &str = include_str!("scripts/read-keys.sh");
 /// Prints some of the stored manifests, each ended by a null byte. It takes the number to leave out, and that to print.
-const EARLIER: &str = r#"ls /var/lib/quorate/manifests/*/manifest.yaml 2>/dev/null | tail -n "+$(($0 + 1))" | head -n "$1" |
-    while read -r file; do cat "$file"; printf '\0'; done"#;
+const EARLIER: &str = include_str!("scripts/earlier-manifests.sh");
 /// So many of the largest manifests fit into one answer.
 const EARLIER_AT_ONCE: usize = 100;
-const HAS_DATA: &str = r#"member=/var/lib/etcd/member; [ -e $member ] || member=/var/lib/quorate-etcd/member
-    set -- $member/wal/*.wal; [ -s "$1" ] && [ -s $member/snap/db ] && echo true || echo false"#;
-const NEWEST_SNAPSHOT: &str = r#"file=$(ls -dt /var/lib/quorate/etcd/snapshots/*.db 2>/dev/null | head -n 1)
-    [ -n "$file" ] || exec echo null
-    sum=$(sha256sum <"$file"); date -u -r "$file" "+[\"${sum%% *}\", \"%FT%TZ\"]""#;
+const HAS_DATA: &str = include_str!("scripts/has-etcd-data.sh");
+const NEWEST_SNAPSHOT: &str = include_str!("scripts/newest-snapshot.sh");
 /// Takes a generation, a digest, seconds and a date. Prints the seconds that are left of a claim in its way, or null.
-const CLAIM: &str = r#"exec 9>>"$0"; flock 9
-    read -r now _ </proc/uptime; now=${now%.*}
-    read -r end generation digest <"$0" || end=0
-    if [ "$end" -gt "$now" ] && [ "$generation" -ge "$1" ] && [ "$digest" != "$2" ]; then echo $((end - now)); exit; fi
-    echo "$((now + $3)) $1 $2" >"$0"; echo "$2 $4" >"$0.date"; echo null"#;
+const CLAIM: &str = include_str!("scripts/claim.sh");
 
 /// The manifest in force on a master.
 #[derive(Debug, Clone)]
@@ -392,7 +374,7 @@ impl Connection {
 
     /// Streams `content` into `file`, for as long as that makes progress. Only content with this `digest` is kept.
     pub(super) fn upload(&self, file: &str, digest: Digest, mode: &str, content: impl Read + Send) -> Result {
-        let words = ["sh", "-c", include_str!("upload.sh"), file, &digest.to_string(), mode];
+        let words = ["sh", "-c", include_str!("scripts/upload.sh"), file, &digest.to_string(), mode];
         self.succeeded(self.run(Limit::of(SLOW), &words, content)?).map(drop)
     }
 

@@ -10,15 +10,11 @@ pub const HURRIED_LOGIN: Duration = Duration::from_secs(25);
 /// The time for a request that starts no work.
 const HURRIED_ANSWER: Duration = Duration::from_secs(10);
 
-const STOP_CONTAINERS: &str = include_str!("stop-containers.sh");
+const STOP_CONTAINERS: &str = include_str!("scripts/stop-containers.sh");
 /// Unlike `systemctl poweroff`, this passes inhibitors.
 const POWER_OFF: [&str; 5] = ["systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "poweroff.target"];
 /// Keeps quorate from restarting anything until the next boot, and the shutdown from taking the reboot lock.
-const REST: &str =
-    "systemctl mask --runtime --quiet quorate-reconcile.service quorate-kubernetes.service quorate-fallback.service
-    systemctl stop 'quorate-*.timer' 'quorate-*.path'
-    systemctl stop 'quorate-reconcile.*' 'quorate-firstboot.*' 'quorate-kubernetes.*'
-    systemctl stop 'quorate-handover.*'";
+const REST: &str = include_str!("scripts/stop-reconciling.sh");
 
 impl Connection {
     /// Returns the manifest in force, if the login takes less than `login` and the answer follows at once.
@@ -33,14 +29,13 @@ impl Connection {
 
     /// Fails unless the host has known itself as this worker of `cluster`.
     pub fn check_worker(&self, cluster: &quorate_base::ident::ClusterId) -> Result {
-        let script = r#"grep -sqxF "$0" /var/lib/quorate/worker || { echo "that host is not known to be this worker" >&2; exit 1; }"#;
-        self.limited(Some(HURRIED_LOGIN), 10, &["sh", "-c", script, &format!("{cluster} {}", self.name)])
+        self.limited(Some(HURRIED_LOGIN), 10, &["sh", "-c", include_str!("scripts/is-worker.sh"), &format!("{cluster} {}", self.name)])
     }
 
     /// Stops kubelet and the pods' containers for good, and deletes the host's keys to Kubernetes.
     pub fn retire_node(&self) -> Result {
         self.limited(None, 120, &["sh", "-c", STOP_CONTAINERS])?;
-        self.limited(None, 30, &["sh", "-c", include_str!("retire-node.sh")])
+        self.limited(None, 30, &["sh", "-c", include_str!("scripts/retire-node.sh")])
     }
 
     /// Stops them until the next boot, if kubelet runs.

@@ -9,11 +9,10 @@ use quorate_model::manifest::worker::Worker;
 /// The most logins to workers at once. sshd, as on a jump host, drops logins from the tenth on.
 pub const LOGINS: usize = 8;
 
-const TASK: &str = "command -v quorate >/dev/null || exec echo null; exec quorate kubernetes worker";
+const TASK: &str = include_str!("scripts/worker-task.sh");
 /// Prints each trust file's name, text and signatures, each ended by a null byte.
-const TRUST_FILES: &str = r#"for file in /var/lib/quorate/trust/*.yaml; do [ -e "$file" ] || continue
-    printf '%s\0' "${file##*/}"; cat "$file"; printf '\0'; cat "$file.sig"; printf '\0'; done"#;
-const KUBEADM: &str = r#"case $(kubeadm version -o short) in "$0"*) cat "$(command -v kubeadm)" ;; esac"#;
+const TRUST_FILES: &str = include_str!("scripts/trust-files.sh");
+const KUBEADM: &str = include_str!("scripts/read-kubeadm.sh");
 
 /// A trust file that a master has accepted.
 #[derive(Debug)]

@@ -1,0 +1,2 @@
+#!/bin/sh
+command -v quorate >/dev/null || exec echo null; exec quorate kubernetes worker
