@@ -1,6 +1,6 @@
 # Everything a newcomer needs, as root on Debian 12 or newer with a Rust toolchain.
 
-.PHONY: help install packages demo lab cluster check test etcd fuzz kube bench image image-test image-arm64 prove prove-mutants chaos dist dist-test download release-check picture site prepare clean
+.PHONY: help install packages demo lab cluster check test etcd fuzz kube bench bench-commands image image-test image-arm64 prove prove-mutants chaos dist dist-test download release-check picture site prepare clean
 
 help:
 	@echo "make install         install both programs into ~/.cargo/bin (PREFIX=/usr/local)"
@@ -27,6 +27,7 @@ help:
 	@echo "make prove-mutants   check that the tests find planted faults"
 	@echo "make fuzz            fuzz the parsers (SECONDS=60 for each)"
 	@echo "make bench           run all benchmarks"
+	@echo "make bench-commands  time the workstation's commands on a whole cluster, beside kubeadm"
 	@echo "make kube            fetch or build the Kubernetes of 'make cluster'"
 	@echo "make picture         redraw the README's picture of the demo"
 
@@ -90,6 +91,17 @@ kube:
 
 bench: prepare
 	@cargo bench
+
+# RUNS times each. PROGRAMS=DIR measures another release, and ONLY=quorate leaves kubeadm out.
+RUNS ?= 3
+bench-commands: export KUBE_VERSION ?= 1.34
+bench-commands: prepare
+	@tests/lab/stock-tree bookworm >/dev/null
+	@tests/kube/cluster/prepare previous >/dev/null && tests/kube/cluster/prepare >/dev/null
+	@[ -n "$(PROGRAMS)" ] || cargo build --locked --release --bins
+	@for _ in $$(seq $(RUNS)); do \
+		QUORATE_PROGRAMS=$(or $(PROGRAMS),$(CURDIR)/target/release) LAB_SUITE=commands cargo test --quiet --test lab -- $(ONLY) || exit; \
+	done
 
 # image/make.py reads the variables from its environment, where make would expand a '$' in them.
 TEXTS := TRUST KEYS OUTPUT PROGRAMS GO_ROOT KUBERNETES KUBERNETES_MIRROR CRICTL_MIRROR PACKAGES HTTPS_CA MANIFEST_URL

@@ -11,13 +11,17 @@ use crate::sanitize;
 use serde::Serialize;
 use std::fmt::{Arguments, Write as _};
 use std::io::{self, ErrorKind, Write as _};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// The first error of standard output.
 static TROUBLE: Mutex<Option<io::Error>> = Mutex::new(None);
 static IS_RESERVED: AtomicBool = AtomicBool::new(false);
 static HAS_LEFT_WORK: AtomicBool = AtomicBool::new(false);
+static WRITES: AtomicUsize = AtomicUsize::new(0);
+
+/// The start of a line on standard error by which a host tells the workstation what it waits for.
+pub const PROGRESS: &str = "in progress: ";
 
 /// The start of each line that names work which a command has left undone.
 pub const NOT_DONE: &str = "not done: ";
@@ -59,6 +63,11 @@ pub fn has_left_work() -> bool {
     HAS_LEFT_WORK.load(Ordering::Relaxed)
 }
 
+/// Returns the number of texts that were printed so far.
+pub fn writes() -> usize {
+    WRITES.load(Ordering::Relaxed)
+}
+
 /// Prints to standard output. After an error nothing more is written.
 pub fn print(text: Arguments<'_>) {
     if IS_RESERVED.load(Ordering::Relaxed) { warn(text) } else { raw(shown(&text.to_string()).as_bytes()) }
@@ -78,6 +87,7 @@ pub fn json(value: &impl Serialize) {
 
 /// Writes bytes of ours to standard output as they are.
 pub fn raw(bytes: &[u8]) {
+    WRITES.fetch_add(1, Ordering::Relaxed);
     let mut trouble = TROUBLE.lock().unwrap_or_else(PoisonError::into_inner);
     if trouble.is_none() {
         let mut out = io::stdout().lock();
@@ -87,6 +97,7 @@ pub fn raw(bytes: &[u8]) {
 
 /// Prints to standard error. An error there cannot be reported anywhere.
 pub fn warn(text: Arguments<'_>) {
+    WRITES.fetch_add(1, Ordering::Relaxed);
     let _ = io::stderr().lock().write_all(shown(&text.to_string()).as_bytes());
 }
 

@@ -119,7 +119,12 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
             forgetting_signers: args.forget_signers,
             intent,
         },
-        ..Change::confirmed(args.manifest.clone(), args.login.login(), args.skip.clone(), args.wait)
+        ..Change::confirmed(
+            args.manifest.clone(),
+            args.login.login_with(args.key.as_ref()),
+            args.skip.clone(),
+            args.wait,
+        )
     }
     .sort_skipped()?;
     if !args.dry_run {

@@ -18,6 +18,11 @@ impl LoginArgs {
     pub(super) fn login(&self) -> Login {
         Login { user: self.user.clone(), config: self.ssh_config.clone(), ..Login::default() }
     }
+
+    /// Returns the login that also offers the signing key, unless that comes from a pipe.
+    pub(super) fn login_with(&self, key: Option<&PathBuf>) -> Login {
+        Login { key: key.filter(|key| key.is_file() && !key.starts_with("/dev")).cloned(), ..self.login() }
+    }
 }
 
 /// The option `--parallel`.
@@ -30,6 +35,6 @@ pub(super) struct RollArgs {
 
 impl RollArgs {
     pub(super) fn options(&self, skip: &[quorate_base::ident::NodeName]) -> quorate_workstation::workers::Options {
-        quorate_workstation::workers::Options { parallel: self.parallel, skip: skip.to_vec() }
+        quorate_workstation::workers::Options { parallel: self.parallel, skip: skip.to_vec(), approved: None }
     }
 }

@@ -83,7 +83,9 @@ pub fn run(args: &SignersArgs) -> Result<Exit> {
         Some(Verb::Remove { signer, apply }) => (Edit::Remove(signer.clone()), apply),
     };
     let accepts = Accepts { risks: apply.yes, ..Accepts::default() };
-    let change = Change { pki: apply.dir.clone(), skip: apply.skip.clone(), accepts, ..change }.sort_skipped()?;
+    let login = args.login.login_with(Some(&apply.key));
+    let change =
+        Change { pki: apply.dir.clone(), skip: apply.skip.clone(), login, accepts, ..change }.sort_skipped()?;
     change.edit_signers(&edit, &apply.key).map(|()| Exit::Fine)
 }
 

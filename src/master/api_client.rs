@@ -158,6 +158,11 @@ impl Api {
         Ok(Self { token: Some(token.to_owned().into()), ..Self::build(reqwest::Client::builder(), tls, url)? })
     }
 
+    /// Returns a client without credentials.
+    pub(crate) fn anonymous(tls: ClientConfig, url: &str) -> Result<Self> {
+        Self::build(reqwest::Client::builder(), tls, url)
+    }
+
     fn build(builder: reqwest::ClientBuilder, tls: ClientConfig, url: &str) -> Result<Self> {
         let builder = builder.tls_backend_preconfigured(tls).no_proxy().redirect(reqwest::redirect::Policy::none());
         let client = builder.user_agent("quorate").build().map_err(|error| Error::Failed(chain(&error)))?;

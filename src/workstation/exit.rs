@@ -1,21 +1,23 @@
 //! The exit code of an error, and the repetition of requests that end as waiting.
 
+use crate::progress::Wait;
 use crate::remote::poll::{Poll, poll};
 use anyhow::Result;
 use quorate_base::exit::Exit;
-use quorate_base::{sayln, warnln};
+use quorate_base::warnln;
 use std::time::Duration;
 
 /// Repeats `attempt` while it ends as waiting, for at most `limit`, and prints each new reason.
 pub fn retry<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let ask = |_| match attempt() {
-        Err(error) if of(&error) == Exit::Waiting => Poll::Pending(format!("{error:#}"), Err(error)),
+        Err(error) if of(&error) == Exit::Waiting => Poll::Pending(without_class(&error), Err(error)),
         ended => Poll::Ready(ended),
     };
     // Without a wait, the error is printed once, by the caller.
+    let mut wait = Wait::default();
     let tell = |line: &str| {
         if !limit.is_zero() {
-            sayln!("{line}");
+            wait.say(line);
         }
     };
     poll(limit, Duration::from_secs(1), tell, ask)

@@ -2,13 +2,14 @@
 
 use crate::remote::plan::listing::{Listing, search};
 use crate::remote::plan::site::{Entry, describe};
-use crate::remote::ssh::{Connection, Login};
+use crate::remote::ssh::{Connection, Login, in_parallel};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::warnln;
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::{Manifest, Master};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// Finds the masters that the cluster of `file` has now.
@@ -75,7 +76,14 @@ pub fn refuse_unknown_host(manifest: &Manifest, name: &NodeName) -> Result<()> {
 
 /// Finds the present masters over SSH, starting from `file`.
 pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
-    search(file, skip, |master, _| Ok(login.to(master).in_force()?.map(|found| found.manifest)))
+    let mut answers = BTreeMap::new();
+    search(file, skip, |master, next| {
+        // Only a login without patience can afford to ask hosts that the first answer may show to be gone.
+        let asked = next.iter().filter(|_| login.patience.is_some()).chain([master]);
+        let asked: Vec<_> = asked.filter(|it| !answers.contains_key(&it.address)).collect();
+        answers.extend(in_parallel(&asked, |it| (it.address, login.to(it).in_force())));
+        Ok(answers[&master.address].clone()?.map(|found| found.manifest))
+    })
 }
 
 /// Asks running hosts for their entries in a new manifest with these `vips`. It changes nothing on them.
@@ -83,8 +91,8 @@ pub fn list(login: &Login, file: &Manifest, skip: &[NodeName]) -> Listing {
 pub fn discover(login: &Login, addresses: &[IpAddr], vips: &[IpAddr], masters: &[Entry]) -> Result<Vec<Entry>> {
     let name: NodeName = "host".parse()?;
     let to = |address| Connection { login: login.clone(), name: name.clone(), address, known_as: None };
-    // One after the other, because ssh may ask questions.
-    let hosts = addresses.iter().map(|address| Ok((*address, to(*address).facts()?))).collect::<Result<Vec<_>>>()?;
+    let hosts = in_parallel(addresses, |address| Ok((*address, to(*address).facts()?)));
+    let hosts = hosts.into_iter().collect::<Result<Vec<_>>>()?;
     if let Some((address, _)) = hosts.iter().find(|(_, facts)| facts.has_manifest) {
         warnln!("warning: {address} belongs to a cluster already; 'quorate destroy' in that one's folder removes it");
     }

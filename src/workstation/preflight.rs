@@ -17,7 +17,7 @@ const SSH_PORT: u16 = 22;
 
 /// Runs the test on all `masters` at once, each with its path of quorate. `text` is the manifest.
 pub fn between(masters: &[(Connection, &str)], text: &str, skip: &[NodeName]) -> Result<Vec<Problem>> {
-    // One after the other first, because ssh may ask questions.
+    // The tests have to begin together.
     masters.iter().try_for_each(|(master, _)| master.log_in())?;
     let problems = in_parallel(masters, |(master, program)| master.preflight(program, text, skip));
     Ok(problems.into_iter().collect::<Result<Vec<_>, _>>()?.concat())

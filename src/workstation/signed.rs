@@ -66,8 +66,8 @@ impl Signed {
         if !covers(&signature, &text) {
             let file = sanitize::path(file);
             let unsigned = anyhow!(
-                "'{file}' is not signed as it is now; run 'quorate sign {file} --key KEY', or to check it without a \
-                 key, 'quorate apply {file} --dry-run --unsigned'"
+                "'{file}' is not signed as it is now; add '--key KEY' to 'quorate apply'. In separate steps, run 'quorate \
+                 sign {file} --key KEY'; to check it without a key, 'quorate apply {file} --dry-run --unsigned'"
             );
             return Err(unsigned).context(Exit::NotTrusted);
         }

@@ -46,12 +46,13 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         "lifecycle" => scenarios::LIFECYCLE,
         "hosts" => scenarios::HOSTS,
         "workers" => scenarios::WORKERS,
+        "commands" => scenarios::COMMANDS,
         "core" => scenarios::CORE,
         "operations" => scenarios::OPERATIONS,
         "" => &both,
         other => {
             anyhow::bail!(
-                "no LAB_SUITE '{other}'; there are: core operations servers drills main lifecycle hosts workers chaos migration"
+                "no LAB_SUITE '{other}'; there are: core operations servers drills main lifecycle hosts workers commands chaos migration"
             )
         }
     })

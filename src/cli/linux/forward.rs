@@ -1,4 +1,4 @@
-//! `--on` and `--all`: runs `status`, `reboot` and `report` on masters, from the workstation.
+//! `--on` and `--all`: runs `status` and `report` on masters, from the workstation.
 
 use crate::cli::cluster::LoginArgs;
 use anyhow::{Context, Result, anyhow};
@@ -12,7 +12,7 @@ use quorate_workstation::kubernetes::masters::Masters;
 use quorate_workstation::remote::cluster::Cluster;
 use quorate_workstation::remote::plan::listing::Listing;
 use quorate_workstation::remote::poll::{Poll, poll};
-use quorate_workstation::remote::ssh::{Connection, in_parallel};
+use quorate_workstation::remote::ssh::{Connection, Kind, Login, in_parallel};
 use quorate_workstation::remote::status::Report;
 use quorate_workstation::workers::Workers;
 use quorate_workstation::workers::health::Health;
@@ -23,16 +23,17 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use std::time::Duration;
 
-/// Servers spend many minutes in their firmware.
-pub(super) const BACK_WITHIN: Duration = Duration::from_secs(20 * 60);
+/// The time for which status waits for a login before it prints what the other hosts say.
+const FIRST_LOOK: Duration = Duration::from_secs(2);
 /// More lines of workers would push the masters' page off the screen.
 const FAULTS_SHOWN: usize = 10;
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// The masters on which a verb runs, in place of this host.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "From the workstation")]
 pub(super) struct Targets {
     /// Run on this master or worker, over SSH
@@ -47,13 +48,19 @@ pub(super) struct Targets {
     #[command(flatten)]
     login: LoginArgs,
     #[arg(skip)]
-    listing: OnceCell<Box<Listing>>,
+    listing: OnceCell<Rc<Listing>>,
+    #[arg(skip)]
+    patience: Option<Duration>,
 }
 
 impl Targets {
+    fn login(&self) -> Login {
+        Login { patience: self.patience, ..self.login.login() }
+    }
+
     /// Names the disks whose recovery keys the folder lacks, if all masters are chosen.
-    pub(super) fn remind_of_recovery_keys(&self) -> Result<()> {
-        let Some(Listing { manifest, .. }) = self.listing.get().filter(|_| self.all).map(Box::as_ref) else {
+    fn remind_of_recovery_keys(&self) -> Result<()> {
+        let Some(Listing { manifest, .. }) = self.listing.get().filter(|_| self.all).map(Rc::as_ref) else {
             return Ok(());
         };
         let cluster = Cluster::observe(&self.login.login(), manifest, &[])?;
@@ -66,7 +73,7 @@ impl Targets {
         if !self.all && self.on.is_none() {
             return Ok(None);
         }
-        let (file, login) = (input::host_list(&self.manifest)?, self.login.login());
+        let (file, login) = (input::host_list(&self.manifest)?, self.login());
         if let Some(name) = &self.on {
             if file.master(name).is_none() {
                 let listing = masters::listing(&file, &login, &[])?;
@@ -90,21 +97,13 @@ impl Targets {
             self.listing.get().filter(|it| !it.manifest.workers.is_empty())?.as_ref();
         let skip: Vec<_> =
             manifest.voters.iter().filter(|it| silent.contains_key(&it.address)).map(|it| it.name.clone()).collect();
-        Some((Masters::of(manifest, &self.login.login(), wait, &skip), self.on.as_ref()))
+        Some((Masters::of(manifest, &self.login(), wait, &skip), self.on.as_ref()))
     }
 
     /// Returns the health of all workers, if all hosts are chosen.
     pub(super) fn health(&self) -> Result<Vec<Health>> {
         let Some((masters, None)) = self.workers(Duration::ZERO) else { return Ok(Vec::new()) };
         Ok(Workers::of(&masters, &Default::default())?.health())
-    }
-
-    /// Returns a master's status, without waiting a second time for one that was unreachable.
-    fn status_of(&self, master: &Connection) -> remote::Result<Report> {
-        match self.listing.get().and_then(|listing| listing.silent.get(&master.address)) {
-            Some(remote::Error::Unreachable(error)) => Err(error.clone().into()),
-            _ => master.status(),
-        }
     }
 }
 
@@ -153,9 +152,30 @@ fn encryption(report: &Report) -> &'static str {
     }
 }
 
-/// Prints a line for each master, the page of the one that is worst off, and then the workers. With `json`, the documents by name.
-pub(super) fn status(targets: &Targets, masters: &[Connection], json: bool) -> Result<Exit> {
-    let reports: Vec<_> = masters.iter().map(|master| targets.status_of(master)).collect();
+/// Prints the status of the chosen hosts; none if the verb runs on this host. Those that answer do not wait for the others.
+pub(super) fn status(targets: &Targets, json: bool) -> Result<Option<Exit>> {
+    let hurried = Targets { patience: Some(FIRST_LOOK).filter(|_| targets.all && !json), ..targets.clone() };
+    let Some(masters) = hurried.masters()? else { return Ok(None) };
+    let (exit, late) = print_status(&hurried, &masters, json)?;
+    let login = targets.login();
+    let log_in = |host: &Connection| Connection { login: login.clone(), ..host.clone() }.log_in();
+    let errors: Vec<_> = in_parallel(&late, log_in).into_iter().filter_map(Result::err).collect();
+    if errors.len() < late.len() {
+        sayln!("\nmore hosts have answered:\n");
+        return targets.masters()?.map(|masters| Ok(print_status(targets, &masters, json)?.0)).transpose();
+    }
+    errors.iter().for_each(|error| warnln!("{error}"));
+    Ok(Some(exit))
+}
+
+/// Prints a line for each master, the page of the one that is worst off, and then the workers. With `json`, the documents
+/// by name. Returns the exit code, and the hosts for which it had no patience.
+fn print_status(targets: &Targets, masters: &[Connection], json: bool) -> Result<(Exit, Vec<Connection>)> {
+    let silent = targets.listing.get().map(|listing| &listing.silent);
+    let reports = in_parallel(masters, |master| match silent.and_then(|all| all.get(&master.address)) {
+        Some(error @ remote::Error::Unreachable(_)) => Err(error.clone()),
+        _ => master.status(),
+    });
     let Overview { lines, errors, page, exit } = overview(masters, &reports);
     if !json {
         errors.iter().for_each(|error| warnln!("{error}"));
@@ -165,6 +185,10 @@ pub(super) fn status(targets: &Targets, masters: &[Connection], json: bool) -> R
         say!("{page}");
     }
     let workers = targets.health()?;
+    let is_hung =
+        |report: &remote::Result<Report>| report.as_ref().is_err_and(|it| it.unreachable() == Some(Kind::Hung));
+    let asked = masters.iter().zip(&reports).chain(workers.iter().map(|it| (&it.host, &it.report)));
+    let late = asked.filter(|it| targets.patience.is_some() && is_hung(it.1)).map(|it| it.0.clone()).collect();
     let is_degraded =
         workers.iter().any(|it| it.fault.is_some()) && [Exit::Fine, Exit::Pending, Exit::Waiting].contains(&exit);
     if json {
@@ -186,13 +210,14 @@ pub(super) fn status(targets: &Targets, masters: &[Connection], json: bool) -> R
             sayln!("and {} more; --json has all", faults.len() - FAULTS_SHOWN);
         }
     }
-    Ok(if is_degraded { Exit::Degraded } else { exit })
+    if exit == Exit::Fine && !is_degraded && !json {
+        targets.remind_of_recovery_keys().unwrap_or_else(|error| warnln!("warning: {error:#}"));
+    }
+    Ok((if is_degraded { Exit::Degraded } else { exit }, late))
 }
 
 /// Redraws the overview until a signal ends it. Into a pipe, it prints the masters' lines when one changes.
 pub(super) fn watch(masters: &[Connection]) -> Exit {
-    // One after the other first, because ssh may ask questions. A failure shows in the overview.
-    masters.iter().for_each(|master| drop(master.log_in()));
     let (is_drawn, is_read) = (quorate_base::colour::drawable(&io::stdout()), Cell::new(true));
     let ask = |_| {
         let Overview { lines, errors, page, .. } = overview(masters, &in_parallel(masters, Connection::status));
@@ -213,30 +238,6 @@ fn page(report: &Report) -> Result<String> {
         .context("cannot read a master's status; upgrade quorate here")?;
     let age = jiff::SignedDuration::from_secs(report.summary.age_seconds.unwrap_or_default());
     Ok(human::render(&status, status.at.checked_add(age)?, super::status::paint()))
-}
-
-/// Reboots one master after the other, as [`Connection::reboot`] does, and waits until each is back.
-pub(super) fn reboot(masters: &[Connection], politely: Option<(Duration, &str)>) -> Result<Exit> {
-    let boots: remote::Result<Vec<_>> = masters.iter().map(Connection::boot_id).collect();
-    for (master, before) in masters.iter().zip(boots.context("no master was rebooted")?) {
-        let name = &master.name;
-        sayln!("{name}  rebooting");
-        let limit = match master.reboot(politely) {
-            // The shutdown may end the connection before the exit code arrives.
-            Err(remote::Error::Unreachable(error)) => {
-                warnln!("quorate: lost the connection to {error}");
-                BACK_WITHIN.saturating_add(politely.unwrap_or_default().0)
-            }
-            ended => ended.map(|()| BACK_WITHIN)?,
-        };
-        let is_back =
-            || master.boot_id().is_ok_and(|now| now != before) && master.status().is_ok_and(|it| it.summary.is_back());
-        let ask = |elapsed| if is_back() { Poll::Ready(Some(elapsed)) } else { Poll::Pending(String::new(), None) };
-        let late = || format!("{name} has not come back; look at its console");
-        let took = poll(limit, PAUSE, |_| {}, ask).with_context(late).context(Exit::Waiting)?;
-        sayln!("{name}  is back after {} s", took.as_secs());
-    }
-    Ok(Exit::Fine)
 }
 
 /// Saves the support bundle of each master that answers.

@@ -13,6 +13,7 @@ use quorate_master::reconcile::observe;
 use quorate_master::runtime;
 use quorate_model::reboot_lock::Operation;
 use quorate_system::systemd::bus::Bus;
+use quorate_workstation::reboot;
 use quorate_workstation::workers::Workers;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -34,6 +35,9 @@ pub struct RebootArgs {
     /// Reason to show on the other masters
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
+    /// With --all or --on, print the steps and change nothing
+    #[arg(long, requires = "remote")]
+    dry_run: bool,
     /// With --all, go on without this worker; may be repeated
     #[arg(long, value_name = "NAME", requires = "all")]
     skip: Vec<quorate_base::ident::NodeName>,
@@ -55,15 +59,16 @@ const EXIT_CODES: &str =
 /// This host is no master, or systemd refuses; then the turn is given back.
 pub fn run(args: &RebootArgs) -> Result<Exit> {
     if let Some(masters) = args.targets.masters()? {
-        let directly = || super::forward::reboot(&masters, (!args.force).then_some((args.wait, args.reason.as_str())));
-        let Some((cluster, one)) = args.targets.workers(args.wait).filter(|_| !args.force) else {
-            let unknown = |name| Err(anyhow!("--skip: the manifest has no worker '{name}'")).context(Exit::Usage);
-            return args.skip.first().map_or_else(directly, unknown);
-        };
-        let options = args.roll.options(&args.skip);
-        let workers = Workers::of(&cluster, &options)?.patient(super::forward::BACK_WITHIN);
-        let done = one.map_or_else(|| workers.reboot_all(|| directly().map(drop)), |name| workers.reboot_one(name));
-        return done.map(|()| Exit::Fine);
+        let (cluster, options) =
+            (args.targets.workers(args.wait).filter(|_| !args.force), args.roll.options(&args.skip));
+        if let Some(name) = args.skip.first().filter(|_| cluster.is_none()) {
+            return Err(anyhow!("--skip: the manifest has no worker '{name}'")).context(Exit::Usage);
+        }
+        let workers = cluster.as_ref().map(|(cluster, _)| Workers::of(cluster, &options)).transpose()?;
+        let workers = workers.map(|it| it.patient(reboot::BACK_WITHIN));
+        let workers = workers.as_ref().zip(cluster.as_ref().map(|(_, one)| *one));
+        let politely = (!args.force).then_some((args.wait, args.reason.as_str()));
+        return reboot::steps(&masters, politely, workers)?.run(args.dry_run).map(|()| Exit::Fine);
     }
     let runtime = runtime::start()?;
     runtime.block_on(async {

@@ -51,14 +51,11 @@ const EXIT_CODES: &str = "Exit codes: 0 fine, 4 converging, 75 waiting, 9 degrad
 /// # Errors
 /// No document, one that cannot be read, or a page that cannot be written.
 pub fn run(args: &StatusArgs) -> Result<Exit> {
-    if let Some(masters) = args.targets.masters()? {
-        if args.watch {
-            return Ok(super::forward::watch(&masters));
-        }
-        let exit = super::forward::status(&args.targets, &masters, args.json)?;
-        if exit == Exit::Fine && !args.json {
-            args.targets.remind_of_recovery_keys().unwrap_or_else(|error| quorate_base::warnln!("warning: {error:#}"));
-        }
+    let remote = match args.watch {
+        true => args.targets.masters()?.map(|masters| super::forward::watch(&masters)),
+        false => super::forward::status(&args.targets, args.json)?,
+    };
+    if let Some(exit) = remote {
         return Ok(exit);
     }
     let paths = Paths::below(&args.root);

@@ -6,13 +6,12 @@ use super::relief::{Job, Locking};
 use crate::kubernetes::Kubeadm;
 use quorate_model::kubernetes::relief::Stop;
 use quorate_model::kubernetes::state::Urgency;
-use quorate_model::kubernetes::{Error, Result, Upgrade, Work};
+use quorate_model::kubernetes::{Error, Result, UPGRADE_REASON, Upgrade, Work};
 use quorate_model::reboot_lock::Operation;
 use std::time::Duration;
 
 const RENEWAL: &str = "certificate renewal";
 const SERVICE: &str = "restart of the API server for 'spec.api.service'";
-const UPGRADE: &str = "Kubernetes upgrade; if interrupted, repeat 'quorate kubernetes upgrade'";
 /// Long enough for the other masters, whose certificates are due at the same time.
 pub(super) const TIMER_PATIENCE: Duration = Duration::from_secs(300);
 /// Long enough for one other master. The workstation's steps wait meanwhile.
@@ -84,7 +83,7 @@ impl<H: Host> PlannedDowntime<H> {
             self.undrain(Operation::KubernetesUpgrade)?;
             kubeadm.end(Work::Upgrade)
         };
-        self.relieved(Job { owner: Operation::KubernetesUpgrade, reason: UPGRADE, stop, locking }, work).await
+        self.relieved(Job { owner: Operation::KubernetesUpgrade, reason: UPGRADE_REASON, stop, locking }, work).await
     }
 
     /// Returns whether an upgrade has held the lock and kept this master drained since it began.

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep};
 const NO_RELIEF: &str = "no other master has a ready API server and can take the VIP; see 'quorate status --all'";
 /// The longest wait for reconcile to release the lock.
 const RELEASED_WITHIN: Duration = Duration::from_secs(180);
-const PAUSE: Duration = Duration::from_secs(4);
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// One piece of work on the control plane.
 #[derive(Clone, Copy)]

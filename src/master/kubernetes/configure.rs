@@ -166,7 +166,10 @@ impl Local<'_> {
             let old = self.encryption(old, &Files::default())?;
             encryption::check_change(&old, &self.encryption(new, &change.files)?)?;
         }
-        for (name, new) in wanted {
+        for (name, mut new) in wanted {
+            if let Some(running) = pods.get(name).filter(|_| !change.overwrites) {
+                quorate_model::kubernetes::proxy::keep_exceptions(running, &mut new);
+            }
             let (running, fields) = (pods.get(name).map(pod::fields).unwrap_or_default(), pod::fields(&new));
             if let Some(runs) =
                 pods.get(name).map(pods::version).transpose()?.filter(|it| pods::version(&new) != Ok(*it))

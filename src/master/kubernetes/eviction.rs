@@ -1,7 +1,7 @@
 //! Evicts this master's pods before a reboot. `kubectl drain` would either stop at a pod without a controller, or delete it.
 
 use crate::api_client::{self, Api, MERGE, escaped};
-use quorate_model::kubernetes::eviction::{is_leaving, may_go, movable, replica_selector, replicas};
+use quorate_model::kubernetes::eviction::{id, is_leaving, may_go, movable, replica_selector, replicas};
 use quorate_model::kubernetes::{Error, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -87,11 +87,6 @@ pub(super) fn on_node(api: &Api, node: &str) -> Result<Value> {
 /// Lists the `pods` that match `labels` and whose node matches `node`, which is `=NAME` or `!=NAME`.
 fn list(api: &Api, pods: &str, node: &str, labels: &str) -> Result<Value> {
     api.get(&format!("{pods}?fieldSelector=spec.nodeName{}&labelSelector={}", escaped(node), escaped(labels)))
-}
-
-pub(super) fn id(pod: &Value) -> (&str, &str) {
-    let field = |name| pod["metadata"][name].as_str().unwrap_or_default();
-    (field("namespace"), field("name"))
 }
 
 fn path(pod: &Value) -> String {

@@ -24,7 +24,7 @@ impl Local<'_> {
             Call::Invite => return Ok(json!(self.invite()?)),
             Call::Claim(edit) => return Ok(json!(until_stored(|| self.edit_claims(&edit))?)),
             Call::Withdraw(id) => self.kubeadm_token(&["delete", &id]).map(drop)?,
-            Call::Reach(name) => self.reach_kubelet(&name)?,
+            Call::Reach(name) => self.reach_kubelet(&name).map_err(|error| self.blame_proxy(&name).unwrap_or(error))?,
             Call::Mark(generation, nodes) => {
                 claims::check_generation(generation, self.site.manifest.generation)?;
                 // One Node's failure does not keep the others from their labels.
@@ -33,6 +33,14 @@ impl Local<'_> {
             }
         }
         Ok(Value::Null)
+    }
+
+    /// Returns the error that no wait ends, if this master's API server sends its requests for `node` to a proxy.
+    fn blame_proxy(&self, node: &str) -> Option<Error> {
+        let server = pods::read(self.paths, pods::API_SERVER).ok()??;
+        let node = WorkerNode::read(&Api::new(self.paths).ok()?.get(&api_client::node(node)).ok()?);
+        let address = node.addresses.iter().find(|it| quorate_model::kubernetes::proxy::is_proxied(&server, **it))?;
+        Some(Error::Refused(format!("the API servers send their requests for {address} to the proxy")))
     }
 
     fn fleet(&self) -> Result<Fleet> {

@@ -97,6 +97,16 @@ pub(super) fn answers(pod: &Value) -> Option<bool> {
     handshake::answers(pods::probed(pod)?)
 }
 
+/// Returns whether the pod's component passes its readiness probe, or without one, its liveness probe.
+fn passes_probe(pod: &Value) -> bool {
+    let path = |probe: &str| pod["spec"]["containers"][0][probe]["httpGet"]["path"].as_str();
+    let ask = || {
+        let api = Api::anonymous(handshake::unverified().ok()?, &format!("https://{}", pods::probed(pod)?)).ok()?;
+        api.check(path("readinessProbe").or_else(|| path("livenessProbe"))?).ok()
+    };
+    ask().is_some()
+}
+
 /// Lists the cluster's nodes.
 ///
 /// # Errors
@@ -129,8 +139,18 @@ impl Local<'_> {
         pods::ALL.into_iter().filter(runs).collect()
     }
 
-    /// Checks these components; without the API server among them, only their ports.
+    /// Checks these components; without the API server among them, only their ports. kubelet probes a new pod only after
+    /// 10 to 20 s, so one that passes the same probe now counts too.
     pub(super) fn health_of(&self, names: &[&str]) -> Result {
+        self.check_components(names, |name, pod| logs::has_started(self.paths, name) && passes_probe(pod))
+    }
+
+    /// Does the same by kubelet's reports alone, which also proves that kubelet reaches the API.
+    pub(super) fn reported_health_of(&self, names: &[&str]) -> Result {
+        self.check_components(names, |_, _| false)
+    }
+
+    fn check_components(&self, names: &[&str], is_proven: impl Fn(&str, &Value) -> bool) -> Result {
         let mut wanted = Vec::new();
         for name in names {
             let pod = pods::read(self.paths, name)?.filter(|pod| answers(pod) != Some(false));
@@ -142,7 +162,8 @@ impl Local<'_> {
         let here =
             format!("{SYSTEM}/pods?fieldSelector=spec.nodeName={}", escaped(&certificates::node_name(self.paths)?));
         let mirrors = Api::at(self.paths, &self.site.server(&self.site.me))?.get(&here)?;
-        match wanted.iter().find(|(_, pod)| !items(&mirrors["items"]).any(|mirror| pods::is_ready(pod, mirror))) {
+        let is_reported = |pod| items(&mirrors["items"]).any(|mirror| pods::is_ready(pod, mirror));
+        match wanted.iter().find(|(name, pod)| !is_reported(pod) && !is_proven(name, pod)) {
             Some((name, _)) => Err(Error::Failed(format!("{name} is not ready"))),
             None => self.serves(&self.site.me),
         }

@@ -35,7 +35,7 @@ impl Local<'_> {
         files::save(&work::record(self.paths, Work::Configure), &before)
     }
 
-    /// Installs `edit`, and waits for each restarted component before it restarts the next.
+    /// Installs `edit`, and waits for the restarted components.
     pub(super) fn install_edit(&self, edit: &Edit) -> Result {
         let before: Before = files::load(&work::record(self.paths, Work::Configure))?;
         // A repair changes no flag or key, so undoing it would mend no token or Secret.
@@ -47,20 +47,26 @@ impl Local<'_> {
         }
         let mut required: Vec<&str> = before.running.iter().map(String::as_str).collect();
         let has_server = edit.restarts_api_server() || required.contains(&API_SERVER);
-        for (name, pod) in &edit.pods {
-            let earlier = logs::folders(self.paths, name);
-            pods::write(self.paths, name, pod.clone())?;
-            let names: Vec<_> = has_server.then_some(API_SERVER).into_iter().chain([*name]).collect();
-            let crashes = || logs::crashes(self.paths, name, &earlier);
-            programs::wait_unless(|| self.health_of(&names), crashes)
+        // A kubelet that has just started may run the old pod beside the new one.
+        let health = if edit.restarts_kubelet { Self::reported_health_of } else { Self::health_of };
+        // The other two need the API server, so they follow only one that works. A repair has nothing to undo.
+        let goes_first = |(name, _): &&(&str, _)| edit.is_repair || *name == API_SERVER;
+        let (first, rest): (Vec<_>, Vec<_>) = edit.pods.iter().partition(goes_first);
+        for group in [first, rest].iter().filter(|group| !group.is_empty()) {
+            let earlier: Vec<_> = group.iter().flat_map(|(name, _)| logs::folders(self.paths, name)).collect();
+            group.iter().try_for_each(|(name, pod)| pods::write(self.paths, name, pod.clone()))?;
+            let restarted: Vec<_> = group.iter().map(|(name, _)| *name).collect();
+            let names = [has_server.then_some(API_SERVER).as_slice(), &restarted].concat();
+            let crashes = || restarted.iter().find_map(|name| logs::crashes(self.paths, name, &earlier));
+            programs::wait_unless(|| health(self, &names), crashes)
                 .map_err(|error| logs::explain(self.paths, error))?;
-            if needs_proof && *name == API_SERVER {
+            if needs_proof && restarted.contains(&API_SERVER) {
                 self.prove(witness.as_ref(), || Ok(()))?;
             }
-            required.push(name);
+            required.extend(restarted);
         }
         if !edit.pods.is_empty() || edit.restarts_kubelet {
-            programs::wait(|| self.health_of(&required)).map_err(|error| logs::explain(self.paths, error))?;
+            programs::wait(|| health(self, &required)).map_err(|error| logs::explain(self.paths, error))?;
         }
         // The server reads a new certificate without a restart.
         if let Some(name) = edit.difference.names.iter().find(|name| !name.contains('*')).filter(|_| has_server) {

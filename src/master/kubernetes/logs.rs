@@ -9,7 +9,11 @@ use quorate_model::kubernetes::Error;
 use std::fs;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+use std::time::Duration;
 
+/// A healthy control plane starts within this time.
+const EXPLAINED_EVERY: Duration = Duration::from_secs(45);
 const LINES: usize = 3;
 const TAIL_BYTES: u64 = 8 << 10;
 /// A component that has been restarted this often is not going to start.
@@ -20,6 +24,15 @@ pub(super) fn folders(paths: &Paths, name: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(paths.at(Path::new("/var/log/pods"))).into_iter().flatten().flatten();
     let own = all.filter(|entry| entry.file_name().to_string_lossy().starts_with(&format!("kube-system_{name}-")));
     own.map(|entry| entry.path().join(name)).collect()
+}
+
+/// Returns whether kubelet has started a version of the static pod since its file was written. It does so only after the
+/// earlier version has ended.
+pub(super) fn has_started(paths: &Paths, name: &str) -> bool {
+    let written = files::modified(&pods::file(paths, name));
+    let created = |folder: &PathBuf| jiff::Timestamp::try_from(fs::metadata(folder).ok()?.created().ok()?).ok();
+    let mut all = folders(paths, name).into_iter().filter_map(|folder| created(&folder));
+    written.is_some_and(|written| all.any(|at| written < at && at <= quorate_base::clock::now()))
 }
 
 /// Returns each log with the restart count that is its name.
@@ -48,6 +61,20 @@ pub(super) fn explain(paths: &Paths, error: Error) -> Error {
         }
         None => error,
     }
+}
+
+/// Runs `work`, and meanwhile tells the workstation why a component does not start.
+pub(super) fn explaining<T>(paths: &Paths, work: impl FnOnce() -> T) -> T {
+    std::thread::scope(|scope| {
+        let (_working, ended) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            while ended.recv_timeout(EXPLAINED_EVERY) == Err(mpsc::RecvTimeoutError::Timeout) {
+                let plain = || Error::Waiting("kubeadm waits for it".into());
+                Some(explain(paths, plain())).filter(|it| *it != plain()).iter().for_each(programs::report);
+            }
+        });
+        work()
+    })
 }
 
 /// Returns kubelet's last line, if its port is closed.

@@ -5,6 +5,7 @@
 
 use crate::intake;
 use quorate_base::paths::Paths;
+use quorate_model::kubernetes::proxy::{PRIVATE_RANGES, covers};
 use quorate_model::manifest::Manifest;
 use quorate_model::manifest::api::direct_destinations;
 
@@ -25,6 +26,7 @@ fn exceptions(
     };
     // The API server connects to their kubelets.
     let workers = manifest.workers.iter().map(|worker| worker.address.to_string());
+    let workers = [PRIVATE_RANGES.into()].into_iter().chain(workers.filter(|it| !covers(PRIVATE_RANGES, it)));
     let list =
         read("NO_PROXY").into_iter().chain(direct_destinations(&manifest)).chain(workers).collect::<Vec<_>>().join(",");
     vec![("NO_PROXY", list.clone()), ("no_proxy", list)]

@@ -27,7 +27,9 @@ impl Local<'_> {
 
     /// Waits for these components. The credentials stay until kubelet has used them.
     pub(super) fn verify_renewal(&self, names: &[&str]) -> Result {
-        let verified = programs::wait(|| self.health_of(names)).map_err(|error| logs::explain(self.paths, error));
+        let has_credentials = self.paths.kubernetes().join(BOOTSTRAP).exists();
+        let health = || if has_credentials { self.reported_health_of(names) } else { self.health_of(names) };
+        let verified = programs::wait(health).map_err(|error| logs::explain(self.paths, error));
         if self.has_kubelet_certificate() {
             files::remove(&self.paths.kubernetes().join(BOOTSTRAP))?;
         }

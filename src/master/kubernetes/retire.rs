@@ -3,7 +3,7 @@
 use super::probe::probe;
 use super::{Local, eviction, files};
 use crate::api_client::{self, Api};
-use quorate_model::kubernetes::eviction::unmanaged;
+use quorate_model::kubernetes::eviction::would_be_lost;
 use quorate_model::kubernetes::retirement::{Probe, check_ended};
 use quorate_model::kubernetes::{Error, Node, Result};
 
@@ -15,12 +15,7 @@ impl Local<'_> {
     pub fn drain(&self, name: &str) -> Result {
         let api = Api::new(self.paths)?;
         let pods = eviction::on_node(&api, name)?;
-        if let Some((namespace, pod)) = unmanaged(&pods).map(eviction::id) {
-            return Err(Error::Refused(format!(
-                "cannot drain {name}: no controller would restart its pod {pod}; move that pod, or run 'kubectl -n \
-                 {namespace} delete pod {pod} --wait=false'"
-            )));
-        }
+        would_be_lost(name, &pods).map_or(Ok(()), |why| Err(Error::Refused(why)))?;
         if Node::read(&api.get(&api_client::node(name))?).is_ready {
             return eviction::evict(&api, name);
         }

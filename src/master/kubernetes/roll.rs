@@ -13,8 +13,8 @@ use serde_json::Value;
 
 /// Shorter than the two minutes for which the lock waits for the reboot.
 const DRAIN_LIMIT: &str = "--timeout=90s";
-/// kubelet opens its port before some of its fatal checks, so it has to answer this many times in a row.
-const STEADY_ANSWERS: usize = 5;
+/// kubelet opens its port before some of its fatal checks, so it has to answer this many times in a row: for 12 s.
+const STEADY_ANSWERS: usize = 25;
 
 /// The things left to do when this master is back.
 #[derive(Debug, Default, Serialize, Deserialize)]

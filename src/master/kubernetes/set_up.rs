@@ -179,7 +179,8 @@ impl Local<'_> {
         self.kubeadm(&["init", "phase", "certs", "all"], &whole)?;
         work::sync(self.paths)?;
         let skip = [&["preflight", "show-join-command"], skip].concat();
-        let started = self.kubeadm(&["init", "--skip-token-print"], &self.site.init(&settings, version, &skip));
+        let init = || self.kubeadm(&["init", "--skip-token-print"], &self.site.init(&settings, version, &skip));
+        let started = logs::explaining(self.paths, init);
         started.map(drop).map_err(|error| logs::explain(self.paths, error))
     }
 

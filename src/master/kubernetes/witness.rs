@@ -10,6 +10,8 @@ use serde_json::json;
 use std::cell::RefCell;
 use zeroize::Zeroizing;
 
+/// The further pause after a ready server has failed a round, which gives it ten seconds to fill its caches.
+const FAILED_ROUND_PAUSE: std::time::Duration = std::time::Duration::from_millis(2500);
 const SECRET: &str = "quorate-proof";
 /// Stored Secrets may need older keys than a new one.
 const STORED: &str = "/api/v1/secrets?limit=20";
@@ -66,6 +68,9 @@ impl Local<'_> {
     pub(super) fn prove(&self, witness: Option<&Witness>, withdraw: impl FnOnce() -> Result) -> Result {
         let rounds = RefCell::new(Vec::new());
         let check = || {
+            if rounds.borrow().last().is_some_and(|it: &Answers| it.ready.is_ok()) {
+                std::thread::sleep(FAILED_ROUND_PAUSE);
+            }
             rounds.borrow_mut().push(self.try_out(witness));
             match judge(&rounds.borrow()) {
                 Fitness::Fit => Ok(()),

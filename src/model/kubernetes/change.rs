@@ -140,7 +140,10 @@ pub fn compare(name: &str, running: &Fields, wanted: &Fields, known: &[&Fields],
         if let Some((_, why)) = FIXED.iter().find(|(flag, _)| *flag == path) {
             return Err(Error::Refused(format!("cannot do this safely, because {why}: {line}; keep the old value")));
         }
-        let is_by_hand = running.get(path).is_some_and(|it| known.iter().all(|known| known.get(path) != Some(it)));
+        let is_by_hand = running.get(path).is_some_and(|it| {
+            known.iter().all(|known| known.get(path) != Some(it))
+                && !super::proxy::only_adds(path, it, wanted.get(path))
+        });
         if is_by_hand { &mut found.lost } else { &mut found.lines }.push(line);
     }
     Ok(())

@@ -30,6 +30,59 @@ pub fn unmanaged(pods: &Value) -> Option<&Value> {
     items(&pods["items"]).find(|pod| controller(pod).is_none() && !has_ended(pod) && !is_leaving(pod))
 }
 
+/// The API's path of all disruption budgets.
+pub const BUDGETS: &str = "/apis/policy/v1/poddisruptionbudgets";
+
+/// Returns why one of these `pods` cannot leave `node`, because no controller would restart it.
+pub fn would_be_lost(node: &str, pods: &Value) -> Option<String> {
+    let (namespace, pod) = id(unmanaged(pods)?);
+    Some(format!(
+        "cannot drain {node}: no controller would restart its pod {pod}; move that pod, or run 'kubectl -n {namespace} \
+         delete pod {pod} --wait=false'"
+    ))
+}
+
+/// Returns why no wait would let the drain of `node` succeed. A budget whose replicas are recovering is no such reason.
+pub fn obstacle(node: &str, pods: &Value, budgets: &Value) -> Option<String> {
+    let is_unmeetable = |budget: &&Value| {
+        let count = |name| budget["status"][name].as_u64().unwrap_or_default();
+        count("expectedPods") > 0 && count("desiredHealthy") >= count("expectedPods")
+    };
+    let is_held = |pod: &Value, budget: &Value| {
+        id(pod).0 == id(budget).0 && is_ready(pod) && !is_leaving(pod) && selects(&budget["spec"]["selector"], pod)
+    };
+    would_be_lost(node, pods).or_else(|| {
+        let mut unmeetable = items(&budgets["items"]).filter(is_unmeetable);
+        let (namespace, budget) = id(unmeetable.find(|it| movable(pods).iter().any(|pod| is_held(pod, it)))?);
+        Some(format!(
+            "cannot drain {node}: the disruption budget {budget} lets none of its pods go; add a replica, or relax it \
+             with 'kubectl -n {namespace} edit poddisruptionbudget {budget}'"
+        ))
+    })
+}
+
+fn selects(selector: &Value, pod: &Value) -> bool {
+    let labels = &pod["metadata"]["labels"];
+    let holds = |term: &Value| {
+        let own = &labels[term["key"].as_str().unwrap_or_default()];
+        match term["operator"].as_str() {
+            Some("Exists") => !own.is_null(),
+            Some("DoesNotExist") => own.is_null(),
+            operator => items(&term["values"]).any(|value| value == own) == (operator == Some("In")),
+        }
+    };
+    let mut wanted = selector["matchLabels"].as_object().into_iter().flatten();
+    !selector.is_null()
+        && wanted.all(|(key, value)| labels[key] == *value)
+        && items(&selector["matchExpressions"]).all(holds)
+}
+
+/// Returns an object's namespace and name.
+pub fn id(object: &Value) -> (&str, &str) {
+    let field = |name| object["metadata"][name].as_str().unwrap_or_default();
+    (field("namespace"), field("name"))
+}
+
 /// Returns whether `pod`, one of those `here`, may be evicted now. While no replica on another node is ready, only one
 /// goes: CoreDNS has no disruption budget, and both of its pods may be here.
 pub fn may_go(pod: &Value, here: &[&Value], elsewhere: &[&Value]) -> bool {
@@ -74,6 +127,37 @@ pub fn is_leaving(pod: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_bare_pod_or_a_budget_that_can_never_be_met_blocks_a_drain() {
+        use serde_json::json;
+        let pods = |owners| {
+            let metadata =
+                json!({ "namespace": "shop", "name": "db", "labels": { "app": "db" }, "ownerReferences": owners });
+            json!({ "items": [{ "metadata": metadata, "status": { "conditions": [{ "type": "Ready", "status": "True" }] } }] })
+        };
+        assert!(obstacle("w1", &pods(json!([])), &json!({})).unwrap().contains("kubectl -n shop delete pod db"));
+        let term = |operator| json!({ "matchExpressions": [{ "key": "app", "operator": operator, "values": ["db"] }] });
+        for (namespace, selector, desired, blocks) in [
+            ("shop", json!({ "matchLabels": { "app": "db" } }), 2, true),
+            ("shop", json!({ "matchLabels": { "app": "db" } }), 1, false),
+            ("shop", json!({ "matchLabels": { "app": "web" } }), 2, false),
+            ("other", json!({}), 2, false),
+            ("shop", json!({}), 3, true),
+            ("shop", json!(null), 2, false),
+            ("shop", term("In"), 2, true),
+            ("shop", term("NotIn"), 2, false),
+            ("shop", term("Exists"), 2, true),
+            ("shop", term("DoesNotExist"), 2, false),
+        ] {
+            let budgets = json!({ "items": [{
+                "metadata": { "namespace": namespace, "name": "keep" }, "spec": { "selector": selector },
+                "status": { "expectedPods": 2, "currentHealthy": 1, "desiredHealthy": desired },
+            }] });
+            let owned = pods(json!([{ "kind": "StatefulSet", "controller": true }]));
+            assert_eq!(obstacle("w1", &owned, &budgets).is_some(), blocks, "{budgets}");
+        }
+    }
     use serde_json::json;
 
     fn pod(name: &str, kind: &str, state: &str) -> Value {

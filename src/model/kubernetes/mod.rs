@@ -21,6 +21,7 @@ pub mod plan;
 pub mod pod;
 pub mod presence;
 pub mod proof;
+pub mod proxy;
 pub mod relief;
 pub mod retirement;
 pub mod service;
@@ -42,6 +43,9 @@ use version::Version;
 
 /// The place on a master of the kubeadm that an upgrade brings along.
 pub const UPLOADED_KUBEADM: &str = "/var/lib/quorate/kubeadm";
+
+/// The reason of an upgrade's hold on the reboot lock.
+pub const UPGRADE_REASON: &str = "Kubernetes upgrade; if interrupted, repeat 'quorate kubernetes upgrade'";
 
 /// The reason why a command stops.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

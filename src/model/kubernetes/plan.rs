@@ -2,6 +2,7 @@
 
 use super::version::Version;
 use super::{Error, Node, Result, Survey, Work};
+use quorate_base::ident::NodeName;
 
 /// The first kubeadm that can run the checks of an upgrade alone.
 pub const OLDEST: Version = Version { minor: 32, patch: 0 };
@@ -159,6 +160,32 @@ pub fn upgrade<'a>(masters: &'a [Survey], nodes: &[Node], to: Version) -> Result
     let mut left = order(masters, Work::Upgrade)?;
     left.retain(|master| master.control_plane != Some(to) || is_interrupted(master));
     Ok(left)
+}
+
+/// One step of an upgrade.
+#[derive(Debug)]
+pub enum UpgradeStep {
+    /// Run the checks and pull the images, on all of these at once.
+    Prepare(Vec<NodeName>),
+    /// Take a backup.
+    Backup(NodeName),
+    /// Replace the control plane; with true, as the first master.
+    Replace(NodeName, bool),
+}
+
+/// Returns the steps for the masters that are `left` of `count`. An interrupted one is finished alone: kubeadm's checks on
+/// the others fail while it is not Ready.
+pub fn upgrade_steps(left: &[&Survey], count: usize, to: Version) -> Vec<UpgradeStep> {
+    let (mut is_first, mut needs_backup) = (left.len() == count, !left.iter().any(|master| master.resumes(to)));
+    let mut steps = Vec::new();
+    for batch in left.chunk_by(|master, _| !master.resumes(to)) {
+        steps.push(UpgradeStep::Prepare(batch.iter().map(|master| master.name.clone()).collect()));
+        steps.extend(std::mem::take(&mut needs_backup).then(|| UpgradeStep::Backup(batch[0].name.clone())));
+        steps.extend(
+            batch.iter().map(|master| UpgradeStep::Replace(master.name.clone(), std::mem::take(&mut is_first))),
+        );
+    }
+    steps
 }
 
 /// Decides whether a master is drained before it boots an image with the kubelet `next`, which may be unknown.

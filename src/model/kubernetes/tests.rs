@@ -80,6 +80,20 @@ fn an_upgrade_keeps_the_skew_and_resumes_at_the_interrupted_master() {
 }
 
 #[test]
+fn an_upgrade_checks_all_masters_and_takes_a_backup_unless_it_resumes() {
+    let mut all = masters([Some(34); 3]);
+    let steps = |left: Vec<&Survey>| {
+        format!("{:?}", plan::upgrade_steps(&left, 3, v(35))).replace("NodeName", "").replace(['"', '(', ')'], "")
+    };
+    assert_eq!(
+        steps(all.iter().collect()),
+        "[Prepare[m1, m2, m3], Backupm1, Replacem1, true, Replacem2, false, Replacem3, false]"
+    );
+    all[1].upgrading_to = Some(v(35));
+    assert_eq!(steps(all[1..].iter().collect()), "[Prepare[m2], Replacem2, false, Prepare[m3], Replacem3, false]");
+}
+
+#[test]
 fn a_roll_drains_for_another_or_unknown_minor_and_checks_every_api_server() {
     let drains = |next: Option<u16>| plan::drains(v(33), next.map(v), &[v(35), v(34)]).ok();
     assert_eq!(

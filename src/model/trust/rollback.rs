@@ -100,7 +100,8 @@ pub enum RollbackError {
     },
     /// Other bytes under a generation that was accepted.
     #[error(
-        "generation {generation} was accepted with other content (digest {accepted}, this is {offered}); raise \
+        "generation {generation} was accepted with other content (digest {accepted}, this is {offered}); run \
+         'quorate apply --key KEY', or raise \
          'metadata.generation' with every change, then sign again"
     )]
     OtherContent {

@@ -37,7 +37,7 @@ pub(super) struct Conclusion {
 }
 
 impl Conclusion {
-    pub fn of(state: &Prepared) -> Self {
+    pub fn of(state: &Prepared<'_>) -> Self {
         let keys = |manifest: &Manifest| manifest.host.as_ref().map(|host| host.ssh_keys.clone()).unwrap_or_default();
         let answers = state.cluster.hosts.iter().filter_map(|host| host.answer.as_ref().ok());
         Self {

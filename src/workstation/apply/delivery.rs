@@ -3,6 +3,7 @@
 use super::fence::Fence;
 use crate::apply::Change;
 use crate::exit::retry;
+use crate::progress::Wait;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
@@ -23,7 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-const PAUSE: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_secs(1);
 /// A claim has to last until the masters have accepted the manifest. From then on, they refuse its rivals themselves.
 const CLAIM: Duration = Duration::from_secs(120);
 
@@ -73,7 +74,7 @@ fn targets(cluster: &Cluster, signed: &Signed) -> Vec<Target> {
 
 /// Has each master judge the manifest. Returns the former masters that would take it too, to leave the cluster.
 pub(super) fn check(cluster: &Cluster, signed: &Signed) -> Result<Vec<Connection>> {
-    targets(cluster, signed).iter().try_for_each(|target| target.connection.check(&target.delivery))?;
+    in_parallel(&targets(cluster, signed), |it| it.connection.check(&it.delivery)).into_iter().try_for_each(|it| it)?;
     let accepts = |was: &&Host| {
         let check = |_| was.connection.check(&without_master(signed)).map_err(|error| error.to_string());
         let checked = was.answer.as_ref().map_err(String::clone).and_then(check);
@@ -164,8 +165,8 @@ impl Claim {
         // A master publishes its generation at the end of a run and reads the others' in the next. Without these two
         // rounds, status would lag until the timers have fired.
         let awaits_restart = exits.contains(&Exit::Pending);
-        for target in masters.iter().chain(&masters).filter(|_| !awaits_restart) {
-            let _or_by_its_timer = target.moved.as_ref().unwrap_or(&target.connection).reconcile();
+        for _ in (0..2).filter(|_| !awaits_restart) {
+            let _or_by_timer = in_parallel(&masters, |it| it.moved.as_ref().unwrap_or(&it.connection).reconcile());
         }
         let (count, all) = (masters.len(), manifest.voters.len());
         sayln!("generation {generation} ({digest}) is in force on {count} of {all} masters");
@@ -283,6 +284,7 @@ impl Target {
             sayln!("{name}  {line}");
             Poll::Ready(exit)
         };
-        poll(change.wait, PAUSE, |line| sayln!("{name}  {line}"), ask)
+        let mut wait = Wait::default();
+        poll(change.wait, PAUSE, |line| wait.say(&format!("{name}  {line}")), ask)
     }
 }

@@ -1,13 +1,13 @@
 //! `quorate apply --dry-run`: has the masters judge the plan, without a signature or a write.
 
 use super::delivery;
-use super::hosts::Hosts;
 use super::prepare::Prepared;
 use crate::apply::{Change, Mode};
 use crate::ca::issuer;
 use crate::exit;
 use crate::files::input;
 use crate::remote::plan::recovery::discard::{self, Intent};
+use crate::remote::plan::workers::entries;
 use crate::remote::plan::{Step, drift};
 use crate::sign::key;
 use crate::signed::signature_of;
@@ -26,22 +26,16 @@ pub fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Re
         out::reserve_for_json();
     }
     let mut document = json!({});
-    let drift = change.prepare(mode).and_then(|prepared| {
-        let packages = Hosts::plan(change, prepared.manifest(), &prepared.cluster)?;
+    let drift = change.prepare(mode, true).and_then(|prepared| {
         prepared.show();
-        packages.iter().for_each(Hosts::show);
-        if packages.as_ref().is_some_and(|it| !it.plan.installs.is_empty()) {
-            let workers = if prepared.manifest().workers.is_empty() { "" } else { "the workers, " };
-            warnln!(
-                "not checked: {workers}the signer lists, the ports and the manifest, because some hosts lack quorate"
-            );
+        if prepared.packages.as_ref().is_some_and(|it| !it.plan.installs.is_empty()) {
+            warnln!("not checked: the signer lists, the ports and the manifest, because some hosts lack quorate");
             sayln!("nothing was changed");
             return Ok(true);
         }
-        let has_workers = prepared.plan.steps.contains(&Step::Workers) && prepared.cluster.newest().is_some();
-        let has_drift = (has_workers && change.rehearse_workers(prepared.manifest())?)
-            || prepared.plan.has_drift(prepared.manifest(), &prepared.cluster)
-            || packages.is_some_and(|it| it.has_work());
+        let has_drift = prepared.has_unfit_worker
+            || !entries::lines(&prepared.workers).is_empty()
+            || prepared.plan.has_drift(prepared.manifest(), &prepared.cluster);
         document = describe(&prepared, has_drift);
         for (name, why) in drift::unconverged(prepared.manifest(), &prepared.cluster) {
             sayln!("{name}  has not converged: {why}");
@@ -58,7 +52,7 @@ pub fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Re
     drift
 }
 
-fn describe(prepared: &Prepared, has_drift: bool) -> Value {
+fn describe(prepared: &Prepared<'_>, has_drift: bool) -> Value {
     let undone = prepared.plan.undone.iter().map(|it| json!({ "what": it.what(), "remedy": it.remedy() }));
     json!({
         "drift": has_drift,
@@ -68,12 +62,13 @@ fn describe(prepared: &Prepared, has_drift: bool) -> Value {
         "needsYes": prepared.needs_consent(false),
         "discards": discard::loss(prepared.manifest(), &prepared.cluster),
         "steps": prepared.plan.steps,
+        "workers": entries::lines(&prepared.workers),
         "undone": undone.collect::<Vec<_>>(),
     })
 }
 
 /// Makes the checks of the real run, and returns those that it cannot make.
-fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec<String>> {
+fn check(change: &Change, prepared: &Prepared<'_>, key: Option<&Path>) -> Result<Vec<String>> {
     let Prepared { directory, cluster, plan, .. } = prepared;
     let mut unchecked = Vec::new();
     if prepared.needs_ca() && (directory.fingerprint(None)?.is_none() || directory.is_locked()?) {
@@ -111,7 +106,7 @@ fn check(change: &Change, prepared: &Prepared, key: Option<&Path>) -> Result<Vec
 }
 
 /// Returns the fingerprints of `key` and of those who have signed the file; none if `key` cannot be read.
-fn signers(prepared: &Prepared, key: &Path) -> Result<Vec<String>> {
+fn signers(prepared: &Prepared<'_>, key: &Path) -> Result<Vec<String>> {
     let own = input::read(key).ok().and_then(|bytes| key::fingerprint(&quorate_base::text::lossy(&bytes)));
     let Some(own) = own else { return Ok(Vec::new()) };
     let others = Envelope::read_all(&signature_of(&prepared.draft.path)?).unwrap_or_default();
@@ -119,7 +114,7 @@ fn signers(prepared: &Prepared, key: &Path) -> Result<Vec<String>> {
     Ok(others.chain([own]).collect::<BTreeSet<_>>().into_iter().collect())
 }
 
-fn rehearse(prepared: &Prepared, signers: &[String]) -> Result<()> {
+fn rehearse(prepared: &Prepared<'_>, signers: &[String]) -> Result<()> {
     for host in prepared.cluster.hosts.iter().filter(|host| host.answer.is_ok()) {
         let delivery = Delivery {
             master: Some(host.master.name.clone()),

@@ -5,13 +5,15 @@ use crate::exit;
 use crate::files::{input, packages};
 use crate::install::{self, Packages};
 use crate::preflight;
+use crate::progress::Wait;
 use crate::remote::cluster::{Cluster, Host};
 use crate::remote::facts::TrustFiles;
 use crate::remote::packages::STAGED_PROGRAM;
 use crate::remote::plan::hosts::{self, Job, Plan, Standing, Target};
 use crate::remote::plan::packages::Kind;
 use crate::remote::plan::signers::{self, LIST};
-use crate::remote::ssh::{Connection, in_parallel};
+use crate::remote::ssh::{Connection, at_most, in_parallel};
+use crate::remote::workers::LOGINS;
 use crate::signed::Signed;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
@@ -68,23 +70,22 @@ impl<'a> Hosts<'a> {
         Ok(Some(Self { change, options, targets, connections, plan }))
     }
 
-    pub fn has_work(&self) -> bool {
-        !self.plan.installs.is_empty() || !self.plan.upgrades.is_empty()
-    }
-
     pub fn show(&self) {
-        let Plan { installs, upgrades, risk, notes, .. } = &self.plan;
+        let Plan { installs, upgrades, notes, .. } = &self.plan;
         let firewalls = self.firewalls_to_open();
-        sayln!("packages:{}", if self.has_work() || !firewalls.is_empty() { "" } else { " nothing to do" });
+        sayln!(
+            "packages:{}",
+            if installs.len() + upgrades.len() + firewalls.len() > 0 { "" } else { " nothing to do" }
+        );
         firewalls.iter().for_each(|(target, firewall)| sayln!("  - open {firewall} on {}", target.master.name));
         installs.iter().chain(upgrades).for_each(|job| sayln!("  - {job}"));
-        risk.iter().for_each(|risk| sayln!("  risk: {risk}"));
+        self.plan.risks().iter().for_each(|risk| sayln!("  risk: {risk}"));
         notes.iter().for_each(|note| sayln!("  note: {note}"));
         sayln!("");
     }
 
     /// Returns them also without a new host: a master that was skipped when one joined has yet to admit it.
-    fn firewalls_to_open(&self) -> Vec<(&Target, &str)> {
+    pub fn firewalls_to_open(&self) -> Vec<(&Target, &str)> {
         let targets = self.targets.iter().filter(|_| self.options.opens_firewall);
         targets.filter_map(|it| Some((it, it.facts.firewall.as_deref()?))).collect()
     }
@@ -96,7 +97,8 @@ impl<'a> Hosts<'a> {
 
     /// Runs `act` on all `jobs` at once, and names each failure.
     fn on_all(&self, jobs: &[Job], what: &str, act: impl Fn(&Job, &Connection) -> Result<()> + Sync) -> Result<()> {
-        sayln!("{}  {what}", joined(jobs.iter().map(|job| &job.target.master.name), ", "));
+        let mut wait = Wait::default();
+        wait.say(&format!("{}  {what}", joined(jobs.iter().map(|job| &job.target.master.name), ", ")));
         let results = in_parallel(jobs, |job| act(job, self.to(&job.target)));
         exit::all(results, &format!("could not {what}; fix the cause above, and repeat this command"))
     }
@@ -108,8 +110,9 @@ impl<'a> Hosts<'a> {
         })
     }
 
-    /// Opens the firewalls if asked to, and installs the new hosts once all of them have passed every check.
-    pub fn install(&self, signed: &Signed, restored: Option<&TrustChain>) -> Result<()> {
+    /// Opens the firewalls if asked to, and installs the new hosts once all of them have passed every check. New
+    /// `workers` are installed meanwhile.
+    pub fn install(&self, signed: &Signed, restored: Option<&TrustChain>, workers: &[&Job]) -> Result<()> {
         let jobs = &self.plan.installs;
         if jobs.is_empty() {
             return self.open_firewalls(&signed.manifest);
@@ -118,7 +121,16 @@ impl<'a> Hosts<'a> {
         self.stage(jobs)?;
         self.open_firewalls(&signed.manifest)?;
         self.check_traffic(signed)?;
-        self.on_all(jobs, "install the packages", |job, host| install::set_up(job, host, &trust))
+        let on_worker = |job: &&Job| {
+            let host = self.change.login.to(&job.target.master);
+            sayln!("{}  install packages", host.name);
+            let installed = self.options.stage(job, &host).and_then(|()| install::set_up(job, &host, &trust));
+            installed.unwrap_or_else(|error| warnln!("warning: {error:#}; this is tried again after the masters"));
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| at_most(LOGINS, workers, on_worker));
+            self.on_all(jobs, "install the packages", |job, host| install::set_up(job, host, &trust))
+        })
     }
 
     /// Returns the first list of a lost cluster. Its trust files follow with the plan's steps.

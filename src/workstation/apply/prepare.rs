@@ -1,6 +1,7 @@
 //! Observes the folder and the masters, and plans a run. It writes nothing, so the dry run and the real one share it.
 
 use super::delivery::guard_ca;
+use super::hosts::Hosts;
 use super::trust::Signers;
 use crate::apply::{Change, Mode};
 use crate::ca::directory::CaDirectory;
@@ -8,26 +9,28 @@ use crate::ca::observe;
 use crate::files::decrypted::Decrypted;
 use crate::files::draft::{Draft, refuse_outdated};
 use crate::files::effects;
+use crate::kubernetes::masters::Masters;
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::ca::needs_unused_directory;
 use crate::remote::plan::keys::{CertificateSource, is_unchanged};
 use crate::remote::plan::workers::check_roles;
+use crate::remote::plan::workers::entries::{self, Entry};
 use crate::remote::plan::{Backup, Folder, Obstacle, Plan, Signature, Step, plan};
 use crate::signed::{Signed, Stale, covers, review, signature_of};
-use crate::{ca, masters};
+use crate::{ca, masters, runner};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::{sanitize, sayln, warnln};
 use quorate_model::manifest::change::Effect;
-use quorate_model::manifest::{Manifest, change};
+use quorate_model::manifest::{EtcdPhase, Manifest, Master, change};
 use quorate_model::pki::history::{History, Retirement};
 use quorate_model::pki::issue::Authority;
 use std::collections::BTreeMap;
 
 /// A run that has not begun.
-pub(super) struct Prepared {
+pub(super) struct Prepared<'a> {
     pub draft: Draft,
     /// The manifest to deliver, if it is signed already.
     pub signed: Option<Signed>,
@@ -41,10 +44,16 @@ pub(super) struct Prepared {
     /// The masters' present host names, if this run brings the first `spec.host`.
     hostnames: BTreeMap<NodeName, String>,
     pub plan: Plan,
+    /// The plan for the masters' packages; none without `--packages`.
+    pub packages: Option<Hosts<'a>>,
+    pub workers: Vec<Entry>,
+    /// True if a worker could not be planned for, or is unfit.
+    pub has_unfit_worker: bool,
+    has_key: bool,
 }
 
 impl Change {
-    pub(super) fn prepare(&self, mode: Mode) -> Result<Prepared> {
+    pub(super) fn prepare(&self, mode: Mode, is_dry_run: bool) -> Result<Prepared<'_>> {
         let mut signed = (mode == Mode::Deliver).then(|| Signed::read(&self.file)).transpose()?;
         let mut draft = Draft::read(&self.file)?;
         let cluster = self.observe(&draft.manifest)?;
@@ -108,7 +117,42 @@ impl Change {
         }
         let is_first_host = draft.manifest.host.is_some() && cluster.oldest().is_some_and(|it| it.host.is_none());
         let hostnames = if is_first_host { cluster.hostnames() } else { BTreeMap::new() };
-        Ok(Prepared { draft, signed, cluster, directory, new_ca, backup, signers, hostnames, plan })
+        let manifest = signed.as_ref().map_or(&draft.manifest, |signed| &signed.manifest);
+        let packages = Hosts::plan(self, manifest, &cluster)?;
+        packages.iter().for_each(|it| plan.add_packages(&it.plan, !it.firewalls_to_open().is_empty()));
+        let masters = Masters { is_dry_run, ..Masters::of(manifest, &self.login, self.wait, &self.skip) };
+        packages.iter().try_for_each(|it| it.upgrade_kubernetes(&masters, true))?;
+        let (workers, has_unfit_worker) = match plan.steps.contains(&Step::Workers)
+            && (is_dry_run || mode != Mode::Deliver)
+        {
+            true => {
+                self.plan_workers(&masters, cluster.oldest(), packages.as_ref().and_then(|it| it.plan.control_plane))?
+            }
+            false => Default::default(),
+        };
+        if mode != Mode::Deliver && !matches!(manifest.etcd, EtcdPhase::Recovery(_)) {
+            let leaves =
+                |was: &&Master| plan.steps.iter().any(|it| matches!(it, Step::Drain(all) if all.contains(&was.name)));
+            let drained = cluster.former.iter().map(|was| &was.master).filter(leaves);
+            let drained: Vec<_> =
+                drained.chain(packages.iter().flat_map(|it| it.plan.drained())).map(|it| it.address).collect();
+            masters.check_drains(workers.iter().filter_map(|it| it.drains.clone()).collect(), &drained)?;
+        }
+        Ok(Prepared {
+            draft,
+            signed,
+            cluster,
+            directory,
+            new_ca,
+            backup,
+            signers,
+            hostnames,
+            plan,
+            packages,
+            workers,
+            has_unfit_worker,
+            has_key: mode != Mode::Deliver,
+        })
     }
 
     fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
@@ -215,7 +259,7 @@ fn explain_retirements(history: &History, cluster: &Cluster) {
     }
 }
 
-impl Prepared {
+impl Prepared<'_> {
     /// Returns the manifest that the masters get.
     pub fn manifest(&self) -> &Manifest {
         self.signed.as_ref().map_or(&self.draft.manifest, |signed| &signed.manifest)
@@ -242,12 +286,20 @@ impl Prepared {
     /// Returns whether the operator has to accept a risk. Whoever signed a manifest has done so, and whoever has
     /// `accepted_loss` has accepted the recovery.
     pub fn needs_consent(&self, accepted_loss: bool) -> bool {
+        if self.rebooted().next().is_some() || self.packages.as_ref().is_some_and(|it| !it.plan.risks().is_empty()) {
+            return true;
+        }
         let Some(before) = self.before().filter(|_| self.signed.is_none()) else {
             return self.signed.is_none() && self.signers.needs_consent;
         };
         let etcd = if accepted_loss { &before.etcd } else { &self.manifest().etcd };
         let rest = Manifest { etcd: etcd.clone(), ..self.manifest().clone() };
         self.signers.needs_consent || self.changes(before, &rest).iter().any(|effect| effect.risk.is_some())
+    }
+
+    /// Returns the workers that are drained and rebooted. A run without a key does neither.
+    pub fn rebooted(&self) -> impl Iterator<Item = &String> {
+        self.workers.iter().filter(|it| it.reboot.is_some() && self.has_key).map(|it| &it.name)
     }
 
     /// Returns whether the run opens a CA key that is already stored.
@@ -264,12 +316,15 @@ impl Prepared {
                 Some(self.effects()).filter(|it| !it.is_empty()).iter().for_each(|it| effects::print_effects(it));
             }
         }
-        sayln!("\nsteps:");
-        self.plan.steps.iter().for_each(|step| sayln!("  - {step}"));
+        runner::show(self.plan.steps.iter().map(Step::to_string).chain(entries::lines(&self.workers)));
+        if self.rebooted().next().is_some() {
+            sayln!("risk: the workers' drains and reboots above delete their pods' 'emptyDir' data");
+        }
         if !self.plan.undone.is_empty() {
             sayln!("this run leaves:");
             self.plan.undone.iter().for_each(|undone| sayln!("  - {}", undone.what()));
         }
         sayln!("");
+        self.packages.iter().for_each(Hosts::show);
     }
 }

@@ -20,7 +20,7 @@ use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_gene
 use crate::remote::ssh::{Connection, Login, in_parallel};
 use crate::sign::Signer;
 use crate::signed::{Signed, covers, signature_of};
-use crate::{ca, consent, exit, recovery_keys};
+use crate::{ca, consent, exit, recovery_keys, runner};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
@@ -28,7 +28,8 @@ use quorate_base::ident::NodeName;
 use quorate_base::out::NOT_DONE;
 use quorate_base::{durable, not_done, sanitize, sayln, warnln};
 use quorate_model::manifest::host::joined;
-use quorate_model::manifest::{EtcdPhase, Manifest, Master, signature_file};
+use quorate_model::manifest::worker::Worker;
+use quorate_model::manifest::{EtcdPhase, Master, signature_file};
 use quorate_model::pki::history::Record;
 use quorate_model::pki::set::CertificateSet;
 use quorate_model::pki::undone::PendingWork;
@@ -49,20 +50,16 @@ impl Change {
         // The source of an interrupted return goes on for some seconds.
         let patience =
             if self.accepts.intent == Intent::Cancel { self.wait.min(PAUSES_WITHIN) } else { Duration::ZERO };
-        let prepared = exit::retry(patience, || self.prepare(mode));
+        let prepared = exit::retry(patience, || self.prepare(mode, false));
         let mut state = prepared.inspect_err(|_| warnln!("quorate: nothing was delivered"))?;
-        let packages = Hosts::plan(self, state.manifest(), &state.cluster)?;
         state.show();
-        packages.iter().for_each(Hosts::show);
         let loss = discard::loss(state.manifest(), &state.cluster);
         if let Some(loss) = loss.as_ref().filter(|_| self.accepts.intent != Intent::Discard) {
             self.confirm_loss(loss)?;
         }
         let unheard = discard::risk_of_keeping(state.manifest(), &state.cluster);
         unheard.iter().for_each(|risk| sayln!("risk: {risk}"));
-        let is_risky = (unheard.is_some() && state.signed.is_none())
-            || state.needs_consent(loss.is_some())
-            || packages.as_ref().is_some_and(|it| it.plan.risk.is_some());
+        let is_risky = (unheard.is_some() && state.signed.is_none()) || state.needs_consent(loss.is_some());
         if is_risky && !self.accepts.risks {
             confirm()?;
         }
@@ -70,27 +67,20 @@ impl Change {
             state.directory = issuer::unlock(state.directory.clone(), state.manifest())?;
         }
         let signed = state.signed.take().map_or_else(|| signer.sign(&state.draft), Ok)?;
-        let mut upgrades_later = None;
-        if let Some(packages) = &packages {
-            let Signers { chain, is_restored, .. } = &state.signers;
-            packages.install(&signed, Some(chain).filter(|it| *is_restored && it.current().is_some()))?;
-            match packages.plan.upgrades_first {
-                true => packages.upgrade(&signed.manifest)?,
-                false => upgrades_later = (!packages.plan.upgrades.is_empty()).then(|| signed.manifest.clone()),
-            }
-        }
         let hosts = state.cluster.hosts.iter();
         let moves = hosts.filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
         let login = Login { moves: moves.collect(), ..self.login.clone() };
         let former = state.cluster.former.iter().map(|was| was.master.clone()).collect();
         let restarts = |step: &Step| if let Step::Restart(names) = step { names.clone() } else { Vec::new() };
         let stale = state.plan.steps.iter().flat_map(restarts).collect();
-        let has_workers = state.plan.steps.contains(&Step::Workers);
         let listed_before = state.cluster.oldest().map(|before| before.workers.clone()).unwrap_or_default();
-        let (after, conclusion) = (Self { login: login.clone(), ..self.clone() }, Conclusion::of(&state));
-        let last = Run {
+        let (mut after, conclusion) = (Self { login, ..self.clone() }, Conclusion::of(&state));
+        after.workers.approved = (!self.accepts.risks).then(|| state.rebooted().cloned().collect());
+        let mut run = Run {
             change: self,
-            login,
+            after: &after,
+            mode,
+            listed_before,
             signer,
             state,
             signed,
@@ -99,15 +89,14 @@ impl Change {
             stale,
             awaits_restart: false,
             server_follows: false,
-        }
-        .finish()?;
-        if let Some(manifest) = upgrades_later {
-            let cluster = Cluster::observe(&self.login, &manifest, &self.skip)?;
-            Hosts::plan(self, &manifest, &cluster)?.map_or(Ok(()), |packages| packages.upgrade(&manifest))?;
-        }
-        let workers = if has_workers { after.converge_workers(&last, mode, &listed_before) } else { Ok(()) };
+        };
+        let steps: Vec<_> = run.state.plan.steps.iter().filter(|step| !step.is_preparation()).cloned().collect();
+        let (masters, rest) =
+            steps.split_at(steps.len() - steps.iter().rev().take_while(|it| it.needs_convergence()).count());
+        run.converge(masters)?;
+        let (last, rest) = (run.signed.manifest.clone(), rest.iter().try_for_each(|step| run.take(step)));
         // A worker that is off must not keep keys in the folder, or a backup out of it.
-        workers.and(after.conclude(&conclusion, &last, mode, signer))
+        rest.and(after.conclude(&conclusion, &last, mode, signer))
     }
 
     fn confirm_loss(&self, loss: &str) -> Result<()> {
@@ -133,10 +122,13 @@ fn confirm() -> Result<()> {
 /// The state between the steps.
 struct Run<'a, 'key> {
     change: &'a Change,
-    /// The login for the steps after delivery, when a renumbered master has its new address.
-    login: Login,
+    /// The same for the steps after delivery, when a renumbered master has its new address.
+    after: &'a Change,
+    mode: Mode,
+    /// The workers of the manifest before.
+    listed_before: Vec<Worker>,
     signer: &'a mut Signer<'key>,
-    state: Prepared,
+    state: Prepared<'a>,
     /// The manifest of the current or last delivery.
     signed: Signed,
     /// The hosts that the change removes.
@@ -152,9 +144,8 @@ struct Run<'a, 'key> {
 }
 
 impl Run<'_, '_> {
-    /// Takes the masters' steps, and returns the manifest that they have in the end.
-    fn finish(mut self) -> Result<Manifest> {
-        let steps = self.state.plan.steps.clone();
+    /// Takes the steps up to the masters' convergence.
+    fn converge(&mut self, steps: &[Step]) -> Result<()> {
         let (mut result, mut may_revoke) = (Ok(()), false);
         let mut keys = Ok(());
         for (at, step) in steps.iter().enumerate() {
@@ -166,7 +157,7 @@ impl Run<'_, '_> {
                 result = self.take(step);
                 may_revoke = step.is_kubernetes();
             } else if may_revoke && matches!(step, Step::Revoke(_)) {
-                self.revoke().unwrap_or_else(|error| not_done!("{step}: {error:#}"));
+                self.take(step).unwrap_or_else(|error| not_done!("{step}: {error:#}"));
             } else {
                 not_done!("{step}");
             }
@@ -184,23 +175,39 @@ impl Run<'_, '_> {
             let file = sanitize::path(&path);
             warnln!("note: no signature covers '{file}' as it is written; 'quorate fetch {file}' gets the signed text");
         }
-        if self.awaits_restart {
-            Err(anyhow!("not every master has converged")).context(Exit::Waiting)
-        } else {
-            Ok(self.signed.manifest)
-        }
+        if self.awaits_restart { Err(anyhow!("not every master has converged")).context(Exit::Waiting) } else { Ok(()) }
     }
 
     fn take(&mut self, step: &Step) -> Result<()> {
-        let change = self.change;
+        let all = self.state.plan.steps.iter().filter(|step| !step.is_preparation());
+        let number = all.clone().position(|it| it == step).unwrap_or_default() + 1;
+        runner::take(number, all.count(), &step.to_string(), || self.act(step))
+    }
+
+    fn act(&mut self, step: &Step) -> Result<()> {
+        let (change, packages) = (self.change, self.state.packages.as_ref());
         match step {
-            // These are done in memory, or by `commit`.
-            Step::CreateCa | Step::Raise | Step::Keep | Step::Sign => {}
-            Step::NewKeys(_) | Step::Issue(_) | Step::Install(_) => {}
-            // `deliver` takes it, under the claim.
-            Step::Fence(_) => {}
-            // It follows all other work on the masters.
-            Step::Workers => {}
+            Step::InstallPackages(_) => {
+                let Signers { chain, is_restored, .. } = &self.state.signers;
+                // A slow worker must not hold up a repair.
+                let is_new = self.signed.manifest.etcd == EtcdPhase::Genesis;
+                let restored = Some(chain).filter(|it| *is_restored && it.current().is_some());
+                let workers: Vec<_> =
+                    self.state.workers.iter().filter_map(|it| it.first_install.as_ref().filter(|_| is_new)).collect();
+                packages.map_or(Ok(()), |it| it.install(&self.signed, restored, &workers))?;
+            }
+            Step::UpgradeKubernetes(_) => {
+                packages.map_or(Ok(()), |it| it.upgrade_kubernetes(&self.masters(), false))?
+            }
+            Step::UpgradePackages(_) if packages.is_some_and(|it| it.plan.upgrades_first) => {
+                packages.map_or(Ok(()), |it| it.upgrade(&self.masters()))?;
+            }
+            Step::UpgradePackages(_) => {
+                self.observe()?;
+                Hosts::plan(self.after, &self.signed.manifest, &self.state.cluster)?
+                    .map_or(Ok(()), |it| it.upgrade(&self.masters()))?;
+            }
+            Step::Workers => self.after.converge_workers(&self.signed.manifest, self.mode, &self.listed_before)?,
             Step::Trust => {
                 let Prepared { cluster, draft, signers, .. } = &mut self.state;
                 change.deliver_trust(&signers.chain, cluster, || save(draft, &self.signed))?;
@@ -227,6 +234,7 @@ impl Run<'_, '_> {
             Step::Join(_) => follow::join(&self.masters())?,
             Step::RemoveNodes(names) => self.remove_nodes(names)?,
             Step::Revoke(_) => self.revoke()?,
+            preparation => anyhow::bail!("'{preparation}' is a part of the delivery"),
         }
         if self.awaits_restart && step.starts_server() && !self.server_follows && change.skip.is_empty() {
             self.observe()?;
@@ -392,7 +400,7 @@ impl Run<'_, '_> {
     }
 
     fn masters(&self) -> Masters {
-        Masters::of(&self.signed.manifest, &self.login, self.change.wait, &self.change.skip)
+        Masters::of(&self.signed.manifest, &self.after.login, self.change.wait, &self.change.skip)
     }
 
     fn on_former(&self, names: &[NodeName], act: fn(&Masters, &Master) -> Result<()>) -> Result<()> {
@@ -435,7 +443,7 @@ impl Run<'_, '_> {
 
     /// Observes the masters again, and stops if another administrator has applied a generation meanwhile.
     fn observe(&mut self) -> Result<()> {
-        let cluster = Cluster::observe(&self.login, &self.signed.manifest, &self.change.skip)?;
+        let cluster = Cluster::observe(&self.after.login, &self.signed.manifest, &self.change.skip)?;
         refuse_outdated(&self.change.file, &self.signed.manifest, &cluster)?;
         Obstacle::first_down(&cluster)?;
         self.state.plan.history.0.extend(cluster.history(now()).0);

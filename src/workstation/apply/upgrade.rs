@@ -3,35 +3,49 @@
 
 use super::hosts::Hosts;
 use crate::exit::retry;
-use crate::kubernetes::masters::Masters;
+use crate::kubernetes::{self, masters::Masters};
 use crate::remote::plan::hosts::{Job, Target, unproven_kubelet};
 use crate::remote::plan::packages::Kind;
+use crate::runner::Steps;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
+use quorate_base::ident::NodeName;
 use quorate_base::warnln;
 use quorate_model::kubernetes::version::Version;
 use quorate_model::kubernetes::{Node, Step};
-use quorate_model::manifest::Manifest;
 
 impl Hosts<'_> {
+    /// Upgrades the control planes with the kubeadm in each master's new package. A dry run only checks their versions.
+    pub fn upgrade_kubernetes(&self, masters: &Masters, is_dry_run: bool) -> Result<()> {
+        let Some(to) = self.plan.control_plane else { return Ok(()) };
+        let unpack = |name: &NodeName| {
+            let job = self.plan.upgrades.iter().find(|job| job.target.master.name == *name);
+            let package = job.and_then(|job| Some((self.to(&job.target), job.gets(Kind::Kubernetes)?)));
+            let lacks = || format!("{name} gets no new kubeadm; run 'quorate kubernetes upgrade {to} --kubeadm FILE'");
+            let (host, package) = package.with_context(lacks).context(Exit::Refused)?;
+            Ok(host.unpack_kubeadm(package)?)
+        };
+        let steps = kubernetes::upgrade::steps(masters, to, Some(&unpack)).map_err(kubernetes::with_exit_code)?;
+        if is_dry_run { Ok(()) } else { self.stage(&self.plan.upgrades).and_then(|()| steps.run(false)) }
+    }
+
     /// Carries out the plan's upgrades, and stops at the first failure.
-    pub fn upgrade(&self, manifest: &Manifest) -> Result<()> {
+    pub fn upgrade(&self, masters: &Masters) -> Result<()> {
         if self.plan.upgrades.is_empty() {
             return Ok(());
         }
-        let masters = Masters::of(manifest, &self.change.login, self.change.wait, &[]);
         self.stage(&self.plan.upgrades)?;
         if let Some(first) = self.plan.saves_snapshot() {
             masters.save_snapshot(&first.master.name)?;
         }
         // An earlier run may have stopped at a kubelet that does not work.
         let is_done = |it: &&Target| self.plan.upgrades.iter().all(|job| job.target.master.name != it.master.name);
-        self.targets.iter().filter(is_done).try_for_each(|done| self.await_kubelet(&masters, done))?;
+        self.targets.iter().filter(is_done).try_for_each(|done| self.await_kubelet(masters, done))?;
+        let mut steps = Steps::default();
         for job in &self.plan.upgrades {
-            let name = &job.target.master.name;
-            masters.change(name, "upgrade its packages", || self.upgrade_one(&masters, job))?;
+            steps.add(&job.target.master.name, "upgrade its packages", || self.upgrade_one(masters, job));
         }
-        Ok(())
+        steps.run(false)
     }
 
     fn upgrade_one(&self, masters: &Masters, job: &Job) -> Result<()> {
@@ -39,18 +53,26 @@ impl Hosts<'_> {
         let work = || {
             retry(wait, || Ok(host.begin_upgrade()?))?;
             let kubelet = job.gets(Kind::Kubernetes).and_then(|it| Version::within(it.upstream()));
-            if let Some(next) = kubelet.filter(|_| job.changes_kubelet_series()) {
-                masters.ask::<()>(name, Step::DrainFor(next))?;
+            if let Some(next) = kubelet.filter(|_| job.changes_kubelet_series())
+                && let Err(error) = masters.ask::<()>(name, Step::DrainFor(next))
+            {
+                // An earlier run may have installed some of the packages.
+                return match job.target.is_midway() {
+                    true => Err(error),
+                    false => Ok(host.cancel_upgrade().map(|()| Some(error))?),
+                };
             }
             host.install(&job.packages, job.replaces_etcd()).context(Exit::Failed)?;
             if job.has_kubernetes {
                 host.check_runtime().context(Exit::Failed)?;
             }
-            retry(wait, || Ok(host.finish_upgrade(&job.restarts())?))
+            retry(wait, || Ok(host.finish_upgrade(&job.restarts())?)).map(|()| None)
         };
-        work().inspect_err(|_| {
+        let undrained = work().inspect_err(|_| {
             warnln!("quorate: {name} may be in maintenance; to give up, run 'quorate maintenance end --on {name}'")
         })?;
+        undrained
+            .map_or(Ok(()), |error| Err(error.context(format!("{name} was not drained, and takes pods again"))))?;
         retry(wait, || {
             let why = match host.reboot_lock() {
                 Ok((lock, _)) if lock.turn().is_none_or(|it| it.holder != *name) => return Ok(()),

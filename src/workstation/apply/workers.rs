@@ -4,9 +4,11 @@ use super::{Change, Mode};
 use crate::exit;
 use crate::files::draft::Draft;
 use crate::kubernetes::masters::Masters;
+use crate::remote::plan::workers::entries::Entry;
 use crate::workers::{Folder, NotListed, Scope, Workers};
 use anyhow::Result;
 use quorate_base::warnln;
+use quorate_model::kubernetes::version::Version;
 use quorate_model::manifest::Manifest;
 use quorate_model::manifest::worker::Worker;
 
@@ -36,12 +38,19 @@ impl Change {
         }
     }
 
-    /// Prints what the workers lack of `manifest`, and returns whether that is anything.
-    pub(super) fn rehearse_workers(&self, manifest: &Manifest) -> Result<bool> {
-        let masters = Masters::of(manifest, &self.login, self.wait, &self.skip);
-        Ok(Workers::of(&masters, &self.workers)?.rehearse(self.workers_folder()).unwrap_or_else(|error| {
+    /// Plans the workers' part of a run, and returns whether any could not be planned or is unfit.
+    pub(super) fn plan_workers(
+        &self,
+        masters: &Masters,
+        before: Option<&Manifest>,
+        to: Option<Version>,
+    ) -> Result<(Vec<Entry>, bool)> {
+        let workers = Workers::of(masters, &self.workers)?;
+        let folder = Folder { listed_before: before.map_or(&[], |it| &it.workers), ..self.workers_folder() };
+        let planned = workers.plan(folder, before.is_none(), to).map(|entries| (entries, workers.has_failures()));
+        Ok(planned.unwrap_or_else(|error| {
             warnln!("not checked: the workers: {}", exit::without_class(&error));
-            !manifest.workers.is_empty()
+            (Vec::new(), !masters.manifest.workers.is_empty())
         }))
     }
 

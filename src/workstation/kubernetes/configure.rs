@@ -2,6 +2,8 @@
 
 use super::config;
 use super::masters::Masters;
+use crate::remote::ssh::in_parallel;
+use crate::runner::Steps;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
@@ -22,8 +24,11 @@ pub fn configure(masters: &mut Masters, reach: Reach, files: &[String], overwrit
         sayln!("{name}  has not joined; 'quorate kubernetes up' gives it the cluster's settings");
     }
     let given = std::mem::take(&mut masters.settings);
+    // The comparison needs the files from before an interrupted change.
     for Survey { name, .. } in members.iter().copied().filter(|master| master.unfinished.contains(&Work::Configure)) {
-        masters.change(name, "undo the interrupted change", || masters.ask(name, Step::Undo))?;
+        let mut steps = Steps::default();
+        masters.add(&mut steps, name, "undo the interrupted change", Step::Undo);
+        steps.run(masters.is_dry_run)?;
     }
     // The healthy masters come last.
     let source = &members[members.len() - 1].name;
@@ -32,7 +37,7 @@ pub fn configure(masters: &mut Masters, reach: Reach, files: &[String], overwrit
     let change = Change { reach, files: config::files(files, &[&masters.settings, &stored])?, overwrites };
     masters.settings.add_files(&change.files);
     let compare = |it: &&'_ Survey| masters.ask::<Difference>(&it.name, Step::Compare(change.clone()));
-    let differences = members.iter().map(compare).collect::<Result<Vec<_>>>()?;
+    let differences = in_parallel(&members, compare).into_iter().collect::<Result<Vec<_>>>()?;
     let all = || members.iter().map(|master| &master.name).zip(&differences);
     all().for_each(|(name, difference)| show(name, difference));
     match masters.ask::<Vec<String>>(source, Step::Publish { reach, is_dry_run: true }) {
@@ -45,15 +50,16 @@ pub fn configure(masters: &mut Masters, reach: Reach, files: &[String], overwrit
         let remedy = format!("put them into '--config', or into the 'patches' of its {INIT}, or add '--overwrite'");
         return Err(anyhow!("edits by hand would be lost; {remedy}")).context(Exit::Refused);
     }
+    let mut steps = Steps::default();
     for (name, _) in all().filter(|(_, difference)| !difference.names.is_empty()) {
         let step = Step::Configure(Change { reach: Reach::Names, ..change.clone() });
-        masters.change(name, "replace the API server's certificate", || masters.ask(name, step))?;
+        masters.add(&mut steps, name, "replace the API server's certificate", step);
     }
     for (name, _) in all().filter(|(_, difference)| !difference.lines.is_empty() || !difference.lost.is_empty()) {
-        masters.change(name, "change the control plane", || masters.ask(name, Step::Configure(change.clone())))?;
+        masters.add(&mut steps, name, "change the control plane", Step::Configure(change.clone()));
     }
+    steps.run(masters.is_dry_run)?;
     if masters.is_dry_run {
-        sayln!("nothing was changed");
         return Ok(());
     }
     for (name, _) in all() {

@@ -4,6 +4,7 @@ use super::masters::Masters;
 use super::{configure, retire, up};
 use crate::kubernetes::with_exit_code;
 use crate::remote::ssh::Login;
+use crate::runner::Steps;
 use anyhow::Result;
 use quorate_base::ident::NodeName;
 use quorate_base::sayln;
@@ -24,7 +25,9 @@ pub fn join(masters: &Masters) -> Result<()> {
         return Ok(());
     }
     surveys.iter().filter(|it| !it.is_member()).try_for_each(|it| retire::free_name(masters, &it.name))?;
-    up::join_all(masters, &plan)
+    let mut steps = Steps::default();
+    up::add_joins(&mut steps, masters, &plan);
+    steps.run(false)
 }
 
 /// Gives the running control planes the manifest's names and addresses.
@@ -34,26 +37,26 @@ pub fn readdress(mut masters: Masters) -> Result<()> {
 
 /// Restarts these control planes, whose caches describe a lost etcd cluster.
 pub fn restart_recovered(masters: &Masters, names: &[NodeName]) -> Result<()> {
-    let restart = |name| {
-        if !masters.ask::<bool>(name, Step::Restart)? {
-            sayln!("{name}  not restarted: it is stopped, or restarts when it gets its new address");
-        }
-        Ok(())
-    };
+    let mut steps = Steps::default();
     for name in names {
-        masters.change(name, "restart the control plane", || restart(name))?;
-        // Until its next run, status would ask for another restart.
-        let _or_by_its_timer = masters.to(name)?.reconcile();
+        steps.add(name, "restart the control plane", move || {
+            if !masters.ask::<bool>(name, Step::Restart)? {
+                sayln!("{name}  not restarted: it is stopped, or restarts when it gets its new address");
+            }
+            // Until its next run, status would ask for another restart.
+            let _or_by_its_timer = masters.to(name)?.reconcile();
+            Ok(())
+        });
     }
-    Ok(())
+    steps.run(false)
 }
 
 /// Restarts the control planes one at a time, by renewing their certificates.
 pub fn restart(manifest: &Manifest, login: &Login) -> Result<()> {
     let masters = Masters::of(manifest, login, RESTART_WAIT, &[]);
-    let surveys = masters.survey()?;
+    let (surveys, mut steps) = (masters.survey()?, Steps::default());
     for Survey { name, .. } in plan::order(&surveys, Work::Renew).map_err(|error| with_exit_code(error.into()))? {
-        masters.change(name, "restart the control plane", || masters.ask(name, Step::Renew))?;
+        masters.add(&mut steps, name, "restart the control plane", Step::Renew);
     }
-    Ok(())
+    steps.run(false)
 }

@@ -1,24 +1,24 @@
-//! The workstation's requests to the masters, and their progress lines.
+//! The workstation's requests to the masters.
 
 use crate::files::input;
 use crate::remote::cluster::refuse_old_release;
 use crate::remote::plan::listing::Listing;
-use crate::remote::ssh::{Connection, Login};
+use crate::remote::ssh::{Connection, Login, at_most, in_parallel};
+use crate::runner::Steps;
 use crate::{exit, masters};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::{sanitize, sayln, warnln};
 use quorate_model::kubernetes::settings::Settings;
-use quorate_model::kubernetes::{Request, Step, Survey, generated};
+use quorate_model::kubernetes::{Node, Request, Step, Survey, eviction, generated};
 use quorate_model::manifest::Manifest;
 use serde::de::DeserializeOwned;
+use std::fmt::Display;
+use std::net::IpAddr;
 use std::path::Path;
-use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
-
-const PROGRESS_EVERY: Duration = Duration::from_secs(30);
 
 /// The masters of a manifest.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub struct Masters {
     pub(crate) skip: Vec<NodeName>,
     pub(crate) login: Login,
     pub(crate) wait: Duration,
-    pub(crate) is_dry_run: bool,
+    pub is_dry_run: bool,
     pub manifest: Manifest,
     pub settings: Settings,
 }
@@ -66,7 +66,7 @@ impl Masters {
     }
 
     pub fn survey(&self) -> Result<Vec<Survey>> {
-        self.servers().map(|name| self.ask(name, Step::Survey)).collect()
+        in_parallel(&Vec::from_iter(self.servers()), |name| self.ask(name, Step::Survey)).into_iter().collect()
     }
 
     pub fn to(&self, name: &NodeName) -> Result<Connection> {
@@ -83,43 +83,38 @@ impl Masters {
         Ok(self.to(name)?.kubernetes(&Request { cluster, master: name.clone(), settings, step })?)
     }
 
-    /// Sends a request that can take minutes, and meanwhile prints what the master's control plane still lacks.
-    pub fn ask_with_progress(&self, name: &NodeName, step: Step) -> Result<()> {
-        let (running, ended) = channel::<()>();
-        std::thread::scope(|scope| {
-            scope.spawn(move || {
-                while ended.recv_timeout(PROGRESS_EVERY) == Err(RecvTimeoutError::Timeout) {
-                    match self.ask_once(name, Step::Survey) {
-                        Ok(Survey { unhealthy: Some(why), .. }) => {
-                            sayln!("{name}  not ready yet: {}", sanitize::line(&why))
-                        }
-                        Ok(_) => sayln!("{name}  its control plane runs"),
-                        Err(error) => sayln!("{name}  its state is unknown: {error:#}"),
-                    }
-                }
-            });
-            let answer = self.ask(name, step);
-            drop(running);
-            answer
-        })
+    /// Adds the step that sends one request.
+    pub(super) fn add<'a>(&'a self, steps: &mut Steps<'a>, name: &NodeName, what: impl Display, request: Step) {
+        let name = name.clone();
+        steps.add(name.clone(), what, move || self.ask(&name, request));
     }
 
     /// Saves a snapshot of etcd on a master, before an upgrade.
     pub fn save_snapshot(&self, name: &NodeName) -> Result<()> {
         let file = format!("/var/lib/quorate/before-upgrade-{}.db", now().strftime("%Y%m%dT%H%M%SZ"));
-        self.change(name, &format!("save a snapshot of etcd as {file}"), || Ok(self.to(name)?.snapshot(&file)?))
+        sayln!("{name}  save a snapshot of etcd as {file}");
+        Ok(self.to(name)?.snapshot(&file)?)
     }
 
-    /// Announces a change on a master and makes it, unless this is a dry run.
-    pub fn change(&self, name: &NodeName, what: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
-        if self.is_dry_run {
-            sayln!("{name}  would {what}");
+    /// Refuses work that would stop at the drain of one of these `nodes`, or of the masters at these `addresses`.
+    pub fn check_drains(&self, mut nodes: Vec<String>, addresses: &[IpAddr]) -> Result<()> {
+        if nodes.is_empty() && addresses.is_empty() {
             return Ok(());
         }
-        sayln!("{name}  {what}");
-        let start = now();
-        act().inspect_err(|_| warnln!("quorate: stopped at {name}; fix the cause below and repeat this command"))?;
-        sayln!("{name}  done after {} s", now().duration_since(start).as_secs());
-        Ok(())
+        let budgets = |name| Some((name, self.to(name).ok()?.api_object(eviction::BUDGETS).ok()?));
+        let Some((name, budgets)) = self.servers().find_map(budgets) else {
+            warnln!("not checked: what would block a drain, because the API does not answer");
+            return Ok(());
+        };
+        let (master, all) = (self.to(name)?, self.ask::<Vec<Node>>(name, Step::Nodes)?);
+        nodes.extend(
+            all.into_iter().filter(|it| addresses.iter().any(|own| it.addresses.contains(own))).map(|it| it.name),
+        );
+        let pods = |node| master.api_object(&format!("/api/v1/pods?fieldSelector=spec.nodeName={node}"));
+        let found = at_most(4, &nodes, |node| Ok(eviction::obstacle(node, &pods(node.clone())?, &budgets)));
+        let obstacles = found.into_iter().filter_map(Result::transpose).collect::<Result<Vec<_>>>()?;
+        obstacles.iter().for_each(|why| warnln!("{}", sanitize::line(why)));
+        let why = anyhow!("no host was changed; fix the causes above, or add '--skip NAME' for a listed worker");
+        if obstacles.is_empty() { Ok(()) } else { Err(why).context(Exit::Refused) }
     }
 }

@@ -8,8 +8,10 @@ pub mod endpoint;
 pub mod follow;
 pub mod kubeconfigs;
 pub mod masters;
+pub mod renew;
 pub mod retire;
 pub mod up;
+pub mod upgrade;
 
 use quorate_base::exit::Exit;
 use quorate_model::kubernetes::Error;

@@ -2,12 +2,15 @@
 
 use super::config::{self, Checker};
 use super::masters::{Masters, read};
+use crate::remote::ssh::in_parallel;
+use crate::runner::Steps;
 use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln, warnln};
-use quorate_model::kubernetes::{Error, Keys, Node, Step, Work, cni, generated, plan};
+use quorate_model::kubernetes::{Error, Keys, Node, Step, Survey, Work, cni, generated, plan};
 use quorate_model::manifest::Manifest;
-use quorate_model::manifest::host::Host;
+use quorate_model::manifest::host::{Host, joined, some_of};
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 /// The options of `quorate kubernetes up`, which has their help.
@@ -46,19 +49,16 @@ pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
     }
     let first = &plan.first.name;
     args.cni.iter().zip(&plugin).try_for_each(|(file, objects)| check_ranges(&masters, &plan, file, objects))?;
+    let (masters, workers, mut steps) = (&masters, RefCell::new(Ok(())), Steps::default());
     if plan.start.is_some() {
         masters.ask::<()>(first, Step::Validate)?;
         if !files.0.is_empty() {
-            masters.change(first, "store your files", || masters.ask(first, Step::Place(files.clone())))?;
+            masters.add(&mut steps, first, "store your files", Step::Place(files.clone()));
         }
     }
     match (plan.start, keys) {
-        (Some(_), Some(keys)) => {
-            masters.change(first, "start the restored cluster", || masters.ask(first, Step::Restore(keys)))?;
-        }
-        (Some(_), None) => {
-            masters.change(first, "run kubeadm init", || masters.ask_with_progress(first, Step::Init))?
-        }
+        (Some(_), Some(keys)) => masters.add(&mut steps, first, "start the restored cluster", Step::Restore(keys)),
+        (Some(_), None) => masters.add(&mut steps, first, "run kubeadm init", Step::Init),
         (None, _) if args.config.is_some() || !files.0.is_empty() => {
             sayln!(
                 "the cluster exists, so your settings change no running master; 'quorate kubernetes configure' does"
@@ -66,44 +66,38 @@ pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
         }
         (None, _) => {}
     }
-    join_all(&masters, &plan)?;
-    for member in surveys.iter().filter(|master| master.is_member()) {
-        let name = &member.name;
-        match &member.unhealthy {
-            Some(why) => masters.change(name, &format!("wait: {why}"), || masters.ask(name, Step::Verify))?,
+    add_joins(&mut steps, masters, &plan);
+    for Survey { name, unhealthy, .. } in surveys.iter().filter(|master| master.is_member()) {
+        match unhealthy {
+            Some(why) => masters.add(&mut steps, name, format!("wait: {why}"), Step::Verify),
             None => sayln!("{name}  has joined already"),
         }
     }
-    let leases = Step::Apply(generated::LEASE_PRIORITY.into());
-    masters.change(first, "give pods' leases their own queue", || masters.ask(first, leases))?;
+    masters.add(&mut steps, first, "give pods' leases their own queue", Step::Apply(generated::LEASE_PRIORITY.into()));
     if let Some(is_schedulable) = args.schedulable {
         let what = if is_schedulable { "reserve memory and admit pods" } else { "keep new pods off" };
-        for name in surveys.iter().map(|master| &master.name) {
-            masters.change(name, what, || masters.ask(name, Step::Schedule(is_schedulable)))?;
-        }
+        surveys.iter().for_each(|it| masters.add(&mut steps, &it.name, what, Step::Schedule(is_schedulable)));
     }
     for (file, text) in args.cni.iter().zip(plugin) {
-        masters
-            .change(first, &format!("apply '{}'", sanitize::path(file)), || masters.ask(first, Step::Apply(text)))?;
+        masters.add(&mut steps, first, format!("apply '{}'", sanitize::path(file)), Step::Apply(text));
     }
-    let join_workers =
-        || match args.join_workers.filter(|_| !masters.is_dry_run && !masters.manifest.workers.is_empty()) {
-            Some(join) => join(&masters),
-            None => Ok(()),
-        };
+    // A worker's failure stops no later step.
+    let names = some_of(masters.manifest.workers.iter().map(|it| &it.name));
+    let (join, outcome) = (args.join_workers.filter(|_| !names.is_empty()), &workers);
+    let join = join.map(|join| move || Ok(drop(outcome.replace(join(masters)))));
     // CoreDNS may have no other place to run.
-    let mut workers = join_workers();
+    join.into_iter().for_each(|join| steps.add(&names, "join, unless they have", join));
     if !args.cni.is_empty() {
-        masters.change(first, "wait for Ready masters and CoreDNS", || {
+        steps.add(first, "wait for Ready masters and CoreDNS", || {
             [Step::Ready, Step::SpreadDns, Step::Ready].into_iter().try_for_each(|step| masters.ask(first, step))
-        })?;
-        // Nodes can be Ready by now.
-        workers = join_workers();
+        });
+        join.into_iter().for_each(|join| steps.add(&names, "check that they are Ready", join));
     }
+    steps.run(masters.is_dry_run)?;
     if !masters.is_dry_run {
         advise(&masters.manifest, &masters.ask::<Vec<Node>>(first, Step::Nodes)?);
     }
-    workers
+    workers.into_inner()
 }
 
 /// Starts Kubernetes on a restored etcd, with the `keys` of its backup.
@@ -118,12 +112,14 @@ pub fn restore(masters: Masters, keys: &Path) -> Result<()> {
     set_up(masters, &options).map_err(crate::kubernetes::with_exit_code).with_context(again)
 }
 
-pub(super) fn join_all(masters: &Masters, plan: &plan::Up<'_>) -> Result<()> {
-    for name in plan.joiners.iter().map(|master| &master.name) {
-        let join = || masters.ask(name, Step::Join(masters.ask(&plan.first.name, Step::Keys)?));
-        masters.change(name, "run kubeadm join", join)?;
+/// Adds the step that joins masters. etcd's members do not change, so all join at once.
+pub(super) fn add_joins<'a>(steps: &mut Steps<'a>, masters: &'a Masters, plan: &'a plan::Up<'_>) {
+    if !plan.joiners.is_empty() {
+        steps.add(joined(plan.joiners.iter().map(|it| &it.name), ", "), "run kubeadm join", || {
+            let join = Step::Join(masters.ask(&plan.first.name, Step::Keys)?);
+            in_parallel(&plan.joiners, |it| masters.ask::<()>(&it.name, join.clone())).into_iter().collect()
+        });
     }
-    Ok(())
 }
 
 /// Refuses a plugin with another pod range while the cluster's can still be chosen. Later it only warns.

@@ -18,7 +18,8 @@ impl Connection {
     /// Reads sshd's settings, and searches all accounts' files for the `removed` public keys.
     pub fn root_keys(&self, removed: &[String]) -> Result<RootKeys> {
         let encoded = removed.iter().filter_map(|key| key.split(' ').nth(1));
-        let words: Vec<_> = ["sh", "-c", include_str!("scripts/root-keys.sh"), "sh"].into_iter().chain(encoded).collect();
+        let words: Vec<_> =
+            ["sh", "-c", include_str!("scripts/root-keys.sh"), "sh"].into_iter().chain(encoded).collect();
         let output = self.output(&words, &[])?;
         let text = String::from_utf8_lossy(&output);
         let files = text.lines().filter_map(|line| line.strip_prefix("file ")).map(sanitize::line).collect();

@@ -76,7 +76,7 @@ pub fn refuse_old_release(master: &NodeName, printed: &str) -> anyhow::Result<()
 }
 
 impl Cluster {
-    /// Asks the masters one after the other, because ssh may ask questions.
+    /// Asks all masters at once.
     ///
     /// # Errors
     /// A master runs a release that this one does not work beside.
@@ -86,8 +86,8 @@ impl Cluster {
             Host { master: master.clone(), connection, moved, answer }
         };
         let masters = manifest.voters.iter().filter(|master| !skip.contains(&master.name));
-        let mut cluster =
-            Self { hosts: masters.map(|master| host(master, login.to(master), None)).collect(), former: Vec::new() };
+        let hosts = in_parallel(&Vec::from_iter(masters), |master| host(master, login.to(master), None));
+        let mut cluster = Self { hosts, former: Vec::new() };
         let before = cluster.oldest().map(|before| before.voters.clone()).unwrap_or_default();
         for silent in cluster.hosts.iter_mut().filter(|host| host.answer.is_err()) {
             let master = silent.master.clone();

@@ -33,6 +33,7 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
         errors.lines().find(|line| words.iter().any(|word| line.contains(word))).map(|line| one_line(line.as_bytes()))
     };
     match reply.code {
+        SSH_FAILED if reply.has_started && errors.is_empty() => return Some("the connection was lost".into()),
         SSH_FAILED => {}
         1 | NOT_FOUND => {
             let sudo =
@@ -63,7 +64,7 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
         known
     } else if let Some(line) = line(&["Permission denied"]) {
         format!(
-            "it refuses your key for '{user}' ({line}); run 'ssh-add KEY' with a key of spec.host.sshKeys, or use --user"
+            "it refuses your key for '{user}' ({line}); name the right one as 'IdentityFile' in ~/.ssh/config, or use --user"
         )
     } else {
         format!("{}; '{ssh} -v {user}@{address} true' shows more", one_line(errors.as_bytes()))

@@ -7,7 +7,7 @@ use super::ssh::{Connection, LONG, Limit, SLOW};
 use quorate_base::clock::now;
 use quorate_model::reboot_lock::LockState;
 use serde::Deserialize;
-use std::io::Read;
+use std::fs::File;
 use std::net::IpAddr;
 
 /// The program of an uploaded package that is not installed yet.
@@ -39,9 +39,13 @@ impl Connection {
     }
 
     /// Uploads `package` unless the host has it, and verifies its checksum there.
-    pub fn upload_package(&self, package: &Package, content: impl Read + Send) -> Result {
-        let file = format!("{FOLDER}/{}", package.file);
-        if self.has_file(&file, package.digest)? { Ok(()) } else { self.upload(&file, package.digest, "644", content) }
+    pub fn upload_package(&self, package: &Package, content: File) -> Result {
+        let (file, bytes) = (format!("{FOLDER}/{}", package.file), content.metadata().map_or(0, |it| it.len()));
+        if self.has_file(&file, package.digest)? {
+            Ok(())
+        } else {
+            self.upload(&file, package.digest, "644", bytes, content)
+        }
     }
 
     /// Downloads what the uploaded `packages` need from the distribution, and unpacks [`STAGED_PROGRAM`].
@@ -52,6 +56,11 @@ impl Connection {
     /// Installs the uploaded `packages`.
     pub fn install(&self, packages: &[Package], replaces_etcd: bool) -> Result {
         self.package_manager("install", packages, replaces_etcd)
+    }
+
+    /// Takes the kubeadm for an upgrade of the control plane out of the uploaded `package`.
+    pub fn unpack_kubeadm(&self, package: &Package) -> Result {
+        self.package_manager("kubeadm", std::slice::from_ref(package), false)
     }
 
     fn package_manager(&self, step: &str, packages: &[Package], replaces_etcd: bool) -> Result {
@@ -96,6 +105,11 @@ impl Connection {
         self.output_within(Limit::of(SLOW), &BEGIN_UPGRADE, &[]).map(drop)
     }
 
+    /// Returns the master to service, before any package is installed.
+    pub fn cancel_upgrade(&self) -> Result {
+        self.output_within(Limit::of(SLOW), &["quorate", "maintenance", "end"], &[]).map(drop)
+    }
+
     /// Restarts `units` and etcd, and returns the master to service. The next run of reconcile starts etcd.
     pub fn finish_upgrade(&self, units: &[&str]) -> Result {
         let units = units.join(" ");
@@ -119,7 +133,8 @@ impl Connection {
 
     /// Removes the packages, and moves the cluster's files to places with `suffix`, which it returns.
     pub fn remove_cluster(&self, is_master: bool, suffix: &str) -> Result<Vec<String>> {
-        let words = ["sh", "-c", include_str!("scripts/destroy.sh"), "sh", if is_master { "master" } else { "blank" }, suffix];
+        let words =
+            ["sh", "-c", include_str!("scripts/destroy.sh"), "sh", if is_master { "master" } else { "blank" }, suffix];
         let output = self.output_within(Limit::of(LONG), &words, &[])?;
         let text = String::from_utf8_lossy(&output);
         Ok(text.lines().filter_map(|it| it.strip_prefix("archived ")).map(quorate_base::sanitize::line).collect())
@@ -162,7 +177,8 @@ mod tests {
         for file in &files {
             std::fs::write(file, "").unwrap();
         }
-        let script = include_str!("scripts/packages.sh").replace("/var/cache/quorate-packages", ".").replace("apt-get", "true");
+        let script =
+            include_str!("scripts/packages.sh").replace("/var/cache/quorate-packages", ".").replace("apt-get", "true");
         let arguments = ["-c", &script, "sh", "install", "deb", "keep", "./new.deb"];
         let output = std::process::Command::new("sh").args(arguments).current_dir(&place).output().unwrap();
         assert!(output.status.success(), "{output:?}");

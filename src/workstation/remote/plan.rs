@@ -92,6 +92,12 @@ pub enum Step {
     Install(Vec<NodeName>),
     /// Sign the file.
     Sign,
+    /// Open the firewalls if asked to, and install the packages on these new masters.
+    InstallPackages(Vec<NodeName>),
+    /// Take a backup, and upgrade these control planes to the packages' release.
+    UpgradeKubernetes(Vec<NodeName>),
+    /// Upgrade the packages of these running masters.
+    UpgradePackages(Vec<NodeName>),
     /// Deliver the trust files that a master lacks.
     Trust,
     /// Copy the recovery keys of these masters' disks into the folder, and enrol those that are missing.
@@ -122,11 +128,25 @@ pub enum Step {
     RemoveNodes(Vec<NodeName>),
     /// Deliver a generation that revokes these masters' retired certificates.
     Revoke(Vec<NodeName>),
-    /// Go on to the workers, which are not observed before.
+    /// Go on to the workers, which have a plan of their own.
     Workers,
 }
 
 impl Step {
+    /// Returns whether it only describes what a later step delivers. The folder changes once the masters accept that.
+    pub fn is_preparation(&self) -> bool {
+        self.is_signing() || matches!(self, Step::NewKeys(_) | Step::Issue(_) | Step::Install(_) | Step::Fence(_))
+    }
+
+    fn is_signing(&self) -> bool {
+        matches!(self, Step::CreateCa | Step::Raise | Step::Keep | Step::Sign)
+    }
+
+    /// Returns whether, at the end of a plan, it needs masters that have converged.
+    pub fn needs_convergence(&self) -> bool {
+        matches!(self, Step::UpgradePackages(_) | Step::Workers)
+    }
+
     /// Returns whether it can make an API server ready that is not.
     pub fn starts_server(&self) -> bool {
         matches!(self, Step::Restart(_) | Step::Configure | Step::Join(_) | Step::RestoreKubernetes)
@@ -148,6 +168,14 @@ impl fmt::Display for Step {
             Step::NewKeys(names) => write!(f, "issue new keys to {}", joined(names, ", ")),
             Step::Install(names) => write!(f, "install this folder's keys and certificates on {}", joined(names, ", ")),
             Step::Sign => f.write_str("sign the manifest"),
+            Step::InstallPackages(names) if names.is_empty() => f.write_str("open the firewalls"),
+            Step::InstallPackages(names) => write!(f, "install the packages on {}", joined(names, ", ")),
+            Step::UpgradeKubernetes(names) => {
+                write!(f, "take a backup, then upgrade and restart the control plane on {}", joined(names, ", "))
+            }
+            Step::UpgradePackages(names) => {
+                write!(f, "upgrade the packages and restart etcd on {}", joined(names, ", "))
+            }
             Step::Trust => f.write_str("deliver the trust file"),
             Step::RecoveryKeys(names) => write!(f, "save the disk recovery key of {}", joined(names, ", ")),
             Step::Seed(names) => write!(f, "write a seed for {}", joined(names, ", ")),
@@ -253,10 +281,28 @@ pub struct Plan {
 impl Plan {
     /// Adds the step that gives a master the trust files which the others have.
     pub fn catch_up_trust(&mut self) {
-        let is_early = |step: &Step| matches!(step, Step::CreateCa | Step::Raise | Step::Keep | Step::Sign);
         if !self.steps.contains(&Step::Trust) {
-            self.steps.insert(self.steps.iter().take_while(|step| is_early(step)).count(), Step::Trust);
+            self.steps.insert(self.steps.iter().take_while(|step| step.is_signing()).count(), Step::Trust);
         }
+    }
+
+    /// Adds the steps for the masters' `packages`.
+    pub fn add_packages(&mut self, packages: &hosts::Plan, opens_firewalls: bool) {
+        let names = |jobs: &[hosts::Job]| jobs.iter().map(|job| job.target.master.name.clone()).collect::<Vec<_>>();
+        let servers = packages.upgrades.iter().filter(|job| !job.target.facts.control_plane.is_empty());
+        let servers = servers.map(|job| job.target.master.name.clone()).collect();
+        let (installs, upgrades) = (names(&packages.installs), names(&packages.upgrades));
+        let mut first =
+            Vec::from_iter((opens_firewalls || !installs.is_empty()).then_some(Step::InstallPackages(installs)));
+        first.extend(packages.control_plane.map(|_| Step::UpgradeKubernetes(servers)));
+        if !upgrades.is_empty() && packages.upgrades_first {
+            first.push(Step::UpgradePackages(upgrades));
+        } else if !upgrades.is_empty() {
+            let at = self.steps.iter().take_while(|step| **step != Step::Workers).count();
+            self.steps.insert(at, Step::UpgradePackages(upgrades));
+        }
+        let at = self.steps.iter().take_while(|step| step.is_signing()).count();
+        self.steps.splice(at..at, first);
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+const FIRST_PAUSE: Duration = Duration::from_millis(200);
+
 /// The result of one question.
 #[derive(Debug)]
 pub enum Poll<T> {
@@ -12,7 +14,7 @@ pub enum Poll<T> {
 }
 
 /// Repeats `ask`, which gets the time since the start, until it is ready or `limit` is over. `tell` gets each new
-/// progress line. Every question is an SSH login, so a slow answer lengthens the pause, up to five times.
+/// progress line. The pause grows to `pause` as the wait does, and a slow answer lengthens it, up to five times.
 #[expect(clippy::disallowed_methods, reason = "the workstation waits by the real clock")]
 pub fn poll<T>(
     limit: Duration,
@@ -34,6 +36,6 @@ pub fn poll<T>(
         if start.elapsed() >= limit {
             return late;
         }
-        std::thread::sleep(asked.elapsed().clamp(pause, pause * 5));
+        std::thread::sleep(asked.elapsed().clamp(pause.min(FIRST_PAUSE + start.elapsed() / 5), pause * 5));
     }
 }

@@ -143,7 +143,7 @@ impl Connection {
     /// Puts a backup of so many `bytes` there, if it fits and arrives with this digest.
     pub fn copy_backup(&self, digest: Digest, bytes: u64, file: impl Read + Send) -> Result {
         self.output(&["sh", "-c", HAS_ROOM, &bytes.div_ceil(1 << 20).to_string(), "/var/lib/quorate"], &[])?;
-        self.upload(BACKUP, digest, "600", file)
+        self.upload(BACKUP, digest, "600", bytes, file)
     }
 
     /// Fails if the master's release can neither raise nor lift a fence.

@@ -3,6 +3,7 @@
 use super::ssh::{Connection, LONG, Limit, ORDINARY, Reply, SLOW};
 use super::status::Report;
 use super::{Error, Result};
+use crate::progress::Upload;
 use base64ct::{Base64, Encoding as _};
 use jiff::Timestamp;
 use quorate_base::ident::Digest;
@@ -296,7 +297,7 @@ impl Connection {
 
     /// Stores the kubeadm that an upgrade brings along.
     pub fn upload_kubeadm(&self, program: &[u8]) -> Result {
-        self.upload(UPLOADED_KUBEADM, Digest::of(program), "700", program)
+        self.upload(UPLOADED_KUBEADM, Digest::of(program), "700", program.len() as u64, program)
     }
 
     /// Saves a snapshot of etcd as `file` on the master.
@@ -315,6 +316,12 @@ impl Connection {
         let mut words = command(&["preflight", "--raw", "-"], &flags);
         words[0] = program;
         self.answer_within(Limit::of(SLOW), &words, text.as_bytes())
+    }
+
+    /// Reads an object or a list from the Kubernetes API.
+    pub fn api_object(&self, path: &str) -> Result<serde_json::Value> {
+        let admin = "--kubeconfig=/etc/kubernetes/admin.conf";
+        self.answer(&["env", "NO_PROXY=*", "kubectl", admin, "--request-timeout=15s", "get", "--raw", path], &[])
     }
 
     /// Returns the progress of the migration.
@@ -373,12 +380,13 @@ impl Connection {
     }
 
     /// Streams `content` into `file`, for as long as that makes progress. Only content with this `digest` is kept.
-    pub(super) fn upload(&self, file: &str, digest: Digest, mode: &str, content: impl Read + Send) -> Result {
+    pub(super) fn upload(&self, file: &str, digest: Digest, mode: &str, bytes: u64, content: impl Read) -> Result {
+        let content = Upload::of(&self.name, file, bytes, content);
         let words = ["sh", "-c", include_str!("scripts/upload.sh"), file, &digest.to_string(), mode];
         self.succeeded(self.run(Limit::of(SLOW), &words, content)?).map(drop)
     }
 
-    pub(super) fn succeeded(&self, Reply { code, output, errors }: Reply) -> Result<Vec<u8>> {
+    pub(super) fn succeeded(&self, Reply { code, output, errors, .. }: Reply) -> Result<Vec<u8>> {
         match errors.trim_start_matches("quorate: ") {
             said if code == 0 => {
                 said.split(NOT_DONE).skip(1).for_each(|work| not_done!("{}: {work}", self.name));

@@ -29,7 +29,11 @@ impl Connection {
 
     /// Fails unless the host has known itself as this worker of `cluster`.
     pub fn check_worker(&self, cluster: &quorate_base::ident::ClusterId) -> Result {
-        self.limited(Some(HURRIED_LOGIN), 10, &["sh", "-c", include_str!("scripts/is-worker.sh"), &format!("{cluster} {}", self.name)])
+        self.limited(
+            Some(HURRIED_LOGIN),
+            10,
+            &["sh", "-c", include_str!("scripts/is-worker.sh"), &format!("{cluster} {}", self.name)],
+        )
     }
 
     /// Stops kubelet and the pods' containers for good, and deletes the host's keys to Kubernetes.

@@ -2,18 +2,23 @@
 //! is quoted, so no text of a manifest becomes an option or shell code. Every command has a [`Limit`].
 
 mod exchange;
+mod sharing;
+
+pub use sharing::share_agent;
 
 use super::failure;
+use crate::progress;
 use exchange::{Aborted, exchange};
 use quorate_base::ident::NodeName;
-use quorate_base::{sanitize, warnln};
+use quorate_base::sanitize;
 use quorate_model::manifest::Master;
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Read};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// The exit code by which ssh reports a failure of its own.
@@ -29,6 +34,9 @@ pub(super) const LONG: Duration = Duration::from_secs(60 * 60);
 const ATTENDED_LOGIN: Duration = Duration::from_secs(120);
 /// The time for any other login: ssh's `ConnectTimeout`, or the touch of a security key that an agent asks for.
 const UNATTENDED_LOGIN: Duration = Duration::from_secs(45);
+
+/// More of a request's input than ssh takes before the login. A second attempt sends it again.
+const REPEATABLE_BYTES: u64 = 1 << 20;
 
 /// The remote command prints this before and after its output, which sets that apart from the text of login scripts.
 const MARKER: &str = "==quorate-output==";
@@ -57,7 +65,7 @@ impl Limit {
 }
 
 /// Returns whether a person can answer ssh's questions.
-pub fn is_attended() -> bool {
+fn is_attended() -> bool {
     io::stdin().is_terminal() || io::stderr().is_terminal()
 }
 
@@ -70,8 +78,10 @@ pub struct Login {
     pub config: Option<PathBuf>,
     /// For each address that a master is moving to, the one under which its host key is known.
     pub moves: BTreeMap<IpAddr, IpAddr>,
-    /// True if ssh must fail where it would ask a question.
-    pub is_quiet: bool,
+    /// A key to offer after the configured ones.
+    pub key: Option<PathBuf>,
+    /// A shorter time for each login that needs no answer from a person.
+    pub patience: Option<Duration>,
 }
 
 impl Login {
@@ -104,6 +114,8 @@ pub struct Reply {
     pub output: Vec<u8>,
     /// Its standard error, as one line.
     pub errors: String,
+    /// False if the login failed.
+    pub has_started: bool,
 }
 
 /// The reason why a command did not run to its end.
@@ -124,8 +136,6 @@ pub enum Kind {
     Hung,
     /// sshd or a jump host hung up before the login, so the command did not start.
     Throttled,
-    /// A quiet login failed where ssh may have had a question.
-    Question,
     /// Any other cause.
     Other,
 }
@@ -136,7 +146,7 @@ impl Connection {
     /// # Errors
     /// ssh failed; the text has the remedy.
     pub(super) fn run(&self, limit: Limit, words: &[&str], input: impl Read) -> Result<Reply, Unreachable> {
-        let reply = self.exchange(self.command(MARK_BOTH, words).stdout(Stdio::piped()), input, limit)?;
+        let reply = self.request(MARK_BOTH, words, input, limit)?;
         match marked(&reply.output) {
             Some(output) => Ok(Reply { output: output.to_vec(), ..reply }),
             None => Err(self.unreachable(Kind::Other, failure::not_run(self, &one_line(&reply.output), &reply))),
@@ -148,18 +158,22 @@ impl Connection {
     /// # Errors
     /// As [`Connection::run`].
     pub(super) fn show(&self, limit: Limit, words: &[&str], input: &[u8]) -> Result<Reply, Unreachable> {
-        self.exchange(&mut self.command(MARK_ERRORS, words), input, limit)
+        self.request(MARK_ERRORS, words, input, limit)
     }
 
     #[expect(clippy::disallowed_methods, reason = "the user's ssh brings their keys, agent and jump hosts")]
-    fn command(&self, script: &str, words: &[&str]) -> Command {
+    fn ssh(&self) -> Command {
         let mut ssh = Command::new("ssh");
         if let Some(config) = &self.login.config {
             ssh.arg("-F").arg(config);
         }
         ssh.args(["-T", "-oConnectTimeout=20", "-oServerAliveInterval=10", "-l", &self.login.user]);
         ssh.args(self.known_as.map(|address| format!("-oHostKeyAlias={address}")));
-        ssh.args(self.login.is_quiet.then_some("-oBatchMode=yes"));
+        ssh
+    }
+
+    /// Ends the arguments of `ssh` with the host and its command.
+    fn command<'a>(&self, ssh: &'a mut Command, script: &str, words: &[&str]) -> &'a mut Command {
         let sudo: &[&str] = if self.login.user == "root" { &[] } else { &["sudo", "-n"] };
         let quoted: Vec<String> = ["sh", "-c", script, MARKER]
             .iter()
@@ -167,29 +181,79 @@ impl Connection {
             .chain(words)
             .map(|word| format!("'{}'", word.replace('\'', r"'\''")))
             .collect();
-        ssh.arg("--").arg(self.address.to_string()).arg(quoted.join(" "));
-        ssh
+        ssh.arg("--").arg(self.address.to_string()).arg(quoted.join(" "))
     }
 
-    fn exchange(&self, ssh: &mut Command, input: impl Read, limit: Limit) -> Result<Reply, Unreachable> {
-        let Self { name, address, .. } = self;
-        let tell = |most| warnln!("note: still waiting for {name} ({address}), for at most {}", in_words(most));
-        let reply = exchange(ssh, input, limit, tell).map_err(|aborted| match aborted {
-            Aborted::Ssh(error) => {
-                self.unreachable(Kind::Other, format!("cannot run 'ssh': {error}; install the OpenSSH client"))
+    /// Returns ssh's settings for this host, as the user's configuration makes them.
+    fn settings(&self) -> String {
+        static KNOWN: Mutex<BTreeMap<IpAddr, String>> = Mutex::new(BTreeMap::new());
+        let known = progress::locked(&KNOWN).get(&self.address).cloned();
+        known.unwrap_or_else(|| {
+            let (mut ssh, time) = (self.ssh(), Duration::from_secs(3));
+            ssh.args(["-G", "--", &self.address.to_string(), "true"]).stdout(Stdio::piped());
+            let reply = exchange(&mut ssh, io::empty(), Limit { login: time, silence: time }, None, |_| {});
+            let text = String::from_utf8_lossy(&reply.map(|it| it.output).unwrap_or_default()).into_owned();
+            progress::locked(&KNOWN).entry(self.address).or_insert(text).clone()
+        })
+    }
+
+    /// Runs a request. At a terminal, ssh first tries without questions, and then asks them for one host at a time.
+    fn request(&self, script: &str, words: &[&str], mut input: impl Read, limit: Limit) -> Result<Reply, Unreachable> {
+        static HAS_LOGGED_IN: AtomicBool = AtomicBool::new(false);
+        let (settings, mut head) = (self.settings(), Vec::new());
+        let values = |name| settings.lines().filter_map(move |line| line.strip_prefix(name));
+        let has_proxy = values("proxyjump ").chain(values("proxycommand ")).next().is_some();
+        let read = input.by_ref().take(REPEATABLE_BYTES).read_to_end(&mut head);
+        read.map_err(|error| self.aborted(Aborted::Input(error), limit))?;
+        let mut attempt = |asks: bool, shares: bool| {
+            let (mut ssh, terminal) = (self.ssh(), asks.then(progress::terminal));
+            ssh.args((is_attended() && !asks).then_some("-oBatchMode=yes"));
+            if shares && values("controlpath ").next().is_none() {
+                sharing::share_connection(&mut ssh, self.address);
             }
-            Aborted::Input(error) => self.unreachable(Kind::Other, format!("cannot read the file to send: {error}")),
-            Aborted::Login => self.unreachable(Kind::Hung, failure::hung_login(self, &in_words(limit.login))),
-            Aborted::Silence => self.unreachable(Kind::Hung, failure::hung_command(&in_words(limit.silence))),
-        })?;
+            if values("identityagent ").next().is_none() && share_agent(&mut ssh) {
+                ssh.args(["-a", "-oAddKeysToAgent=yes"]);
+            }
+            // Any key on the command line would hide the default ones.
+            if let Some((key, _)) = self.login.key.as_ref().zip(values("identityfile ").next()) {
+                ssh.args(values("identityfile ").map(|file| format!("-oIdentityFile=\"{file}\""))).arg("-i").arg(key);
+            }
+            if script == MARK_BOTH {
+                ssh.stdout(Stdio::piped());
+            }
+            let limit = Limit { login: self.login.patience.filter(|_| !asks).unwrap_or(limit.login), ..limit };
+            let mut wait = progress::Wait::default();
+            let tell = |what: &str| wait.set(format!("{}  {}", self.name, sanitize::line(what)));
+            exchange(self.command(&mut ssh, script, words), head.as_slice().chain(&mut input), limit, terminal, tell)
+                .map_err(|aborted| self.aborted(aborted, limit))
+        };
+        // No option reaches the login to a jump host, so that may always ask.
+        let asks = is_attended() && has_proxy && !HAS_LOGGED_IN.load(Ordering::Relaxed);
+        let mut reply = attempt(asks, true)?;
+        if is_attended() && !asks && !reply.has_started && failure::is_question(&reply) {
+            reply = attempt(true, true)?;
+        }
+        // For a connection that stays open, ssh discards the proxy's errors.
+        if has_proxy && !reply.has_started && failure::is_throttled(&reply) {
+            reply = attempt(is_attended(), false)?;
+        }
+        HAS_LOGGED_IN.fetch_or(reply.has_started, Ordering::Relaxed);
         match failure::explain(self, &reply) {
             Some(cause) if failure::is_throttled(&reply) => Err(self.unreachable(Kind::Throttled, cause)),
-            Some(cause) if self.login.is_quiet && failure::is_question(&reply) => {
-                Err(self.unreachable(Kind::Question, cause))
-            }
             Some(cause) => Err(self.unreachable(Kind::Other, cause)),
             None => Ok(Reply { errors: one_line(reply.errors.as_bytes()), ..reply }),
         }
+    }
+
+    fn aborted(&self, aborted: Aborted, limit: Limit) -> Unreachable {
+        let (kind, cause) = match aborted {
+            Aborted::Ssh(error) => (Kind::Other, format!("cannot run 'ssh': {error}; install the OpenSSH client")),
+            Aborted::Input(error) => (Kind::Other, format!("cannot read the file to send: {error}")),
+            Aborted::Login if self.login.patience.is_some() => (Kind::Hung, "no answer yet".into()),
+            Aborted::Login => (Kind::Hung, failure::hung_login(self, &in_words(limit.login))),
+            Aborted::Silence => (Kind::Hung, failure::hung_command(&in_words(limit.silence))),
+        };
+        self.unreachable(kind, cause)
     }
 
     pub(super) fn unreachable(&self, kind: Kind, cause: String) -> Unreachable {
@@ -245,7 +309,8 @@ mod tests {
         let login = Login { user: "root".into(), ..Login::default() };
         let master = Connection { login, name: "m1".parse().unwrap(), address: [127, 0, 0, 1].into(), known_as: None };
         let text = "it's $(echo x); `echo y` \\ \"*\"\n-o";
-        let ssh = master.command(MARK_BOTH, &["printf", "%s", text]);
+        let mut ssh = master.ssh();
+        master.command(&mut ssh, MARK_BOTH, &["printf", "%s", text]);
         let printed = Command::new("sh").arg("-c").arg(ssh.get_args().last().unwrap()).output().unwrap();
         assert_eq!(marked(&printed.stdout), Some(text.as_bytes()));
     }

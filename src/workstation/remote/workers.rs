@@ -1,10 +1,9 @@
-//! The requests that concern workers, and the way to ask many of them.
+//! The requests that concern workers.
 
-use super::ssh::{Connection, Kind, LONG, Limit, Login, ORDINARY, SLOW, at_most, is_attended};
+use super::ssh::{Connection, LONG, Limit, ORDINARY, SLOW};
 use super::{Error, Result};
 use quorate_model::kubernetes::version::Version;
 use quorate_model::kubernetes::workers::{Request, State, Task};
-use quorate_model::manifest::worker::Worker;
 
 /// The most logins to workers at once. sshd, as on a jump host, drops logins from the tenth on.
 pub const LOGINS: usize = 8;
@@ -20,21 +19,6 @@ pub struct AcceptedTrust {
     pub version: u64,
     pub text: String,
     pub signature: String,
-}
-
-/// Asks all `workers`, [`LOGINS`] at a time. Then asks again, one by one, those for which ssh has a question.
-pub fn ask_all<T: Send>(
-    login: &Login,
-    workers: &[&Worker],
-    ask: impl Fn(&Connection) -> Result<T> + Sync,
-) -> Vec<Result<T>> {
-    let quiet = Login { is_quiet: is_attended(), ..login.clone() };
-    let answers = at_most(LOGINS, workers, |worker| ask(&quiet.to(worker)));
-    let again = |(answer, worker): (Result<T>, &&Worker)| match answer {
-        Err(error) if error.unreachable() == Some(Kind::Question) => ask(&login.to(worker)),
-        answer => answer,
-    };
-    answers.into_iter().zip(workers).map(again).collect()
 }
 
 impl Connection {

@@ -1,13 +1,11 @@
-//! Making signatures, on the administrator's workstation: with a key file, through ssh-agent, or through ssh-keygen.
+//! Making signatures, on the administrator's workstation: with a key file, or through ssh-keygen.
 //!
 //! What is signed is what `ssh-keygen -Y sign -n quorate-manifest` signs, so that either program can verify the other.
 //! No private key is ever written, shown or kept.
 
-use super::agent::{Agent, AgentError};
 use quorate_base::sanitize;
 use quorate_model::trust::armour;
 use quorate_model::trust::envelope::Envelope;
-use ssh_key::public::KeyData;
 use ssh_key::{Algorithm, EcdsaCurve, HashAlg, PrivateKey, PublicKey, SshSig};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -22,9 +20,9 @@ const LABEL: &str = "OPENSSH PRIVATE KEY";
 pub enum Key {
     /// From a file, not encrypted.
     File(Box<PrivateKey>),
-    /// Held by ssh-agent: encrypted on disk, or on a token.
-    Agent(Agent, Box<KeyData>),
-    /// In a file that ssh-keygen signs with: it asks for a passphrase, talks to tokens, and reads RSA and PEM keys.
+    /// Only in ssh-agent, where ssh-keygen finds it by this copy of the public key.
+    Agent(tempfile::NamedTempFile),
+    /// In a file that ssh-keygen signs with: it uses ssh-agent or asks for a passphrase, talks to tokens, and reads RSA and PEM keys.
     Keygen(PathBuf),
 }
 
@@ -38,7 +36,7 @@ pub enum SigningError {
     #[error("it holds several keys; give a file with only the key that shall sign")]
     Several,
     /// ssh-keygen cannot be run.
-    #[error("this key needs ssh-keygen; install the OpenSSH client, or load the key into ssh-agent")]
+    #[error("this key needs ssh-keygen; install the OpenSSH client")]
     NoKeygen(#[source] io::Error),
     /// ssh-keygen would have to read a pipe a second time.
     #[error("this key cannot come from a pipe; load it with 'ssh-add -' and give its public key")]
@@ -46,9 +44,12 @@ pub enum SigningError {
     /// ssh-keygen made no signature.
     #[error("ssh-keygen did not sign ({0}); without a terminal for a passphrase, load the key with 'ssh-add' first")]
     Keygen(String),
-    /// The private key is on a token and ssh-agent does not hold it.
+    /// ssh-agent does not hold the private key, or has refused.
     #[error("ssh-agent has to sign with it; load it with 'ssh-add', then sign again")]
-    Agent(#[source] AgentError),
+    Agent(#[source] Box<SigningError>),
+    /// The public key cannot be given to ssh-keygen.
+    #[error("cannot write a temporary file")]
+    Temporary(#[source] io::Error),
     /// The key is of a kind that no host accepts.
     #[error(
         "keys of type {0} are not supported; use Ed25519, ECDSA P-256, or RSA with 2048 to 8192 bits: 'ssh-keygen -t ed25519'"
@@ -66,15 +67,14 @@ impl Key {
     /// Chooses how to sign with the key in the file `path`, whose content is `text`.
     ///
     /// # Errors
-    /// When the text is not one key, or is a public key whose private key is out of reach.
+    /// When the text is not one key.
     pub fn open(path: &Path, text: &str) -> Result<Self, SigningError> {
         let text = text.trim();
-        let in_agent = |key: &KeyData| held(key).map(|agent| Key::Agent(agent, Box::new(key.clone())));
         if let Ok(public) = PublicKey::from_openssh(text) {
             if quorate_model::trust::keyring::has_second_key(text) {
                 return Err(SigningError::Several);
             }
-            return in_agent(public.key_data()).map_err(SigningError::Agent);
+            return in_agent(&public);
         }
         match text.matches("PRIVATE KEY-----").count() {
             0 | 1 => return Err(SigningError::NotAKey),
@@ -89,23 +89,20 @@ impl Key {
         if built_in && !private.is_encrypted() {
             return Ok(Key::File(Box::new(private)));
         }
-        in_agent(private.public_key().key_data()).or(keygen)
+        keygen.or_else(|_| in_agent(private.public_key()))
     }
 
     /// Signs `bytes` for `namespace`.
     ///
     /// # Errors
     /// When the key is of a kind that does not count, or the signature cannot be made.
-    pub fn sign(&mut self, namespace: &str, bytes: &[u8]) -> Result<Envelope, SigningError> {
+    pub fn sign(&self, namespace: &str, bytes: &[u8]) -> Result<Envelope, SigningError> {
         let envelope = match self {
             Key::File(private) => Envelope::new(
                 SshSig::sign(private.as_ref(), namespace, HashAlg::Sha512, bytes).map_err(SigningError::Sign)?,
             ),
-            Key::Agent(agent, key) => {
-                let data = SshSig::signed_data(namespace, HashAlg::Sha512, bytes).map_err(SigningError::Sign)?;
-                let signature = agent.sign(key, &data).map_err(SigningError::Agent)?;
-                let signature = SshSig::new(key.as_ref().clone(), namespace, HashAlg::Sha512, signature);
-                Envelope::new(signature.map_err(SigningError::Sign)?)
+            Key::Agent(file) => {
+                by_keygen(file.path(), namespace, bytes).map_err(|it| SigningError::Agent(it.into()))?
             }
             Key::Keygen(path) => by_keygen(path, namespace, bytes)?,
         };
@@ -134,6 +131,8 @@ fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, Sign
         command.env("SSH_ASKPASS_REQUIRE", "never");
     }
     // Its standard error is ours: it asks there for a touch of the token, and names the cause of a failure.
+    crate::remote::ssh::share_agent(&mut command);
+    let _terminal = crate::progress::terminal();
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(SigningError::NoKeygen)?;
     let written = child.stdin.take().map(|mut input| input.write_all(bytes));
     let output = child.wait_with_output().map_err(SigningError::NoKeygen)?;
@@ -145,10 +144,11 @@ fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, Sign
     envelopes.ok().and_then(|mut envelopes| envelopes.pop()).ok_or(SigningError::Faulty)
 }
 
-fn held(key: &KeyData) -> Result<Agent, AgentError> {
-    let mut agent = Agent::connect()?;
-    agent.holds(key)?;
-    Ok(agent)
+fn in_agent(key: &PublicKey) -> Result<Key, SigningError> {
+    let (text, file) =
+        (key.to_openssh().map_err(SigningError::Sign)?, tempfile::Builder::new().suffix(".pub").tempfile());
+    file.and_then(|mut file| file.write_all(text.as_bytes()).map(|()| Key::Agent(file)))
+        .map_err(SigningError::Temporary)
 }
 
 #[cfg(test)]

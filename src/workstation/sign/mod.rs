@@ -1,8 +1,7 @@
-//! Signs manifests with a key file or through ssh-agent. The model verifies the signatures.
+//! Signs manifests with a key file or through ssh-keygen. The model verifies the signatures.
 //!
-//! It may use the folder `files`.
+//! It may use the folders `files` and `remote`.
 
-pub mod agent;
 pub mod key;
 
 use crate::files::draft::Draft;

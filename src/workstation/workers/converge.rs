@@ -5,6 +5,7 @@ use super::{Seen, Workers};
 use crate::exit::retry;
 use crate::install::{self, Packages};
 use crate::recovery_keys;
+use crate::remote::plan::workers::entries::{self, Entry};
 use crate::remote::plan::workers::roll::{self as plan, Goal};
 use crate::remote::plan::workers::{Site, Step, needs_no_node};
 use crate::remote::ssh::at_most;
@@ -13,6 +14,8 @@ use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::{sayln, warnln};
+use quorate_model::kubernetes::endpoint;
+use quorate_model::kubernetes::version::Version;
 use quorate_model::kubernetes::workers::node::{Listing, WorkerNode};
 use quorate_model::kubernetes::workers::{Call, Invitation, State, Task};
 use quorate_model::manifest::host::some_of;
@@ -69,8 +72,10 @@ impl<'a> Workers<'a> {
             (site, seen) = (self.site()?, self.observe(&left));
         }
         if scope == Scope::Deliver {
-            if self.describe(&site, &seen, Folder::default(), "is left to 'quorate apply --key KEY':")? {
-                quorate_base::not_done!("the work on the workers above; run 'quorate apply --key KEY'");
+            let mut left = self.entries(&site, &seen, None, &Goal::of(site.manifest))?;
+            left.extend(site.removals(&[], true));
+            if let Some(left) = Some(entries::lines(&left)).filter(|lines| !lines.is_empty()) {
+                quorate_base::not_done!("{}; run 'quorate apply --key KEY'", left.join("; "));
                 return self.finish("got what needs no key");
             }
             return self.finish("are up to date");
@@ -96,14 +101,21 @@ impl<'a> Workers<'a> {
         });
     }
 
-    /// Prints the work that is due, and returns whether there is any. It changes nothing.
-    pub fn rehearse(&self, folder: Folder<'_>) -> Result<bool> {
-        let (site, seen) = (self.site()?, self.observe(&self.listed()));
-        let has_work = self.describe(&site, &seen, folder, "would")?;
-        if !has_work {
+    /// Observes the workers, and plans for the manifest as if the masters had it and ran `kubernetes`. It changes nothing.
+    /// Each worker that cannot be planned for, or that is unfit although nothing is due, is named.
+    pub fn plan(&self, folder: Folder<'_>, is_new: bool, kubernetes: Option<Version>) -> Result<Vec<Entry>> {
+        let mut site = if is_new { Site::new(self.manifest(), None) } else { self.site()? };
+        if let Some(fleet) = &mut site.fleet {
+            fleet.endpoint = endpoint::wanted(site.manifest, &fleet.settings);
+            kubernetes.into_iter().for_each(|to| fleet.servers = vec![to]);
+        }
+        let seen = self.observe(&self.listed());
+        let mut entries = self.entries(&site, &seen, folder.packages, &Goal::of(site.manifest))?;
+        entries.extend(site.removals(folder.listed_before, folder.accepts_risks));
+        if self.masters.is_dry_run && entries::lines(&entries).is_empty() {
             self.check_results(&site, &seen);
         }
-        Ok(has_work || !super::locked(&self.failures).is_empty())
+        Ok(entries)
     }
 
     fn check_results(&self, site: &Site<'_>, seen: &[Seen<'_>]) {
@@ -118,48 +130,20 @@ impl<'a> Workers<'a> {
         }
     }
 
-    fn describe(&self, site: &Site<'_>, seen: &[Seen<'_>], folder: Folder<'_>, verb: &str) -> Result<bool> {
-        let (trust, image) = (self.trust_version()?, site.manifest.image.as_ref().map(|it| it.version.clone()));
-        let goal = Goal { image, networks: true, kubelets: true, ..Goal::default() };
-        let work = |Seen { worker, answer }: &Seen<'_>| -> Result<Vec<String>> {
+    pub(super) fn entries(
+        &self,
+        site: &Site<'_>,
+        seen: &[Seen<'_>],
+        packages: Option<&Packages>,
+        goal: &Goal,
+    ) -> Result<Vec<Entry>> {
+        let trust = self.trust_version()?;
+        let entry = |Seen { worker, answer }: &Seen<'_>| -> Result<Entry> {
             let state = answer.as_ref().map_err(Clone::clone)?.as_ref();
-            let jobs = self.plan_packages(folder.packages, site, worker, state)?;
-            let mut work = Vec::from_iter(jobs.firewall.map(|firewall| format!("open {firewall}")));
-            let Some(state) = state else {
-                return Ok([work, vec!["install quorate, given --packages".into()]].concat());
-            };
-            work.extend(jobs.at_once.map(|_| "install packages".to_owned()));
-            let steps = site.steps(worker, state, trust)?;
-            work.extend(steps.iter().map(Step::to_string));
-            work.extend(site.unmarked(worker, Some(state)).map(|(node, wanted)| {
-                let old = node.listing.as_ref().map(|it| it.marks.clone()).unwrap_or_default();
-                match wanted.marks.changes_from(&old).join(" ") {
-                    changes if changes.is_empty() => "check and label its node".into(),
-                    changes => format!("mark its node with {changes}"),
-                }
-            }));
-            let node = site.node_of(worker, Some(state));
-            let delivered =
-                State { manifest: Some((site.manifest.cluster_id.clone(), site.manifest.digest)), ..state.clone() };
-            let state = if steps.contains(&Step::Deliver) { &delivered } else { state };
-            let reason = node.and_then(|node| goal.reason(site, worker, node, state, jobs.when_drained.is_some()));
-            let reason = reason.or(site.rejoins(worker, state, &steps).then_some(plan::Reason::NewNode));
-            work.extend(node.filter(|node| site.is_claimed(node)).map(|_| "finish its roll".into()));
-            work.extend(reason.map(|reason| format!("drain and reboot it {reason}")));
-            Ok(work)
+            Ok(site.entry(worker, state, self.plan_packages(packages, site, worker, state)?, trust, goal)?)
         };
-        let mut lines = std::collections::BTreeMap::<_, Vec<_>>::new();
-        for (Seen { worker, .. }, work) in seen.iter().zip(at_most(LOGINS, seen, work)) {
-            match work {
-                Ok(work) if work.is_empty() => {}
-                Ok(work) => lines.entry(work.join(", ")).or_default().push(worker.name.as_str()),
-                Err(error) => self.fail(worker.name.as_str(), error),
-            }
-        }
-        site.departed()
-            .for_each(|node| lines.entry("drain it and delete its node".into()).or_default().push(&node.name));
-        lines.iter().for_each(|(work, names)| sayln!("{}  {verb} {work}", some_of(names)));
-        Ok(!lines.is_empty())
+        let entries = at_most(LOGINS, seen, |it| entry(it).map_err(|error| self.fail(it.worker.name.as_str(), error)));
+        Ok(entries.into_iter().flatten().collect())
     }
 
     /// Takes the steps that need no drain, and returns the state after them.

@@ -3,9 +3,9 @@
 use super::Workers;
 use crate::exit::without_class;
 use crate::remote::plan::workers::{Site, health};
-use crate::remote::ssh::Connection;
+use crate::remote::ssh::{Connection, at_most};
 use crate::remote::status::Report;
-use crate::remote::workers::ask_all;
+use crate::remote::workers::LOGINS;
 use quorate_base::warnln;
 
 /// The state of one worker.
@@ -23,7 +23,7 @@ impl Workers<'_> {
         let (workers, manifest) = (self.listed(), self.manifest());
         let site = self.site().inspect_err(|error| warnln!("quorate: {}", without_class(error)));
         let site = site.unwrap_or_else(|_| Site::new(manifest, None));
-        let reports = ask_all(&self.masters.login, &workers, Connection::status);
+        let reports = at_most(LOGINS, &workers, |worker| self.to(worker).status());
         let health = workers.iter().zip(reports).map(|(worker, report)| {
             let fault = match &report {
                 Ok(report) => {

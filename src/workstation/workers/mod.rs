@@ -19,9 +19,10 @@ pub use converge::{Folder, Scope};
 use crate::exit;
 use crate::kubernetes::masters::Masters;
 use crate::kubernetes::with_exit_code;
+use crate::progress::locked;
 use crate::remote::plan::workers::Site;
-use crate::remote::ssh::Connection;
-use crate::remote::workers::ask_all;
+use crate::remote::ssh::{Connection, at_most};
+use crate::remote::workers::LOGINS;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
@@ -33,8 +34,8 @@ use quorate_model::manifest::host::some_of;
 use quorate_model::manifest::worker::Worker;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The options `--parallel` and `--skip`.
@@ -43,6 +44,8 @@ pub struct Options {
     /// The most workers that are out of service at once; one by default.
     pub parallel: Option<u16>,
     pub skip: Vec<NodeName>,
+    /// The only workers that may be drained and rebooted; none if the operator has accepted that for all.
+    pub approved: Option<Vec<String>>,
 }
 
 /// The workers of a cluster, during one command.
@@ -77,10 +80,6 @@ impl Seen<'_> {
     fn state(&self) -> Option<&State> {
         self.answer.as_ref().ok()?.as_ref()
     }
-}
-
-fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl<'a> Workers<'a> {
@@ -165,8 +164,7 @@ impl<'a> Workers<'a> {
     }
 
     fn observe(&self, workers: &[&'a Worker]) -> Vec<Seen<'a>> {
-        let answers = ask_all(&self.masters.login, workers, |host| self.ask(host, Task::Survey));
-        workers.iter().zip(answers).map(|(worker, answer)| Seen { worker, answer }).collect()
+        at_most(LOGINS, workers, |worker| Seen { worker, answer: self.ask(&self.to(worker), Task::Survey) })
     }
 
     /// Names the first failure on a host. One that does not answer only waits.
@@ -186,6 +184,11 @@ impl<'a> Workers<'a> {
 
     fn has_failed(&self, worker: &Worker) -> bool {
         locked(&self.failures).contains_key(worker.name.as_str())
+    }
+
+    /// Returns whether any worker has been named for a failure.
+    pub fn has_failures(&self) -> bool {
+        !locked(&self.failures).is_empty()
     }
 
     /// Ends the command's work on the workers, which has made them `done`.

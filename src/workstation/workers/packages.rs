@@ -7,18 +7,11 @@ use crate::remote::plan::hosts::{self, Job, Standing, Target};
 use crate::remote::plan::packages::Kind;
 use crate::remote::plan::signers::LIST;
 use crate::remote::plan::workers::Site;
+use crate::remote::plan::workers::entries::Jobs;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_model::kubernetes::workers::State;
 use quorate_model::manifest::worker::Worker;
-
-/// The work on one worker's packages.
-#[derive(Debug, Default)]
-pub(super) struct Jobs {
-    pub at_once: Option<Job>,
-    pub when_drained: Option<Job>,
-    pub firewall: Option<String>,
-}
 
 impl Workers<'_> {
     /// Asks the host for its facts, and plans. It changes nothing.

@@ -4,11 +4,14 @@ use super::roll::Rolled;
 use super::{Seen, Workers, locked};
 use crate::remote::plan::workers::Site;
 use crate::remote::plan::workers::roll::Goal;
+use crate::runner::Steps;
 use anyhow::{Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
-use quorate_base::{sayln, warnln};
+use quorate_base::warnln;
 use quorate_model::kubernetes::workers::claims::Edit;
+use quorate_model::kubernetes::workers::node::WorkerNode;
+use quorate_model::manifest::host::joined;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -18,21 +21,37 @@ impl Workers<'_> {
         Self { back_within, ..self }
     }
 
-    /// Runs `reboot_masters` and then rolls the workers. It resumes an unfinished roll instead, if there is one.
-    ///
-    /// # Errors
-    /// A master has failed, or a worker is not done.
-    pub fn reboot_all(&self, reboot_masters: impl FnOnce() -> Result<()>) -> Result<()> {
-        // The masters do not wait for the API.
-        let unfinished = self.site().ok().and_then(|site| site.unfinished_reboots().cloned());
-        match unfinished {
-            None => reboot_masters()?,
-            Some(_) => sayln!("resuming an unfinished 'quorate reboot --all', which has rebooted the masters"),
+    /// Returns whether a `reboot --all` has rebooted the masters, and not all workers.
+    pub fn has_unfinished_reboots(&self) -> bool {
+        self.site().is_ok_and(|site| site.unfinished_reboots().is_some())
+    }
+
+    /// Adds the step that drains and reboots all workers, or `one`. It refuses if a drain could not succeed.
+    pub fn add_reboots<'a>(&'a self, steps: &mut Steps<'a>, one: Option<&'a NodeName>) -> Result<()> {
+        let site = self.site().unwrap_or_else(|_| Site::new(self.manifest(), None));
+        let unfinished = site.unfinished_reboots().filter(|_| one.is_none()).cloned().unwrap_or_default();
+        let node = |worker| site.node_of(worker, None).filter(|node| !site.is_claimed(node));
+        let is_back = |node: &WorkerNode| unfinished.get(&node.name).is_some_and(|boot| *boot != node.boot);
+        let mut due = self.listed();
+        due.retain(|it| one.is_none_or(|name| *name == it.name) && !node(it).is_some_and(is_back));
+        self.masters.check_drains(due.iter().filter_map(|it| Some(node(it)?.name.clone())).collect(), &[])?;
+        let is_due = !due.is_empty() || !unfinished.is_empty();
+        let act = move || one.map_or_else(|| self.reboot_all(unfinished), |name| self.reboot_one(name));
+        if is_due {
+            let (names, what) = match joined(due.iter().map(|it| &it.name), ", ") {
+                names if names.is_empty() => ("workers".into(), "end the unfinished reboot"),
+                names => (names, "drain and reboot"),
+            };
+            steps.add(names, what, act);
         }
+        Ok(())
+    }
+
+    fn reboot_all(&self, unfinished: BTreeMap<String, String>) -> Result<()> {
         let (site, seen) = (self.site()?, self.observe(&self.listed()));
         // The first run has no boot for a worker that was silent or skipped.
         let mut reboots = self.boots(&site, &seen);
-        reboots.extend(unfinished.unwrap_or_default());
+        reboots.extend(unfinished);
         if !reboots.is_empty() {
             self.edit(&Edit::Reboots(reboots.clone()))?;
         }
@@ -50,11 +69,7 @@ impl Workers<'_> {
         self.finish("have rebooted")
     }
 
-    /// Drains and reboots one worker.
-    ///
-    /// # Errors
-    /// It is not back.
-    pub fn reboot_one(&self, name: &NodeName) -> Result<()> {
+    fn reboot_one(&self, name: &NodeName) -> Result<()> {
         let (site, seen) = (self.site()?, self.observe(&Vec::from_iter(self.manifest().worker(name))));
         self.roll(&site, &seen, &Goal { reboots: self.boots(&site, &seen), ..Goal::default() }, None)?;
         let failure = locked(&self.failures).pop_first();

@@ -149,6 +149,10 @@ impl Workers<'_> {
         };
         let Ok((reason, state)) = look().map_err(|error| self.fail(name.as_str(), error)) else { return Ok(false) };
         let Some(reason) = reason else { return Ok(is_back) };
+        if self.options.approved.as_ref().is_some_and(|all| all.iter().all(|it| it != name.as_str())) {
+            let why = anyhow!("has to reboot {reason}, which the plan did not show; repeat this command");
+            return Err(why.context(Exit::Refused));
+        }
         plan::check_trials(site, worker, &state)
             .or_else(|error| if reason == Reason::Request { Ok(()) } else { Err(error) })?;
         let image = if let Reason::Image(version) = &reason { Some(version.clone()) } else { None };

@@ -4,25 +4,38 @@ use super::{Workers, locked};
 use crate::remote::plan::workers::roll::{Goal, upgrade_before};
 use crate::remote::ssh::at_most;
 use crate::remote::workers::LOGINS;
+use crate::runner::Steps;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::sayln;
 use quorate_model::kubernetes::Upgrade;
 use quorate_model::kubernetes::version::Version;
 use quorate_model::kubernetes::workers::{Fleet, State, Task};
+use quorate_model::manifest::host::{joined, some_of};
 use quorate_model::manifest::worker::Worker;
 use std::sync::Arc;
 
 impl Workers<'_> {
-    /// Prepares each worker for the kubelet `to`, and rolls those that have it installed. `kubeadm` is that release's.
-    ///
-    /// # Errors
-    /// One is not done; each has been named.
-    pub fn upgrade(&self, to: Version, kubeadm: Option<Vec<u8>>) -> Result<()> {
+    /// Adds the step that prepares each worker for the kubelet `to`, and rolls those that have it installed. `kubeadm` is
+    /// that release's.
+    pub fn add_upgrade<'a>(&'a self, steps: &mut Steps<'a>, to: Version, kubeadm: Option<Vec<u8>>) -> Result<()> {
         if self.listed().is_empty() {
             return Ok(());
         }
         *locked(&self.cache.kubeadm) = kubeadm.map(|program| Arc::new((to, program)));
+        let goal = Goal { kubelets: true, ..Goal::default() };
+        let mut entries = self.entries(&self.site()?, &self.observe(&self.listed()), None, &goal)?;
+        locked(&self.failures).clear();
+        entries.retain(|it| it.reboot.is_some());
+        let rolled = Some(joined(entries.iter().map(|it| &it.name), ", ")).filter(|names| !names.is_empty());
+        let rolled = rolled.map(|names| format!(", and drain and reboot {names}")).unwrap_or_default();
+        self.masters.check_drains(entries.into_iter().filter_map(|it| it.drains).collect(), &[])?;
+        let names = some_of(self.listed().iter().map(|it| &it.name));
+        steps.add(names, format!("prepare for kubelet {to}{rolled}"), move || self.upgrade(to, &goal));
+        Ok(())
+    }
+
+    fn upgrade(&self, to: Version, goal: &Goal) -> Result<()> {
         let (site, seen) = (self.site()?, self.observe(&self.listed()));
         let fleet = site.fleet.as_ref().context("no master has a control plane")?;
         at_most(LOGINS, &seen, |it| {
@@ -36,7 +49,7 @@ impl Workers<'_> {
             };
             upgrade().unwrap_or_else(|error| self.fail(it.worker.name.as_str(), error));
         });
-        self.roll(&site, &seen, &Goal { kubelets: true, ..Goal::default() }, None)?;
+        self.roll(&site, &seen, goal, None)?;
         self.finish(&format!("are ready for kubelet {to}"))
     }
 

@@ -83,13 +83,8 @@ fn a_key_that_only_the_agent_can_use_signs_through_it() {
     assert_eq!(workstation.quorate(&["verify", "--trust", "allowed_signers"]).status.code(), Some(0));
     let refused = sign("ecdsa.pub");
     let said = String::from_utf8(refused.stderr).unwrap();
-    assert!(
-        said.ends_with(
-            "quorate: usage: cannot use 'ecdsa.pub': ssh-agent has to sign with it; load it with 'ssh-add', then sign \
-             again: ssh-agent does not hold this key\n"
-        ),
-        "{said}"
-    );
+    assert!(said.contains("'ecdsa.pub': ssh-agent has to sign with it; load it with 'ssh-add'"), "{said}");
+    assert_eq!(refused.status.code(), Some(2));
     drop(agent);
 }
 

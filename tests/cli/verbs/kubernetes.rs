@@ -33,11 +33,15 @@ fn only_an_upgrade_that_kept_its_lock_and_its_target_goes_without_a_new_backup()
     ["m2", "m3"].iter().for_each(|name| survey(&site, name, &[], &Value::Null));
     // Masters that take no backups save a snapshot.
     site.run("for m in m1 m2 m3; do echo {} >$m/status.json; done");
-    for (patch, expected) in [(None, (3, true)), (Some(2), (3, true)), (Some(3), (1, false))] {
+    for (patch, expected) in [(None, (true, true)), (Some(2), (true, true)), (Some(3), (false, false))] {
         survey(&site, "m1", &["Upgrade"], &json!(patch.map(|patch| json!({ "minor": 34, "patch": patch }))));
         let said = site.run("quorate kubernetes upgrade v1.34.3");
-        let (before, _) = said.split_once("upgrade the control plane").unwrap();
-        assert_eq!((before.matches("check the upgrade").count(), before.contains("snapshot")), expected, "{said}");
+        let (before, _) = said.split_once("m1  upgrade the control plane").unwrap();
+        assert_eq!(
+            (before.contains("m1, m2, m3  check the upgrade"), before.contains("save a snapshot")),
+            expected,
+            "{said}"
+        );
     }
 }
 

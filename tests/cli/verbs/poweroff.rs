@@ -6,6 +6,7 @@ use serde_json::json;
 /// The file `hook` runs during each login, with the host's last number in `$host` and the order in `$order`.
 const SSH: &str = r#"#!/bin/bash
 address=${*: -2:1} command=${*: -1}; host=${address##*.}
+[[ " $* " != *' -G '* ]] || exit 0
 case $command in
 *on-active=2\'*) order=off ;;
 *on-active*) order=timer ;;

@@ -6,6 +6,7 @@ mod access;
 mod etcd;
 mod kubernetes;
 mod masters;
+mod packages;
 mod pipeline;
 mod rolls;
 mod workers;
@@ -53,7 +54,7 @@ fn simulate(seed: u64) {
         world.check_repeat(other);
         if below(2) == 0 {
             world.interruption = (below(2) == 0).then(|| (30 + below(60), (below(2) == 0).then_some(other)));
-            change_workers(&mut world, folder, below(4), event);
+            change_workers(&mut world, folder, below(6), event);
         }
     }
     assert!(world.masters.workers.lock().unwrap().most_out <= 1, "law: one worker is out at a time");
@@ -71,6 +72,7 @@ fn change_workers(world: &mut World, folder: &'static str, kind: usize, event: u
             world.change(folder, &format!("sed -i 's/.*name: {first},.*/{entry}/' manifest.yaml"));
         }
         (2, None) => world.site.write(&format!("{first}/off"), ""),
+        (4.., _) => world.upgrade_packages(folder, event + 1),
         (_, dead) => {
             dead.iter().for_each(|name| drop(world.must(name, "rm off")));
             world.change(folder, &format!("sed -i 's/labels: {{[^}}]*/labels: {{ key{event}: new /' manifest.yaml"));

@@ -9,6 +9,7 @@ mod builders;
 mod care;
 mod causes;
 mod chaos;
+mod commands;
 mod converge;
 mod current;
 mod dhcp;
@@ -20,6 +21,7 @@ mod kubeadm;
 mod kubernetes;
 mod leave;
 mod lifecycle;
+mod logins;
 pub mod migration;
 mod misconfigured;
 mod moment;
@@ -72,6 +74,7 @@ pub const SERVERS: &[Named<Lab>] = scenarios![
     servers::a_wrong_seed_is_named_and_the_right_one_still_works,
     servers::apply_is_all_or_nothing_and_an_absent_master_catches_up_from_its_peers,
     servers::the_manual_works_with_ipv6_alone,
+    logins::a_command_logs_in_once_to_each_host_and_asks_once_for_the_passphrase,
     workstation::of_two_administrators_one_wins_and_the_other_fetches,
     workstation::a_master_that_missed_its_replacement_is_wiped_and_a_member_is_not,
     arbiter::an_arbiter_votes_hands_leadership_back_and_is_a_source_for_recovery,
@@ -241,6 +244,10 @@ pub const HOSTS: &[Named<Lab>] = scenarios![
     stock::stock_hosts_get_a_cluster_an_upgrade_and_a_second_cluster,
     stock::packages_installed_by_hand_lead_to_a_workload,
 ];
+
+/// `make bench-commands`
+pub const COMMANDS: &[Named<Lab>] =
+    scenarios![commands::measure_commands_of_quorate, commands::measure_commands_of_kubeadm,];
 
 /// `make test-workers`
 pub const WORKERS: &[Named<Lab>] = scenarios![workers::workers_join_roll_catch_up_and_leave,];

@@ -9,9 +9,9 @@ use anyhow::{Result, anyhow};
 use std::time::Duration;
 
 /// Runs steps, and meanwhile boots each host that reboots.
-fn with_reboots(lab: &mut Lab, desk: &Workstation, steps: &[&str]) -> Result<()> {
+pub(super) fn with_reboots(lab: &mut Lab, desk: &Workstation, script: &str, steps: &[&str]) -> Result<()> {
     std::thread::scope(|scope| {
-        let running = scope.spawn(|| whole::steps(desk, "workers", steps));
+        let running = scope.spawn(|| whole::steps(desk, script, steps));
         while !running.is_finished() {
             let mut has_rebooted = Vec::new();
             for (at, host) in lab.masters.iter_mut().chain(&mut lab.workers).enumerate().filter(|(_, it)| it.is_on()) {
@@ -41,12 +41,12 @@ pub fn workers_join_roll_catch_up_and_leave(lab: &mut Lab) -> Result<()> {
         whole::fit_stock(&mut w2, desk, "bookworm", &lab.desk.public_key()?)?;
         lab.workers = vec![w1, w2];
         site.boot(lab, desk, OLD)?;
-        with_reboots(lab, desk, &["join", "check_secrets", "check_kubelets", "deploy_guarded"])?;
+        with_reboots(lab, desk, "workers", &["join", "check_secrets", "check_kubelets", "deploy_guarded"])?;
 
         lab.workers[0].cut_power()?;
-        with_reboots(lab, desk, &["stop_at_a_budget", "upgrade_without_w1"])?;
+        with_reboots(lab, desk, "workers", &["stop_at_a_budget", "upgrade_without_w1"])?;
         lab.boot_all()?;
-        with_reboots(lab, desk, &["catch_up", "reboot_all", "check_answers", "remove_w2"])?;
+        with_reboots(lab, desk, "workers", &["catch_up", "reboot_all", "check_answers", "remove_w2"])?;
         whole::steps(desk, "workers", &["wipe_w2"])?;
         lab.workers[1].await_off(Duration::from_secs(120))?;
         whole::steps(desk, "workers", &["power_off"])?;

@@ -14,6 +14,7 @@ impl Plan {
     pub fn has_drift(&self, manifest: &Manifest, cluster: &Cluster) -> bool {
         self.steps
             .iter()
+            .filter(|step| **step != Step::InstallPackages(Vec::new()))
             .any(|step| !matches!(step, Step::Keep | Step::Deliver | Step::RecoveryKeys(_) | Step::Workers))
             || cluster.hosts.iter().any(|host| host.recovery_key() == Some(None))
             || self.undone.iter().any(|undone| !matches!(undone, PendingWork::Skipped(_)))

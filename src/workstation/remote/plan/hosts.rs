@@ -47,7 +47,12 @@ impl Target {
         self.facts.etcd.is_none() && packages.contains_key("quorate-master") && !has_package
     }
 
-    fn is_midway(&self) -> bool {
+    fn is_upgrading_kubernetes(&self) -> bool {
+        self.facts.maintenance.as_deref() == Some(quorate_model::kubernetes::UPGRADE_REASON)
+    }
+
+    /// Returns whether an upgrade of its packages was interrupted.
+    pub fn is_midway(&self) -> bool {
         self.facts.maintenance.as_deref() == Some(UPGRADE_REASON)
     }
 }
@@ -104,7 +109,12 @@ impl fmt::Display for Job {
             (false, true) => write!(f, "turn quorate on, on {name}"),
             (true, false) => write!(f, "upgrade {name} under the reboot lock: {packages}"),
             (true, true) => write!(f, "finish the upgrade of {name} under the reboot lock"),
+        }?;
+        if self.target.is_running() {
+            let drain = if self.changes_kubelet_series() { "drains its node, and " } else { "" };
+            write!(f, "; that {drain}restarts {}", [&["etcd"], &self.restarts()[..]].concat().join(", "))?;
         }
+        Ok(())
     }
 }
 
@@ -117,6 +127,8 @@ pub struct Plan {
     /// The upgrades come before the delivery, because the manifest may need the new release. While a master is missing,
     /// they come after it, because no master gets the lock.
     pub upgrades_first: bool,
+    /// The release to which the control plane is upgraded before the packages.
+    pub control_plane: Option<Version>,
     /// The step that cannot be undone.
     pub risk: Option<String>,
     pub notes: Vec<String>,
@@ -126,7 +138,19 @@ impl Plan {
     /// Returns the master that saves a snapshot before the risky step. A run that was interrupted has saved one.
     pub fn saves_snapshot(&self) -> Option<&Target> {
         let first = &self.upgrades.first()?.target;
-        (self.risk.is_some() && first.facts.maintenance.is_none() && !first.has_lost_etcd()).then_some(first)
+        (self.risk.is_some() && !first.is_midway() && !first.has_lost_etcd()).then_some(first)
+    }
+
+    /// Returns the masters whose nodes are drained.
+    pub fn drained(&self) -> impl Iterator<Item = &Master> {
+        self.upgrades.iter().filter(|job| job.changes_kubelet_series()).map(|job| &job.target.master)
+    }
+
+    /// Returns the things that the operator has to accept.
+    pub fn risks(&self) -> Vec<String> {
+        let kubernetes = self.control_plane.map(|to| format!("Kubernetes goes to {to}, and cannot go back afterwards"));
+        let drains = self.drained().next().map(|_| "a drain deletes the pods' 'emptyDir' data".into());
+        [self.risk.clone(), kubernetes, drains].into_iter().flatten().collect()
     }
 
     /// Returns why the masters would refuse `manifest`, if hosts would be installed before they see it.
@@ -143,6 +167,7 @@ impl Plan {
 /// All reasons against it, each with its host and remedy.
 pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Result<Plan, Vec<String>> {
     let (mut plan, mut refusals) = (Plan::default(), Vec::new());
+    plan.upgrades_first = matches!(manifest.etcd, EtcdPhase::Formed { .. }) && targets.iter().all(Target::is_running);
     for target in targets {
         let name = &target.master.name;
         if target.facts.is_unmanaged() {
@@ -156,7 +181,10 @@ pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Resu
                 continue;
             }
         };
-        let objections = [fitness::objections(manifest, &job), versions::objections(&job, targets)].concat();
+        let is_whole = plan.upgrades_first && targets.len() == manifest.voters.len();
+        let next = versions::next_control_plane(&job, targets).filter(|_| is_whole);
+        plan.control_plane = plan.control_plane.or(next);
+        let objections = [fitness::objections(manifest, &job), versions::objections(&job, targets, next)].concat();
         let is_due =
             !job.packages.is_empty() || !job.restarts().is_empty() || target.facts.stale.contains("quorate-etcd");
         if !target.is_running() {
@@ -173,7 +201,6 @@ pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Resu
         refusals.extend(objections.iter().map(|why| format!("{name}: {why}")));
     }
     plan.upgrades.sort_by_key(|job| (!job.target.is_midway(), !job.target.has_lost_etcd(), job.target.holds_vip));
-    plan.upgrades_first = matches!(manifest.etcd, EtcdPhase::Formed { .. }) && targets.iter().all(Target::is_running);
     if refusals.is_empty() { Ok(plan) } else { Err(refusals) }
 }
 

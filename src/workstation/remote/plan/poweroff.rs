@@ -33,7 +33,7 @@ pub fn treatment(file: &Manifest, master: &Master, answer: &Result<Option<Manife
         Ok(Some(_)) => Treatment::Stages,
         Err(error) => match error.unreachable() {
             None => Treatment::Stages,
-            Some(Kind::Other | Kind::Question) => Treatment::LeftOut(error.to_string()),
+            Some(Kind::Other) => Treatment::LeftOut(error.to_string()),
             Some(Kind::Hung | Kind::Throttled) => Treatment::TimerOnly(error.to_string()),
         },
     }

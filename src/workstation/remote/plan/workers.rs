@@ -1,5 +1,6 @@
 //! Decides what each worker needs, and which Nodes have left the list. [`roll`] has the work that needs a drain.
 
+pub mod entries;
 pub mod health;
 pub mod removal;
 pub mod roll;

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the packages that the workstation has uploaded: packages.sh download|install deb|rpm keep|replace FILE...
+# Installs the packages that the workstation has uploaded: packages.sh download|kubeadm|install deb|rpm keep|replace FILE...
 # With 'replace', another series of our etcd package may be removed.
 set -eu
 step=$1 format=$2 others=$3
@@ -35,6 +35,10 @@ download,deb)
 download,rpm)
     logged manager --downloadonly "$@"
     for file; do case $file in ./quorate-[0-9]*) mkdir -p root && rpm2archive - <"$file" | tar -xzC root ;; esac; done
+    ;;
+kubeadm,*)
+    if [ "$format" = deb ]; then dpkg-deb --fsys-tarfile "$1"; else rpm2archive - <"$1" | gzip -d; fi | tar -x ./usr/bin/kubeadm
+    install -m 700 usr/bin/kubeadm /var/lib/quorate/kubeadm && rm -r usr
     ;;
 install,*)
     touch installing && sync installing .

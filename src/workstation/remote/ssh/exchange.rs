@@ -2,10 +2,11 @@
 //! answers ssh's keepalives, and `timeout` on the host starts only after the login.
 
 use super::{Limit, MARKER, ORDINARY, Reply, SSH_FAILED};
+use quorate_base::out::PROGRESS;
 use std::io::{self, Read, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -21,6 +22,8 @@ const LAST_TICK: Duration = Duration::from_millis(1);
 const MOST_LOGINS: usize = 8;
 /// A login that takes longer has passed the jump host and waits for a dead host. It must not keep the others waiting.
 const SLOT_HELD: Duration = Duration::from_secs(5);
+/// The time after which a login counts as a wait.
+const NOTED_AFTER: Duration = Duration::from_secs(2);
 
 static LOGINS: Mutex<usize> = Mutex::new(0);
 static LOGIN_ENDED: Condvar = Condvar::new();
@@ -65,16 +68,17 @@ impl Drop for Slot {
     }
 }
 
-/// Runs `ssh` with `input`. If a wait gets longer than an ordinary request may take, `tell` gets its limit, once.
+/// Runs `ssh` with `input`, and keeps the `terminal` until the login has ended. `tell` gets what the command waits for.
 pub(super) fn exchange(
     ssh: &mut Command,
     input: impl Read,
     limit: Limit,
-    tell: impl FnOnce(Duration),
+    terminal: Option<MutexGuard<'_, ()>>,
+    tell: impl FnMut(&str),
 ) -> Result<Reply, Aborted> {
     let slot = Slot::take();
     let mut child = ssh.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(Aborted::Ssh)?;
-    watch(&mut child, slot, input, limit, tell).inspect_err(|_| end(&mut child))
+    watch(&mut child, slot, input, limit, terminal, tell).inspect_err(|_| end(&mut child))
 }
 
 fn watch(
@@ -82,14 +86,15 @@ fn watch(
     slot: Slot,
     mut input: impl Read,
     limit: Limit,
-    tell: impl FnOnce(Duration),
+    mut terminal: Option<MutexGuard<'_, ()>>,
+    mut tell: impl FnMut(&str),
 ) -> Result<Reply, Aborted> {
     // No thread is joined: a proxy command can outlive ssh, and keep its pipes open.
     let (sender, events) = channel();
     let mut stdin = child.stdin.take().map(|pipe| write(pipe, sender.clone()));
     read(child.stdout.take(), 0, sender.clone());
     read(child.stderr.take(), 1, sender.clone());
-    let (mut slot, mut tell, mut printed) = (Some(slot), Some(tell), [Vec::new(), Vec::new()]);
+    let (mut slot, mut printed, mut has_progress) = (Some(slot), [Vec::new(), Vec::new()], false);
     let (mut open, mut has_started, mut silent) = (2, false, Duration::ZERO);
     let status = loop {
         if open == 0
@@ -105,6 +110,11 @@ fn watch(
                 printed[*pipe].extend(bytes);
                 has_started =
                     has_started || printed[*pipe][unseen..].windows(MARKER.len()).any(|it| it == MARKER.as_bytes());
+                let said = String::from_utf8_lossy(if *pipe == 1 { bytes } else { &[] });
+                if let Some((_, what)) = said.lines().rev().find_map(|line| line.split_once(PROGRESS)) {
+                    has_progress = true;
+                    tell(what);
+                }
             }
             Some(Event::Closed) => open -= 1,
             Some(Event::Writable) => {
@@ -122,14 +132,18 @@ fn watch(
         if silent >= most {
             return Err(late);
         }
-        if let Some(tell) = tell.take_if(|_| silent >= ORDINARY) {
-            tell(most);
+        terminal.take_if(|_| has_started);
+        if silent == NOTED_AFTER && !has_started {
+            tell("waits for the login");
+        } else if silent == ORDINARY / 2 && has_started && !has_progress {
+            tell("is still at work");
         }
     };
     let [output, errors] = printed;
     let errors = String::from_utf8_lossy(&errors);
-    let errors = errors.split_once(MARKER).map_or(&*errors, |(_, own)| own).to_owned();
-    Ok(Reply { code: status.code().unwrap_or(SSH_FAILED), output, errors })
+    let errors = errors.split_once(MARKER).map_or(&*errors, |(_, own)| own);
+    let errors = errors.split_inclusive('\n').filter(|line| !line.starts_with(PROGRESS)).collect();
+    Ok(Reply { code: status.code().unwrap_or(SSH_FAILED), output, errors, has_started })
 }
 
 /// Writes each block that the returned sender gets. If ssh ends before it has read them, its exit code says why.
@@ -178,7 +192,8 @@ mod tests {
 
     fn run(script: &str, input: impl Read, login: Duration, silence: Duration) -> Result<Reply, Aborted> {
         let mut shell = Command::new("sh");
-        exchange(shell.args(["-c", script, MARKER]).stdout(Stdio::piped()), input, Limit { login, silence }, drop)
+        shell.args(["-c", script, MARKER]).stdout(Stdio::piped());
+        exchange(&mut shell, input, Limit { login, silence }, None, |_| {})
     }
 
     #[test]

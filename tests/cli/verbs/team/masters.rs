@@ -24,6 +24,7 @@ use std::sync::{Arc, Mutex};
 /// With `KILL_AT`, the workstation dies at that login. With `LOGIN_TIME`, each login takes that long.
 const SSH: &str = r#"#!/bin/bash
 address=${*: -2:1} command=${*: -1} PATH=$SITE/bin:$PATH
+[[ " $* " != *' -G '* ]] || exit 0
 if [ -n "${KILL_AT:-}" ]; then
     exec 8>>"$SITE/logins"; flock -s 8; echo >&8
     [ "$(wc -l <"$SITE/logins")" -lt "$KILL_AT" ] || { kill -9 "$(<"$SITE/pid")"; exit 255; }
@@ -31,16 +32,21 @@ fi
 if [ -n "${LOGIN_TIME:-}" ]; then echo + >>"$SITE/open"; sleep "$LOGIN_TIME"; echo - >>"$SITE/open"; fi
 IFS=. read -r _ _ subnet last <<<"$address"
 if [ "$subnet" = 0 ]; then host=m$((last - 10)); else host=w$((subnet * 250 - 250 + last)); fi
+[ ! -e "$SITE/$host/slow-login" ] || sleep "$(<"$SITE/$host/slow-login")"
 cd "$SITE/$host" 2>/dev/null && [ ! -e off ] && [ ! -e no-ssh ] ||
     { echo "ssh: connect to host $address port 22: No route to host" >&2; exit 255; }
-for place in /run/ /var/ /etc/ /usr/lib/quorate/; do command=${command//$place/.$place}; done
+for place in /run/ /var/ /etc/ /usr/lib/quorate/ /proc/sys/net/; do command=${command//$place/.$place}; done
 exec sh -c "$command"
 "#;
 
 const QUORATE: &str = r#"#!/bin/bash
 [ "$1" != receive ] || exec 'PROGRAM' "$@" --root "$PWD"
+[ "$1" != maintenance ] || exit 0
+[ "$1" != turn ] || exec echo '{ "held": FREE }'
+read -r request
+[[ ! -e slow-step || $request != *'"Renew"'* ]] || { echo 'in progress: kube-apiserver is not ready yet' >&2; sleep 13; }
 exec 3<>/dev/tcp/127.0.0.1/PORT
-read -r request; echo "${PWD##*/} $request" >&3; answer=$(cat <&3)
+echo "${PWD##*/} $request" >&3; answer=$(cat <&3)
 [[ $answer != '"waits'* ]] || { echo "$answer" >&2; exit 75; }
 [ "${answer:0:1}" != '"' ] || { echo "$answer" >&2; exit 8; }
 echo "$answer"
@@ -64,7 +70,13 @@ impl Masters {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port().to_string();
         site.write("script", SSH);
-        site.write("master", QUORATE.replace("PORT", &port).replace("PROGRAM", env!("CARGO_BIN_EXE_quorate")));
+        site.write(
+            "master",
+            QUORATE
+                .replace("FREE", &json!(quorate_model::reboot_lock::LockState::Free).to_string())
+                .replace("PORT", &port)
+                .replace("PROGRAM", env!("CARGO_BIN_EXE_quorate")),
+        );
         site.run("install script ssh; install -D master bin/quorate; ln -s /bin/true bin/systemctl");
         site.write("script", "#!/bin/sh\nshift; exec \"$@\"");
         site.run("install script bin/sudo");

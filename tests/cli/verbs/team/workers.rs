@@ -51,6 +51,7 @@ pub struct Model {
     pub is_api_down: bool,
     /// The most workers that were out of service at once.
     pub most_out: usize,
+    pub package_upgrades: usize,
     broken_laws: Vec<String>,
 }
 
@@ -323,7 +324,10 @@ impl World {
                     );
                     let image = manifest.image.as_ref().map_or("1".into(), |it| it.version.to_string());
                     assert_eq!(host.image.to_string(), image, "law: a worker runs the image: {name}");
-                    assert!(host.boots < host.image, "law: a worker reboots once for an image: {name}");
+                    assert!(
+                        host.boots < host.image + model.package_upgrades,
+                        "law: a worker reboots once for an image or packages: {name}"
+                    );
                 }
             }
         }

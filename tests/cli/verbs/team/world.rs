@@ -25,6 +25,7 @@ pub struct World {
     old_cas: Vec<Option<Digest>>,
     /// The next `apply` dies at this login, and this folder may run before it is repeated.
     pub interruption: Option<(usize, Option<&'static str>)>,
+    has_packages: bool,
 }
 
 /// The manifest and the certificate on each master.
@@ -39,7 +40,21 @@ impl World {
         site.run(r#"[ -z "${TEAM_PROGRAM:-}" ] || ln -s "$TEAM_PROGRAM" quorate"#);
         site.run("mkdir a; cd a; quorate init | sed 's/^spec:/&\\n  api: { renew: true }/' >manifest.yaml");
         let (ordered, old_cas, lost) = Default::default();
-        Self { site, masters, machines: 3, dead: None, lost, ordered, ca_folder: "a", old_cas, interruption: None }
+        let (dead, interruption, has_packages) = Default::default();
+        let world = Self {
+            site,
+            masters,
+            machines: 3,
+            dead,
+            lost,
+            ordered,
+            ca_folder: "a",
+            old_cas,
+            interruption,
+            has_packages,
+        };
+        world.add_package_manager();
+        world
     }
 
     /// Returns a sealed cluster. `b` is a copy of `a`; `c` has the CA and no record of its certificates.
@@ -95,9 +110,10 @@ impl World {
     }
 
     fn command(&self) -> String {
-        self.skipped()
-            .chain(&self.dead_workers())
-            .fold(APPLY.into(), |command, name| format!("{command} --skip {name}"))
+        self.skipped().chain(&self.dead_workers()).fold(
+            format!("{APPLY}{}", if self.has_packages { " --packages $SITE/packages" } else { "" }),
+            |command, name| format!("{command} --skip {name}"),
+        )
     }
 
     /// Applies the folder's file under all laws. Returns false if it is refused.
@@ -114,6 +130,7 @@ impl World {
             }
         }
         let (before, files) = (self.snapshot(), self.files(folder));
+        let states = self.states();
         let (dry_code, dry) = self.run(folder, &format!("{command} --dry-run"));
         assert!(self.snapshot() == before && self.files(folder) == files, "law: a dry run changes nothing");
         let (code, said) = self.run(folder, &command);
@@ -124,6 +141,7 @@ impl World {
         }
         self.dead = self.dead.take().filter(|name| self.in_force().master(&name.parse().unwrap()).is_some());
         self.check_plan(&before, &said);
+        self.check_steps(&states, &steps(&dry), &said);
         self.check_retired();
         self.check_kubernetes();
         self.check_workers();
@@ -213,6 +231,14 @@ impl World {
             self.must(folder, edit);
             assert!(self.apply(folder), "law: the remedies work");
         }
+    }
+
+    pub fn upgrade_packages(&mut self, folder: &'static str, revision: usize) {
+        self.build_packages(revision);
+        self.masters.workers.lock().unwrap().package_upgrades += 1;
+        self.has_packages = true;
+        self.change(folder, "true");
+        self.has_packages = false;
     }
 
     /// Returns the name and the entry of a new machine.

@@ -17,7 +17,8 @@ pub(super) fn objections(manifest: &Manifest, job: &Job) -> Vec<String> {
     }
     let mut found = Vec::new();
     if target.is_running() {
-        if facts.maintenance.is_some() && !target.is_midway() {
+        let resumes_kubernetes = target.is_upgrading_kubernetes() && job.gets(Kind::Kubernetes).is_some();
+        if facts.maintenance.is_some() && !target.is_midway() && !resumes_kubernetes {
             found.push(format!(
                 "it is in maintenance; when that is over, run 'quorate maintenance end --on {}'",
                 target.master.name

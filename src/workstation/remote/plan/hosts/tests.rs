@@ -156,8 +156,7 @@ fn versions_go_one_step_at_a_time_and_the_control_plane_first() {
         (["0.7.1", "3.7.4", "1.36.8"], with("etcd 3.6.16", "etcd 3.6.5"), Err("needs 3.6.11")),
         (["0.7.1", "3.6.17", "1.36.8"], with("etcd 3.6.16", ""), Err("etcd on m3 is unknown")),
         (["0.7.1", "3.7.4", "1.36.8"], String::new(), Err("joins with the cluster's series")),
-        (["0.7.0", "3.6.16", "1.37.3"], RUNNING.into(), Err("quorate kubernetes upgrade v1.37.3")),
-        (["0.7.0", "3.6.16", "1.37.3"], with(":v1.36.8", ":v1.37.3"), Err("control plane v1.36.8")),
+        (["0.7.0", "3.6.16", "1.37.3"], String::new(), Err("only while every master runs")),
         (["0.7.0", "3.6.16", "1.38.0"], RUNNING.into(), Err("KUBERNETES=v1.36.8")),
     ] {
         match (planned(versions, [RUNNING, RUNNING, &third]), expected) {
@@ -172,6 +171,32 @@ fn versions_go_one_step_at_a_time_and_the_control_plane_first() {
         (names(&plan.upgrades), plan.upgrades[0].restarts()),
         ("m2:1 m3:1 m1:1".into(), vec!["containerd", "kubelet"])
     );
+}
+
+#[test]
+fn a_newer_kubernetes_upgrades_the_control_planes_before_the_packages() {
+    use super::super::Step;
+    let note = serde_json::json!({ "since": null, "reason": quorate_model::kubernetes::UPGRADE_REASON });
+    let done = RUNNING.replace(":v1.36.8", ":v1.37.3");
+    let (done, interrupted) = (done.as_str(), format!("maintenance {note}\n{done}"));
+    for (version, lines, is_upgraded, drains) in [
+        ("1.37.3", [RUNNING; 3], true, 3),
+        ("1.36.9", [RUNNING; 3], true, 0),
+        ("1.37.3", [done, RUNNING, done], true, 3),
+        ("1.37.3", [done, done, &interrupted], true, 3),
+        ("1.37.3", [done; 3], false, 3),
+    ] {
+        let packages = planned(["0.7.0", "3.6.16", version], lines).unwrap();
+        assert_eq!((packages.control_plane.is_some(), packages.drained().count()), (is_upgraded, drains), "{lines:?}");
+        assert!(!packages.risks().is_empty());
+        let (steps, (supplies, history, undone)) = (vec![Step::Keep, Step::Deliver, Step::Workers], Default::default());
+        let mut plan = super::super::Plan { steps, supplies, history, undone };
+        plan.add_packages(&packages, false);
+        let masters = super::super::tests::names("m2 m3 m1");
+        let first = is_upgraded.then(|| Step::UpgradeKubernetes(masters.clone()));
+        let rest = [Step::UpgradePackages(masters), Step::Deliver, Step::Workers];
+        assert_eq!(plan.steps[1..], first.into_iter().chain(rest).collect::<Vec<_>>());
+    }
 }
 
 #[test]

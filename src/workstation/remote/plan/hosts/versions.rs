@@ -5,9 +5,25 @@ use super::{Job, Kind, Target};
 use quorate_model::etcd_version::{required_before, series};
 use quorate_model::kubernetes::version::Version;
 
-pub(super) fn objections(job: &Job, all: &[Target]) -> Vec<String> {
+/// Returns the release of the job's kubelet, if the control planes have to be upgraded to it first.
+pub(super) fn next_control_plane(job: &Job, all: &[Target]) -> Option<Version> {
+    let to = Version::within(job.gets(Kind::Kubernetes)?.upstream())?;
+    let running: Vec<_> = all.iter().flat_map(|it| it.facts.control_plane.iter().copied()).collect::<Option<_>>()?;
+    let is_due = running.iter().any(|runs| *runs < to) || all.iter().any(Target::is_upgrading_kubernetes);
+    // Each control plane needs the kubeadm in its host's new package.
+    let gets_package =
+        |it: &Target| it.facts.control_plane.is_empty() || kubelet_on(&it.facts).is_some_and(|own| own < to);
+    (is_due && all.iter().all(gets_package) && running.iter().all(|runs| *runs <= to && to.minor <= runs.minor + 1))
+        .then_some(to)
+}
+
+/// `next` is the release to which this run upgrades the control planes.
+pub(super) fn objections(job: &Job, all: &[Target], next: Option<Version>) -> Vec<String> {
     let members: Vec<_> = all.iter().filter(|it| it.is_running()).collect();
-    [downgrade(job), etcd(job, &members), kubelet(job, &members)].into_iter().flatten().collect()
+    [downgrade(job), etcd(job, &members), kubelet(job, &members).filter(|_| next.is_none())]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 pub(super) fn of_worker(job: &Job, servers: &[Version]) -> Vec<String> {
@@ -71,8 +87,9 @@ fn kubelet(job: &Job, members: &[&Target]) -> Option<String> {
         };
         let build = format!("build with 'make packages KUBERNETES={runs}'");
         if job.target.is_running() && to.minor == runs.minor + 1 {
-            let upgrade = format!("quorate kubernetes upgrade {to} --kubeadm FILE");
-            return Some(format!("kubelet {to} is newer than the control plane {runs}. First run '{upgrade}' with the folder's kubeadm, or {build}"));
+            return Some(format!(
+                "Kubernetes goes from {runs} to {to} only while every master runs, and has the older package; run 'quorate kubernetes upgrade' first, or {build}"
+            ));
         }
         let fits = if job.target.is_running() { runs.supports(to) } else { runs.minor == to.minor };
         (!fits).then(|| format!("the folder has Kubernetes {to}, and {name} runs {runs}; {build}"))

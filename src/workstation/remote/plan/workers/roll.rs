@@ -10,6 +10,7 @@ use quorate_model::kubernetes::workers::claims::Claim;
 use quorate_model::kubernetes::workers::node::WorkerNode;
 use quorate_model::kubernetes::workers::{HostSettings, State};
 use quorate_model::kubernetes::{Error, Result};
+use quorate_model::manifest::Manifest;
 use quorate_model::manifest::worker::Worker;
 use quorate_model::reboot_lock::rollout::slot::Slot;
 use std::collections::BTreeMap;
@@ -61,6 +62,12 @@ pub fn newer_image<'a>(site: &Site<'a>, state: &State) -> Option<&'a ImageVersio
 }
 
 impl Goal {
+    /// Returns all the reasons of `apply`, once the masters have proved the manifest's image.
+    pub fn of(manifest: &Manifest) -> Self {
+        let image = manifest.image.as_ref().map(|it| it.version.clone());
+        Self { image, networks: true, kubelets: true, ..Self::default() }
+    }
+
     /// Returns why `worker` has to reboot. `has_packages` is true if a package waits for its drain.
     pub fn reason(
         &self,
