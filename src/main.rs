@@ -9,6 +9,10 @@ use quorate_workstation::exit;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    #[cfg(unix)]
+    if let Some(relayed) = quorate_workstation::remote::ssh::questions::relay_question() {
+        return if relayed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
     let version = quorate_base::release::with_commit(option_env!("QUORATE_COMMIT"));
     let exit = cli::run(version).unwrap_or_else(|error| {
         // Display of an error does not repeat its source, so the chain reads as one sentence.

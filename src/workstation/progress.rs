@@ -5,6 +5,7 @@ use quorate_base::ident::NodeName;
 use quorate_base::{out, sayln, warnln};
 use std::collections::HashSet;
 use std::io::{self, IsTerminal, Read};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
@@ -16,15 +17,11 @@ const MOST_LINES: usize = 10;
 static WAITS: Mutex<Vec<(ThreadId, Weak<String>)>> = Mutex::new(Vec::new());
 /// The start of the plan, the number of its present step, and their count.
 static POSITION: Mutex<Option<(jiff::Timestamp, usize, usize)>> = Mutex::new(None);
-static TERMINAL: Mutex<()> = Mutex::new(());
+/// True while a person is asked a question.
+pub(crate) static IS_ASKING: AtomicBool = AtomicBool::new(false);
 
 pub(crate) fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Reserves the terminal for a question.
-pub(crate) fn terminal() -> MutexGuard<'static, ()> {
-    locked(&TERMINAL)
 }
 
 /// Sets the step that a terminal shows before each line of progress.
@@ -71,7 +68,7 @@ fn break_silences() {
             thread::sleep(Duration::from_secs(1));
             out::writes() == before
         };
-        if let Some(Ok(_terminal)) = (0..SILENT_SECONDS).all(is_silent).then(|| TERMINAL.try_lock()) {
+        if (0..SILENT_SECONDS).all(is_silent) && !IS_ASKING.load(Ordering::Relaxed) {
             let (mut threads, waits) = (HashSet::new(), locked(&WAITS).clone());
             let lines = waits.iter().rev().filter_map(|(id, line)| line.upgrade().filter(|_| threads.insert(*id)));
             lines.take(MOST_LINES).for_each(|line| warnln!("{}... {line}", prefix()));

@@ -316,13 +316,15 @@ impl Prepared<'_> {
                 Some(self.effects()).filter(|it| !it.is_empty()).iter().for_each(|it| effects::print_effects(it));
             }
         }
-        runner::show(self.plan.steps.iter().map(Step::to_string).chain(entries::lines(&self.workers)));
+        let (taken, mut left): (Vec<_>, _) = entries::lines(&self.workers).into_iter().partition(|_| self.has_key);
+        runner::show(self.plan.steps.iter().map(Step::to_string).chain(taken));
+        left.extend(self.plan.undone.iter().map(|undone| undone.what()));
         if self.rebooted().next().is_some() {
             sayln!("risk: the workers' drains and reboots above delete their pods' 'emptyDir' data");
         }
-        if !self.plan.undone.is_empty() {
+        if !left.is_empty() {
             sayln!("this run leaves:");
-            self.plan.undone.iter().for_each(|undone| sayln!("  - {}", undone.what()));
+            left.iter().for_each(|work| sayln!("  - {work}"));
         }
         sayln!("");
         self.packages.iter().for_each(Hosts::show);

@@ -71,11 +71,6 @@ pub(super) fn explain(master: &Connection, reply: &Reply) -> Option<String> {
     })
 }
 
-/// Returns whether an answer to one of ssh's questions could have let the login succeed.
-pub(super) fn is_question(reply: &Reply) -> bool {
-    ["Host key verification failed", "Permission denied"].iter().any(|words| reply.errors.contains(words))
-}
-
 /// Returns whether a server hung up before the login, as sshd does beyond `MaxStartups`. ssh prints the same line
 /// when a jump host cannot reach the host, after that cause.
 pub(super) fn is_throttled(reply: &Reply) -> bool {

@@ -13,7 +13,9 @@ pub const STUCK_FOR: Duration = Duration::from_secs(45);
 const SKIPPED_FOR: Duration = Duration::from_secs(20);
 
 /// Findings that masters have while they join, leave or restart. None of them is itself what a run waits for.
-const EXPECTED: [Code; 9] = [
+const EXPECTED: [Code; 11] = [
+    Code::UnitDown,
+    Code::UnitChanging,
     Code::ProbeFailing,
     Code::NoSpare,
     Code::NoSpareServer,
@@ -79,7 +81,11 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
             _ => (Progress::Pending, "delivered".into()),
         };
     }
-    let is_expected = |it: &Finding| it.verdict == "degraded" && EXPECTED.iter().any(|code| it.code == code.name());
+    let is_forming = !matches!(manifest.etcd, quorate_model::manifest::EtcdPhase::Formed { .. });
+    let is_expected = |it: &Finding| {
+        (it.verdict == "degraded" && EXPECTED.iter().any(|code| it.code == code.name()))
+            || (is_forming && it.code == Code::NoQuorum.name())
+    };
     let first = status.findings.iter().find(|it| it.verdict != "fine" && !is_expected(it));
     // During a recovery, the lost quorum comes first in status, and would hide a refusal.
     let is_stuck = matches!(status.phase.as_str(), "refused" | "failed");

@@ -2,9 +2,9 @@
 //! is quoted, so no text of a manifest becomes an option or shell code. Every command has a [`Limit`].
 
 mod exchange;
+#[cfg(unix)]
+pub mod questions;
 mod sharing;
-
-pub use sharing::share_agent;
 
 use super::failure;
 use crate::progress;
@@ -18,7 +18,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// The exit code by which ssh reports a failure of its own.
@@ -80,7 +80,7 @@ pub struct Login {
     pub moves: BTreeMap<IpAddr, IpAddr>,
     /// A key to offer after the configured ones.
     pub key: Option<PathBuf>,
-    /// A shorter time for each login that needs no answer from a person.
+    /// A shorter time for each login, without that for a person's answers.
     pub patience: Option<Duration>,
 }
 
@@ -191,28 +191,25 @@ impl Connection {
         known.unwrap_or_else(|| {
             let (mut ssh, time) = (self.ssh(), Duration::from_secs(3));
             ssh.args(["-G", "--", &self.address.to_string(), "true"]).stdout(Stdio::piped());
-            let reply = exchange(&mut ssh, io::empty(), Limit { login: time, silence: time }, None, |_| {});
+            let reply = exchange(&mut ssh, io::empty(), Limit { login: time, silence: time }, |_| {});
             let text = String::from_utf8_lossy(&reply.map(|it| it.output).unwrap_or_default()).into_owned();
             progress::locked(&KNOWN).entry(self.address).or_insert(text).clone()
         })
     }
 
-    /// Runs a request. At a terminal, ssh first tries without questions, and then asks them for one host at a time.
+    /// Runs a request.
     fn request(&self, script: &str, words: &[&str], mut input: impl Read, limit: Limit) -> Result<Reply, Unreachable> {
-        static HAS_LOGGED_IN: AtomicBool = AtomicBool::new(false);
         let (settings, mut head) = (self.settings(), Vec::new());
         let values = |name| settings.lines().filter_map(move |line| line.strip_prefix(name));
         let has_proxy = values("proxyjump ").chain(values("proxycommand ")).next().is_some();
         let read = input.by_ref().take(REPEATABLE_BYTES).read_to_end(&mut head);
         read.map_err(|error| self.aborted(Aborted::Input(error), limit))?;
-        let mut attempt = |asks: bool, shares: bool| {
-            let (mut ssh, terminal) = (self.ssh(), asks.then(progress::terminal));
-            ssh.args((is_attended() && !asks).then_some("-oBatchMode=yes"));
+        let mut attempt = |shares: bool| {
+            let mut ssh = self.ssh();
+            #[cfg(unix)]
+            questions::route_questions(&mut ssh);
             if shares && values("controlpath ").next().is_none() {
                 sharing::share_connection(&mut ssh, self.address);
-            }
-            if values("identityagent ").next().is_none() && share_agent(&mut ssh) {
-                ssh.args(["-a", "-oAddKeysToAgent=yes"]);
             }
             // Any key on the command line would hide the default ones.
             if let Some((key, _)) = self.login.key.as_ref().zip(values("identityfile ").next()) {
@@ -221,23 +218,17 @@ impl Connection {
             if script == MARK_BOTH {
                 ssh.stdout(Stdio::piped());
             }
-            let limit = Limit { login: self.login.patience.filter(|_| !asks).unwrap_or(limit.login), ..limit };
+            let limit = Limit { login: self.login.patience.unwrap_or(limit.login), ..limit };
             let mut wait = progress::Wait::default();
             let tell = |what: &str| wait.set(format!("{}  {}", self.name, sanitize::line(what)));
-            exchange(self.command(&mut ssh, script, words), head.as_slice().chain(&mut input), limit, terminal, tell)
+            exchange(self.command(&mut ssh, script, words), head.as_slice().chain(&mut input), limit, tell)
                 .map_err(|aborted| self.aborted(aborted, limit))
         };
-        // No option reaches the login to a jump host, so that may always ask.
-        let asks = is_attended() && has_proxy && !HAS_LOGGED_IN.load(Ordering::Relaxed);
-        let mut reply = attempt(asks, true)?;
-        if is_attended() && !asks && !reply.has_started && failure::is_question(&reply) {
-            reply = attempt(true, true)?;
-        }
+        let mut reply = attempt(true)?;
         // For a connection that stays open, ssh discards the proxy's errors.
         if has_proxy && !reply.has_started && failure::is_throttled(&reply) {
-            reply = attempt(is_attended(), false)?;
+            reply = attempt(false)?;
         }
-        HAS_LOGGED_IN.fetch_or(reply.has_started, Ordering::Relaxed);
         match failure::explain(self, &reply) {
             Some(cause) if failure::is_throttled(&reply) => Err(self.unreachable(Kind::Throttled, cause)),
             Some(cause) => Err(self.unreachable(Kind::Other, cause)),

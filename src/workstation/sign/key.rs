@@ -130,9 +130,9 @@ fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, Sign
     if std::env::var_os("SSH_ASKPASS").is_none() {
         command.env("SSH_ASKPASS_REQUIRE", "never");
     }
+    #[cfg(unix)]
+    crate::remote::ssh::questions::route_questions(&mut command);
     // Its standard error is ours: it asks there for a touch of the token, and names the cause of a failure.
-    crate::remote::ssh::share_agent(&mut command);
-    let _terminal = crate::progress::terminal();
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(SigningError::NoKeygen)?;
     let written = child.stdin.take().map(|mut input| input.write_all(bytes));
     let output = child.wait_with_output().map_err(SigningError::NoKeygen)?;

@@ -4,12 +4,22 @@ use super::servers::{form, seeded};
 use crate::harness::Lab;
 use anyhow::{Result, ensure};
 
-/// Gives the key a passphrase and a name that ssh does not try. `answer` counts the questions for it.
-const PROTECT: &str = r#"mv ~/.ssh/id_ed25519 protected; mv ~/.ssh/id_ed25519.pub protected.pub
-    ssh-keygen -q -p -a 1 -P '' -N secret -f protected; echo 'KexAlgorithms curve25519-sha256' >config
-    printf '#!/bin/sh\necho >>questions; echo secret' >answer; chmod +x answer"#;
-const AT_A_TERMINAL: &str =
-    "SSH_ASKPASS=$PWD/answer SSH_ASKPASS_REQUIRE=force script --quiet --return /dev/null --command";
+/// Gives the key a passphrase and a name that ssh does not try.
+const PROTECT: &str = "mv ~/.ssh/id_ed25519 protected; mv ~/.ssh/id_ed25519.pub protected.pub
+    ssh-keygen -q -p -a 1 -P '' -N secret -f protected; echo 'KexAlgorithms curve25519-sha256' >config";
+/// Runs its arguments at a terminal, and answers the first question wrongly.
+const TYPIST: &str = r#"
+import os, pty, sys, time
+pid, terminal = pty.fork()
+if not pid: os.execvp(sys.argv[1], sys.argv[1:])
+text, asked = b"", 0
+while True:
+    try: text += os.read(terminal, 4096)
+    except OSError: break
+    while asked < text.count(b"Enter passphrase"):
+        time.sleep(0.5); os.write(terminal, b"secret\n" if asked else b"wrong\n"); asked += 1
+print(text.decode())
+sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))"#;
 
 pub fn a_command_logs_in_once_to_each_host_and_asks_once_for_the_passphrase(lab: &mut Lab) -> Result<()> {
     seeded(lab, |lab, desk| {
@@ -22,10 +32,10 @@ pub fn a_command_logs_in_once_to_each_host_and_asks_once_for_the_passphrase(lab:
         };
         let before = logins(lab)?;
         let apply = "quorate apply --key protected --ssh-config config --yes";
-        desk.expect(&format!("{AT_A_TERMINAL} '{apply}'"), 0, "is in force on 3 of 3 masters")?;
-        let (after, questions) = (logins(lab)?, desk.run("wc -l <questions")?);
+        let (said, after) = (desk.run(&format!("python3 -c '{TYPIST}' {apply}"))?, logins(lab)?);
         ensure!(before.iter().zip(&after).all(|(was, is)| was + 1 == *is), "logins: {before:?}, then {after:?}");
-        ensure!(questions.trim() == "1", "{questions} questions");
+        // The wrong answer, the logins and the signature.
+        ensure!(said.matches("Enter passphrase").count() == 3 && !said.contains("secret"), "{said}");
         for master in &lab.masters {
             let sessions = || master.must("ss", &["-Htn", "state", "established", "sport = :22"]);
             super::safety::eventually("the connection to end", || {

@@ -2,11 +2,13 @@
 //! answers ssh's keepalives, and `timeout` on the host starts only after the login.
 
 use super::{Limit, MARKER, ORDINARY, Reply, SSH_FAILED};
+use crate::progress::{IS_ASKING, locked};
 use quorate_base::out::PROGRESS;
 use std::io::{self, Read, Write};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -18,10 +20,11 @@ const BLOCK_BYTES: usize = 64 << 10;
 const TICK: Duration = Duration::from_millis(100);
 /// The step between the end of ssh's output and its exit.
 const LAST_TICK: Duration = Duration::from_millis(1);
-/// sshd's default `MaxStartups` drops logins from the tenth on, and a jump host sees those to all hosts.
-const MOST_LOGINS: usize = 8;
+/// sshd's default `MaxStartups` drops logins from the tenth on, and a jump host sees those to all hosts. On
+/// Windows, each ssh asks its own questions.
+const MOST_LOGINS: usize = if cfg!(unix) { 8 } else { 1 };
 /// A login that takes longer has passed the jump host and waits for a dead host. It must not keep the others waiting.
-const SLOT_HELD: Duration = Duration::from_secs(5);
+const SLOT_HELD: Duration = if cfg!(unix) { Duration::from_secs(5) } else { Duration::MAX };
 /// The time after which a login counts as a wait.
 const NOTED_AFTER: Duration = Duration::from_secs(2);
 
@@ -55,30 +58,30 @@ struct Slot;
 
 impl Slot {
     fn take() -> Self {
-        let logins = LOGINS.lock().unwrap_or_else(PoisonError::into_inner);
-        *LOGIN_ENDED.wait_while(logins, |logins| *logins >= MOST_LOGINS).unwrap_or_else(PoisonError::into_inner) += 1;
+        *LOGIN_ENDED
+            .wait_while(locked(&LOGINS), |logins| *logins >= MOST_LOGINS)
+            .unwrap_or_else(PoisonError::into_inner) += 1;
         Self
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        *LOGINS.lock().unwrap_or_else(PoisonError::into_inner) -= 1;
+        *locked(&LOGINS) -= 1;
         LOGIN_ENDED.notify_one();
     }
 }
 
-/// Runs `ssh` with `input`, and keeps the `terminal` until the login has ended. `tell` gets what the command waits for.
+/// Runs `ssh` with `input`. `tell` gets what the command waits for.
 pub(super) fn exchange(
     ssh: &mut Command,
     input: impl Read,
     limit: Limit,
-    terminal: Option<MutexGuard<'_, ()>>,
     tell: impl FnMut(&str),
 ) -> Result<Reply, Aborted> {
     let slot = Slot::take();
     let mut child = ssh.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(Aborted::Ssh)?;
-    watch(&mut child, slot, input, limit, terminal, tell).inspect_err(|_| end(&mut child))
+    watch(&mut child, slot, input, limit, tell).inspect_err(|_| end(&mut child))
 }
 
 fn watch(
@@ -86,7 +89,6 @@ fn watch(
     slot: Slot,
     mut input: impl Read,
     limit: Limit,
-    mut terminal: Option<MutexGuard<'_, ()>>,
     mut tell: impl FnMut(&str),
 ) -> Result<Reply, Aborted> {
     // No thread is joined: a proxy command can outlive ssh, and keep its pipes open.
@@ -122,6 +124,7 @@ fn watch(
                 input.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut block).map_err(Aborted::Input)?;
                 stdin = stdin.filter(|stdin| !block.is_empty() && stdin.send(block).is_ok());
             }
+            None if !has_started && IS_ASKING.load(Ordering::Relaxed) => {}
             None => silent += tick,
         }
         if has_started && event.is_some() {
@@ -132,7 +135,6 @@ fn watch(
         if silent >= most {
             return Err(late);
         }
-        terminal.take_if(|_| has_started);
         if silent == NOTED_AFTER && !has_started {
             tell("waits for the login");
         } else if silent == ORDINARY / 2 && has_started && !has_progress {
@@ -193,7 +195,7 @@ mod tests {
     fn run(script: &str, input: impl Read, login: Duration, silence: Duration) -> Result<Reply, Aborted> {
         let mut shell = Command::new("sh");
         shell.args(["-c", script, MARKER]).stdout(Stdio::piped());
-        exchange(&mut shell, input, Limit { login, silence }, None, |_| {})
+        exchange(&mut shell, input, Limit { login, silence }, |_| {})
     }
 
     #[test]

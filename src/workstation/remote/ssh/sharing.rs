@@ -1,6 +1,5 @@
-//! Shares one connection to each host among a command's requests, and a key's passphrase among its logins.
+//! Shares one connection to each host among a command's requests.
 
-use super::is_attended;
 use std::io::{BufRead, BufReader};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -8,10 +7,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;
 
 /// The folder of the sockets, and the process that closes them when this one has ended in any way. Windows has neither.
-static SOCKETS: LazyLock<Option<(PathBuf, Child)>> = LazyLock::new(|| {
+pub(super) static SOCKETS: LazyLock<Option<(PathBuf, Child)>> = LazyLock::new(|| {
     #[expect(clippy::disallowed_methods, reason = "it has to outlive a killed command")]
     let mut shell = Command::new("sh");
-    shell.args(["-c", include_str!("../scripts/share-logins.sh"), &is_attended().to_string()]);
+    shell.args(["-c", include_str!("../scripts/share-logins.sh")]);
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut shell, 0);
     shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -24,10 +23,4 @@ pub(super) fn share_connection(ssh: &mut Command, address: IpAddr) {
     if let Some((folder, _)) = &*SOCKETS {
         ssh.args(["-oControlMaster=auto", "-oControlPersist=1h", "-S"]).arg(folder.join(format!("host-{address}")));
     }
-}
-
-/// Gives `program` this command's own agent. Returns false if there is none.
-pub fn share_agent(program: &mut Command) -> bool {
-    let agent = SOCKETS.iter().map(|(folder, _)| folder.join("agent")).find(|agent| agent.exists());
-    agent.map(|agent| program.env("SSH_AUTH_SOCK", agent)).is_some()
 }
