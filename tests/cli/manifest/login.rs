@@ -12,7 +12,7 @@ fn each_failed_login_gets_its_own_remedy() {
     for (said, code, remedy) in [
         ("Received disconnect from host port 22:2: Too many authentication failures", 255, "IdentitiesOnly"),
         ("Load key id: bad permissions\nroot@host: Permission denied (publickey).", 255, "chmod 600"),
-        ("root@host: Permission denied (publickey).", 255, "ssh-add"),
+        ("root@host: Permission denied (publickey).", 255, "IdentityFile"),
         ("ssh: connect to host port 22: Connection refused", 255, "sshd does not listen"),
         ("ssh: connect to host port 22: Connection timed out", 255, "power and cable"),
         ("ssh: Could not resolve hostname bastion", 255, "ProxyJump"),
