@@ -5,7 +5,7 @@ use crate::apply::Change;
 use crate::exit::retry;
 use crate::progress::Wait;
 use crate::remote::cluster::{Cluster, Host};
-use crate::remote::plan::ca;
+use crate::remote::plan::{ca, drift};
 use crate::remote::poll::{Poll, poll};
 use crate::remote::progress::{Progress, Watch, progress, runs};
 use crate::remote::ssh::{Connection, in_parallel};
@@ -38,6 +38,8 @@ pub(super) struct Claim {
     former: Vec<Target>,
     /// True when the operator skips a master, or replaces one that does not answer.
     lacks_master: bool,
+    /// True if all masters had converged on the manifest before.
+    is_repeated: bool,
 }
 
 struct Target {
@@ -117,6 +119,8 @@ impl Claim {
             masters: targets(cluster, signed),
             former: Vec::new(),
             lacks_master,
+            is_repeated: cluster.holders(&signed.manifest) == signed.manifest.voters.len()
+                && drift::unconverged(&signed.manifest, cluster).is_empty(),
         };
         claim.exclude_rivals(cluster)?;
         let leaves = |connection| Target { connection, moved: None, delivery: without_master(signed) };
@@ -165,7 +169,8 @@ impl Claim {
         // A master publishes its generation at the end of a run and reads the others' in the next. Without these two
         // rounds, status would lag until the timers have fired.
         let awaits_restart = exits.contains(&Exit::Pending);
-        for _ in (0..2).filter(|_| !awaits_restart) {
+        let has_news = !self.is_repeated || !bundles.is_empty();
+        for _ in (0..2).filter(|_| has_news && !awaits_restart) {
             let _or_by_timer = in_parallel(&masters, |it| it.moved.as_ref().unwrap_or(&it.connection).reconcile());
         }
         let (count, all) = (masters.len(), manifest.voters.len());

@@ -34,7 +34,10 @@ impl Hosts<'_> {
         if self.plan.upgrades.is_empty() {
             return Ok(());
         }
-        self.stage(&self.plan.upgrades)?;
+        // An upgrade of the control plane has staged them.
+        if self.plan.control_plane.is_none() {
+            self.stage(&self.plan.upgrades)?;
+        }
         if let Some(first) = self.plan.saves_snapshot() {
             masters.save_snapshot(&first.master.name)?;
         }

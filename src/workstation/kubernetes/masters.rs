@@ -97,22 +97,23 @@ impl Masters {
     }
 
     /// Refuses work that would stop at the drain of one of these `nodes`, or of the masters at these `addresses`.
-    pub fn check_drains(&self, mut nodes: Vec<String>, addresses: &[IpAddr]) -> Result<()> {
+    pub fn check_drains(&self, nodes: Vec<String>, addresses: &[IpAddr]) -> Result<()> {
         if nodes.is_empty() && addresses.is_empty() {
             return Ok(());
         }
-        let budgets = |name| Some((name, self.to(name).ok()?.api_object(eviction::BUDGETS).ok()?));
-        let Some((name, budgets)) = self.servers().find_map(budgets) else {
+        let ask = |name| -> Result<Vec<_>> {
+            let (master, all) = (self.to(name)?, self.ask_once::<Vec<Node>>(name, Step::Nodes)?);
+            let masters = all.into_iter().filter(|it| addresses.iter().any(|own| it.addresses.contains(own)));
+            let nodes: Vec<_> = masters.map(|it| it.name).chain(nodes.clone()).collect();
+            let budgets = master.api_object(eviction::BUDGETS)?;
+            let pods = |node| master.api_object(&format!("/api/v1/pods?fieldSelector=spec.nodeName={node}"));
+            let found = at_most(4, &nodes, |node| Ok(eviction::obstacle(node, &pods(node.clone())?, &budgets)));
+            found.into_iter().filter_map(Result::transpose).collect()
+        };
+        let Some(obstacles) = self.servers().find_map(|name| ask(name).ok()) else {
             warnln!("not checked: what would block a drain, because the API does not answer");
             return Ok(());
         };
-        let (master, all) = (self.to(name)?, self.ask::<Vec<Node>>(name, Step::Nodes)?);
-        nodes.extend(
-            all.into_iter().filter(|it| addresses.iter().any(|own| it.addresses.contains(own))).map(|it| it.name),
-        );
-        let pods = |node| master.api_object(&format!("/api/v1/pods?fieldSelector=spec.nodeName={node}"));
-        let found = at_most(4, &nodes, |node| Ok(eviction::obstacle(node, &pods(node.clone())?, &budgets)));
-        let obstacles = found.into_iter().filter_map(Result::transpose).collect::<Result<Vec<_>>>()?;
         obstacles.iter().for_each(|why| warnln!("{}", sanitize::line(why)));
         let why = anyhow!("no host was changed; fix the causes above, or add '--skip NAME' for a listed worker");
         if obstacles.is_empty() { Ok(()) } else { Err(why).context(Exit::Refused) }

@@ -17,7 +17,6 @@ const EXPECTED: [Code; 11] = [
     Code::UnitDown,
     Code::UnitChanging,
     Code::ProbeFailing,
-    Code::NoSpare,
     Code::NoSpareServer,
     Code::MemberAbsent,
     Code::MemberUnhealthy,
@@ -25,6 +24,7 @@ const EXPECTED: [Code; 11] = [
     Code::KubernetesComponentDown,
     Code::KubernetesNodeNotReady,
     Code::KubernetesDrift,
+    Code::KubernetesWorkUnfinished,
 ];
 
 /// The progress of one master.
@@ -84,6 +84,7 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
     let is_forming = !matches!(manifest.etcd, quorate_model::manifest::EtcdPhase::Formed { .. });
     let is_expected = |it: &Finding| {
         (it.verdict == "degraded" && EXPECTED.iter().any(|code| it.code == code.name()))
+            || it.code == Code::NoSpare.name()
             || (is_forming && it.code == Code::NoQuorum.name())
     };
     let first = status.findings.iter().find(|it| it.verdict != "fine" && !is_expected(it));
@@ -167,6 +168,7 @@ mod tests {
             "at": at, "phase": "waiting", "manifest": { "digest": digest }, "hostSettings": { "digest": digest },
             "findings": [
                 { "code": quorate_base::code::Code::ProbeFailing, "verdict": "degraded", "what": "the probe fails" },
+                { "code": Code::NoSpare, "verdict": "converging", "what": "no spare left" },
                 { "verdict": "converging", "what": "start etcd", "why": "m1 has not formed a cluster" },
             ],
         });

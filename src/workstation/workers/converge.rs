@@ -191,7 +191,7 @@ impl<'a> Workers<'a> {
             install::open_firewall(site.manifest, &self.to(worker), firewall)?;
         }
         if let Some((options, job)) = folder.packages.zip(jobs.at_once) {
-            sayln!("{name}  install packages");
+            sayln!("{name}  {}", if job.packages.is_empty() { "start quorate" } else { "install packages" });
             self.install(options, worker, &job)?;
             known = None;
         }
