@@ -11,6 +11,7 @@ mod team {
     pub mod etcd;
     pub mod kubernetes;
     pub mod masters;
+    pub mod packages;
     pub mod workers;
     pub mod world;
 }

@@ -154,7 +154,7 @@ fn encryption(report: &Report) -> &'static str {
 
 /// Prints the status of the chosen hosts; none if the verb runs on this host. Those that answer do not wait for the others.
 pub(super) fn status(targets: &Targets, json: bool) -> Result<Option<Exit>> {
-    let hurried = Targets { patience: Some(FIRST_LOOK).filter(|_| targets.all && !json), ..targets.clone() };
+    let hurried = Targets { patience: (targets.all && !json).then_some(FIRST_LOOK), ..targets.clone() };
     let Some(masters) = hurried.masters()? else { return Ok(None) };
     let (exit, late) = print_status(&hurried, &masters, json)?;
     let login = targets.login();

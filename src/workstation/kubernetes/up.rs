@@ -84,7 +84,12 @@ pub fn set_up(mut masters: Masters, args: &Options<'_>) -> Result<()> {
     // A worker's failure stops no later step.
     let names = some_of(masters.manifest.workers.iter().map(|it| &it.name));
     let (join, outcome) = (args.join_workers.filter(|_| !names.is_empty()), &workers);
-    let join = join.map(|join| move || Ok(drop(outcome.replace(join(masters)))));
+    let join = join.map(|join| {
+        move || {
+            *outcome.borrow_mut() = join(masters);
+            Ok(())
+        }
+    });
     // CoreDNS may have no other place to run.
     join.into_iter().for_each(|join| steps.add(&names, "join, unless they have", join));
     if !args.cni.is_empty() {

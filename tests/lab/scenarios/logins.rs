@@ -39,7 +39,9 @@ pub fn a_command_logs_in_once_to_each_host_and_asks_once_for_the_passphrase(lab:
         for master in &lab.masters {
             let sessions = || master.must("ss", &["-Htn", "state", "established", "sport = :22"]);
             super::safety::eventually("the connection to end", || {
-                sessions().and_then(|it| Ok(ensure!(it.is_empty(), "{it}")))
+                let open = sessions()?;
+                ensure!(open.is_empty(), "{open}");
+                Ok(())
             })?;
         }
         Ok(())
