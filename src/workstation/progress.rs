@@ -17,7 +17,7 @@ const MOST_LINES: usize = 10;
 static WAITS: Mutex<Vec<(ThreadId, Weak<String>)>> = Mutex::new(Vec::new());
 /// The start of the plan, the number of its present step, and their count.
 static POSITION: Mutex<Option<(jiff::Timestamp, usize, usize)>> = Mutex::new(None);
-/// True while a person is asked a question.
+/// True while the command waits for the operator's answer.
 pub(crate) static IS_ASKING: AtomicBool = AtomicBool::new(false);
 
 pub(crate) fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
