@@ -53,7 +53,12 @@ pub fn a_fresh_clone_or_an_empty_folder_restores_a_backup_and_its_revocations(la
             desk.expect(&page[0].replace("backups", "~/store"), 0, "now recovers etcd from the backup")?;
             desk.expect(&format!("{} --yes", page[1]), 75, "boot m1, m2, m3")?;
             install(lab, &mut desk, &[0, 1, 2])?;
-            apply_and_revoke_clients(&desk, &page[2])?;
+            if folder == "true" {
+                // The new CA ends all old certificates.
+                desk.expect(&page[2], 0, "is in force on 3 of 3 masters")?;
+            } else {
+                apply_and_revoke_clients(&desk, &page[2])?;
+            }
             await_health(lab, &desk)?;
             desk.run("[ ! -e restore ]")?;
             desk.copy_bundle("10.20.0.11", "~/new.pem")?;
