@@ -7,6 +7,14 @@ use quorate_base::exit::Exit;
 use quorate_base::warnln;
 use std::time::Duration;
 
+/// Returns an error with this variant of [`Exit`] and a formatted message.
+#[macro_export]
+macro_rules! bail_as {
+    ($exit:ident, $($message:tt)+) => {
+        return Err(::anyhow::anyhow!($($message)+).context(::quorate_base::exit::Exit::$exit))
+    };
+}
+
 /// Repeats `attempt` while it ends as waiting, for at most `limit`, and prints each new reason.
 pub fn retry<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let ask = |_| match attempt() {
